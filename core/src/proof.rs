@@ -7,7 +7,7 @@
 //! | 0, or 1 record of the beacon and its path
 //! ```
 //!
-//! A proof shows the body that a device signed, its outcome, and the two commits between which it
+//! A proof shows the body that a device signed, its outcome, and the two times between which it
 //! was made. Verification works offline, with hashes and signatures alone.
 //!
 //! Invariant: changing any byte of a valid file makes it invalid. The order root covers attachment,
@@ -94,7 +94,9 @@ pub struct Proven {
     pub commit: CommitIndex,
     /// Lower bound on the creation time of the body.
     pub not_before: Result<Time, NoLowerBound>,
-    /// Upper bound on the creation time of the body: the time of its commit.
+    /// Upper bound on the creation time of the body, if the clocks of honest validators are not
+    /// behind: the time of the certificate's signatures, and at least the time of the commit. The
+    /// time of the commit alone is no bound: it comes from checkpoints that can predate the body.
     pub not_after: Time,
     /// Whether the proof contains a valid signature of the device.
     pub signed: bool,
@@ -191,13 +193,14 @@ impl Proof {
         let not_before = self.lower_bound(certified)?;
         let weight = self.certificate.verify(committee, network, verify)?;
         self.check_seal(verify, key)?;
+        let signed_by = self.certificate.signed_by(committee).unwrap_or_default();
         Ok(Proven {
             tx,
             body,
             outcome: self.outcome,
             commit: self.record.index,
             not_before,
-            not_after: self.record.time,
+            not_after: signed_by.max(self.record.time),
             signed: self.signed.is_some(),
             certified: certified.vote(),
             weight,

@@ -21,6 +21,7 @@ use crate::{
     committee::{Author, Committee, VALIDATORS_MAX},
     keys::{Scheme, Signature, SignatureError, Verify},
     params::VOTES_MAX,
+    time::Time,
     tx::NetworkId,
 };
 
@@ -124,6 +125,20 @@ impl Certificate {
         self.signers.iter().try_for_each(|signer| signer.check_signature(committee, verify))?;
         Ok(actual)
     }
+
+    /// A time at which the certified commit existed, by the clock of an honest validator: the
+    /// earliest time by which more than the faulty weight had signed. `None` below that weight.
+    ///
+    /// A validator reads its clock for a checkpoint after it executed the commits that the
+    /// checkpoint votes for. In a quorum, one honest signature is not later than the result and one
+    /// is not earlier, so faulty signers cannot move the result outside the honest clocks.
+    pub(crate) fn signed_by(&self, committee: &Committee) -> Option<Time> {
+        let cores = || self.signers.iter().map(|signer| &signer.core);
+        let weight_until = |time: Time| {
+            committee.weigh(cores().filter(|core| core.time <= time).map(|core| core.author))
+        };
+        cores().map(|core| core.time).filter(|time| weight_until(*time) > committee.faulty()).min()
+    }
 }
 
 impl Signer {
@@ -213,7 +228,6 @@ pub(crate) mod tests {
         committee::Validator,
         digest::CommitId,
         keys::{DeviceKey, DeviceVerifier, Sign as _},
-        time::Time,
         units::{CommitIndex, Round},
     };
 
@@ -234,9 +248,12 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn signer(author: u16, key: &DeviceKey, votes: &[Vote]) -> Signer {
+        signer_at(author, key, votes, Time::from_millis(1))
+    }
+
+    pub(crate) fn signer_at(author: u16, key: &DeviceKey, votes: &[Vote], time: Time) -> Signer {
         let content = Content { votes: votes.to_vec(), ..Content::default() };
         let slot = (Round(9), Author(author));
-        let time = Time::from_millis(1);
         Signer::from(&Checkpoint::sign(NETWORK, slot, time, content, key).unwrap())
     }
 

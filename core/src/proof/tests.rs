@@ -10,7 +10,7 @@ use crate::{
     checkpoint::CheckpointRef,
     commit::{
         Mountain,
-        certificate_tests::{NETWORK, certify, committee, key},
+        certificate_tests::{NETWORK, certify, committee, key, signer_at},
         merkle, mountain,
     },
     committee::Author,
@@ -166,6 +166,20 @@ fn a_complete_proof_verifies_with_time_bounds() {
         assert!(proven.signed);
         assert_eq!(proven.certified.index, CommitIndex(certified));
         assert_eq!(proven.weight, committee.quorum());
+    }
+}
+
+/// The commit has the time 6,000 from before a standstill. Two honest validators sign after it.
+#[test]
+fn the_upper_bound_lies_between_honest_signatures_for_any_faulty_clock() {
+    let (mut proof, committee) = proof(4, 5, COMMIT, None);
+    let votes = [proof.certificate.vote];
+    let sign = |(author, ms): (u8, u64)| {
+        signer_at(author.into(), &key(author), &votes, Time::from_millis(ms))
+    };
+    for (faulty, expected) in [(1, 90_000), (90_020, 90_020), (1 << 47, 90_050)] {
+        proof.certificate.signers = [(0, 90_050), (1, faulty), (3, 90_000)].map(sign).into();
+        assert_eq!(verify(&proof, &committee).unwrap().not_after, Time::from_millis(expected));
     }
 }
 
