@@ -100,6 +100,13 @@ impl Machine {
         components.handle(input, &mut cx);
     }
 
+    /// Requests that the next commits prune the history below `commit`, whatever its age. Replaces
+    /// the request before; [`CommitIndex::ZERO`] withdraws it. The window of the oldest offered
+    /// snapshot stays, and [`History::All`] ignores the request.
+    pub const fn prune_below(&mut self, commit: CommitIndex) {
+        self.shared.prune_below = commit;
+    }
+
     /// When [`Input::Tick`] is due.
     pub fn deadline(&self) -> Option<Time> {
         self.timers.next()

@@ -72,7 +72,8 @@ impl Restored {
         let Setup { genesis, limits, own, key, verify, seed } = setup;
         let committee = Arc::new(genesis.committee.clone());
         let (genesis, network) = (genesis.clone(), genesis.network());
-        let shared = Shared { limits, genesis, network, verify, committee };
+        let prune_below = CommitIndex::ZERO;
+        let shared = Shared { limits, genesis, network, verify, committee, prune_below };
         let mut initial = Records::default();
         let mut tables = Tables { pending: &mut initial, store: reads };
         let validator = key.and_then(|key| Validator::find(&shared.committee, key, &tables));

@@ -9,14 +9,15 @@
 //! ```
 //!
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
-//! Calls go downwards alone: `dispatch`, this file, then `peers`, `sync_requests`, `sync_apply`,
-//! `rounds`, `commit`, `attach`.
+//! Calls go downwards alone: `dispatch`, this file, then `peers`, `sync_requests`, `sync_method`,
+//! `sync_apply`, `rounds`, `commit`, `attach`.
 
 mod attach;
 mod commit;
 mod peers;
 mod rounds;
 mod sync_apply;
+mod sync_method;
 mod sync_requests;
 
 use alloc::{sync::Arc, vec::Vec};

@@ -2,7 +2,8 @@
 //!
 //! - **History** older than the operator's limit, by ledger time: commits with their leaves,
 //!   positions and ended channels, and transactions that no later commit can order. Data of the
-//!   oldest offered snapshot stays.
+//!   oldest offered snapshot stays. A node that is short of disk space requests the same for
+//!   younger commits.
 //! - **Checkpoints** below the gc round of that snapshot. A node that is further behind starts from
 //!   the snapshot.
 //! - **Old object versions** of snapshots that are no longer offered.
@@ -36,6 +37,10 @@ use crate::{
 
 /// Limit of commits deleted per step: more than one step creates.
 const COMMITS_AT_ONCE: usize = 4;
+
+/// Limit of commits deleted per step on request. An idle period leaves many empty commits, which
+/// free little space.
+const REQUESTED_AT_ONCE: usize = 128;
 
 /// Limit of transactions, checkpoints and objects deleted per step, for each of them.
 const ENTRIES_AT_ONCE: usize = 1_024;
@@ -126,13 +131,20 @@ impl Execution {
         let (oldest, state) = self.snapshots.oldest()?;
         let (window, gc_round) = (state.window, state.consensus.gc_round());
         let (reads, history) = (cx.reads, cx.shared.limits.history);
+        let requested = cx.shared.prune_below.min(window);
         let mut tables = cx.tables();
         let before = self.floor;
         let mut floor = before;
-        if let History::For(span) = history {
-            self.raise(&mut floor, window, span, &tables);
+        let mut commits_max = COMMITS_AT_ONCE;
+        match history {
+            History::All => {}
+            History::For(_) if floor.pruned < requested => {
+                commits_max = REQUESTED_AT_ONCE;
+                self.raise_to(&mut floor, requested, &tables);
+            }
+            History::For(span) => self.raise(&mut floor, window, span, &tables),
         }
-        prune_commits(&mut floor, &mut tables);
+        prune_commits(&mut floor, commits_max, &mut tables);
         prune_checkpoints(&mut floor, gc_round, &mut tables);
         prune_objects(&mut floor, oldest, &mut tables);
         if floor.round > Round::ZERO {
@@ -149,6 +161,20 @@ impl Execution {
         Some(floor.position)
     }
 
+    /// Raises the floor towards `target`, by about as many transactions as one step deletes.
+    fn raise_to(&self, floor: &mut Floor, target: CommitIndex, tables: &Tables<'_>) {
+        let mut leaves = 0;
+        for _ in 0..REQUESTED_AT_ONCE {
+            if floor.commit >= target || leaves >= ENTRIES_AT_ONCE {
+                return;
+            }
+            let Some(record) = self.chain.record(floor.commit, tables) else { return };
+            leaves += record.leaves as usize;
+            floor.round = record.leader.round;
+            floor.commit = CommitIndex(floor.commit.0 + 1);
+        }
+    }
+
     /// Raises the floor over commits that are old enough.
     fn raise(&self, floor: &mut Floor, window: CommitIndex, history: Span, tables: &Tables<'_>) {
         for _ in 0..COMMITS_AT_ONCE {
@@ -163,9 +189,9 @@ impl Execution {
 }
 
 /// Deletes commits below the floor, with the data of their leaves.
-fn prune_commits(floor: &mut Floor, tables: &mut Tables<'_>) {
+fn prune_commits(floor: &mut Floor, commits_max: usize, tables: &mut Tables<'_>) {
     let mut room = LEAVES_MAX;
-    for _ in 0..COMMITS_AT_ONCE {
+    for _ in 0..commits_max {
         if floor.pruned >= floor.commit {
             return;
         }

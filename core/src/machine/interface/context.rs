@@ -15,13 +15,13 @@ use crate::{
     keys::Verify,
     time::{Span, Time},
     tx::NetworkId,
-    units::Position,
+    units::{CommitIndex, Position},
 };
 
 /// The shortest delay of a timer. A timer that is due again at once would never end.
 pub(crate) const TIMER_MIN: Span = Span::from_millis(1);
 
-/// Configuration of a machine, constant while it runs.
+/// Configuration of a machine. No input changes it.
 pub(crate) struct Shared {
     pub(crate) limits: Limits,
     pub(crate) genesis: Genesis,
@@ -29,6 +29,8 @@ pub(crate) struct Shared {
     /// Checks the signatures of certificates.
     pub(crate) verify: Arc<dyn Verify>,
     pub(crate) committee: Arc<Committee>,
+    /// Commits below this one are pruned whatever their age, because the disk is short of space.
+    pub(crate) prune_below: CommitIndex,
 }
 
 /// Everything that a component may use beside its own state.

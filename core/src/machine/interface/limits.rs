@@ -183,6 +183,12 @@ pub enum History {
     For(Span),
 }
 
+impl History {
+    /// No age limit. A new node starts from a snapshot. A returning node replays the commits that
+    /// it missed while peers have them, because a snapshot would discard its history.
+    pub const UNLIMITED: Self = Self::For(Span::from_millis(u64::MAX));
+}
+
 /// Weight of a balance in fair queueing: `min(balance, unit * max) / unit`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShareLimits {

@@ -7,7 +7,7 @@ use alloc::{boxed::Box, vec::Vec};
 use super::super::{
     components::Components,
     execution::{Ledger, Offer, part_root},
-    interface::{By, Context, Fault, History, RequestId, StateKey, Timer},
+    interface::{By, Context, Fault, RequestId, StateKey, Timer},
     mempool::Solidifier,
     network::RequestManager,
     sync::{Fetch, Objects, Page, Stage, SyncRequest, SyncServer},
@@ -123,18 +123,17 @@ impl Components {
             }
             Stage::Arrived(_) | Stage::Broken => false,
         };
-        if leads_on {
+        if leads_on || self.abandons_replay(&offer, cx) {
             self.begin_sync(offer, cx);
         }
         true
     }
 
     fn begin_sync(&mut self, offer: Offer, cx: &mut Context<'_>) {
-        let history = cx.shared.limits.history;
+        let executes = self.prefers_replay(&offer, cx);
         let mut tables = cx.tables();
         let at = self.execution.chain.last().index;
         let is_mixed = tables.state_bytes(StateKey::Syncing).is_some_and(|mark| mark[..] == [1]);
-        let executes = history == History::All || at.0 + 1 >= offer.state.window.0;
         let by = if executes && !is_mixed { By::Commits } else { By::Snapshot };
         let mark = [u8::from(by == By::Snapshot)];
         tables.pending.set_state(StateKey::Syncing, Some(mark.to_vec().into()));
@@ -196,6 +195,7 @@ impl Components {
             return;
         }
         self.apply_complete_commits(cx);
+        self.watch_replay(cx);
         self.skip_present_parts(cx);
         if self.install_if_complete(cx) {
             return;

@@ -61,6 +61,8 @@ pub(crate) struct StateSync {
     request_count: u64,
     /// Earliest time of the next request for offers.
     pub(crate) offers_due: Time,
+    /// During a replay that preserves history: the last executed commit, and when it was executed.
+    pub(crate) replayed: Option<(CommitIndex, Time)>,
     /// Checkpoints that arrived while consensus was paused, the newest last.
     recent: VecDeque<(Source, Arc<VerifiedCheckpoint>)>,
 }

@@ -1,0 +1,64 @@
+//! State sync, method: whether a node replays missed commits, or starts from a snapshot.
+//!
+//! A snapshot discards the history before it. A returning node without an age limit therefore
+//! replays, even across a long gap.
+//!
+//! Invariant: such a replay cannot block the node. It ends in favour of a snapshot if no peer
+//! supplies the next commit, or if the disk is short of space: a replay does not prune.
+
+use super::super::{
+    components::Components,
+    execution::Offer,
+    interface::{By, Context, History},
+    sync::Stage,
+};
+use crate::{time::Span, units::CommitIndex};
+
+/// Time without progress after which a replay may end. Peers connect and answer within it.
+const REPLAY_TIMEOUT: Span = Span::from_secs(30);
+
+impl Components {
+    /// Whether to reach `offer` by executing commits.
+    pub(super) fn prefers_replay(&self, offer: &Offer, cx: &Context<'_>) -> bool {
+        cx.shared.limits.history == History::All
+            || !self.has_gap_before(offer)
+            || (self.preserves_history(cx) && !self.abandons_replay(offer, cx))
+    }
+
+    /// Whether the running replay ends in favour of the snapshot of `offer`.
+    pub(super) fn abandons_replay(&self, offer: &Offer, cx: &Context<'_>) -> bool {
+        let Some((at, since)) = self.sync.replayed else { return false };
+        let is_stalled = since + REPLAY_TIMEOUT <= cx.now && offer.lowest.0 > at.0 + 1;
+        self.has_gap_before(offer) && (is_stalled || is_short_of_space(cx))
+    }
+
+    /// Notes the progress of a replay that preserves history. Forgets the offers that cannot
+    /// continue the replay, so that their peers are asked again.
+    pub(super) fn watch_replay(&mut self, cx: &Context<'_>) {
+        let replays_gap = matches!(&self.sync.stage, Stage::Fetching(fetch)
+            if fetch.by == By::Commits && self.has_gap_before(&fetch.offer));
+        if !replays_gap || !self.preserves_history(cx) {
+            self.sync.replayed = None;
+            return;
+        }
+        let at = self.execution.chain.last().index;
+        if self.sync.replayed.is_none_or(|(before, _)| before != at) {
+            self.sync.replayed = Some((at, cx.now));
+        }
+        self.sync.servers.retain(|_, server| server.lowest.0 <= at.0 + 1 && !is_short_of_space(cx));
+    }
+
+    fn preserves_history(&self, cx: &Context<'_>) -> bool {
+        cx.shared.limits.history == History::UNLIMITED
+            && self.execution.chain.last().index > CommitIndex::ZERO
+    }
+
+    /// Whether commits are missing between the last executed one and the window of `offer`.
+    fn has_gap_before(&self, offer: &Offer) -> bool {
+        self.execution.chain.next() < offer.state.window
+    }
+}
+
+fn is_short_of_space(cx: &Context<'_>) -> bool {
+    cx.shared.prune_below > CommitIndex::ZERO
+}
