@@ -191,6 +191,13 @@ pub struct Reading {
     pub source: Option<String>,
 }
 
+impl Reading {
+    /// Decodes the content: one result per member of a batch and per time of a SenML pack.
+    pub fn decoded(&self) -> Vec<weft_formats::Decoded> {
+        self.content.decoded(self.time)
+    }
+}
+
 /// Entry of a node's transaction log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogLine {

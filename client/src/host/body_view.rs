@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use weft_core::{
     digest::{BodyId, KeyId, PayWord},
     keys::Scheme,
+    tx::ContentType,
 };
+use weft_formats::{Decoded, decode};
 
 use super::{ChannelTerms, OfferTerms, text};
 
@@ -37,6 +39,12 @@ impl ReadingView {
             (None, Some(digits)) => HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).ok(),
             (None, None) => None,
         }
+    }
+
+    /// Decodes the content of a body whose time is `time_ms`.
+    pub fn decoded(&self, time_ms: u64) -> Vec<Decoded> {
+        let bytes = self.bytes().unwrap_or_default();
+        decode(&self.stream, ContentType(self.content_type), &bytes, time_ms)
     }
 }
 

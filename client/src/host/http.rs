@@ -9,6 +9,7 @@
 mod history;
 mod keys;
 mod market;
+mod streams;
 
 use std::time::Duration;
 

@@ -47,7 +47,10 @@ pub mod market;
 mod market_answers;
 mod poster;
 mod sse;
+mod stream_answers;
+mod stream_pattern;
 mod text;
+pub mod time_text;
 mod transport;
 mod work;
 
@@ -68,7 +71,12 @@ pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, LedgerChannel, ListedOffer, MarketPage, OfferTerms,
 };
 pub use poster::{Attach, FinalOutcome, NewReading, PostError, Posted, Poster, Retry};
+pub use stream_answers::{
+    FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
+};
+pub use stream_pattern::{StreamPattern, StreamPatternError};
 pub use transport::{Authorities, AuthoritiesError};
+pub use weft_formats as content;
 pub use work::attach_on_all_cores;
 
 // Earlier names, which programs may still use.

@@ -19,14 +19,11 @@
 
 mod cbor;
 mod charset;
-mod decimal;
 mod declared;
 mod detect;
 mod json;
 mod sealed;
 mod senml;
-mod senml_cbor;
-mod senml_json;
 mod text;
 
 use std::time::Duration;
@@ -89,8 +86,8 @@ pub(crate) fn decode(
     match content_type {
         ContentType::TEXT => text::decode(payload, charset),
         ContentType::JSON => json::decode(payload, charset),
-        ContentType::SENML_JSON => senml_json::decode(payload, charset, now),
-        ContentType::SENML_CBOR => senml_cbor::decode(payload, now),
+        ContentType::SENML_JSON => senml::decode_json(&charset::to_utf8(payload, charset)?, now),
+        ContentType::SENML_CBOR => senml::decode_cbor(payload, now),
         ContentType::CBOR => cbor::decode(payload),
         _ => Ok(Decoded::untimed(content_type, payload)),
     }
@@ -105,11 +102,11 @@ fn decode_undeclared(
     if let Ok(sealed) = SealedBody::from_bytes(payload) {
         return sealed::check(sealed, network);
     }
-    if let Ok(senml) = senml_cbor::decode(payload, now) {
+    if let Ok(senml) = senml::decode_cbor(payload, now) {
         return Ok(senml);
     }
     let structured = charset::to_utf8(payload, None).ok().and_then(|text| {
-        let senml = senml_json::decode_text(&text, now).ok();
+        let senml = senml::decode_json(&text, now).ok();
         senml.or_else(|| json::decode_structure(&text))
     });
     let as_sent = || Decoded::untimed(detect_content_type(payload), payload);

@@ -6,15 +6,16 @@ use super::{Finding, Repo};
 /// Allowed dependencies inside of the workspace. Packages that are not listed may use any.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("core", &[]),
+    ("formats", &["weft-core"]),
     ("net", &["weft-core"]),
     ("storage", &["weft-core"]),
     ("market", &["weft-core"]),
     // Its feature `market` puts sockets and sessions together; devices build it without.
-    ("client", &["weft-core", "weft-market", "weft-net"]),
+    ("client", &["weft-core", "weft-formats", "weft-market", "weft-net"]),
     ("verifier", &["weft-core"]),
     ("tls", &[]),
     ("node", &["weft-core", "weft-net", "weft-storage", "weft-client", "weft-market", "weft-tls"]),
-    ("gateway", &["weft-core", "weft-client", "weft-tls"]),
+    ("gateway", &["weft-core", "weft-client", "weft-formats", "weft-tls"]),
     ("simulations/kernel", &["weft-core"]),
     ("simulations/research", &["weft-sim-kernel"]),
 ];

@@ -4,6 +4,8 @@
 //! for zero. The mantissa is a CBOR integer. Numbers with more digits are rounded to the nearest
 //! binary64, which is the precision that RFC 8428 section 4.3 requires.
 
+use std::fmt;
+
 /// Maximum power of ten: the range of a binary64.
 const EXPONENT_MAX: i32 = 400;
 
@@ -12,16 +14,16 @@ const MANTISSA_LIMIT: i128 = 1 << 64;
 
 /// Value of `mantissa * 10^exponent`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Decimal {
+pub(crate) struct Decimal {
     mantissa: i128,
     exponent: i32,
 }
 
 impl Decimal {
-    pub(super) const ZERO: Self = Self { mantissa: 0, exponent: 0 };
+    pub(crate) const ZERO: Self = Self { mantissa: 0, exponent: 0 };
 
     /// Creates a normalised value; `None` if it is out of range.
-    pub(super) fn new(mantissa: i128, exponent: i32) -> Option<Self> {
+    pub(crate) fn new(mantissa: i128, exponent: i32) -> Option<Self> {
         let (mut mantissa, mut exponent) = (mantissa, exponent);
         if mantissa == 0 {
             return Some(Self::ZERO);
@@ -34,23 +36,23 @@ impl Decimal {
         is_fit.then_some(Self { mantissa, exponent })
     }
 
-    pub(super) fn integer(value: i128) -> Option<Self> {
+    pub(crate) fn integer(value: i128) -> Option<Self> {
         Self::new(value, 0)
     }
 
     /// Parses a number of JSON or Rust, with rounding if necessary. `None` if it is invalid or
     /// exceeds the range of a binary64.
-    pub(super) fn read(text: &str) -> Option<Self> {
+    pub(crate) fn read(text: &str) -> Option<Self> {
         Self::parse(text).or_else(|| Self::float(text.parse().ok()?))
     }
 
     /// Returns the shortest decimal that parses as `value`. `None` for NaN and infinity.
-    pub(super) fn float(value: f64) -> Option<Self> {
+    pub(crate) fn float(value: f64) -> Option<Self> {
         Self::parse(&format!("{value:e}"))
     }
 
     /// Parses a number without rounding. `None` also if it has too many digits.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (number, exponent) = match text.split_once(['e', 'E']) {
             Some((number, exponent)) => (number, exponent.parse::<i32>().ok()?),
             None => (text, 0),
@@ -77,13 +79,13 @@ impl Decimal {
 
     /// Adds two numbers, rounded to the nearest binary64 if necessary. `None` if the sum is out of
     /// range.
-    pub(super) fn plus(self, other: Self) -> Option<Self> {
+    pub(crate) fn plus(self, other: Self) -> Option<Self> {
         self.exact_sum(other).or_else(|| Self::float(self.as_float()? + other.as_float()?))
     }
 
     /// Adds two times in seconds, rounded to nanoseconds if necessary. `None` if the sum is out of
     /// range.
-    pub(super) fn plus_seconds(self, other: Self) -> Option<Self> {
+    pub(crate) fn plus_seconds(self, other: Self) -> Option<Self> {
         let rounded = || Self::new(self.nanoseconds()?.checked_add(other.nanoseconds()?)?, -9);
         self.exact_sum(other).or_else(rounded)
     }
@@ -104,21 +106,21 @@ impl Decimal {
     }
 
     /// Returns the value as an integer, if it is one below 2^64.
-    pub(super) fn as_integer(self) -> Option<i128> {
+    pub(crate) fn as_integer(self) -> Option<i128> {
         let power = u32::try_from(self.exponent).ok()?;
         let value = self.mantissa.checked_mul(10_i128.checked_pow(power)?)?;
         (value.abs() < MANTISSA_LIMIT).then_some(value)
     }
 
-    pub(super) const fn mantissa(self) -> i128 {
+    pub(crate) const fn mantissa(self) -> i128 {
         self.mantissa
     }
 
-    pub(super) const fn exponent(self) -> i32 {
+    pub(crate) const fn exponent(self) -> i32 {
         self.exponent
     }
 
-    pub(super) const fn negated(self) -> Self {
+    pub(crate) const fn negated(self) -> Self {
         Self { mantissa: -self.mantissa, exponent: self.exponent }
     }
 
@@ -127,7 +129,7 @@ impl Decimal {
     }
 
     /// Returns the value times `10^places`, rounded down. `None` if the result is out of range.
-    pub(super) fn scaled(self, places: i32) -> Option<i128> {
+    pub(crate) fn scaled(self, places: i32) -> Option<i128> {
         let exponent = self.exponent.checked_add(places)?;
         let power = 10_i128.checked_pow(exponent.unsigned_abs());
         match (exponent >= 0, power) {
@@ -139,13 +141,30 @@ impl Decimal {
     }
 
     /// Converts seconds to milliseconds, rounded down. `None` if the result is not a `u64`.
-    pub(super) fn thousandths(self) -> Option<u64> {
+    pub(crate) fn thousandths(self) -> Option<u64> {
         u64::try_from(self.scaled(3)?).ok()
     }
 
     /// Converts seconds to nanoseconds, rounded to the nearest.
     fn nanoseconds(self) -> Option<i128> {
         Some(self.scaled(10)?.checked_add(5)?.div_euclid(10))
+    }
+}
+
+/// Writes a JSON number. An exponent replaces more than 20 zeros.
+impl fmt::Display for Decimal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { mantissa, exponent } = *self;
+        let places = exponent.unsigned_abs() as usize;
+        match exponent {
+            0..=20 => write!(f, "{mantissa}{:0<places$}", ""),
+            -20..0 => {
+                let digits = format!("{:0width$}", mantissa.abs(), width = places + 1);
+                let (whole, fraction) = digits.split_at(digits.len() - places);
+                write!(f, "{}{whole}.{fraction}", if mantissa < 0 { "-" } else { "" })
+            }
+            _ => write!(f, "{mantissa}e{exponent}"),
+        }
     }
 }
 
@@ -221,6 +240,13 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn text_is_json_of_the_same_number(mantissa: i64, exponent in -30..30) {
+            let number = Decimal::new(mantissa.into(), exponent).unwrap();
+            prop_assert_eq!(Decimal::parse(&number.to_string()), Some(number));
+            prop_assert!(serde_json::from_str::<f64>(&number.to_string()).is_ok());
+        }
+
         /// Times and steps as a loop with floating-point numbers computes them.
         #[test]
         fn sums_of_times_are_within_a_nanosecond(

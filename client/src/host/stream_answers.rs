@@ -1,0 +1,130 @@
+//! Queries by time and lists of streams: parameters and responses.
+//!
+//! Times in responses are in ms since the Unix epoch.
+
+use serde::{Deserialize, Serialize};
+use weft_core::{
+    digest::{BodyId, TxId},
+    time::Time,
+};
+use weft_formats::Decoded;
+
+use super::{Cursor, text};
+
+/// Selection of final readings by time. The default selects the oldest 100 readings.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TimeQuery {
+    /// Selects the newest reading at or before this time.
+    pub at: Option<Time>,
+    /// Start of the range, inclusive.
+    pub since: Option<Time>,
+    /// End of the range, exclusive.
+    pub until: Option<Time>,
+    /// Selects the newest 1 to 1,000,000 readings of the range.
+    pub last: Option<u32>,
+    /// Whether the newest reading comes first.
+    pub descending: bool,
+    /// Address, or `all`. Default: the account that posted to the stream first.
+    pub issuer: Option<String>,
+    /// [`TimePage::next`] of the previous page.
+    pub after: Option<String>,
+    /// Maximum number of readings in the page, 1 to 1,000.
+    pub limit: Option<u16>,
+}
+
+/// Page of final readings, sorted by time and then by ledger position.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TimePage {
+    /// Readings of the page.
+    pub readings: Vec<FinalReading>,
+    /// Cursor of the next page, valid on every node of the network.
+    pub next: String,
+    /// Whether further readings can follow. A page with `more` can be empty.
+    pub more: bool,
+    /// Selected issuer; `None` for all issuers and for an unknown stream.
+    pub issuer: Option<String>,
+    /// The first 16 issuers of the stream, in the order of their first posts.
+    pub issuers: Vec<IssuerSummary>,
+    /// Number of issuers; 0 for an unknown stream.
+    pub issuer_count: u64,
+    /// Ledger time before which the node has no readings; `None` if the node has all history.
+    pub pruned_before: Option<u64>,
+}
+
+/// Decoded reading with its position in the ledger.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FinalReading {
+    /// Time, content and values.
+    #[serde(flatten)]
+    pub decoded: Decoded,
+    /// Stream name.
+    pub stream: String,
+    /// Address of the issuer.
+    pub issuer: String,
+    /// Transaction id.
+    #[serde(with = "text")]
+    pub id: TxId,
+    /// Body id.
+    #[serde(with = "text")]
+    pub body: BodyId,
+    /// Position of the transaction in the local order of the answering node.
+    pub cursor: Cursor,
+    /// Sequence of the body.
+    pub sequence: u64,
+    /// Index of the commit.
+    pub commit: u64,
+    /// Index of the transaction in the commit.
+    pub leaf: u32,
+    /// Ledger time of the commit.
+    pub committed: u64,
+}
+
+/// Stored readings of one issuer in one stream.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct IssuerSummary {
+    /// Address of the issuer.
+    pub issuer: String,
+    /// Number of readings.
+    pub readings: u64,
+    /// Time of the oldest reading.
+    pub first_time: u64,
+    /// Time of the newest reading.
+    pub last_time: u64,
+}
+
+/// Page of streams, sorted by name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StreamPage {
+    /// Streams of the page.
+    pub streams: Vec<StreamSummary>,
+    /// Cursor of the next page.
+    pub next: String,
+    /// Whether further streams can follow. A page with `more` can be empty.
+    pub more: bool,
+    /// Ledger time before which the node has no readings; `None` if the node has all history.
+    pub pruned_before: Option<u64>,
+}
+
+/// Stream with the figures of its default issuer.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StreamSummary {
+    /// Stream name.
+    pub name: String,
+    /// Default issuer: the account that posted to the stream first.
+    pub issuer: String,
+    /// Number of stored readings.
+    pub readings: u64,
+    /// Rate of the newest readings; `None` without two readings of different times.
+    pub per_minute: Option<f64>,
+    /// Newest reading.
+    pub last: Option<FinalReading>,
+    /// The first 16 issuers, in the order of their first posts.
+    pub issuers: Vec<IssuerSummary>,
+    /// Number of issuers.
+    pub issuer_count: u64,
+}

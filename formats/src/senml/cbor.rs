@@ -1,0 +1,67 @@
+//! SenML in CBOR (RFC 8428 section 6).
+//!
+//! Floats are converted to the shortest decimal that parses as the same value at their own width.
+//! So a single-precision 21.4 is stored as 21.4, not as 21.399999618530273. Half-precision values
+//! are converted to single precision first.
+
+use minicbor::{
+    Decoder,
+    data::{Tag, Type},
+};
+
+use super::{FieldValue, Record, SenmlError, invalid, label};
+use crate::{cbor::has_more, decimal::Decimal};
+
+pub(super) fn parse(payload: &[u8]) -> Result<Vec<Record>, SenmlError> {
+    let mut decoder = Decoder::new(payload);
+    let count = decoder.array()?;
+    let mut records = Vec::new();
+    while has_more(&mut decoder, count, records.len())? {
+        records.push(record(&mut decoder)?);
+    }
+    if decoder.position() != payload.len() {
+        return Err(invalid("bytes follow the pack"));
+    }
+    Ok(records)
+}
+
+fn record(decoder: &mut Decoder<'_>) -> Result<Record, SenmlError> {
+    let count = decoder.map()?;
+    let (mut record, mut read) = (Record::default(), 0);
+    while has_more(decoder, count, read)? {
+        read += 1;
+        let label = match decoder.datatype()? {
+            Type::String => label(decoder.str()?)?,
+            _ => Some(i64::from(decoder.i32()?)),
+        };
+        match label.filter(|label| (-6..=8).contains(label)) {
+            Some(label) => record.set(label, field_value(decoder)?)?,
+            None => decoder.skip()?,
+        }
+    }
+    Ok(record)
+}
+
+fn field_value(decoder: &mut Decoder<'_>) -> Result<FieldValue, SenmlError> {
+    let number = match decoder.datatype()? {
+        Type::String => return Ok(FieldValue::Text(decoder.str()?.to_owned())),
+        Type::Bytes => return Ok(FieldValue::Data(decoder.bytes()?.to_vec())),
+        Type::Bool => return Ok(FieldValue::Bool(decoder.bool()?)),
+        Type::F16 => Decimal::parse(&format!("{:e}", decoder.f16()?)),
+        Type::F32 => Decimal::parse(&format!("{:e}", decoder.f32()?)),
+        Type::F64 => Decimal::float(decoder.f64()?),
+        Type::Tag => fraction(decoder)?,
+        _ => Decimal::integer(decoder.int()?.into()),
+    };
+    let rule = "a number is finite and within 1e-400 to 1e400; leave out a record without a value";
+    number.map(FieldValue::Number).ok_or_else(|| invalid(rule))
+}
+
+/// Parses a decimal fraction (RFC 8949 section 3.4.4).
+fn fraction(decoder: &mut Decoder<'_>) -> Result<Option<Decimal>, SenmlError> {
+    if decoder.tag()? != Tag::new(4) || decoder.array()? != Some(2) {
+        return Err(invalid("a number is an integer, a float or a decimal fraction"));
+    }
+    let exponent = decoder.i32()?;
+    Ok(Decimal::new(decoder.int()?.into(), exponent))
+}
