@@ -10,6 +10,9 @@
 //! Left out on purpose: a limit on reconnects. Callers drop the stream to end it;
 //! [`NodeEvent::Cut`] reports each disconnect.
 
+mod connect;
+mod handover;
+
 use std::{collections::VecDeque, time::Duration};
 
 use futures_util::{Stream, stream};
@@ -17,6 +20,7 @@ use reqwest::Response;
 use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 
+use self::{connect::unreachable, handover::Handover};
 use super::{
     ClientError, Committed, Cursor, NodeClient, Reading,
     sse::{Parser, ServerEvent},
@@ -116,17 +120,22 @@ pub enum NodeEvent {
 
 impl NodeClient {
     /// Follows the events of the node. The stream ends after a permanent error, or if the first
-    /// connection fails.
+    /// connection fails for 5 s.
+    ///
+    /// A client with several addresses continues at another node without gaps or repeats, and
+    /// reports the change as [`NodeEvent::Cut`]. The cursor of the filter must be one of the
+    /// current node, and its stored readings are replayed by that node alone.
     pub fn events(
         &self,
         filter: EventFilter,
     ) -> impl Stream<Item = Result<NodeEvent, ClientError>> + Send + use<> {
-        let query = filter.query();
         let state = Follower {
-            node: self.clone(),
-            query,
-            last: filter.after.map(|cursor| cursor.to_string()),
-            kinds: filter.kinds,
+            nodes: self.clone(),
+            node: self.pin(),
+            filter,
+            last: None,
+            floor: None,
+            handover: self.can_fail_over().then(Handover::default),
             state: FollowerState::Begin,
             ready: VecDeque::new(),
             backoff: BACKOFF_MIN,
@@ -142,11 +151,16 @@ impl NodeClient {
 }
 
 struct Follower {
+    nodes: NodeClient,
+    /// The node at which `last` is valid.
     node: NodeClient,
-    query: Vec<(&'static str, String)>,
+    filter: EventFilter,
     /// Id of the last returned event.
     last: Option<String>,
-    kinds: EventKinds,
+    /// Commit after which `node` took over from another node.
+    floor: Option<u64>,
+    /// `None` without further nodes.
+    handover: Option<Handover>,
     state: FollowerState,
     /// Received events that were not returned yet.
     ready: VecDeque<ServerEvent>,
@@ -167,19 +181,22 @@ impl Follower {
         loop {
             while let Some(event) = self.ready.pop_front() {
                 match self.take(event) {
-                    Ok(Some(followed)) => return Some(Ok(followed)),
-                    Ok(None) => {}
+                    Ok(Some(followed)) if self.admit(&followed) => return Some(Ok(followed)),
+                    Ok(_) => {}
                     Err(error) => return Some(Err(error)),
                 }
             }
             let first = matches!(self.state, FollowerState::Begin);
             let step = match &mut self.state {
                 FollowerState::Ended => return None,
-                FollowerState::Begin => self.connect().await,
+                FollowerState::Begin => self.begin().await,
                 FollowerState::Paused => {
                     sleep(self.backoff).await;
                     self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
-                    self.connect().await
+                    match self.reconnect().await {
+                        Ok(Some(moved)) => return Some(Ok(moved)),
+                        result => result.map(drop),
+                    }
                 }
                 FollowerState::Open(response, parser) => {
                     let read = read(&self.node, response, parser, &mut self.ready).await;
@@ -197,23 +214,11 @@ impl Follower {
         }
     }
 
-    async fn connect(&mut self) -> Result<(), ClientError> {
-        if self.last.is_none() {
-            // Before the first event there is no id to resume from.
-            let status = self.node.status().await?;
-            let (position, commit) = (status.position, status.finality.committed);
-            let plain = self.kinds.is_default();
-            self.last =
-                Some(if plain { position.to_string() } else { format!("{position}.{commit}") });
-        }
-        let opened = self.node.open_events(&self.query, self.last.as_deref());
-        let Ok(response) = timeout(SILENCE_MAX, opened).await else {
-            let (url, reason) = (self.node.url().to_owned(), "timeout: no response".to_owned());
-            return Err(ClientError::Unreachable { url, reason });
-        };
-        let response = response?;
-        self.state = FollowerState::Open(Box::new(response), Parser::default());
-        Ok(())
+    /// Returns whether an event is new and requested.
+    fn admit(&mut self, event: &NodeEvent) -> bool {
+        let Some(handover) = &mut self.handover else { return true };
+        let is_requested = self.filter.kinds.certified || !matches!(event, NodeEvent::Certified(_));
+        handover.record(event) && is_requested
     }
 
     fn take(&mut self, event: ServerEvent) -> Result<Option<NodeEvent>, ClientError> {
@@ -277,7 +282,7 @@ async fn read(
     ready: &mut VecDeque<ServerEvent>,
 ) -> Result<(), ClientError> {
     let url = || node.url().to_owned();
-    let cut = |reason: &str| ClientError::Unreachable { url: url(), reason: reason.to_owned() };
+    let cut = |reason: &str| unreachable(node, reason);
     let Ok(chunk) = timeout(SILENCE_MAX, response.chunk()).await else {
         return Err(cut("timeout: no heartbeat"));
     };

@@ -6,17 +6,19 @@
 //! Left out on purpose: retries, which depend on the caller. See [`Poster`](super::Poster) and
 //! [`NodeClient::events`].
 
+mod access;
+mod failover;
 mod history;
 mod keys;
 mod market;
 mod streams;
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode, Url,
-    header::{ACCEPT, CONTENT_TYPE, DATE, RETRY_AFTER},
+    header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, DATE, HeaderMap, HeaderValue, RETRY_AFTER},
 };
 use serde::de::DeserializeOwned;
 use weft_core::{
@@ -27,10 +29,14 @@ use weft_core::{
     tx::SealedBody,
 };
 
+use self::failover::NodeList;
 use super::{
     Account, Authorities, ClientError, Commit, Cursor, LogLine, Page, Peer, Problem, Readiness,
-    Reading, Status, Submitted, SubmittedBodies, Tips, TxDetails, clock, transport::Transport,
+    Reading, Status, Submitted, SubmittedBodies, Tips, TxDetails, clock,
 };
+
+pub use access::{Access, Readers};
+pub use failover::DEFAULT_NODES;
 
 /// Timeout of a request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,32 +49,35 @@ const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 const OCTETS: &str = "application/octet-stream";
 
-/// HTTP client for one node. Clones share connections.
+/// HTTP client for one node, or for several with failover. Clones share connections.
 #[derive(Clone, Debug)]
 pub struct NodeClient {
-    base: Url,
-    http: Transport,
+    nodes: Arc<NodeList>,
+    /// Index of the only node that this clone uses.
+    pinned: Option<usize>,
+    authorization: Option<HeaderValue>,
 }
 
 impl NodeClient {
     /// Creates a client for the API at `url`, such as `http://127.0.0.1:14265` or
     /// `https://example.org/weft`. `HOST:PORT` means http. Connects with the first request.
+    ///
+    /// Several addresses of one network, separated by commas, are tried in order. Cursors are valid
+    /// at one node only, so [`Self::readings`] and [`Self::transactions`] stay with the node of
+    /// their first page.
     pub fn new(url: &str) -> Result<Self, ClientError> {
         Self::with_authorities(url, Authorities::default())
     }
 
     /// Creates a client that also trusts certificates of these authorities.
     pub fn with_authorities(url: &str, authorities: Authorities) -> Result<Self, ClientError> {
-        let wrong = |reason: String| ClientError::Url { url: url.to_owned(), reason };
-        let base = address(url).map_err(wrong)?;
-        let http = Transport::new(&base, authorities);
-        let http = http.map_err(|error| ClientError::transport(url, &error))?;
-        Ok(Self { base, http })
+        let nodes = Arc::new(NodeList::parse(url, &authorities)?);
+        Ok(Self { nodes, pinned: None, authorization: None })
     }
 
-    /// URL of the node.
+    /// URL of the current node.
     pub fn url(&self) -> &str {
-        self.base.as_str().trim_end_matches('/')
+        self.endpoint().base.as_str().trim_end_matches('/')
     }
 
     /// Returns tips, and the requirements of the network for new transactions.
@@ -110,10 +119,8 @@ impl NodeClient {
 
     /// Returns the encoded transaction.
     pub async fn transaction_bytes(&self, id: TxId) -> Result<Bytes, ClientError> {
-        let url = self.route(&["v1", "transactions", &id.to_string()], &[]);
-        let request = self.get(url).header(ACCEPT, OCTETS).timeout(ANSWER_TIMEOUT);
-        let response = self.accepted(self.answer(request).await?).await?;
-        self.read(response).await
+        let path = ["v1", "transactions", &id.to_string()];
+        self.fetch(|node| node.get(&path, &[]).header(ACCEPT, OCTETS)).await
     }
 
     /// Returns the state of the account at `address`.
@@ -123,10 +130,9 @@ impl NodeClient {
 
     /// Returns a body once it has an outcome or must be attached again, or after about 20 s.
     pub async fn settled(&self, id: BodyId) -> Result<TxDetails, ClientError> {
-        let url = self.route(&["v1", "bodies", &id.to_string()], &[("wait", "committed".into())]);
-        let response = self.answer(self.get(url).timeout(SUBMIT_TIMEOUT)).await?;
-        let response = self.accepted(response).await?;
-        self.parsed(&self.read(response).await?)
+        let path = ["v1", "bodies", &id.to_string()];
+        let query = [("wait", "committed".to_owned())];
+        self.parsed(&self.fetch(|node| node.get(&path, &query).timeout(SUBMIT_TIMEOUT)).await?)
     }
 
     /// Returns a commit with its transactions; the last commit if `index` is `None`.
@@ -138,9 +144,7 @@ impl NodeClient {
     /// Returns the genesis of the network. A caller that knows the genesis id can verify it without
     /// trusting the node.
     pub async fn genesis(&self) -> Result<Genesis, ClientError> {
-        let url = self.route(&["v1", "genesis"], &[]);
-        let response = self.answer(self.get(url).timeout(ANSWER_TIMEOUT)).await?;
-        let bytes = self.read(self.accepted(response).await?).await?;
+        let bytes = self.fetch(|node| node.get(&["v1", "genesis"], &[])).await?;
         Genesis::from_bytes(&bytes).map_err(|error| ClientError::NotANode {
             url: self.url().to_owned(),
             reason: format!("invalid genesis: {error}"),
@@ -150,10 +154,7 @@ impl NodeClient {
     /// Returns the encoded proof of a transaction or a body. Fails with status 404 until the commit
     /// is certified.
     pub async fn proof(&self, id: TxId) -> Result<Bytes, ClientError> {
-        let url = self.route(&["v1", "proofs", &id.to_string()], &[]);
-        let response = self.answer(self.get(url).timeout(ANSWER_TIMEOUT)).await?;
-        let response = self.accepted(response).await?;
-        self.read(response).await
+        self.fetch(|node| node.get(&["v1", "proofs", &id.to_string()], &[])).await
     }
 
     /// Returns at most `limit` (1 to 1,000) readings of `stream` after the cursor `after`, of one
@@ -173,10 +174,11 @@ impl NodeClient {
         let mut query = paging(after, limit);
         query.extend(issuer.map(|issuer| ("issuer", issuer.to_owned())));
         let named = [&[("stream", stream.to_owned())], &*query].concat();
-        let answer: Answer = match self.json(&["v1", "readings"], &named).await {
+        let node = self.pin_for_paging(after).await?;
+        let answer: Answer = match node.json(&["v1", "readings"], &named).await {
             // Nodes of older versions take the stream name only in the path.
             Err(ClientError::Refused(problem)) if problem.status == 404 => {
-                self.json(&["v1", "streams", stream, "readings"], &query).await?
+                node.json(&["v1", "streams", stream, "readings"], &query).await?
             }
             answer => answer?,
         };
@@ -196,7 +198,8 @@ impl NodeClient {
             next: Cursor,
         }
         let query = paging(after, limit);
-        let answer: Answer = self.json(&["v1", "transactions"], &query).await?;
+        let node = self.pin_for_paging(after).await?;
+        let answer: Answer = node.json(&["v1", "transactions"], &query).await?;
         Ok(Page { items: answer.transactions, next: answer.next })
     }
 
@@ -217,9 +220,7 @@ impl NodeClient {
 
     /// Returns the metrics in OpenMetrics format.
     pub async fn metrics(&self) -> Result<String, ClientError> {
-        let request = self.get(self.route(&["metrics"], &[])).timeout(ANSWER_TIMEOUT);
-        let response = self.accepted(self.answer(request).await?).await?;
-        let text = String::from_utf8(self.read(response).await?.into());
+        let text = String::from_utf8(self.fetch(|node| node.get(&["metrics"], &[])).await?.into());
         text.map_err(|error| ClientError::NotANode {
             url: self.url().to_owned(),
             reason: error.to_string(),
@@ -228,8 +229,7 @@ impl NodeClient {
 
     /// Returns the readiness of the node, with the result of each check.
     pub async fn readiness(&self) -> Result<Readiness, ClientError> {
-        let request = self.get(self.route(&["readyz"], &[])).timeout(ANSWER_TIMEOUT);
-        let response = self.answer(request).await?;
+        let response = self.probe("readyz").await?;
         // A node that is not ready answers with status 503 and a normal body.
         let response = match response.status() {
             StatusCode::SERVICE_UNAVAILABLE => response,
@@ -241,20 +241,19 @@ impl NodeClient {
     /// Returns the clock of the node's machine, rounded down to seconds; `None` if the response has
     /// no date.
     pub async fn clock(&self) -> Result<Option<Time>, ClientError> {
-        let request = self.get(self.route(&["healthz"], &[])).timeout(ANSWER_TIMEOUT);
-        let response = self.answer(request).await?;
+        let response = self.probe("healthz").await?;
         let date = response.headers().get(DATE).and_then(|date| date.to_str().ok());
         let date = date.and_then(|date| httpdate::parse_http_date(date).ok());
         Ok(date.map(clock::to_time))
     }
 
-    /// Opens an event stream. There is no timeout, because the stream does not end.
+    /// Opens an event stream at a pinned node. The stream does not end, so it has no timeout.
     pub(super) async fn open_events(
         &self,
         query: &[(&'static str, String)],
         last: Option<&str>,
     ) -> Result<Response, ClientError> {
-        let mut request = self.get(self.route(&["v1", "events"], query));
+        let mut request = self.request(Method::GET, self.route(&["v1", "events"], query));
         request = request.header(ACCEPT, "text/event-stream");
         if let Some(last) = last {
             request = request.header("last-event-id", last);
@@ -267,11 +266,12 @@ impl NodeClient {
         path: &[&str],
         bytes: Vec<u8>,
     ) -> Result<T, ClientError> {
-        let url = self.route(path, &[]);
-        let request = self.http.request(Method::POST, url).header(CONTENT_TYPE, OCTETS).body(bytes);
-        let response = self.answer(request.timeout(SUBMIT_TIMEOUT)).await?;
-        let response = self.accepted(response).await?;
-        self.parsed(&self.read(response).await?)
+        let bytes = Bytes::from(bytes);
+        let answer = self.fetch(|node| {
+            let request = node.request(Method::POST, node.route(path, &[]));
+            request.header(CONTENT_TYPE, OCTETS).body(bytes.clone()).timeout(SUBMIT_TIMEOUT)
+        });
+        self.parsed(&answer.await?)
     }
 
     async fn json<T: DeserializeOwned>(
@@ -279,14 +279,12 @@ impl NodeClient {
         path: &[&str],
         query: &[(&'static str, String)],
     ) -> Result<T, ClientError> {
-        let request = self.get(self.route(path, query)).timeout(ANSWER_TIMEOUT);
-        let response = self.accepted(self.answer(request).await?).await?;
-        self.parsed(&self.read(response).await?)
+        self.parsed(&self.fetch(|node| node.get(path, query)).await?)
     }
 
     /// Escapes each path segment, because a stream may be called `a/b` or `50 %`.
     fn route(&self, path: &[&str], query: &[(&'static str, String)]) -> Url {
-        let mut url = self.base.clone();
+        let mut url = self.endpoint().base.clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(path);
         }
@@ -296,12 +294,32 @@ impl NodeClient {
         url
     }
 
-    fn get(&self, url: Url) -> RequestBuilder {
-        self.http.request(Method::GET, url)
+    fn get(&self, path: &[&str], query: &[(&'static str, String)]) -> RequestBuilder {
+        self.request(Method::GET, self.route(path, query)).timeout(ANSWER_TIMEOUT)
+    }
+
+    fn request(&self, method: Method, url: Url) -> RequestBuilder {
+        let token = self.authorization.clone().map(|value| (AUTHORIZATION, value));
+        self.endpoint().http.request(method, url).headers(HeaderMap::from_iter(token))
+    }
+
+    /// Returns the body of a successful response of the first available node.
+    async fn fetch(&self, request: impl Fn(&Self) -> RequestBuilder) -> Result<Bytes, ClientError> {
+        let request = &request;
+        self.fail_over(|node| async move { node.exchange(request(&node)).await }).await
+    }
+
+    /// Returns the response of the first reachable node, with any status.
+    async fn probe(&self, path: &str) -> Result<Response, ClientError> {
+        self.fail_over(|node| async move { node.answer(node.get(&[path], &[])).await }).await
+    }
+
+    async fn exchange(&self, request: RequestBuilder) -> Result<Bytes, ClientError> {
+        self.read(self.accepted(self.answer(request).await?).await?).await
     }
 
     async fn answer(&self, request: RequestBuilder) -> Result<Response, ClientError> {
-        self.http.send(request, self.url()).await
+        self.endpoint().http.send(request, self.url()).await
     }
 
     async fn accepted(&self, response: Response) -> Result<Response, ClientError> {
@@ -340,25 +358,6 @@ impl NodeClient {
     }
 }
 
-/// Parses the URL of an API. Removes query and fragment, which a browser's address bar adds.
-fn address(text: &str) -> Result<Url, String> {
-    let is_http = |url: &Url| matches!(url.scheme(), "http" | "https");
-    let mut url = match Url::parse(text) {
-        Ok(url) if is_http(&url) => url,
-        Ok(url) if text.contains("://") => {
-            return Err(format!("unsupported scheme {:?}: use http or https", url.scheme()));
-        }
-        Err(error) if text.contains("://") => return Err(error.to_string()),
-        _ if !text.contains(':') => {
-            return Err("the scheme http:// and the port are missing".to_owned());
-        }
-        _ => Url::parse(&format!("http://{}", text.trim())).map_err(|error| error.to_string())?,
-    };
-    url.set_query(None);
-    url.set_fragment(None);
-    Ok(url)
-}
-
 fn paging(after: Cursor, limit: u16) -> Vec<(&'static str, String)> {
     vec![("after", after.to_string()), ("limit", limit.to_string())]
 }
@@ -379,22 +378,5 @@ mod tests {
         let query = [("stream", "a&b".to_owned())];
         let url = NodeClient::new("http://host/base").unwrap().route(&["v1", "tips"], &query);
         assert_eq!(url.as_str(), "http://host/base/v1/tips?stream=a%26b");
-    }
-
-    #[test]
-    fn common_spellings_of_addresses_are_accepted() {
-        for (text, url) in [
-            ("127.0.0.1:14265", "http://127.0.0.1:14265"),
-            ("localhost:1", "http://localhost:1"),
-            (" HTTP://Node:80/ ", "http://node"),
-            ("http://127.0.0.1:1/?x=1#/stream/a", "http://127.0.0.1:1"),
-            ("https://example.org/weft/", "https://example.org/weft"),
-        ] {
-            assert_eq!(address(text).unwrap().as_str().trim_end_matches('/'), url, "{text:?}");
-        }
-        for text in ["", "node", "ftp://host", "http://", "https://:1", "a b", "mailto:x", "host:x"]
-        {
-            assert!(matches!(NodeClient::new(text), Err(ClientError::Url { .. })), "{text:?}");
-        }
     }
 }

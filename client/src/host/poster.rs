@@ -13,7 +13,9 @@
 //! instead.
 
 mod finish;
+mod parents;
 mod seal;
+mod sent;
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -27,20 +29,14 @@ use weft_core::{
     digest::{BodyId, GenesisId, TxId},
     keys::{KeyError, Sign},
     time::Time,
-    tx::{ContentType, NetworkId, SealedBody, choose_parents},
+    tx::{ContentType, NetworkId, SealedBody},
     units::Sequence,
 };
 
-use super::{
-    ClientError, Cursor, NodeClient, Submitted, Tips, attach_on_all_cores, machine_time,
-    work::random_number,
-};
-use crate::{AttachPoint, Builder, Draft, DraftError};
+use super::{ClientError, Cursor, NodeClient, Submitted, Tips, attach_on_all_cores, machine_time};
+use crate::{Builder, Draft, DraftError};
 
 pub use finish::FinalOutcome;
-
-/// Time for which received tips are reused, so that bursts of readings need one request.
-const TIPS_FRESH: Duration = Duration::from_millis(200);
 
 /// Time for which `unknown_key` is retried: the registration may reach this node through another.
 const KEY_PATIENCE: Duration = Duration::from_secs(3);
@@ -147,6 +143,7 @@ pub struct Poster {
     tips: Mutex<Option<(Instant, Tips)>>,
     /// Transaction that registers the account, until it is ordered.
     root: Mutex<Option<TxId>>,
+    sent: sent::SentBodies,
 }
 
 struct Count {
@@ -189,6 +186,7 @@ impl Poster {
             count: sync::Mutex::new(Count { next: Sequence(account.next), registration: None }),
             tips: Mutex::new(Some((Instant::now(), tips))),
             root: Mutex::new(None),
+            sent: sent::SentBodies::default(),
             node,
             key,
             attach,
@@ -288,7 +286,10 @@ impl Poster {
         loop {
             tries += 1;
             let error = match self.send_once(sealed, &mut attached).await {
-                Ok(submitted) => return Ok(posted(submitted, sealed)),
+                Ok(submitted) => {
+                    self.sent.insert(submitted.body, sealed);
+                    return Ok(posted(submitted, sealed));
+                }
                 Err(error) => error,
             };
             let code = error.problem().map_or("", |problem| problem.code.as_str());
@@ -347,44 +348,6 @@ impl Poster {
         let sealed = spawn_blocking(move || draft.seal(&*key)).await;
         Ok(sealed.unwrap_or(Err(KeyError::Signing { scheme }.into()))?)
     }
-
-    /// Returns an attachment point whose tips no other transaction of this poster uses, if
-    /// possible.
-    async fn attach_point(&self) -> Result<AttachPoint, ClientError> {
-        let kept = self.tips.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let fresh = kept.filter(|(at, kept)| at.elapsed() < TIPS_FRESH && kept.tips.len() >= 2);
-        let (at, mut tips) = match fresh {
-            Some(fresh) => fresh,
-            None => (Instant::now(), self.node.tips().await?),
-        };
-        // The node returns tips in random order.
-        let pair = tips.tips.split_off(tips.tips.len().saturating_sub(2));
-        let parents = choose_parents(&pair, [random_number(), random_number()]);
-        let parents = below_root(self.root().await, parents);
-        let point = AttachPoint { parents, anchor: tips.anchor, work_bits: tips.work_bits };
-        *self.tips.lock().unwrap_or_else(PoisonError::into_inner) = Some((at, tips));
-        Ok(point)
-    }
-
-    /// Returns the transaction that registers the account, until it is ordered.
-    async fn root(&self) -> Option<TxId> {
-        let root = (*self.root.lock().unwrap_or_else(PoisonError::into_inner))?;
-        let is_ordered = self.node.transaction(root).await.is_ok_and(|tx| tx.fate.commit.is_some());
-        if is_ordered {
-            *self.root.lock().unwrap_or_else(PoisonError::into_inner) = None;
-        }
-        (!is_ordered).then_some(root)
-    }
-
-    fn forget_tips(&self) {
-        *self.tips.lock().unwrap_or_else(PoisonError::into_inner) = None;
-    }
-}
-
-/// Replaces one parent by `root`, if there is one.
-fn below_root(root: Option<TxId>, parents: [TxId; 2]) -> [TxId; 2] {
-    let [first, second] = parents;
-    root.map_or(parents, |root| [root, if first == root { second } else { first }])
 }
 
 fn posted(submitted: Submitted, sealed: &SealedBody) -> Posted {

@@ -17,7 +17,7 @@ fn attached(cursor: u64) -> String {
     format!("event: attached\nid: {cursor}\ndata: {data}\n\n")
 }
 
-fn status(position: u64) -> Reply {
+pub(crate) fn status(position: u64) -> Reply {
     Reply::Json(
         200,
         json!({ "node": "n", "version": "0", "network": "abcdef01", "genesis": "ab".repeat(32),
@@ -111,6 +111,7 @@ async fn a_refusal_or_a_failed_first_connection_ends_the_stream() {
     assert!(events.next().await.is_none());
 
     let node = ScriptedNode::start(|_, _| Reply::Close).await;
+    tokio::time::pause();
     let mut events = Box::pin(node.client.events(EventFilter::default()));
     assert!(matches!(events.next().await, Some(Err(ClientError::Unreachable { .. }))));
     assert!(events.next().await.is_none());
@@ -133,4 +134,16 @@ async fn a_connection_without_a_response_times_out() {
         }
         other => panic!("no timeout: {other:?}"),
     }
+}
+
+#[tokio::test]
+async fn the_first_connection_waits_for_a_starting_node() {
+    let node = ScriptedNode::start(|request, before| match (request.route().as_str(), before) {
+        (_, 0) => Reply::Close,
+        ("GET /v1/events", _) => Reply::Events(attached(4)),
+        _ => status(3),
+    })
+    .await;
+    let mut events = Box::pin(node.client.events(EventFilter::default()));
+    assert!(matches!(events.next().await, Some(Ok(NodeEvent::Reading(_)))));
 }

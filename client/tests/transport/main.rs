@@ -9,6 +9,7 @@
 )]
 
 mod events;
+mod failover;
 mod posts;
 mod redirects;
 mod scripted;

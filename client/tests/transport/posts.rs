@@ -24,7 +24,7 @@ use crate::scripted::{Reply, Request, ScriptedNode};
 
 const TIP: [u8; 3] = [0x11, 0x22, 0x33];
 
-fn tips(tips: &[u8]) -> Reply {
+pub(crate) fn tips(tips: &[u8]) -> Reply {
     let tips: Vec<String> = tips.iter().map(|byte| TxId([*byte; 32]).to_string()).collect();
     let genesis = "abcdef01".repeat(8);
     Reply::Json(
@@ -34,11 +34,11 @@ fn tips(tips: &[u8]) -> Reply {
     )
 }
 
-fn account(next: u64) -> Reply {
+pub(crate) fn account(next: u64) -> Reply {
     Reply::Json(200, json!({ "address": "tweft1x", "next": next, "registered": next > 0 }))
 }
 
-fn stored(request: &Request) -> Reply {
+pub(crate) fn stored(request: &Request) -> Reply {
     let (id, body) = if request.target.ends_with("bodies") {
         (TxId([7; 32]), request.sealed_body().body.id())
     } else {
@@ -47,7 +47,7 @@ fn stored(request: &Request) -> Reply {
     Reply::Json(201, json!({ "id": id.to_string(), "body": body.to_string(), "position": "5" }))
 }
 
-fn problem(status: u16, code: &str, retry_after_ms: u64) -> Reply {
+pub(crate) fn problem(status: u16, code: &str, retry_after_ms: u64) -> Reply {
     let detail = format!("{code} happened; do something");
     Reply::Json(
         status,
@@ -61,7 +61,7 @@ async fn poster(node: &ScriptedNode, attach: Attach) -> Poster {
     Poster::open(node.client.clone(), key, attach).await.unwrap()
 }
 
-fn reading() -> NewReading {
+pub(crate) fn reading() -> NewReading {
     NewReading::text("hall", "21.4")
 }
 
@@ -278,7 +278,7 @@ async fn another_server_and_an_unreachable_one_give_different_errors() {
     assert!(matches!(error, ClientError::Unreachable { .. }) && error.is_transient(), "{error}");
 }
 
-fn described(route: &str, fate: &serde_json::Value) -> Reply {
+pub(crate) fn described(route: &str, fate: &serde_json::Value) -> Reply {
     let id = route.rsplit('/').next().unwrap();
     let zero = "00".repeat(32);
     let content = json!({ "kind": "data", "stream": "hall", "content_type": 0 });

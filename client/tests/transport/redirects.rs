@@ -34,3 +34,15 @@ async fn a_redirect_loop_ends_with_an_error() {
     assert!(error.to_string().contains("redirects"), "{error}");
     assert!(node.all_requests().len() < 10);
 }
+
+#[tokio::test]
+async fn a_token_reaches_no_other_origin_and_no_debug_output() {
+    let other = ScriptedNode::start(|_, _| submitted()).await;
+    let target = other.client.url().to_owned();
+    let node = ScriptedNode::start(move |_, _| Reply::Redirect(307, target.clone())).await;
+    let client = node.client.clone().with_token("ann.c0ffee\n");
+    client.submit_transaction(vec![1]).await.unwrap();
+    let header = |node: &ScriptedNode| node.all_requests().pop().unwrap().authorization;
+    assert_eq!((header(&node).as_deref(), header(&other)), (Some("Bearer ann.c0ffee"), None));
+    assert!(!format!("{client:?}").contains("c0ffee"));
+}

@@ -20,6 +20,7 @@ pub(crate) struct Request {
     /// Path with query.
     pub(crate) target: String,
     pub(crate) last_event_id: Option<String>,
+    pub(crate) authorization: Option<String>,
     pub(crate) body: Vec<u8>,
 }
 
@@ -101,7 +102,7 @@ async fn serve(
     let (Some(method), Some(target)) = (words.next(), words.next()) else {
         return;
     };
-    let (mut length, mut last_event_id) = (0, None);
+    let (mut length, mut last_event_id, mut authorization) = (0, None, None);
     loop {
         let mut header = String::new();
         socket.read_line(&mut header).await.unwrap();
@@ -111,12 +112,13 @@ async fn serve(
         match name.to_lowercase().as_str() {
             "content-length" => length = value.parse().unwrap(),
             "last-event-id" => last_event_id = Some(value.to_owned()),
+            "authorization" => authorization = Some(value.to_owned()),
             _ => {}
         }
     }
     let mut body = vec![0; length];
     socket.read_exact(&mut body).await.unwrap();
-    let request = Request { method, target, last_event_id, body };
+    let request = Request { method, target, last_event_id, authorization, body };
     let before = {
         let mut log = log.lock().unwrap();
         log.push(request.clone());

@@ -3,7 +3,7 @@
 use serde::{Deserialize, de::IgnoredAny};
 use weft_core::time::Time;
 
-use super::{ANSWER_TIMEOUT, NodeClient};
+use super::NodeClient;
 use crate::host::{
     ClientError, Problem, StreamPage, StreamPattern, TimePage, TimeQuery,
     time_text::{self, TimeZone},
@@ -47,9 +47,8 @@ impl NodeClient {
             ("after", query.after.clone()),
             ("limit", query.limit.map(|limit| limit.to_string())),
         ]);
-        let request = self.get(self.route(&["v1", "readings"], &query)).timeout(ANSWER_TIMEOUT);
-        let response = self.accepted(self.answer(request).await?).await;
-        let body = self.read(response.map_err(|error| self.explain_404(error))?).await?;
+        let body = self.fetch(|node| node.get(&["v1", "readings"], &query)).await;
+        let body = body.map_err(|error| self.explain_404(error))?;
         self.parsed(&body).map_err(|error| match self.parsed(&body) {
             Ok(Probe { more: None }) => self.without_index(),
             _ => error,

@@ -43,7 +43,10 @@ impl Poster {
             let patience = left.min(ORDER_PATIENCE);
             let known = match timeout(patience, self.node.settled(body)).await {
                 Ok(Ok(known)) => known,
-                Ok(Err(error)) if !error.is_transient() => return Err(error),
+                Ok(Err(error)) if !error.is_transient() => {
+                    self.resend_after_failover(body, error).await?;
+                    continue;
+                }
                 Ok(Err(_)) => {
                     sleep(Duration::from_millis(200).min(left)).await;
                     continue;
@@ -52,7 +55,10 @@ impl Poster {
                 Err(_) => match self.node.body(body).await {
                     Ok(known) => known,
                     Err(error) if error.is_transient() => continue,
-                    Err(error) => return Err(error),
+                    Err(error) => {
+                        self.resend_after_failover(body, error).await?;
+                        continue;
+                    }
                 },
             };
             if known.fate.is_settled() {
@@ -64,21 +70,56 @@ impl Poster {
             let is_needed = known.fate.needs_attachment() && !again;
             if is_needed || attached.elapsed() >= ORDER_PATIENCE {
                 (attached, again) = (Instant::now(), true);
-                self.attach_again(known.id).await?;
+                self.attach_again(known.id, body).await?;
             }
         }
     }
 
+    /// Sends a body again that the next node has not received. Returns any other `error`.
+    async fn resend_after_failover(
+        &self,
+        body: BodyId,
+        error: ClientError,
+    ) -> Result<(), ClientError> {
+        let is_missing = self.node.can_fail_over() && status(&error) == Some(404);
+        let Some(sealed) = self.sent.find(body).filter(|_| is_missing) else { return Err(error) };
+        // A pruned body may have taken effect; sent again, it would get the outcome `seq_used`.
+        if error.problem().is_some_and(|problem| problem.code == "pruned")
+            && self.node.account(&self.address()).await?.ledger.consumed > sealed.body.sequence.0
+        {
+            return Err(error);
+        }
+        self.send_again(&sealed).await
+    }
+
     /// Attaches the body of a transaction again, here or at the node.
-    async fn attach_again(&self, id: TxId) -> Result<(), ClientError> {
-        let bytes = self.node.transaction_bytes(id).await?;
+    async fn attach_again(&self, id: TxId, body: BodyId) -> Result<(), ClientError> {
+        let bytes = match self.node.transaction_bytes(id).await {
+            // Without the body, the caller waits: the node attaches stale bodies itself.
+            Err(error) if matches!(status(&error), Some(401 | 403)) => {
+                let Some(sealed) = self.sent.find(body) else { return Ok(()) };
+                return self.send_again(&sealed).await;
+            }
+            Err(error) if status(&error) == Some(404) => {
+                return self.send_again(&self.sent.find(body).ok_or(error)?).await;
+            }
+            bytes => bytes?,
+        };
         let tx = Transaction::from_bytes(&bytes).map_err(|error| ClientError::NotANode {
             url: self.node.url().to_owned(),
             reason: error.to_string(),
         })?;
+        self.send_again(&SealedBody { body: tx.body, seal: tx.seal }).await
+    }
+
+    async fn send_again(&self, sealed: &SealedBody) -> Result<(), ClientError> {
         self.forget_tips();
         // `send` also succeeds if the body already has enough attachments: one of them is
         // sufficient.
-        self.send(&SealedBody { body: tx.body, seal: tx.seal }).await.map(drop)
+        self.send(sealed).await.map(drop)
     }
+}
+
+fn status(error: &ClientError) -> Option<u16> {
+    error.problem().map(|problem| problem.status)
 }
