@@ -27,8 +27,8 @@ use weft_storage::{FjallStore, Opened, Store};
 
 use crate::{
     api::{
-        self, Api, body_locks::BodyLocks, listen::Listeners, proof_of_work::WorkPool,
-        purchases::Purchases, quota::Quota, serve::ConnectionLimits,
+        self, Api, access::Authenticator, body_locks::BodyLocks, listen::Listeners,
+        proof_of_work::WorkPool, purchases::Purchases, quota::Quota, serve::ConnectionLimits,
     },
     clock::Clock,
     node::StartError,
@@ -69,6 +69,7 @@ pub(crate) struct Components {
     pub(crate) net: Arc<Net>,
     pub(crate) events: Events,
     pub(crate) api: Listeners,
+    pub(crate) authenticator: Authenticator,
 }
 
 impl Components {
@@ -83,6 +84,7 @@ impl Components {
         let id = identity.node_id();
         let api = Listeners::open(&config).await?;
         let (store, lost) = open_store(&config).await?;
+        let authenticator = Authenticator::open(&config)?;
         let hello = Hello {
             genesis: genesis.id(),
             parameters: genesis.parameter_hash(),
@@ -91,7 +93,7 @@ impl Components {
         let (net, events) = Net::open(net_config(&config).await, identity, hello).await?;
         let p2p = net.local_addr()?;
         let net = Arc::new(net);
-        Ok(Self { id, p2p, config, genesis, key, store, lost, net, events, api })
+        Ok(Self { id, p2p, config, genesis, key, store, lost, net, events, api, authenticator })
     }
 
     /// Starts the threads, the API and the supervisor.
@@ -222,7 +224,7 @@ impl Components {
         stopping: &StopSignal,
         cause: watch::Receiver<Option<StopCause>>,
     ) -> Result<Arc<Api>, StartError> {
-        let config = self.config.api.clone();
+        let (config, token) = (self.config.api.clone(), self.authenticator.internal.clone());
         Ok(Arc::new(Api {
             own: self.id,
             genesis: self.genesis.clone(),
@@ -242,7 +244,8 @@ impl Components {
             body_locks: BodyLocks::default(),
             registrations: Recent::new(REGISTRATIONS_MAX),
             subscribers: Arc::new(Semaphore::new(config.subscribers_max)),
-            purchases: Purchases::open(&self.config, self.api.plain, stopping.clone())?,
+            authenticator: self.authenticator.clone(),
+            purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
             stopping: stopping.clone(),
             cause,
             config,

@@ -34,7 +34,7 @@ pub use ops::{
     genesis_file,
     health::StopCause,
     key_file::{self, Seed},
-    logging,
+    logging, tokens,
 };
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
 

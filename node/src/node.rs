@@ -18,6 +18,7 @@ use crate::{
     },
     pipeline::submit::Submitter,
     stop::StopSender,
+    tokens::ReaderToken,
 };
 
 /// Reason why a node does not start. The operator can fix it.
@@ -82,6 +83,7 @@ pub struct Node {
     p2p: SocketAddr,
     net: Arc<Net>,
     submitter: Submitter,
+    token: ReaderToken,
     stop: StopSender,
     cause: watch::Receiver<Option<StopCause>>,
     supervisor: Option<JoinHandle<()>>,
@@ -129,12 +131,13 @@ impl Node {
         let parts = Components::open(config, genesis, seed).await?;
         let (id, p2p, net) = (parts.id, parts.p2p, parts.net.clone());
         let (api, api_tls) = (parts.api.plain, parts.api.secure);
+        let token = parts.authenticator.internal.clone();
         let (stop, stopping) = StopSender::new();
         let (told, cause) = watch::channel(None);
         let (supervisor, submitter) = parts.run(clock, stopping, told).await?;
         tracing::info!(node.id = %id, api = %api, p2p = %p2p, "node started");
         let supervisor = Some(supervisor);
-        Ok(Self { id, api, api_tls, p2p, net, submitter, stop, cause, supervisor })
+        Ok(Self { id, api, api_tls, p2p, net, submitter, token, stop, cause, supervisor })
     }
 
     /// The id of the node.
@@ -150,6 +153,11 @@ impl Node {
     /// The address of the HTTPS API, if a certificate is configured.
     pub const fn api_tls_addr(&self) -> Option<SocketAddr> {
         self.api_tls
+    }
+
+    /// A reader token for all content, for clients in this process. Valid until the node stops.
+    pub fn reader_token(&self) -> &str {
+        self.token.as_str()
     }
 
     /// The address for other nodes.

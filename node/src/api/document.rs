@@ -27,6 +27,7 @@ const ANYWHERE: [StatusCode; 2] = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::
 
 /// Completes the document of the macros and encodes it as JSON.
 pub(super) fn complete(mut openapi: OpenApi) -> Vec<u8> {
+    super::access::openapi::describe(&mut openapi);
     for (path, item) in &mut openapi.paths.paths {
         for operation in [&mut item.get, &mut item.post].into_iter().flatten() {
             responses(operation);
@@ -80,7 +81,7 @@ fn responses(operation: &mut Operation) {
     }
 }
 
-fn problem() -> Response {
+pub(super) fn problem() -> Response {
     let content = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem"))).build();
     ResponseBuilder::new().content(PROBLEM, content).build()
 }
@@ -94,7 +95,9 @@ fn meaning(status: &str) -> &'static str {
     match status {
         "200" => "Success",
         "400" => "Invalid parameter",
+        "401" => "Reader token missing, unknown or expired",
         "402" => "Payment required",
+        "403" => "The reader token does not open this content",
         "404" => "Not found at this node",
         "503" => "Overloaded, syncing, stopping, or the store failed",
         "504" => "Timeout",
@@ -115,9 +118,10 @@ fn restrict(path: &str, parameter: &mut Parameter) {
         }
         ("after", "/v1/market/offers") => text("^(0|[0-9a-f]{128})$"),
         ("after", "/v1/accounts/{address}/channels") => text("^(0|[0-9a-f]{64})$"),
-        ("after", "/v1/events") | ("Last-Event-ID", _) => {
-            text(r"^[0-9]{1,19}(\.[0-9]{1,19}(\.[0-9]{1,9})?)?$")
+        ("after", "/v1/events") => {
+            text(r"^(@[0-9]{1,19}|[0-9]{1,19}(\.[0-9]{1,19}(\.[0-9]{1,9})?)?)$")
         }
+        ("Last-Event-ID", _) => text(r"^[0-9]{1,19}(\.[0-9]{1,19}(\.[0-9]{1,9})?)?$"),
         ("after", _) => text("^[0-9]{1,19}$"),
         _ => return,
     };

@@ -12,10 +12,12 @@
 #![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
 
 mod subscriber;
+mod takeover;
 
 use std::{collections::VecDeque, convert::Infallible, time::Duration};
 
 use axum::{
+    Extension,
     extract::State,
     http::{HeaderMap, StatusCode},
     response::{
@@ -33,7 +35,7 @@ use weft_core::{
     commit::Leaf,
     digest::StreamId,
     time::Time,
-    tx::SealedBody,
+    tx::{Body, SealedBody},
     units::CommitIndex,
 };
 use weft_storage::Store;
@@ -41,6 +43,7 @@ use weft_storage::Store;
 use self::subscriber::{Phase, Subscriber};
 use super::{
     SharedApi,
+    access::Reader,
     params::{Cursor, Params, stream_name},
     problem::{ApiResult, Problem},
     resume::{CommitProgress, Resume},
@@ -66,7 +69,8 @@ struct EventParams {
     /// `attached`.
     kinds: Option<String>,
     /// Id of the last received event; missing for new events only. The header `Last-Event-ID` takes
-    /// precedence.
+    /// precedence. `@COMMIT` continues the stream of another node after its last `certified` event:
+    /// with all readings that this commit has not ordered, some of which the client may know.
     after: Option<String>,
 }
 
@@ -117,7 +121,8 @@ enum EventData {
 /// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of
 /// any kind with its commit and outcome. `certified`, with `{"commit": N}`: a quorum signed commit
 /// N and thereby all earlier ones; some N are skipped. `lagged`, with `{"resume": ID}`: sent before
-/// a slow client is disconnected.
+/// a slow client is disconnected. A reader token restricts `attached` and `committed` to the
+/// readings of its streams.
 ///
 /// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
 /// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
@@ -133,19 +138,28 @@ enum EventData {
 )]
 async fn events(
     State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
     Params(query): Params<EventParams>,
     headers: HeaderMap,
 ) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
     let stream = query.stream.as_deref().map(stream_name).transpose()?;
+    stream.iter().try_for_each(|name| reader.require_stream(name.as_str()))?;
     let filter = Filter {
+        reader,
         stream: stream.map(|name| name.id()),
         issuer: query.issuer.map(|text| api.address(&text)).transpose()?,
     };
     let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());
-    let after = last.or(query.after.as_deref()).map(str::parse::<Resume>).transpose()?;
+    let floor = query.after.as_deref().and_then(takeover::parse);
+    let after = last.or(query.after.as_deref().filter(|_| floor.is_none()));
+    let after = after.map(str::parse::<Resume>).transpose()?;
     let slot = api.subscribers.clone().try_acquire_owned();
     let slot = slot.map_err(|_| Problem::busy("too many open event streams"))?;
+    let after = match (after, floor) {
+        (None, Some(floor)) => Some(takeover::resume(&api, floor).await?),
+        _ => after,
+    };
     // Subscribe first: transactions attached from here on are not missed.
     let live = api.feed.subscribe();
     let reached = api.feed.progress();
@@ -176,6 +190,7 @@ async fn events(
         ready: VecDeque::new(),
         api,
         filter,
+        floor,
         kinds,
         live,
         reached,
@@ -226,8 +241,9 @@ impl Kinds {
 }
 
 /// Filter of readings.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Filter {
+    reader: Reader,
     stream: Option<StreamId>,
     issuer: Option<Address>,
 }
@@ -235,15 +251,23 @@ struct Filter {
 impl Filter {
     /// Returns `None` if a leaf is filtered out, and its body if the filter had to read the body.
     fn pass(&self, store: &dyn Store, leaf: &Leaf) -> Option<Option<SealedBody>> {
-        if self.stream.is_none() && self.issuer.is_none() {
+        if self.stream.is_none() && self.issuer.is_none() && self.reader.reads_all() {
             return Some(None);
         }
         let sealed = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?;
-        let of_stream =
-            |stream| sealed.body.payload.reading().is_some_and(|data| data.stream.id() == stream);
-        let wanted = self.stream.is_none_or(of_stream)
-            && self.issuer.is_none_or(|issuer| issuer == sealed.body.issuer);
-        wanted.then_some(Some(sealed))
+        self.matches(&sealed.body).then_some(Some(sealed))
+    }
+
+    /// Whether the subscriber has requested a body and may read it.
+    fn matches(&self, body: &Body) -> bool {
+        let is_selected = match body.payload.reading() {
+            Some(data) => {
+                self.stream.is_none_or(|stream| stream == data.stream.id())
+                    && self.reader.reads(data.stream.as_str())
+            }
+            None => self.stream.is_none() && self.reader.reads_all(),
+        };
+        is_selected && self.issuer.is_none_or(|issuer| issuer == body.issuer)
     }
 }
 

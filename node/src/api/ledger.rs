@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::State,
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
@@ -23,6 +23,7 @@ use weft_storage::Store;
 
 use super::{
     Api, SharedApi,
+    access::Reader,
     params::Segment,
     problem::{ApiResult, Problem},
     tx_status::{AsOf, OutcomeView, consumer},
@@ -140,14 +141,21 @@ struct LeafView {
     outcome: OutcomeView,
 }
 
-/// Returns the last commit.
+/// Returns the last commit. At a node with reader tokens, `leaves` is empty unless the token opens
+/// all content.
 #[utoipa::path(
     get, path = "/v1/commits/latest", tag = "ledger",
     responses((status = 200, body = Commit), (status = 404, body = Problem))
 )]
-async fn latest_commit(State(api): State<SharedApi>) -> ApiResult<Json<Commit>> {
-    let last = api.committed();
-    api.commit(last).await
+async fn latest_commit(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+) -> ApiResult<Json<Commit>> {
+    let mut commit = api.commit(api.committed()).await?;
+    if !reader.reads_all() {
+        commit.leaves.clear();
+    }
+    Ok(commit)
 }
 
 /// Returns a commit by its index.

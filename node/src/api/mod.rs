@@ -3,10 +3,11 @@
 //! Queries read snapshots of the store and the published status; no query reaches the machine.
 //! Every error is a problem document (RFC 9457) with a cause and a next step.
 //!
-//! Left out on purpose: authentication and CORS, tasks for a reverse proxy. Without a certificate
-//! the API serves this machine only.
+//! Each route needs a class in [`access`], which decides on the reader token that the route needs.
 
+pub(crate) mod access;
 pub(crate) mod body_locks;
+mod cors;
 mod dag;
 mod document;
 pub(crate) mod events;
@@ -91,6 +92,7 @@ pub(crate) struct Api {
     pub(crate) started: Instant,
     /// Synced transactions that the store had lost when it was opened.
     pub(crate) lost: u64,
+    pub(crate) authenticator: access::Authenticator,
     pub(crate) quota: Quota,
     pub(crate) work_pool: WorkPool,
     pub(crate) body_locks: BodyLocks,
@@ -133,7 +135,9 @@ pub(crate) fn router(api: SharedApi) -> Router {
         .merge(explorer::routes())
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
+        .layer(middleware::from_fn_with_state(api.clone(), access::authorize))
         .layer(middleware::from_fn_with_state(api.clone(), guard))
+        .layer(middleware::from_fn_with_state(api.clone(), cors::allow_origins))
         .with_state(api)
 }
 
@@ -152,6 +156,7 @@ fn documented() -> (Router<SharedApi>, OpenApi) {
         .merge(market::routes())
         .merge(live::routes())
         .merge(evidence::routes())
+        .merge(access::routes())
         .merge(events::routes())
         .merge(dag::routes())
         .merge(genesis::routes())
@@ -172,12 +177,15 @@ async fn guard(State(api): State<SharedApi>, request: Request, next: Next) -> Re
         Problem::timeout(detail).into_response()
     });
     api.metrics.request(&route, response.status().as_u16());
-    let headers = response.headers_mut();
-    if headers.get(CONTENT_TYPE).is_some_and(|kind| kind == "text/event-stream") {
+    if is_event_stream(&response) {
         // By default, nginx would delay events until its buffer is full.
-        headers.insert(UNBUFFERED, HeaderValue::from_static("no"));
+        response.headers_mut().insert(UNBUFFERED, HeaderValue::from_static("no"));
     }
     response
+}
+
+fn is_event_stream(response: &Response) -> bool {
+    response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind == "text/event-stream")
 }
 
 async fn unknown_path() -> Problem {

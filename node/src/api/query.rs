@@ -3,7 +3,7 @@
 #![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::State,
     http::{HeaderMap, HeaderValue, header},
     response::{IntoResponse, Response},
@@ -22,6 +22,7 @@ use weft_storage::Store;
 
 use super::{
     Api, SharedApi,
+    access::Reader,
     params::{Cursor, Paging, Params, Segment, page, stream_name},
     problem::{ApiResult, Problem},
     tx_status::TxStatus,
@@ -143,11 +144,14 @@ struct TransactionParams {
             (Vec<u8> = "application/octet-stream"),
         )),
         (status = 400, body = Problem),
+        (status = 401, body = Problem),
+        (status = 403, body = Problem),
         (status = 404, body = Problem),
     )
 )]
 async fn transaction(
     State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
     Segment(id): Segment<TxId>,
     Params(query): Params<TransactionParams>,
     headers: HeaderMap,
@@ -161,20 +165,37 @@ async fn transaction(
         Some((entry, bytes, TxStatus::of(store, &id, as_of)))
     });
     let absent = || api.absent(&format!("transaction {id}"));
-    let (entry, bytes, tx_status) = found.await?.ok_or_else(absent)?;
+    let Some((entry, bytes, tx_status)) = found.await? else {
+        return reader.require_all().and(Err(absent()));
+    };
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let raw = matches!(query.raw.as_deref(), Some("1" | "true"));
     if raw || accept.is_some_and(|accept| accept.contains(OCTETS)) {
+        if let Err(refusal) = reader.require_all() {
+            return Err(if tx_status.needs_attachment() { resubmit() } else { refusal });
+        }
         let octets = [(header::CONTENT_TYPE, HeaderValue::from_static(OCTETS))];
         return Ok((octets, bytes).into_response());
     }
     let described =
         TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status).ok_or_else(unreadable)?;
-    Ok(Json(described).into_response())
+    match reader.require_all() {
+        Ok(()) => Ok(Json(described).into_response()),
+        // A new account attaches to its registration until the registration is ordered.
+        Err(_) if described.registers() => Ok(Json(described.redacted()).into_response()),
+        Err(refusal) => Err(refusal),
+    }
+}
+
+/// Refuses the bytes of a body that needs another attachment. Gateways of all versions submit their
+/// own copy after a 404.
+fn resubmit() -> Problem {
+    Problem::not_found("the body needs another attachment and is withheld; submit it again")
 }
 
 /// Returns the first attachment of a body with the ids of all attachments and the status of the
-/// body.
+/// body. At a node with reader tokens, only a token for all content gets more than ids, expiry and
+/// status: otherwise `content.kind` is `withheld`, and the other fields are empty.
 #[utoipa::path(
     get, path = "/v1/bodies/{id}", tag = "query", params(WaitParams, ("id" = String,)),
     responses(
@@ -185,6 +206,7 @@ async fn transaction(
 )]
 async fn body(
     State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
     Segment(id): Segment<BodyId>,
     Params(WaitParams { wait }): Params<WaitParams>,
 ) -> ApiResult<Json<TransactionView>> {
@@ -207,6 +229,7 @@ async fn body(
     let (entry, bytes, attachments, tx_status) = found.await?.ok_or_else(absent)?;
     let described =
         TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status).ok_or_else(unreadable)?;
+    let described = if reader.reads_all() { described } else { described.redacted() };
     Ok(Json(described.with_attachments(&attachments)))
 }
 
@@ -242,10 +265,12 @@ struct StreamParam {
 )]
 async fn readings(
     State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
     Params(StreamParam { stream }): Params<StreamParam>,
     Params(paging): Params<Paging>,
     Params(query): Params<ReadingParams>,
 ) -> ApiResult<Json<ReadingPage>> {
+    reader.require_stream(&stream)?;
     api.readings(&stream, &paging, query).await
 }
 
@@ -258,10 +283,12 @@ async fn readings(
 )]
 async fn readings_of(
     State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
     Segment(stream): Segment<String>,
     Params(paging): Params<Paging>,
     Params(query): Params<ReadingParams>,
 ) -> ApiResult<Json<ReadingPage>> {
+    reader.require_stream(&stream)?;
     api.readings(&stream, &paging, query).await
 }
 

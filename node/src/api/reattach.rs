@@ -20,7 +20,7 @@ use super::{Api, SharedApi, problem::ApiResult};
 use crate::pipeline::feed::Finality;
 
 /// Log entries that are searched for unordered transactions: more than can be unordered.
-const LOOK_BACK: usize = 1 << 15;
+pub(super) const LOOK_BACK: usize = 1 << 15;
 
 /// Runs until the node stops.
 pub(crate) async fn run(api: SharedApi) {

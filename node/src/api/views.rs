@@ -72,6 +72,8 @@ pub(crate) enum PayloadView {
     ChannelClose(ClosePayload),
     /// Request of the payer to end a channel.
     ChannelWithdraw(ChannelReference),
+    /// Payload that the client may not read.
+    Withheld,
 }
 
 impl PayloadView {
@@ -308,6 +310,30 @@ impl TransactionView {
             tx_status,
             attachments: Vec::new(),
         })
+    }
+
+    /// Whether the transaction registers its account.
+    pub(crate) const fn registers(&self) -> bool {
+        self.sequence == 0
+    }
+
+    /// Keeps ids, expiry and status, which posting clients need. The other fields are empty: with
+    /// them, a client could test guesses of the content against the body id.
+    #[must_use]
+    pub(crate) fn redacted(self) -> Self {
+        let zeros = TxId::ZERO.to_string();
+        Self {
+            parents: Vec::new(),
+            anchor: zeros.clone(),
+            nonce: "0".to_owned(),
+            issuer: String::new(),
+            sequence: 0,
+            time: 0,
+            size: 0,
+            content: PayloadView::Withheld,
+            key: zeros,
+            ..self
+        }
     }
 
     /// Adds all attachments of the body.

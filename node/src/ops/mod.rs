@@ -7,3 +7,4 @@ pub mod key_file;
 pub mod logging;
 pub(crate) mod metrics;
 pub(crate) mod throughput;
+pub mod tokens;

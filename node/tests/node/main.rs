@@ -6,8 +6,11 @@
     reason = "a test fails if a result is not the expected one"
 )]
 
+mod access;
+mod cors;
 mod events;
 mod explorer;
+mod failover;
 mod finality;
 mod gossip;
 mod lifecycle;

@@ -17,7 +17,7 @@ use weft_core::{
     units::{CommitIndex, Position},
 };
 
-use super::{CommittedEvent, Filter, Kinds};
+use super::{CommittedEvent, Filter, Kinds, takeover::is_ordered_by};
 use crate::{
     api::{
         SharedApi,
@@ -46,6 +46,8 @@ pub(super) enum Phase {
 pub(super) struct Subscriber {
     pub(super) api: SharedApi,
     pub(super) filter: Filter,
+    /// Commit whose readings, and all earlier ones, the client received from another node.
+    pub(super) floor: Option<CommitIndex>,
     pub(super) kinds: Kinds,
     pub(super) live: broadcast::Receiver<Arc<Attachment>>,
     pub(super) reached: watch::Receiver<FinalityProgress>,
@@ -85,7 +87,8 @@ impl Subscriber {
 
     /// Reads one page from the store. A failed read ends the stream.
     async fn replay(&mut self) -> Option<()> {
-        let (filter, next, kind) = (self.filter, self.next, self.api.genesis.kind);
+        let (filter, next, kind) = (self.filter.clone(), self.next, self.api.genesis.kind);
+        let floor = self.floor;
         let page = self.api.read(move |store| {
             let (entries, end) = match filter.stream {
                 Some(stream) => {
@@ -106,9 +109,10 @@ impl Subscriber {
                 // Further attachments carry no new data; the stream index excludes them.
                 let first = filter.stream.is_some()
                     || store.attachments(&entry.body).first() == Some(&entry.id);
-                let sealed = if first { stored_body(store, &entry) } else { None };
+                let is_known = floor.is_some_and(|floor| is_ordered_by(store, &entry.body, floor));
+                let sealed = if first && !is_known { stored_body(store, &entry) } else { None };
                 if let Some(sealed) = sealed
-                    && filter.issuer.is_none_or(|issuer| issuer == sealed.body.issuer)
+                    && filter.matches(&sealed.body)
                 {
                     readings.extend(Reading::stored(&entry, &sealed, kind));
                 }
@@ -182,7 +186,8 @@ impl Subscriber {
             return;
         }
         self.next = Cursor::of(attachment.position).begin();
-        if self.wants(attachment)
+        if attachment.first_of_body
+            && self.filter.matches(&attachment.tx.transaction().body)
             && let Some(reading) = Reading::live(attachment, self.api.genesis.kind)
         {
             self.attached(&reading);
@@ -210,7 +215,7 @@ impl Subscriber {
 
     /// Sends the transactions of the next commit. A failed read ends the stream.
     async fn show_commit(&mut self) -> Option<()> {
-        let (filter, from, kind) = (self.filter, self.shown, self.api.genesis.kind);
+        let (filter, from, kind) = (self.filter.clone(), self.shown, self.api.genesis.kind);
         // Pruned commits are skipped; archive nodes have them.
         let lowest = self.api.status.borrow().lowest;
         let index = lowest.max(CommitIndex(from.commit.0.saturating_add(1)));
@@ -239,13 +244,5 @@ impl Subscriber {
         }
         self.shown = CommitProgress::all_of(index);
         Some(())
-    }
-
-    fn wants(&self, attachment: &Attachment) -> bool {
-        let body = &attachment.tx.transaction().body;
-        let Some(data) = body.payload.reading() else { return false };
-        attachment.first_of_body
-            && self.filter.stream.is_none_or(|stream| stream == data.stream.id())
-            && self.filter.issuer.is_none_or(|issuer| issuer == body.issuer)
     }
 }

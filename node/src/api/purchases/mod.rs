@@ -31,6 +31,7 @@ use crate::{
         key_file::{KeyFileError, Seed},
     },
     stop::StopSignal,
+    tokens::ReaderToken,
 };
 
 /// Readings buffered for a slow reader; a reader that falls further behind is disconnected.
@@ -74,6 +75,7 @@ pub(crate) struct Purchases {
     token: Option<Token>,
     /// Address of the node's own API, which purchases use like any client.
     api: SocketAddr,
+    reader: ReaderToken,
     running: Mutex<HashMap<BodyId, broadcast::Sender<PurchaseEvent>>>,
     /// Held while a purchase starts, so that two readers do not open two channels.
     beginning: tokio::sync::Mutex<()>,
@@ -85,13 +87,14 @@ impl Purchases {
     pub(crate) fn open(
         config: &Config,
         api: SocketAddr,
+        reader: ReaderToken,
         stop: StopSignal,
     ) -> Result<Arc<Self>, KeyFileError> {
         let buyer = config.market.buyer();
         let token = buyer.map(|_| Token::open(&config.node.data_dir)).transpose()?;
         let (running, beginning) = (Mutex::default(), tokio::sync::Mutex::default());
         let config = config.market.clone();
-        Ok(Arc::new(Self { config, token, api, running, beginning, stop }))
+        Ok(Arc::new(Self { config, token, api, reader, running, beginning, stop }))
     }
 
     /// Whether purchases are enabled.
@@ -147,7 +150,7 @@ impl Purchases {
             let local = if api.is_ipv4() { [127, 0, 0, 1].into() } else { IPV6_LOCAL.into() };
             api.set_ip(local);
         }
-        Ok(NodeClient::new(&format!("http://{api}"))?)
+        Ok(NodeClient::new(&format!("http://{api}"))?.with_token(self.reader.as_str()))
     }
 
     fn dir(&self, offer: BodyId) -> PathBuf {

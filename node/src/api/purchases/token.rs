@@ -7,10 +7,13 @@
 use std::{fs, io, path::Path};
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
-use axum::http::{HeaderMap, header::AUTHORIZATION};
+use axum::http::HeaderMap;
 use data_encoding::HEXLOWER;
 
-use crate::ops::key_file::{KeyFileError, create_new};
+use crate::{
+    api::access::bearer_token,
+    ops::key_file::{KeyFileError, create_new},
+};
 
 /// Size of a new token, in bytes.
 const TOKEN_BYTES: usize = 32;
@@ -50,16 +53,16 @@ impl Token {
 
     /// Whether a request contains the token (RFC 6750 section 2.1).
     pub(crate) fn is_in(&self, headers: &HeaderMap) -> bool {
-        let shown = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-        shown.and_then(|shown| shown.split_once(' ')).is_some_and(|(scheme, token)| {
-            scheme.eq_ignore_ascii_case("bearer")
-                && verify_slices_are_equal(token.trim().as_bytes(), self.0.as_bytes()).is_ok()
+        bearer_token(headers).is_some_and(|token| {
+            verify_slices_are_equal(token.as_bytes(), self.0.as_bytes()).is_ok()
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use axum::http::header::AUTHORIZATION;
+
     use super::*;
 
     fn headers(value: &str) -> HeaderMap {

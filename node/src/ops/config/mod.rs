@@ -10,6 +10,7 @@
 
 mod layers;
 mod market;
+mod origin;
 mod peer;
 mod retention;
 mod tls;
@@ -20,10 +21,12 @@ use serde::{Deserialize, Serialize};
 
 pub use layers::{ConfigError, Effective, InForce, Setting, load};
 pub use market::MarketConfig;
+pub use origin::{ParseOriginError, WebOrigin};
 pub use peer::{FixedPeer, ParsePeerError};
 pub use retention::{ParseRetentionError, Retention};
 pub use tls::TlsConfig;
 pub(crate) use tls::unusable;
+pub use weft_client::host::Readers;
 
 /// All settings of a node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -133,6 +136,12 @@ pub struct ApiConfig {
     /// TCP address for HTTPS, used if [`TlsConfig`] names a certificate; port 0 selects a free
     /// port. Default `0.0.0.0:4813`.
     pub tls_listen: SocketAddr,
+    /// `open`: every client reads everything. `tokens`: reading needs a token of `weft token new`;
+    /// posting needs none. Peers receive all data in both cases. Default `open`.
+    pub readers: Readers,
+    /// Origins of web pages that may call the API (CORS), such as `https://example.org`, or `*` for
+    /// all pages. Default none.
+    pub cors_origins: Vec<WebOrigin>,
     /// Maximum number of open connections; further ones wait to be accepted. Default 1,024.
     pub connections_max: usize,
     /// Maximum number of open connections per client; further ones are closed. Clients on this
@@ -170,6 +179,8 @@ impl Default for ApiConfig {
         Self {
             listen: SocketAddr::from(([127, 0, 0, 1], 4811)),
             tls_listen: SocketAddr::from(([0, 0, 0, 0], 4813)),
+            readers: Readers::Open,
+            cors_origins: Vec::new(),
             connections_max: 1_024,
             connections_per_client: 256,
             subscribers_max: 256,

@@ -71,6 +71,12 @@ impl Api {
         answer(self.http.request(method, format!("{}{path}", self.base)).send()).await
     }
 
+    /// Sends a request as a web page of `origin` does.
+    pub(crate) async fn send_from(&self, origin: &str, method: &str, path: &str) -> Answer {
+        let request = self.http.request(method.parse().unwrap(), format!("{}{path}", self.base));
+        answer(request.header("origin", origin).send()).await
+    }
+
     pub(crate) async fn get_bytes(&self, path: &str) -> Answer {
         let request = self.http.get(format!("{}{path}", self.base));
         answer(request.header("accept", "application/octet-stream").send()).await
