@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use crate::{
     commands::{
         address, balance, bench, completions, config, dev, device, doctor, faucet, gateway, get,
-        history, init, key, market, node, post, proof, rotate, send, status, tail, verify,
+        history, init, key, market, node, post, proof, rotate, send, status, tail, token, verify,
     },
     failure::EXIT_CODES,
 };
@@ -65,6 +65,8 @@ pub(crate) enum Command {
     Gateway(gateway::Args),
     /// Manage the devices that may send to a gateway
     Device(device::Args),
+    /// Manage the tokens that let others read streams
+    Token(token::Args),
     /// Create and show keys
     Key(key::Args),
     /// Sell streams, and buy streams of others

@@ -124,6 +124,9 @@ impl From<ClientError> for Failure {
             (ClientError::Unreachable { .. }, _) => {
                 failure.next("run `weft dev` for a local network, or select a node with --node URL")
             }
+            (ClientError::Refused(problem), _) if problem.code == "unauthorized" => {
+                failure.next("set WEFT_TOKEN or --token; `weft token new` creates a token")
+            }
             (ClientError::Scheme { .. }, _) => {
                 failure.next("create a key with `weft key new --scheme SCHEME FILE`")
             }

@@ -28,7 +28,7 @@ use std::process::ExitCode;
 use cli::{Cli, Command};
 use commands::{
     address, balance, bench, completions, config, dev, device, doctor, faucet, gateway, get,
-    history, init, key, market, node, post, proof, rotate, send, status, tail, verify,
+    history, init, key, market, node, post, proof, rotate, send, status, tail, token, verify,
 };
 use failure::Failure;
 use output::Output;
@@ -46,6 +46,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Config(args) => config::run(&args, output),
         Command::Gateway(args) => gateway::run(args, output).await,
         Command::Device(args) => device::run(args, output),
+        Command::Token(args) => token::run(&args, output),
         Command::Key(args) => key::run(args, output),
         Command::Market(args) => market::run(args, output).await,
         Command::Post(args) => post::run(args, output).await,

@@ -1,8 +1,8 @@
 //! Node that a command connects to.
 
-use std::path::PathBuf;
+use std::{fmt, path::PathBuf};
 
-use weft_client::host::{Authorities, NodeClient};
+use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
 
 use crate::failure::Failure;
 
@@ -10,14 +10,17 @@ use crate::failure::Failure;
 pub(crate) const API_PORT: u16 = 14_265;
 
 /// Arguments that select a node.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, clap::Args)]
 pub struct Target {
-    /// API address of the node
-    #[arg(long, value_name = "URL", env = "WEFT_NODE", default_value = "http://127.0.0.1:14265")]
+    /// API address of the node; several addresses, separated by commas, are tried in order
+    #[arg(long, value_name = "URL", env = "WEFT_NODE", default_value = DEFAULT_NODES)]
     node: String,
     /// PEM file with additional trusted certificate authorities
     #[arg(long, value_name = "FILE", env = "WEFT_CA_FILE")]
     ca: Option<PathBuf>,
+    /// Reader token, if the node requires one; prefer the variable, which other users cannot see
+    #[arg(long, value_name = "TOKEN", env = "WEFT_TOKEN", hide_env_values = true)]
+    token: Option<String>,
 }
 
 impl Target {
@@ -25,7 +28,31 @@ impl Target {
     pub fn client(&self) -> Result<NodeClient, Failure> {
         let authorities = self.ca.as_deref().map(Authorities::load).transpose();
         let authorities = authorities.map_err(Failure::usage)?.unwrap_or_default();
-        Ok(NodeClient::with_authorities(&self.node, authorities)?)
+        let node = NodeClient::with_authorities(&self.node, authorities)?;
+        Ok(match self.token.as_deref() {
+            None | Some("") => node,
+            Some(token) => node.with_token(token),
+        })
+    }
+
+    /// A client that continues after a cursor. Refuses a list of nodes, because any of them may
+    /// have returned the cursor. Without `--node`, the cursor is one of the first default address.
+    pub(crate) fn client_after(&self, cursor: Option<Cursor>) -> Result<NodeClient, Failure> {
+        let node = self.client()?;
+        match cursor.filter(|cursor| *cursor != Cursor::START) {
+            Some(cursor) if node.can_fail_over() && self.node != DEFAULT_NODES => {
+                let cause = format!("cursor {cursor} is valid at one node, but --node has several");
+                Err(Failure::usage(cause).next("pass only the node that printed the cursor"))
+            }
+            _ => Ok(node),
+        }
+    }
+}
+
+/// Omits the token.
+impl fmt::Debug for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Target").field("node", &self.node).finish_non_exhaustive()
     }
 }
 
@@ -45,7 +72,8 @@ mod tests {
     fn default_node_is_node_0_of_a_dev_network() {
         let target = Command::parse_from(["x", "--node", "http://a:1"]).target;
         assert_eq!(target.client().unwrap().url(), "http://a:1");
-        assert!(format!("http://127.0.0.1:{API_PORT}").ends_with("14265"));
+        assert!(DEFAULT_NODES.starts_with(&format!("http://127.0.0.1:{API_PORT},")));
+        assert!(DEFAULT_NODES.ends_with(&weft_node::Config::default().api.listen.to_string()));
     }
 
     #[test]

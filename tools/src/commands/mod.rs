@@ -22,4 +22,5 @@ pub(crate) mod rotate;
 pub(crate) mod send;
 pub(crate) mod status;
 pub(crate) mod tail;
+pub(crate) mod token;
 pub(crate) mod verify;

@@ -39,7 +39,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
+    let node = args.target.client_after(args.from)?;
     let filter = EventFilter {
         stream: Some(args.stream),
         issuer: args.issuer,

@@ -11,6 +11,7 @@
 //! market     paid streams between two processes that are killed
 //! power      a gateway on a disk that loses everything without a sync
 //! network    several nodes: same transactions, after crashes and for new nodes
+//! tokens     reader tokens from their creation to their removal
 //! units      the commands of the systemd units with their environment
 //! wallet     one account on all nodes: faucet, transfers, history, key rotation
 //! ```
@@ -36,5 +37,6 @@ mod market;
 mod network;
 mod power;
 mod support;
+mod tokens;
 mod units;
 mod wallet;

@@ -150,7 +150,8 @@ async fn run_sensor(
 ) -> Result<(), Failure> {
     let client = |node: Option<&Node>| {
         let node = node.ok_or_else(|| Failure::failed("no node is running"))?;
-        Ok::<_, Failure>(NodeClient::new(&format!("http://{}", node.api_addr()))?)
+        let client = NodeClient::new(&format!("http://{}", node.api_addr()))?;
+        Ok::<_, Failure>(client.with_token(node.reader_token()))
     };
     let (first, last) = (client(nodes.first())?, client(nodes.last())?);
     // Subscribes before the sensor starts, so no reading is missed.

@@ -5,7 +5,7 @@ use std::{
     net::{SocketAddr, TcpListener, UdpSocket},
 };
 
-use weft_node::Config;
+use weft_node::{Config, config::Readers};
 
 use super::Finding;
 
@@ -13,7 +13,7 @@ pub(super) fn look(config: &Config) -> Vec<Finding> {
     let (api, p2p) = (config.api.listen, config.p2p.listen);
     vec![
         port("API port", api, "api.listen", TcpListener::bind(api).map(drop)),
-        exposure(api),
+        exposure(api, config.api.readers),
         port("UDP port", p2p, "p2p.listen", UdpSocket::bind(p2p).map(drop)),
         reach(config),
     ]
@@ -51,14 +51,15 @@ fn port(name: &'static str, at: SocketAddr, setting: &str, bound: io::Result<()>
     Finding::wrong(name, format!("{at} {cause}"), next)
 }
 
-/// Reports an API that other machines can reach. Not a problem, since it may be intended, but the
-/// API has no login.
-fn exposure(api: SocketAddr) -> Finding {
+/// Reports an API that other machines can reach. Not a problem, since it may be intended.
+fn exposure(api: SocketAddr, readers: Readers) -> Finding {
     if api.ip().is_loopback() {
         return Finding::fine("API reach", "this machine only");
     }
-    let detail =
-        format!("{api} accepts other machines without a login; use a proxy to restrict access");
+    let detail = match readers {
+        Readers::Open => format!("{api} lets other machines read everything; see api.readers"),
+        Readers::Tokens => format!("{api} accepts reader tokens without encryption; prefer HTTPS"),
+    };
     Finding::fine("API reach", detail)
 }
 

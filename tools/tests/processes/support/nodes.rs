@@ -26,7 +26,7 @@ impl Nodes {
         Self::init_with(count, &[])
     }
 
-    fn init_with(count: usize, more: &[&str]) -> Self {
+    pub(crate) fn init_with(count: usize, more: &[&str]) -> Self {
         let (dir, base) = (tempfile::tempdir().unwrap(), base_port());
         let (nodes, port) = (count.to_string(), base.to_string());
         let args = ["init", "--nodes", &nodes, "--out", "net", "--base-port", &port];

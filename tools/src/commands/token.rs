@@ -1,0 +1,197 @@
+//! `weft token`: manages the reader tokens in the data directories of nodes.
+//!
+//! Invariant: a token is printed once, after all selected nodes have its digest.
+
+mod nodes;
+
+use std::{collections::BTreeSet, io::ErrorKind, path::PathBuf};
+
+use clap::Subcommand;
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use weft_client::host::{StreamPattern, machine_time, time_text};
+use weft_core::time::Time;
+use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
+
+use self::nodes::NodeSelection;
+use crate::{
+    failure::{Exit, Failure},
+    output::Output,
+};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Create a token and print it; running nodes accept it at once
+    New(NewToken),
+    /// List the tokens, without their secrets
+    List(NodeSelection),
+    /// Remove a token; its event streams end within 5 seconds
+    Remove {
+        /// Name of the token
+        name: TokenName,
+        #[command(flatten)]
+        nodes: NodeSelection,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+struct NewToken {
+    /// Name of the person or program that gets the token
+    name: TokenName,
+    /// Streams that the token opens, such as 'hall/*'; * matches any characters
+    #[arg(long, value_name = "PATTERN", num_args = 1.., required_unless_present = "all")]
+    read: Vec<StreamPattern>,
+    /// Open all content, for operators: also transactions, histories, proofs and the explorer
+    #[arg(long, conflicts_with = "read")]
+    all: bool,
+    /// Expiry: a span from now (90d, 12h), or a date or time in UTC [default: valid until removed]
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    #[command(flatten)]
+    nodes: NodeSelection,
+}
+
+pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    let (Action::New(NewToken { nodes, .. }) | Action::List(nodes) | Action::Remove { nodes, .. }) =
+        &args.action;
+    let dirs = nodes.data_dirs()?;
+    let stores: Vec<_> = dirs.iter().map(|dir| TokenStore::new(dir)).collect();
+    match &args.action {
+        Action::New(new) => create(new, &stores, output)?,
+        Action::List(_) => list(&stores, output)?,
+        Action::Remove { name, .. } => remove(name, &stores, output)?,
+    }
+    note_open_nodes(&dirs, output);
+    Ok(())
+}
+
+fn create(new: &NewToken, stores: &[TokenStore], output: Output) -> Result<(), Failure> {
+    let name = &new.name;
+    let until = new.until.as_deref().map(expiry).transpose()?;
+    let scope = Scope { read: new.read.clone(), all: new.all, until };
+    let token = ReaderToken::generate(name.clone())?;
+    for (done, store) in stores.iter().enumerate() {
+        let Err(error) = store.add(&token, &scope) else { continue };
+        stores.iter().take(done).try_for_each(|store| store.remove(name).map(drop))?;
+        return Err(match error.cause.kind() {
+            ErrorKind::AlreadyExists => Failure::usage(format!("token {name} already exists"))
+                .next(format!("choose another name, or first run `weft token remove {name}`")),
+            _ => error.into(),
+        });
+    }
+    let files: Vec<_> = stores.iter().map(|store| store.file(name).display().to_string()).collect();
+    let token = token.as_str();
+    let value = json!({ "name": name.to_string(), "token": token, "read": scope.read,
+        "all": scope.all, "until": until, "files": files });
+    output.show(&value, || {
+        let (read, until, files) =
+            (read_text(&scope), until_text(&scope), files.join("\n        "));
+        format!(
+            "token   {token}  (shown only once)\nreads   {read}\nuntil   {until}\ndigest  {files}"
+        )
+    })
+}
+
+fn expiry(text: &str) -> Result<u64, Failure> {
+    let now = machine_time();
+    let until = time_text::parse_future(text, now, &TimeZone::UTC);
+    let until = until.map_err(|error| Failure::usage(error).during("--until"))?;
+    if until <= now {
+        let cause = format!("--until {text} is not in the future");
+        return Err(Failure::usage(cause).next("give a later date, or a span such as 90d"));
+    }
+    Ok(until.as_millis())
+}
+
+/// Prints one line per name and scope. A damaged file does not hide the other tokens.
+fn list(stores: &[TokenStore], output: Output) -> Result<(), Failure> {
+    let mut names = BTreeSet::new();
+    for store in stores {
+        names.extend(store.names()?);
+    }
+    if names.is_empty() {
+        output.note("no tokens; create one with `weft token new NAME --read PATTERN`");
+    }
+    let mut result = Ok(());
+    for name in &names {
+        let mut scopes = Vec::new();
+        for store in stores {
+            match store.scope(name) {
+                Ok(scope) => scopes.extend(scope),
+                Err(error) => result = Err(error.into()),
+            }
+        }
+        for equal in scopes.chunk_by(PartialEq::eq) {
+            let Some(scope) = equal.first() else { continue };
+            let (value, text) = row(name, scope, equal.len(), stores.len());
+            output.show(&value, || text)?;
+        }
+    }
+    result
+}
+
+fn row(name: &TokenName, scope: &Scope, nodes: usize, selected: usize) -> (Value, String) {
+    let is_expired = scope.is_expired(machine_time());
+    let value = json!({ "name": name.to_string(), "read": scope.read, "all": scope.all,
+        "until": scope.until, "expired": is_expired, "nodes": nodes });
+    let state = if is_expired { "expired" } else { "until" };
+    let mut text =
+        format!("{name:<16}  {state:<7} {:<24}  {}", until_text(scope), read_text(scope));
+    if nodes < selected {
+        text.push_str(&format!("  (at {nodes} of {selected} nodes)"));
+    }
+    (value, text)
+}
+
+fn remove(name: &TokenName, stores: &[TokenStore], output: Output) -> Result<(), Failure> {
+    // An error at one node must not leave the token valid at the others.
+    let results: Vec<_> = stores.iter().map(|store| store.remove(name)).collect();
+    let nodes = results.into_iter().map(|found| found.map(usize::from));
+    let nodes = nodes.sum::<Result<usize, _>>()?;
+    if nodes == 0 {
+        let failure = Failure::new(Exit::NotFound, format!("no token with the name {name}"));
+        return Err(failure.next("list the tokens with `weft token list`"));
+    }
+    let value = json!({ "removed": name.to_string(), "nodes": nodes });
+    output.show(&value, || format!("removed token {name}"))
+}
+
+fn note_open_nodes(dirs: &[PathBuf], output: Output) {
+    let open = dirs.iter().filter(|dir| !TokenStore::new(dir).is_required());
+    let open: Vec<_> = open.map(|dir| dir.display().to_string()).collect();
+    if !open.is_empty() {
+        output.note(&format!(
+            "still open to all readers: {}\ntokens take effect once a node starts with \
+             `readers = \"tokens\"` in section [api], or with --set api.readers=tokens",
+            open.join(", ")
+        ));
+    }
+}
+
+fn read_text(scope: &Scope) -> String {
+    let patterns: Vec<_> = scope.read.iter().map(ToString::to_string).collect();
+    if scope.all { "all content".to_owned() } else { patterns.join(", ") }
+}
+
+fn until_text(scope: &Scope) -> String {
+    let format = |until| time_text::format(Time::from_millis(until), &TimeZone::UTC);
+    scope.until.map_or_else(|| "removed".to_owned(), format)
+}
+
+impl From<TokenFileError> for Failure {
+    fn from(error: TokenFileError) -> Self {
+        let next = match error.cause.kind() {
+            ErrorKind::InvalidData => {
+                "remove the token with `weft token remove`, and create it again"
+            }
+            _ => "check the folder and the disk, and run the command as the user of the node",
+        };
+        Self::failed(error).next(next)
+    }
+}
