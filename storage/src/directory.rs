@@ -5,6 +5,7 @@
 //! format    the line `weft-store 4`
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
+//! index/    the time index, which is derived from the database (`time_index`)
 //! ```
 //!
 //! Invariant: no file in the directory is changed before the lock is held and the format is

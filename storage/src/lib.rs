@@ -32,6 +32,7 @@ mod disk;
 mod error;
 mod memory;
 mod record;
+pub mod time_index;
 mod totals;
 mod witness;
 

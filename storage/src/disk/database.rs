@@ -47,17 +47,24 @@ const NICE: i32 = 5;
 
 type BoxedError = Box<dyn Error + Send + Sync>;
 
-/// Opens the database in a separate thread, whose priority the database threads inherit. The
-/// database asserts parts of its files and may panic on a damaged one; a panic is returned as an
-/// error.
+/// Opens the database of the store.
 pub(super) fn open_database(
     path: &Path,
     config: Config,
 ) -> Result<(Database, Keyspace), BoxedError> {
+    open_at_low_priority(|| try_open_database(path, config))
+}
+
+/// Opens a database in a separate thread, whose priority the database threads inherit. The
+/// database asserts parts of its files and may panic on a damaged one; a panic is returned as an
+/// error.
+pub(crate) fn open_at_low_priority<T: Send>(
+    open: impl FnOnce() -> fjall::Result<T> + Send,
+) -> Result<T, BoxedError> {
     let open = || {
         #[cfg(target_os = "linux")]
         lower_priority();
-        try_open_database(path, config)
+        open()
     };
     match thread::scope(|scope| scope.spawn(open).join()) {
         Ok(opened) => opened.map_err(BoxedError::from),
@@ -98,7 +105,7 @@ fn try_open_database(path: &Path, config: Config) -> fjall::Result<(Database, Ke
 /// Adds an empty journal to a database without any journal. fjall 3.1.13 would add one itself, but
 /// then restarts its write counter at zero, so reads miss data in the tables. The content of the
 /// lost journals is gone in both cases, and `check.rs` reports it.
-fn replace_missing_journal(path: &Path) -> io::Result<()> {
+pub(crate) fn replace_missing_journal(path: &Path) -> io::Result<()> {
     if !path.join("version").try_exists()? {
         return Ok(());
     }

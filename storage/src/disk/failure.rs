@@ -26,7 +26,7 @@ pub(super) fn of_read(error: &ReadError, dir: &Path) -> String {
 }
 
 /// Describes a database that does not open.
-pub(super) fn of_opening(source: Box<dyn Error + Send + Sync>, dir: &Path) -> StoreError {
+pub(crate) fn of_opening(source: Box<dyn Error + Send + Sync>, dir: &Path) -> StoreError {
     let dir = dir.to_path_buf();
     if is_full(&*source, &dir) {
         StoreError::Full { dir }

@@ -12,10 +12,10 @@
 
 mod check;
 mod damage;
-mod database;
+pub(crate) mod database;
 mod entries;
 mod extent;
-mod failure;
+pub(crate) mod failure;
 mod prune;
 mod read;
 mod sweep;

@@ -1,0 +1,124 @@
+//! Time index: finds streams by name, and final readings by stream, issuer and time.
+//!
+//! A *series* is the readings of one issuer in one stream. The index is a separate database in the
+//! directory of the store, with one writer and any number of readers
+//! (`docs/decisions/0025-time-index.md`).
+//!
+//! Invariant: the index is derived from commits alone. Each write contains its [`Progress`], so the
+//! index needs no sync: after a crash the writer continues from the surviving prefix. An index that
+//! does not open, or does not belong to the store, is replaced by an empty index.
+//!
+//! Left out on purpose: content formats. The writer states the time of each reading.
+
+mod prune;
+mod read;
+mod record;
+mod write;
+
+use std::{fmt, fs, io, path::Path};
+
+use fjall::{Database, Keyspace, KeyspaceCreateOptions};
+use weft_core::{
+    codec::{Decode, DecodeError},
+    machine::{Archive, Reads},
+};
+
+pub use self::{
+    prune::Sweep,
+    record::{LedgerPosition, Progress, Row, RowOrder, Series},
+    write::IndexBatch,
+};
+use crate::{
+    StoreError,
+    disk::database::{open_at_low_priority, replace_missing_journal},
+};
+
+/// Name of the keyspace, with the version of its records. An index of another version is rebuilt.
+const KEYSPACE: &str = "time-index-1";
+
+/// Cache for blocks of the index, in bytes. A query reads a few blocks per level.
+const CACHE_BYTES: u64 = 16 << 20;
+
+/// Size of a memtable: about 70,000 rows.
+const MEMTABLE_BYTES: u64 = 8 << 20;
+
+/// Failure of a read or a write of the index.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum IndexError {
+    /// The database failed.
+    #[error("the time index failed: {0}")]
+    Database(#[from] fjall::Error),
+    /// A record does not decode.
+    #[error("a record of the time index is damaged: {0}")]
+    Record(#[from] DecodeError),
+}
+
+/// An open index.
+pub struct TimeIndex {
+    database: Database,
+    records: Keyspace,
+}
+
+impl TimeIndex {
+    /// Opens or creates the index of the open `store`, whose directory is `store_dir`.
+    pub fn open(store_dir: &Path, store: &dyn Reads) -> Result<Self, StoreError> {
+        let dir = store_dir.join("index");
+        let open = || open_at_low_priority(|| Self::open_database(&dir));
+        let cause = match open() {
+            Ok(index) if index.belongs_to(store) => return Ok(index),
+            Ok(_) => "the index has another version, or commits that the store lacks".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        tracing::warn!(%cause, dir = %dir.display(), "rebuilding the time index");
+        discard(&dir).map_err(|source| StoreError::File { path: dir.clone(), source })?;
+        open().map_err(|source| crate::disk::failure::of_opening(source, &dir))
+    }
+
+    /// The end of the indexed part of the ledger; `None` for a new index.
+    pub fn progress(&self) -> Result<Option<Progress>, IndexError> {
+        self.read(&record::PROGRESS)
+    }
+
+    fn open_database(dir: &Path) -> fjall::Result<Self> {
+        replace_missing_journal(dir)?;
+        let database = Database::builder(dir).cache_size(CACHE_BYTES).worker_threads(1).open()?;
+        let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
+        Ok(Self { records: database.keyspace(KEYSPACE, options)?, database })
+    }
+
+    fn belongs_to(&self, store: &dyn Reads) -> bool {
+        let archive = Archive::new(store);
+        let is_stored = |Progress { commit, id, .. }| {
+            commit < archive.lowest() || archive.record(commit).is_some_and(|it| it.id() == id)
+        };
+        self.database.keyspace_count() == 1
+            && self.progress().is_ok_and(|progress| progress.is_none_or(is_stored))
+    }
+
+    fn read<T: Decode>(&self, key: &[u8]) -> Result<Option<T>, IndexError> {
+        Ok(self.records.get(key)?.map(|value| T::from_bytes(&value)).transpose()?)
+    }
+}
+
+/// Renames the directory first, so that a crash cannot leave a part of an index in use.
+fn discard(dir: &Path) -> io::Result<()> {
+    let old = dir.with_extension("old");
+    if old.try_exists()? {
+        fs::remove_dir_all(&old)?;
+    }
+    if dir.try_exists()? {
+        fs::rename(dir, &old)?;
+        fs::remove_dir_all(old)?;
+    }
+    Ok(())
+}
+
+impl fmt::Debug for TimeIndex {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TimeIndex").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests;

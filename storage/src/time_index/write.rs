@@ -1,0 +1,52 @@
+//! Writes of the time index: rows, summaries and progress in one atomic batch.
+
+use std::collections::BTreeMap;
+
+use weft_core::{address::Address, codec::Encode as _, tx::StreamName};
+
+use super::{IndexError, Progress, Row, Series, TimeIndex, record};
+
+/// Rows to write, by stream and issuer.
+#[derive(Debug, Default)]
+pub struct IndexBatch {
+    streams: BTreeMap<StreamName, BTreeMap<Address, Vec<Row>>>,
+}
+
+impl IndexBatch {
+    /// Adds the rows of one transaction. Each transaction must be added once, in ledger order.
+    pub fn add(&mut self, stream: StreamName, issuer: Address, rows: impl Iterator<Item = Row>) {
+        self.streams.entry(stream).or_default().entry(issuer).or_default().extend(rows);
+    }
+}
+
+impl TimeIndex {
+    /// Writes a batch that ends at `progress`. Only one thread may write and sweep.
+    pub fn write(&self, batch: &IndexBatch, progress: Progress) -> Result<(), IndexError> {
+        let mut writes = self.database.batch();
+        for (stream, issuers) in &batch.streams {
+            let (name, mut new_issuers) = (stream.as_str(), 0);
+            for (&issuer, rows) in issuers {
+                let Some(Row { order, .. }) = rows.first() else { continue };
+                let mut series = self.series(name, &issuer)?.unwrap_or_else(|| {
+                    let id = order.position;
+                    new_issuers += 1;
+                    writes.insert(&self.records, record::listed(name, id), issuer.to_bytes());
+                    Series { id, issuer, rows: 0, first: order.time, last: order.time }
+                });
+                for Row { order, tx } in rows {
+                    writes.insert(&self.records, record::row(series.id, *order), *tx.as_bytes());
+                    series.rows += 1;
+                    series.first = series.first.min(order.time);
+                    series.last = series.last.max(order.time);
+                }
+                writes.insert(&self.records, record::series(name, &issuer), series.to_bytes());
+            }
+            if new_issuers > 0 {
+                let count = self.issuer_count(name)? + new_issuers;
+                writes.insert(&self.records, record::stream(name), count.to_le_bytes());
+            }
+        }
+        writes.insert(&self.records, record::PROGRESS, progress.to_bytes());
+        Ok(writes.commit()?)
+    }
+}
