@@ -1,14 +1,14 @@
 //! Assembly of a node: opens store, network and API, then starts the threads.
 
+mod net_config;
+
 use std::{
     net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use futures_util::future::join_all;
 use tokio::{
-    net::lookup_host,
     runtime::Handle,
     sync::{Semaphore, mpsc, watch},
     task::{JoinHandle, spawn_blocking},
@@ -20,11 +20,12 @@ use weft_core::{
     ingest::{HeldLimits, QueueLimits},
     keys::{HostKey, HostVerifier, Scheme, Sign},
     machine::{History, Input, Limits, Machine, Setup, Status},
-    message::{Hello, PeerAddress},
+    message::Hello,
 };
-use weft_net::{Events, Identity, Net, NetConfig};
-use weft_storage::{FjallStore, Opened, Store};
+use weft_net::{Events, Identity, Net};
+use weft_storage::{FjallStore, Opened, Store, time_index::TimeIndex};
 
+use self::net_config::net_config;
 use crate::{
     api::{
         self, Api, access::Authenticator, body_locks::BodyLocks, listen::Listeners,
@@ -32,15 +33,11 @@ use crate::{
     },
     clock::Clock,
     node::StartError,
-    ops::{
-        config::{Config, FixedPeer},
-        health::StopCause,
-        key_file::Seed,
-        metrics::Metrics,
-    },
+    ops::{config::Config, health::StopCause, key_file::Seed, metrics::Metrics},
     pipeline::{
         checks::{Checks, ChecksConfig},
         feed::{Feed, FinalityProgress},
+        indexer::IndexHandle,
         ingest::Ingest,
         key_cache::KeyCache,
         queue::Queue,
@@ -120,7 +117,9 @@ impl Components {
             queue: submissions_in,
             patience: Duration::from_millis(self.config.api.submit_timeout_ms),
         };
-        let api = self.api(&shared, status, submitter.clone(), &stopping, cause.subscribe())?;
+        let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
+        let api =
+            self.api(&shared, index, status, submitter.clone(), &stopping, cause.subscribe())?;
         let connections = self.connections();
         let SharedState { net, checks, feed, metrics, queue, activity, clock } = shared;
 
@@ -160,6 +159,7 @@ impl Components {
             reattach,
             machine_ended,
             ingest_ended,
+            indexer_ended,
             stop_ingest,
             queue,
         };
@@ -191,6 +191,15 @@ impl Components {
         restored
     }
 
+    async fn start_indexer(
+        &self,
+        status: watch::Receiver<Arc<Status>>,
+    ) -> Result<(IndexHandle, Ended), StartError> {
+        let (dir, store) = (self.config.node.data_dir.join("store"), self.store.clone());
+        let index = blocking(move || TimeIndex::open(&dir, &*store)).await??;
+        IndexHandle::start(Arc::new(index), self.store.clone(), status)
+    }
+
     fn shared_state(&self, clock: Clock) -> Result<SharedState, StartError> {
         let ingest = &self.config.ingest;
         let queues = queue_limits(&self.config);
@@ -219,6 +228,7 @@ impl Components {
     fn api(
         &self,
         shared: &SharedState,
+        index: IndexHandle,
         status: watch::Receiver<Arc<Status>>,
         submitter: Submitter,
         stopping: &StopSignal,
@@ -228,6 +238,7 @@ impl Components {
         Ok(Arc::new(Api {
             own: self.id,
             genesis: self.genesis.clone(),
+            index,
             checks: shared.checks.clone(),
             feed: shared.feed.clone(),
             net: shared.net.clone(),
@@ -350,38 +361,6 @@ async fn blocking<T: Send + 'static>(
         Err(error) => StartError::System { what: "thread", cause: error.to_string() },
     };
     spawn_blocking(work).await.map_err(failed)
-}
-
-async fn net_config(config: &Config) -> NetConfig {
-    let p2p = &config.p2p;
-    let found = join_all(p2p.peers.iter().map(|peer| find(peer, p2p.listen))).await;
-    NetConfig {
-        listen: p2p.listen,
-        fixed: found.into_iter().flatten().collect(),
-        peers_max: p2p.peers_max,
-        send_queue_bytes: p2p.send_bytes,
-        events_bytes: p2p.receive_bytes,
-        events_max: queue_limits(config).events_max,
-        ..NetConfig::default()
-    }
-}
-
-/// Resolves the address of a fixed peer, if possible of the same IP version as the node's own
-/// socket. The node starts without a peer that cannot be resolved.
-async fn find(peer: &FixedPeer, listen: SocketAddr) -> Option<PeerAddress> {
-    let found = match lookup_host(format!("{}:{}", peer.host, peer.port)).await {
-        Ok(found) => found.collect::<Vec<_>>(),
-        Err(error) => {
-            tracing::warn!(%peer, %error, "cannot resolve fixed peer; skipped");
-            return None;
-        }
-    };
-    let reachable = found.iter().find(|address| address.is_ipv4() == listen.is_ipv4());
-    let address = reachable.or(found.first()).copied();
-    if address.is_none() {
-        tracing::warn!(%peer, "fixed peer has no address; skipped");
-    }
-    Some(PeerAddress { id: peer.id, address: address? })
 }
 
 #[cfg(test)]

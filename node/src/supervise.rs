@@ -77,6 +77,7 @@ pub(crate) struct Supervisor {
     pub(crate) reattach: JoinHandle<()>,
     pub(crate) machine_ended: Ended,
     pub(crate) ingest_ended: Ended,
+    pub(crate) indexer_ended: Ended,
     pub(crate) stop_ingest: StopSender,
     pub(crate) queue: Arc<Queue<Input>>,
 }
@@ -98,6 +99,7 @@ impl Supervisor {
                 self.stop_ingest.stop();
                 let _ = self.ingest_ended.await;
                 let end = cause_of(self.machine_ended.await);
+                let _ = self.indexer_ended.await;
                 net.close().await;
                 feed.close();
                 tracing::info!(cause = %end, "node stopped");
@@ -114,6 +116,7 @@ impl Supervisor {
                 self.stopping.wait().await;
                 let _ = self.server.await;
                 let _ = self.reattach.await;
+                let _ = self.indexer_ended.await;
             }
         }
     }

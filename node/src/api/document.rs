@@ -14,7 +14,11 @@ use utoipa::openapi::{
     schema::{Schema, Type},
 };
 
-use super::{dag::RATE_MAX, params::LIMIT_MAX};
+use super::{
+    dag::RATE_MAX,
+    params::LIMIT_MAX,
+    readings::{EVERY_MAX_MS, LAST_MAX},
+};
 
 const OCTETS: &str = "application/octet-stream";
 const PROBLEM: &str = "application/problem+json";
@@ -110,9 +114,16 @@ fn restrict(path: &str, parameter: &mut Parameter) {
     let schema = match (parameter.name.as_str(), path) {
         ("limit", _) => number(LIMIT_MAX as u64),
         ("rate", _) => number(RATE_MAX.into()),
+        ("last", _) => number(LAST_MAX as u64),
+        ("every", _) => number(EVERY_MAX_MS),
+        ("issuer", _) if path.ends_with("/readings") => text("^(all|t?weft1[02-9ac-hj-np-z]{58})$"),
+        ("after", _) if path.ends_with("/readings") => {
+            text(r"^[0-9]{1,19}(\.[0-9]{1,19}\.[0-9]{1,4}\.[0-9]{1,4})?$")
+        }
+        ("after", "/v1/streams") => text(&format!("^$|{STREAM}")),
         ("id", _) => text("^[0-9a-f]{64}$"),
         ("address" | "issuer" | "seller", _) => text("^t?weft1[02-9ac-hj-np-z]{58}$"),
-        ("stream", _) => text(STREAM),
+        ("stream" | "pattern", _) => text(STREAM),
         ("kinds", _) => {
             text("^(attached|committed|certified)(,(attached|committed|certified)){0,2}$")
         }

@@ -61,7 +61,7 @@ impl HistoryEntry {
             id: id.to_string(),
             body: body_id.to_string(),
             time: body.time.as_millis(),
-            content: PayloadView::of(&body.payload, kind),
+            content: PayloadView::of(body, kind),
             tx_status,
         }
     }

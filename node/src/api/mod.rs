@@ -23,9 +23,11 @@ mod market;
 pub(crate) mod params;
 pub(crate) mod problem;
 pub(crate) mod proof_of_work;
+pub(crate) mod pruned;
 pub(crate) mod purchases;
 mod query;
 pub(crate) mod quota;
+mod readings;
 pub(crate) mod reattach;
 mod resume;
 pub(crate) mod serve;
@@ -70,7 +72,10 @@ use crate::{
     api::{body_locks::BodyLocks, proof_of_work::WorkPool, purchases::Purchases, quota::Quota},
     clock::Clock,
     ops::{config::ApiConfig, health::StopCause, metrics::Metrics},
-    pipeline::{checks::Checks, feed::Feed, queue::Queue, run::MachineActivity, submit::Submitter},
+    pipeline::{
+        checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue, run::MachineActivity,
+        submit::Submitter,
+    },
     recent::Recent,
     stop::StopSignal,
 };
@@ -80,6 +85,7 @@ pub(crate) struct Api {
     pub(crate) own: NodeId,
     pub(crate) genesis: Genesis,
     pub(crate) config: ApiConfig,
+    pub(crate) index: IndexHandle,
     pub(crate) checks: Arc<Checks>,
     pub(crate) feed: Arc<Feed>,
     pub(crate) net: Arc<Net>,
@@ -130,7 +136,7 @@ pub(crate) fn router(api: SharedApi) -> Router {
     let (router, openapi) = documented();
     let openapi = Bytes::from(document::complete(openapi));
     let openapi = ([(CONTENT_TYPE, "application/json")], openapi);
-    router
+    let router = router
         .route("/openapi.json", get(async move || openapi.clone()))
         .merge(explorer::routes())
         .fallback(unknown_path)
@@ -138,7 +144,11 @@ pub(crate) fn router(api: SharedApi) -> Router {
         .layer(middleware::from_fn_with_state(api.clone(), access::authorize))
         .layer(middleware::from_fn_with_state(api.clone(), guard))
         .layer(middleware::from_fn_with_state(api.clone(), cors::allow_origins))
-        .with_state(api)
+        .with_state(api);
+    // A layer of the inner router would run after the route is selected.
+    Router::new()
+        .fallback_service(router)
+        .layer(middleware::map_request(readings::encode_stream_name))
 }
 
 /// Routes with their OpenAPI description; the macros require one for each route.
@@ -150,6 +160,7 @@ fn documented() -> (Router<SharedApi>, OpenApi) {
     OpenApiRouter::with_openapi(OpenApiBuilder::new().info(info).build())
         .merge(submit::routes())
         .merge(query::routes())
+        .merge(readings::routes())
         .merge(ledger::routes())
         .merge(history::routes())
         .merge(keys::routes())

@@ -21,7 +21,7 @@ use super::problem::Problem;
 /// Maximum number of items per page.
 pub(super) const LIMIT_MAX: usize = 1_000;
 /// Default number of items per page.
-const LIMIT_DEFAULT: usize = 100;
+pub(super) const LIMIT_DEFAULT: usize = 100;
 
 /// Bytes that are read of a body that is too long. The client then receives the error; closing the
 /// connection early would lose it.
@@ -106,6 +106,11 @@ impl Paging {
         Ok((after(self.after.as_deref())?, limit(self.limit.as_deref())?))
     }
 
+    /// Returns cursor and limit as given, for lists with their own cursors and defaults.
+    pub(super) fn read_text(&self) -> Result<(Option<&str>, Option<usize>), Problem> {
+        Ok((self.after.as_deref(), positive("limit", self.limit.as_deref(), LIMIT_MAX)?))
+    }
+
     /// Returns cursor and maximum number of items, for lists that are ordered by ids. `None` is the
     /// start.
     pub(crate) fn read_ids<const N: usize>(&self) -> Result<(Option<[u8; N]>, usize), Problem> {
@@ -127,9 +132,17 @@ pub(crate) fn page<F, T, C>(
 
 /// Parses the maximum number of items.
 fn limit(text: Option<&str>) -> Result<usize, Problem> {
-    let Some(text) = text else { return Ok(LIMIT_DEFAULT) };
-    let number = text.parse().ok().filter(|number| (1..=LIMIT_MAX).contains(number));
-    number.ok_or_else(|| Problem::parameter(format!("limit must be 1 to {LIMIT_MAX}")))
+    Ok(positive("limit", text, LIMIT_MAX)?.unwrap_or(LIMIT_DEFAULT))
+}
+
+/// Parses the optional parameter `name`, an integer from 1 to `max`.
+pub(super) fn positive<T>(name: &str, text: Option<&str>, max: T) -> Result<Option<T>, Problem>
+where
+    T: Copy + PartialOrd + From<u8> + FromStr + fmt::Display,
+{
+    let Some(text) = text else { return Ok(None) };
+    let number = text.parse().ok().filter(|number| (T::from(1)..=max).contains(number));
+    number.map(Some).ok_or_else(|| Problem::parameter(format!("{name} must be 1 to {max}")))
 }
 
 /// Parses an optional cursor.

@@ -1,4 +1,4 @@
-//! Queries of the store: tips, transactions, bodies and readings.
+//! Queries of the store: tips, transactions and bodies.
 
 #![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
 
@@ -21,17 +21,14 @@ use weft_core::{
 use weft_storage::Store;
 
 use super::{
-    Api, SharedApi,
+    SharedApi,
     access::Reader,
-    params::{Cursor, Paging, Params, Segment, page, stream_name},
+    params::{Cursor, Paging, Params, Segment, page},
     problem::{ApiResult, Problem},
     tx_status::TxStatus,
-    views::{Reading, TransactionView},
+    views::TransactionView,
     wait::{FinalityWait, WaitParams},
 };
-
-/// Size of the items of a page, in bytes, above which it ends early. `next` is valid in any case.
-const PAGE_BYTES: u64 = 4 << 20;
 
 const OCTETS: &str = "application/octet-stream";
 
@@ -41,8 +38,6 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         .routes(routes!(log))
         .routes(routes!(transaction))
         .routes(routes!(body))
-        .routes(routes!(readings))
-        .routes(routes!(readings_of))
 }
 
 /// Parameters for new transactions.
@@ -231,96 +226,6 @@ async fn body(
         TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status).ok_or_else(unreadable)?;
     let described = if reader.reads_all() { described } else { described.redacted() };
     Ok(Json(described.with_attachments(&attachments)))
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-struct ReadingParams {
-    /// Address of the issuer.
-    issuer: Option<String>,
-}
-
-/// Page of readings.
-#[derive(Serialize, ToSchema)]
-struct ReadingPage {
-    /// Readings in ascending order.
-    readings: Vec<Reading>,
-    /// Cursor of the next page.
-    #[schema(value_type = String)]
-    next: Cursor,
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-struct StreamParam {
-    /// Stream name.
-    stream: String,
-}
-
-/// Lists the readings of a stream in ascending order, each body once. A page can have fewer items
-/// than `limit`, or none. The list ends where `next` no longer changes.
-#[utoipa::path(
-    get, path = "/v1/readings", tag = "query", params(StreamParam, Paging, ReadingParams),
-    responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
-)]
-async fn readings(
-    State(api): State<SharedApi>,
-    Extension(reader): Extension<Reader>,
-    Params(StreamParam { stream }): Params<StreamParam>,
-    Params(paging): Params<Paging>,
-    Params(query): Params<ReadingParams>,
-) -> ApiResult<Json<ReadingPage>> {
-    reader.require_stream(&stream)?;
-    api.readings(&stream, &paging, query).await
-}
-
-/// Lists readings like `/v1/readings`, with the stream in the path. Many reverse proxies reject
-/// stream names with a slash (`%2F`) in the path.
-#[utoipa::path(
-    get, path = "/v1/streams/{stream}/readings", tag = "query",
-    params(Paging, ReadingParams, ("stream" = String,)),
-    responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
-)]
-async fn readings_of(
-    State(api): State<SharedApi>,
-    Extension(reader): Extension<Reader>,
-    Segment(stream): Segment<String>,
-    Params(paging): Params<Paging>,
-    Params(query): Params<ReadingParams>,
-) -> ApiResult<Json<ReadingPage>> {
-    reader.require_stream(&stream)?;
-    api.readings(&stream, &paging, query).await
-}
-
-impl Api {
-    async fn readings(
-        &self,
-        stream: &str,
-        paging: &Paging,
-        query: ReadingParams,
-    ) -> ApiResult<Json<ReadingPage>> {
-        let stream = stream_name(stream)?.id();
-        let (after, limit) = paging.read()?;
-        let issuer = query.issuer.map(|text| self.address(&text)).transpose()?;
-        let kind = self.genesis.kind;
-        let page = self.read(move |store| {
-            let entries = store.readings(&stream, after.position(), limit);
-            let (mut readings, mut next, mut bytes) = (Vec::new(), after, 0);
-            for entry in entries {
-                if bytes > PAGE_BYTES {
-                    break;
-                }
-                next = Cursor::of(entry.position);
-                let Some(sealed) = stored_body(store, &entry) else { continue };
-                if issuer.is_none_or(|issuer| issuer == sealed.body.issuer) {
-                    bytes += u64::from(entry.bytes);
-                    readings.extend(Reading::stored(&entry, &sealed, kind));
-                }
-            }
-            ReadingPage { readings, next }
-        });
-        Ok(Json(page.await?))
-    }
 }
 
 /// Decodes the body of a log entry. The store contains valid bodies only.

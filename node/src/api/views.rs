@@ -11,9 +11,11 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
     machine::LogEntry,
-    tx::{self, Data, Payload, SealedBody, Transaction, Transfer},
+    time::Time,
+    tx::{self, Body, Data, Payload, SealedBody, Transaction, Transfer},
     units::Position,
 };
+use weft_formats::{Decoded, decode};
 
 use super::{
     market::{
@@ -23,6 +25,10 @@ use super::{
     params::Cursor,
     tx_status::TxStatus,
 };
+
+/// Maximum length of the field `decoded` in JSON, in bytes. Clients accept events of 256 KiB, and
+/// the escaped content can take 144 KiB.
+const DECODED_BYTES_MAX: usize = 64 * 1024;
 
 /// Result of a submission.
 #[derive(Debug, Serialize, ToSchema)]
@@ -77,9 +83,9 @@ pub(crate) enum PayloadView {
 }
 
 impl PayloadView {
-    pub(crate) fn of(payload: &Payload, kind: NetworkKind) -> Self {
-        match payload {
-            Payload::Data(data) => Self::Data(Content::of(data)),
+    pub(crate) fn of(body: &Body, kind: NetworkKind) -> Self {
+        match &body.payload {
+            Payload::Data(data) => Self::Data(Content::of(data, body.time)),
             Payload::Transfer(transfer) => Self::Transfer(Outputs::of(transfer, kind)),
             Payload::KeyRotate(rotation) => Self::KeyRotate(NextKey {
                 key: rotation.key.id().to_string(),
@@ -155,10 +161,16 @@ pub(crate) struct Content {
     /// Content in hexadecimal, if it is not valid UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     data: Option<String>,
+    /// Decoded content: one item per member of a batch and per time of a SenML pack. Missing above
+    /// 64 KiB; a query by time returns such content in pages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    decoded: Vec<Decoded>,
 }
 
 impl Content {
-    fn of(Data { stream, content_type, bytes }: &Data) -> Self {
+    fn of(Data { stream, content_type, bytes }: &Data, time: Time) -> Self {
+        let decoded = decode(stream.as_str(), *content_type, bytes, time.as_millis());
+        let fits = serde_json::to_vec(&decoded).is_ok_and(|json| json.len() <= DECODED_BYTES_MAX);
         let (text, data) = text_or_hex(bytes);
         Self {
             stream: stream.as_str().to_owned(),
@@ -166,6 +178,7 @@ impl Content {
             content_type_name: content_type.name(),
             text,
             data,
+            decoded: if fits { decoded } else { Vec::new() },
         }
     }
 }
@@ -214,10 +227,15 @@ impl Reading {
             time: body.time.as_millis(),
             size: entry.bytes.into(),
             kind: "data",
-            content: Content::of(body.payload.reading()?),
+            content: Content::of(body.payload.reading()?, body.time),
             attached_at: None,
             source: None,
         })
+    }
+
+    /// Size of the decoded content in memory, in bytes.
+    pub(super) fn decoded_bytes(&self) -> usize {
+        self.content.decoded.iter().map(Decoded::memory_bytes).sum()
     }
 
     /// Reading from the event feed; `None` for other bodies.
@@ -235,7 +253,7 @@ impl Reading {
             time: body.time.as_millis(),
             size: tx.bytes().len() as u64,
             kind: "data",
-            content: Content::of(body.payload.reading()?),
+            content: Content::of(body.payload.reading()?, body.time),
             attached_at: Some(event.at.as_millis()),
             source: Some(crate::ops::metrics::source_kind(&event.source)),
         })
@@ -304,7 +322,7 @@ impl TransactionView {
             time: body.time.as_millis(),
             expires: body.expires.as_millis(),
             size: bytes.len() as u64,
-            content: PayloadView::of(&body.payload, kind),
+            content: PayloadView::of(&body, kind),
             key: body.signing_key().to_string(),
             scheme: seal.scheme().name(),
             tx_status,

@@ -11,14 +11,17 @@ use weft_core::{
     digest::{BodyId, KeyId, StreamId, TxId},
     keys::{HostKey, PublicKey, Sign as _},
     machine::{Batch, LogEntry, Reads, Table},
+    message::PeerAddress,
     params::Params,
     time::Time,
     tx::{Body, CommitRef, ContentType, Data, Payload, Seal, SealedBody, StreamName},
     units::{Position, Sequence},
 };
+use weft_net::NetConfig;
 use weft_storage::{MemoryStore, Stats, StoreError, Totals};
 
 use super::*;
+use crate::ops::config::FixedPeer;
 
 /// A memory store that can be told to fail all writes.
 #[derive(Default)]

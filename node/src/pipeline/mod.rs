@@ -10,6 +10,7 @@
 
 pub(crate) mod checks;
 pub(crate) mod feed;
+pub(crate) mod indexer;
 pub(crate) mod ingest;
 pub(crate) mod key_cache;
 pub(crate) mod queue;

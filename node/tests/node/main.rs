@@ -23,4 +23,5 @@ mod refusals;
 mod state;
 mod submissions;
 mod support;
+mod time_queries;
 mod tls;

@@ -55,9 +55,11 @@ impl RouteClass {
             _ if route.starts_with("/explorer/") => Self::Public,
             "/v1/market/streams/{id}/live" => Self::Paid,
             "/v1/bodies/{id}" | "/v1/transactions/{id}" | "/v1/commits/latest" => Self::Redacted,
-            "/v1/access" | "/v1/events" | "/v1/readings" | "/v1/streams/{stream}/readings" => {
-                Self::Streams
-            }
+            "/v1/access"
+            | "/v1/events"
+            | "/v1/readings"
+            | "/v1/streams"
+            | "/v1/streams/{stream}/readings" => Self::Streams,
             "/v1/transactions"
             | "/v1/commits/{index}"
             | "/v1/proofs/{id}"

@@ -1,0 +1,43 @@
+//! Network settings of a node, with the resolved addresses of its fixed peers.
+
+use std::net::SocketAddr;
+
+use futures_util::future::join_all;
+use tokio::net::lookup_host;
+use weft_core::message::PeerAddress;
+use weft_net::NetConfig;
+
+use super::queue_limits;
+use crate::ops::config::{Config, FixedPeer};
+
+pub(super) async fn net_config(config: &Config) -> NetConfig {
+    let p2p = &config.p2p;
+    let found = join_all(p2p.peers.iter().map(|peer| find(peer, p2p.listen))).await;
+    NetConfig {
+        listen: p2p.listen,
+        fixed: found.into_iter().flatten().collect(),
+        peers_max: p2p.peers_max,
+        send_queue_bytes: p2p.send_bytes,
+        events_bytes: p2p.receive_bytes,
+        events_max: queue_limits(config).events_max,
+        ..NetConfig::default()
+    }
+}
+
+/// Resolves the address of a fixed peer, if possible of the same IP version as the node's own
+/// socket. The node starts without a peer that cannot be resolved.
+async fn find(peer: &FixedPeer, listen: SocketAddr) -> Option<PeerAddress> {
+    let found = match lookup_host(format!("{}:{}", peer.host, peer.port)).await {
+        Ok(found) => found.collect::<Vec<_>>(),
+        Err(error) => {
+            tracing::warn!(%peer, %error, "cannot resolve fixed peer; skipped");
+            return None;
+        }
+    };
+    let reachable = found.iter().find(|address| address.is_ipv4() == listen.is_ipv4());
+    let address = reachable.or(found.first()).copied();
+    if address.is_none() {
+        tracing::warn!(%peer, "fixed peer has no address; skipped");
+    }
+    Some(PeerAddress { id: peer.id, address: address? })
+}

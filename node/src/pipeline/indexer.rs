@@ -1,0 +1,146 @@
+//! Indexer thread: follows the commits of the store and maintains the time index.
+//!
+//! New commits, a store without an index and a state sync take the same path: the thread continues
+//! at the progress of the index. Consensus never waits for this thread.
+//!
+//! Invariant: a query answers only from an index that contains every commit that the node had
+//! before the query. After a failure, queries by time report the cause and the node keeps running.
+
+mod scan;
+
+use std::{
+    error::Error,
+    sync::{
+        Arc,
+        mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel},
+    },
+    time::{Duration, Instant},
+};
+
+use tokio::sync::watch;
+use weft_core::{
+    machine::{Archive, Status},
+    units::CommitIndex,
+};
+use weft_formats::CLOCK_AHEAD_MAX;
+use weft_storage::{
+    Store, read_for_client,
+    time_index::{LedgerPosition, RowOrder, Sweep, TimeIndex},
+};
+
+use crate::{node::StartError, supervise};
+
+/// Pause of an index that is up to date. One write then covers several commits.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Number of rows that one step of a sweep scans.
+const SWEPT_AT_ONCE: usize = 4_096;
+
+/// Pause after a sweep, as a multiple of its work: sweeps take at most 5 % of a core.
+const SWEEP_PAUSE_FACTOR: u32 = 19;
+
+/// The last commit that is indexed completely, or the cause of a failure.
+type IndexState = Result<CommitIndex, String>;
+
+/// The index as queries use it.
+#[derive(Clone)]
+pub(crate) struct IndexHandle {
+    pub(crate) index: Arc<TimeIndex>,
+    state: watch::Receiver<IndexState>,
+    wake: SyncSender<()>,
+}
+
+impl IndexHandle {
+    /// Starts the thread, which ends after the machine has dropped the sender of `status`.
+    pub(crate) fn start(
+        index: Arc<TimeIndex>,
+        store: Arc<dyn Store>,
+        status: watch::Receiver<Arc<Status>>,
+    ) -> Result<(Self, supervise::Ended), StartError> {
+        let (wake, woken) = sync_channel(1);
+        let (reported, state) = watch::channel(Ok(CommitIndex::ZERO));
+        let sweeps = SweepSchedule { open: None, lowest: CommitIndex(1), due: Instant::now() };
+        let mut indexer = Indexer { index: index.clone(), store, status, reported, sweeps };
+        let ended = supervise::spawn("index", indexer.store.clone(), move || {
+            if let Err(error) = indexer.run(&woken) {
+                tracing::error!(%error, "indexing stopped; queries by time fail until a restart");
+                indexer.reported.send_modify(|state| *state = Err(error.to_string()));
+            }
+            Ok(())
+        })?;
+        Ok((Self { index, state, wake }, ended))
+    }
+
+    /// Waits until `commit` is indexed, or for `patience`. Returns the state at that time.
+    pub(crate) async fn wait_for(&self, commit: CommitIndex, patience: Duration) -> IndexState {
+        let is_decided = |state: &IndexState| !matches!(state, Ok(indexed) if *indexed < commit);
+        let mut state = self.state.clone();
+        if !is_decided(&state.borrow()) {
+            // A full channel wakes the thread as well.
+            let _ = self.wake.try_send(());
+            if let Ok(Err(_)) = tokio::time::timeout(patience, state.wait_for(is_decided)).await {
+                return Err("indexing stopped".to_owned());
+            }
+        }
+        state.borrow().clone()
+    }
+}
+
+struct Indexer {
+    index: Arc<TimeIndex>,
+    store: Arc<dyn Store>,
+    status: watch::Receiver<Arc<Status>>,
+    reported: watch::Sender<IndexState>,
+    sweeps: SweepSchedule,
+}
+
+struct SweepSchedule {
+    open: Option<Sweep>,
+    /// Lowest stored commit at the start of the last sweep.
+    lowest: CommitIndex,
+    /// Earliest start of the next sweep.
+    due: Instant,
+}
+
+impl Indexer {
+    fn run(&mut self, woken: &Receiver<()>) -> Result<(), Box<dyn Error>> {
+        let mut next = self.index.progress()?.map(|progress| progress.next).unwrap_or_default();
+        while self.status.has_changed().is_ok() {
+            let status = self.status.borrow().clone();
+            let last = status.anchor.index;
+            next = next.max(LedgerPosition::new(status.lowest, 0));
+            // The commits of the store can have a gap during a state sync.
+            let has_work = |next: LedgerPosition| status.sync.is_none() && next.commit() <= last;
+            if has_work(next) {
+                let scanned = read_for_client(&*self.store, |store| scan::scan(store, next, last))?;
+                if let Some((batch, progress)) = scanned? {
+                    self.index.write(&batch, progress)?;
+                    next = progress.next;
+                }
+            }
+            let indexed = CommitIndex(next.commit().0.saturating_sub(1));
+            self.reported.send_modify(|state| *state = Ok(indexed));
+            self.sweep(status.lowest)?;
+            let is_idle = !has_work(next) && self.sweeps.open.is_none();
+            if is_idle && woken.recv_timeout(PAUSE) == Err(RecvTimeoutError::Disconnected) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Does one step of a sweep, if the store has pruned further commits.
+    fn sweep(&mut self, lowest: CommitIndex) -> Result<(), Box<dyn Error>> {
+        let (sweeps, began) = (&mut self.sweeps, Instant::now());
+        if sweeps.open.is_none() && lowest > sweeps.lowest && began >= sweeps.due {
+            let oldest = read_for_client(&*self.store, |store| Archive::new(store).record(lowest))?;
+            let horizon = oldest.map_or(RowOrder::END.time, |oldest| oldest.time + CLOCK_AHEAD_MAX);
+            *sweeps = SweepSchedule { open: Some(Sweep::new(lowest, horizon)), lowest, due: began };
+        }
+        if let Some(sweep) = sweeps.open.take() {
+            sweeps.open = self.index.sweep(sweep, SWEPT_AT_ONCE)?;
+            sweeps.due += began.elapsed() * (1 + SWEEP_PAUSE_FACTOR);
+        }
+        Ok(())
+    }
+}
