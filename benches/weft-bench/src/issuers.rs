@@ -9,10 +9,12 @@ use rayon::prelude::*;
 use weft_client::{Builder, DraftError};
 use weft_core::{
     address::Address,
+    codec::Encode as _,
     digest::KeyId,
     genesis::Genesis,
     keys::{HostKey, PublicKey, Scheme, Sign as _},
-    time::Time,
+    market::batch::{Chunk, Reading},
+    time::{Span, Time},
     tx::{ContentType, NetworkId, SealedBody},
     units::Sequence,
 };
@@ -23,17 +25,46 @@ use weft_cli::{failure::Failure, time::now_ms};
 /// Stream of the readings.
 pub(super) const STREAM: &str = "bench/signed";
 
+/// Times of readings in a long history: one reading per second, across all accounts.
+#[derive(Clone, Copy)]
+pub(super) struct Timeline {
+    pub(super) start: Time,
+    /// Readings per transaction.
+    pub(super) batch: usize,
+}
+
+impl Timeline {
+    /// Time of the reading with this number.
+    pub(super) fn time(self, number: usize) -> Time {
+        self.start + Span::from_secs(number as u64)
+    }
+
+    /// Content of the transaction at `place`, in which each reading has these `bytes`.
+    fn content(self, place: usize, bytes: Vec<u8>) -> (ContentType, Vec<u8>) {
+        let content_type = ContentType::TEXT;
+        if self.batch == 1 {
+            return (content_type, bytes);
+        }
+        let reading =
+            |number| Reading { time: self.time(number), content_type, bytes: bytes.clone() };
+        let batch = Chunk::new((place * self.batch..).take(self.batch).map(reading).collect());
+        (ContentType::BATCH, batch.expect("the arguments limit the size of a batch").to_bytes())
+    }
+}
+
 /// The accounts of a network, with the number of signed bodies.
 pub(super) struct Issuers {
     network: NetworkId,
     keys: Vec<HostKey>,
     signed: usize,
+    /// Without a timeline, a reading has the time of its signature.
+    pub(super) timeline: Option<Timeline>,
 }
 
 impl Issuers {
     /// Accounts with existing keys.
     pub(super) const fn new(network: NetworkId, keys: Vec<HostKey>) -> Self {
-        Self { network, keys, signed: 0 }
+        Self { network, keys, signed: 0, timeline: None }
     }
 
     /// Creates `count` accounts without a balance.
@@ -69,7 +100,10 @@ impl Issuers {
         let key = self.keys.get(turn).expect("a remainder is below its divisor");
         let builder = Builder::new(self.network, Address::of(key.public_key().id()));
         let (sequence, content) = (Sequence(sequence as u64), vec![b'7'; bytes]);
-        let draft = builder.reading(sequence, STREAM, ContentType::TEXT, content)?;
-        draft.time(Time::from_millis(now_ms())).seal(key)
+        let (time, (content_type, content)) = match self.timeline {
+            Some(line) => (line.time(place * line.batch), line.content(place, content)),
+            None => (Time::from_millis(now_ms()), (ContentType::TEXT, content)),
+        };
+        builder.reading(sequence, STREAM, content_type, content)?.time(time).seal(key)
     }
 }

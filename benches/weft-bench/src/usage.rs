@@ -10,12 +10,18 @@ use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessesToUpdate, System};
 use weft_cli::failure::Failure;
 
 /// Thread groups of a node.
-pub(super) const GROUPS: [&str; 5] = ["check", "machine", "store", "net_api", "other"];
+pub(super) const GROUPS: [&str; 6] = ["check", "machine", "store", "net_api", "index", "other"];
 
 /// Prefixes of thread names with the index of their group. All other threads belong to the last
 /// group.
-const THREADS: [(&str, usize); 5] =
-    [("weft-check", 0), ("weft-ingest", 0), ("weft-machine", 1), ("fjall", 2), ("tokio", 3)];
+const THREADS: [(&str, usize); 6] = [
+    ("weft-check", 0),
+    ("weft-ingest", 0),
+    ("weft-machine", 1),
+    ("fjall", 2),
+    ("tokio", 3),
+    ("weft-index", 4),
+];
 
 /// Resource usage of a process since its start.
 #[derive(Clone, Copy, Debug)]

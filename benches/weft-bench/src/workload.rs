@@ -15,7 +15,10 @@ use weft_core::{
     params::PAYLOAD_BYTES_MAX, tx::SealedBody,
 };
 
-use crate::{attach::Attacher, issuers::Issuers};
+use crate::{
+    attach::Attacher,
+    issuers::{Issuers, Timeline},
+};
 use weft_cli::failure::Failure;
 
 /// Number of accounts that sign in turn.
@@ -53,6 +56,12 @@ impl Workload {
     pub(super) fn new(genesis: &Genesis, bytes: usize) -> Result<Self, Failure> {
         let issuers = Issuers::generate(genesis, ISSUERS)?;
         Ok(Self { issuers, attacher: Attacher::new(genesis), bytes })
+    }
+
+    /// Dates all readings by `timeline`.
+    pub(super) const fn with_timeline(mut self, timeline: Timeline) -> Self {
+        self.issuers.timeline = Some(timeline);
+        self
     }
 
     /// Public keys of the accounts, by id.

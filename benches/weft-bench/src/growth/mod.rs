@@ -11,16 +11,20 @@
 //! never signatures alone. The report calculates both from the size of a transaction.
 
 mod measure;
+mod queries;
 mod report;
 
 use std::{collections::HashMap, time::Duration};
 
 use bytes::Bytes;
 use clap::value_parser;
+use weft_client::host::machine_time;
 use weft_core::{
     codec::Decode as _,
     digest::{KeyId, TxId},
     keys::PublicKey,
+    params::PAYLOAD_BYTES_MAX,
+    time::Span,
     tx::Transaction,
 };
 
@@ -31,6 +35,7 @@ use self::{
 };
 use crate::{
     bound::{self, Bare},
+    issuers::Timeline,
     node::{self, Node},
     peer::GossipPeer,
     process::FolderArgs,
@@ -49,6 +54,9 @@ const COST_RANGE: usize = 200_000;
 /// Number of stored ids at the smallest size, for later reads.
 const SAMPLE: usize = 1_000;
 
+/// Maximum number of readings: 25 years at one per second. Nodes replace times before 2000.
+const READINGS_MAX: u64 = 800_000_000;
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Numbers of stored transactions at which to measure, ascending
@@ -62,6 +70,12 @@ pub(crate) struct Args {
     sizes: Vec<u32>,
     #[command(flatten)]
     size: ReadingSize,
+    /// Readings per transaction
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u16).range(1..=256))]
+    batch: u16,
+    /// Also export all readings at each size, after a restart, and check the rows
+    #[arg(long)]
+    export: bool,
     /// Duration of the measurement of the idle node, in seconds
     #[arg(
         long,
@@ -80,6 +94,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             Failure::usage("the sizes must be in ascending order").next("--sizes 10000,100000")
         );
     }
+    let timeline = timeline(&args)?;
     let idle = Duration::from_secs(args.idle_seconds.into());
     let folder = args.folder.create("growth")?;
     let network = node::network(&folder.path().join("net"), 0)?;
@@ -87,14 +102,21 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (mut node, empty) = measure::start_empty(&network, &dir).await?;
     let smallest = args.sizes.first().map_or(1, |size| *size as usize);
     let bare = Bare::open(&folder.path().join("bare"))?;
-    let mut filler = Filler::new(&network, args.size.bytes(), smallest)?;
+    let mut filler = Filler::new(&network, args.size.bytes(), timeline, smallest)?;
     for size in args.sizes {
         let size = size as usize;
         output.note(&format!("filling the node up to {size}"));
         let cost = filler.fill_to(size, &node, &network, &bare).await?;
         output.note(&format!("measuring the node with {size} transactions"));
         let measured = Measurement::take(&mut filler, node, cost, idle, &network, &dir).await?;
-        let value = growth(size, &measured, &empty);
+        let (readings, file) = (size * timeline.batch, folder.path().join("export.csv"));
+        let read_at = queries::read_at(&measured.node, timeline, readings)?;
+        let export = if args.export {
+            Some(queries::export(&measured.node, timeline, readings, &file).await?)
+        } else {
+            None
+        };
+        let value = growth(size, &measured, &empty, &read_at, export.as_ref());
         output.show(&value, || text(&value))?;
         node = measured.node;
     }
@@ -103,6 +125,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     node.stop().await?;
     folder.remove_if_temporary();
     Ok(())
+}
+
+/// A timeline that ends now at the largest size.
+fn timeline(args: &Args) -> Result<Timeline, Failure> {
+    let readings = args.sizes.last().map_or(0, |size| u64::from(*size) * u64::from(args.batch));
+    let batch = usize::from(args.batch);
+    if readings > READINGS_MAX || batch * args.size.bytes() > PAYLOAD_BYTES_MAX {
+        let cause = format!(
+            "--batch {batch} gives more than {READINGS_MAX} readings or {PAYLOAD_BYTES_MAX} bytes \
+             per transaction"
+        );
+        return Err(Failure::usage(cause).next("select a smaller batch"));
+    }
+    Ok(Timeline { start: machine_time().before(Span::from_secs(readings)), batch })
 }
 
 /// Transactions that were sent so far.
@@ -120,8 +156,13 @@ struct Filler {
 }
 
 impl Filler {
-    fn new(network: &Network, bytes: usize, smallest: usize) -> Result<Self, Failure> {
-        let workload = Workload::new(&network.genesis, bytes)?;
+    fn new(
+        network: &Network,
+        bytes: usize,
+        timeline: Timeline,
+        smallest: usize,
+    ) -> Result<Self, Failure> {
+        let workload = Workload::new(&network.genesis, bytes)?.with_timeline(timeline);
         Ok(Self {
             keys: workload.keys(),
             workload,

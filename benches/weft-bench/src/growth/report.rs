@@ -14,10 +14,16 @@ use crate::{
     usage::GROUPS,
 };
 
-const MIB: f64 = 1024.0 * 1024.0;
+pub(super) const MIB: f64 = 1024.0 * 1024.0;
 
 /// Result for one size. Each `ratio` compares a value with its reference of the same run.
-pub(super) fn growth(stored: usize, measured: &Measurement, empty: &EmptyNode) -> Value {
+pub(super) fn growth(
+    stored: usize,
+    measured: &Measurement,
+    empty: &EmptyNode,
+    read_at: &Value,
+    export: Option<&Value>,
+) -> Value {
     let IngestCost { count, before, after, bound } = &measured.cost;
     let node_us = after.cpu_us(before, *count);
     let group = |at: usize| after.group_us(before, at, *count);
@@ -55,6 +61,7 @@ pub(super) fn growth(stored: usize, measured: &Measurement, empty: &EmptyNode) -
             "bare_p50_us": answer, "bare_p99_us": measured.answers.us(0.99),
             "ratio": ratio(read as f64, answer as f64),
         },
+        "read_at": read_at, "export": export,
         "start": {
             "ms": ms(measured.start), "empty_ms": ms(empty.start),
             "ratio": ratio(measured.start.as_secs_f64(), empty.start.as_secs_f64()),
@@ -65,7 +72,11 @@ pub(super) fn growth(stored: usize, measured: &Measurement, empty: &EmptyNode) -
 
 /// Text for either kind of result.
 pub(crate) fn text(value: &Value) -> String {
-    if value["event"] == "seals" { seals_text(value) } else { growth_text(value) }
+    if value["event"] == "seals" {
+        seals_text(value)
+    } else {
+        growth_text(value) + &queries_text(value)
+    }
 }
 
 fn growth_text(value: &Value) -> String {
@@ -107,6 +118,21 @@ fn growth_text(value: &Value) -> String {
         at("/start/ratio"),
         at("/idle/percent_of_a_core"),
     )
+}
+
+fn queries_text(value: &Value) -> String {
+    let (read, export) = (&value["read_at"], &value["export"]);
+    let mut text = format!(
+        "read at  p50 {} ms, max {} ms among {} readings; `weft status` p50 {} ms: {}\n",
+        read["p50_ms"], read["max_ms"], read["readings"], read["bare_p50_ms"], read["ratio"],
+    );
+    if export.is_object() {
+        text += &format!(
+            "export   {} rows, complete and in order, in {} s with at most {} MiB\n",
+            export["rows"], export["seconds"], export["peak_mib"],
+        );
+    }
+    text
 }
 
 /// Share of the signature in a transaction with a reading of `reading_bytes` bytes.

@@ -24,15 +24,16 @@ fn pipeline_benchmark_compares_a_node_with_bare_libraries() {
 fn growth_benchmark_measures_each_size() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "growth", "--sizes", "1000,2000", "--idle-seconds", "1"];
-    let text = run(dir.path(), &[&args[..], &["--dir", "files"]].concat()).ok();
+    let text = run(dir.path(), &[&args[..], &["--export", "--dir", "files"]].concat()).ok();
     let [small, large, seals] = &text.lines().map(json).collect::<Vec<_>>()[..] else {
         panic!("two sizes and the seals: {text}");
     };
     for (value, stored) in [(small, 1_000), (large, 2_000)] {
         assert_eq!(value["stored"], stored);
-        for of in ["cpu", "memory", "disk", "read", "start"] {
+        for of in ["cpu", "memory", "disk", "read", "read_at", "start"] {
             assert!(value[of]["ratio"].as_f64().unwrap() > 0.0, "{of}: {value}");
         }
+        assert_eq!(value["export"]["rows"], stored);
         assert_eq!(value["read"]["count"], 2_000);
         assert!(value["written"]["ratio"].is_number() && value["idle"].is_object(), "{value}");
     }
