@@ -6,8 +6,9 @@ use clap::{Parser, Subcommand};
 
 use crate::{
     commands::{
-        address, balance, bench, completions, config, dev, device, doctor, faucet, gateway, get,
-        history, init, key, market, node, post, proof, rotate, send, status, tail, token, verify,
+        address, balance, bench, completions, config, dev, device, doctor, export, faucet, gateway,
+        get, history, init, key, market, node, post, proof, read, rotate, send, status, streams,
+        tail, token, verify,
     },
     failure::EXIT_CODES,
 };
@@ -17,7 +18,8 @@ const EXAMPLES: &str = "\
 Examples:
   weft dev                         start a test network on this machine; keep it running
   weft tail hall/temp              in a second terminal: follow the stream hall/temp
-  weft post hall/temp --data 21.4  in a third terminal: post a reading to it";
+  weft post hall/temp --data 21.4  in a third terminal: post a reading to it
+  weft read hall/temp --since 1h   show the readings of the last hour";
 
 /// Terms of the command list, for readers who are new to Weft.
 const TERMS: &str = "\
@@ -73,6 +75,12 @@ pub(crate) enum Command {
     Market(market::Args),
     /// Post readings to a stream
     Post(post::Args),
+    /// List streams with their newest reading, rate and issuers
+    Streams(streams::Args),
+    /// Show the newest reading of a stream, the reading at a time, or a range of readings
+    Read(read::Args),
+    /// Write the readings of a stream as CSV or JSON Lines, sorted by time
+    Export(export::Args),
     /// Follow a stream: print new readings, always one JSON value per line
     Tail(tail::Args),
     /// Show a transaction

@@ -1,6 +1,35 @@
-//! One-line descriptions of market operations, for people.
+//! One-line descriptions of readings and market operations, for people.
 
-use weft_client::host::BodyView;
+use weft_client::host::{
+    BodyView,
+    content::{Decoded, NamedValue},
+};
+use weft_core::tx::ContentType;
+
+/// Describes the content of a reading, such as `hum=48  temp=21.4 Cel`.
+pub(crate) fn values(decoded: &Decoded) -> String {
+    let named = |value: &NamedValue| match &value.unit {
+        Some(unit) => format!("{}={value} {unit}", value.name),
+        None => format!("{}={value}", value.name),
+    };
+    let text = decoded.text.as_deref().unwrap_or_default().trim();
+    printable(&match (&decoded.data, decoded.values.as_slice()) {
+        _ if decoded.content_type == ContentType::SEALED_BATCH.0 => {
+            "sealed; see `weft market list`".to_owned()
+        }
+        (Some(data), _) => format!("0x{data}"),
+        (None, []) => text.to_owned(),
+        (None, [bare]) if bare.to_string().trim() == text => text.to_owned(),
+        (None, values) => values.iter().map(named).collect::<Vec<_>>().join("  "),
+    })
+}
+
+/// Escapes control characters, so that posted text cannot add lines or control the terminal.
+fn printable(text: &str) -> String {
+    let escape =
+        |c: char| if c.is_control() { c.escape_default().collect() } else { c.to_string() };
+    text.chars().map(escape).collect()
+}
 
 /// Describes a market operation. Other payloads are unknown to this version.
 pub(crate) fn market_operation(payload: &BodyView) -> String {

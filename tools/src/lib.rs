@@ -19,6 +19,7 @@ pub mod network;
 pub mod output;
 pub mod ports;
 pub mod program;
+mod query;
 pub mod signals;
 pub mod target;
 pub mod time;
@@ -27,8 +28,9 @@ use std::process::ExitCode;
 
 use cli::{Cli, Command};
 use commands::{
-    address, balance, bench, completions, config, dev, device, doctor, faucet, gateway, get,
-    history, init, key, market, node, post, proof, rotate, send, status, tail, token, verify,
+    address, balance, bench, completions, config, dev, device, doctor, export, faucet, gateway,
+    get, history, init, key, market, node, post, proof, read, rotate, send, status, streams, tail,
+    token, verify,
 };
 use failure::Failure;
 use output::Output;
@@ -50,6 +52,9 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Key(args) => key::run(args, output),
         Command::Market(args) => market::run(args, output).await,
         Command::Post(args) => post::run(args, output).await,
+        Command::Streams(args) => streams::run(args, output).await,
+        Command::Read(args) => read::run(args, output).await,
+        Command::Export(args) => export::run(args, output).await,
         Command::Tail(args) => tail::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,
         Command::Address(args) => address::run(&args, output),

@@ -8,9 +8,26 @@ use minicbor::{
     Decoder,
     data::{Tag, Type},
 };
+use serde_json::{Map, Value};
 
-use super::{FieldValue, Record, SenmlError, invalid, label};
-use crate::{cbor::has_more, decimal::Decimal};
+use super::{DATA, FIELDS, FieldValue, Record, SenmlError, invalid, label};
+use crate::{
+    cbor::{has_more, to_json},
+    decimal::Decimal,
+};
+
+/// Converts a pack from CBOR to JSON without resolving its records. `None` for other bytes, and for
+/// a pack with binary values or unknown fields.
+pub fn transcode(bytes: &[u8]) -> Option<Value> {
+    let rename = |(key, value): (String, Value)| {
+        let label = key.parse::<i64>().ok().filter(|label| *label != DATA)?;
+        let (name, _) = FIELDS.iter().find(|(_, known)| *known == label)?;
+        Some(((*name).to_owned(), value))
+    };
+    let records: Vec<Map<String, Value>> = serde_json::from_str(&to_json(bytes)?).ok()?;
+    let convert = |record: Map<_, _>| record.into_iter().map(rename).collect::<Option<Map<_, _>>>();
+    records.into_iter().map(convert).collect()
+}
 
 pub(super) fn parse(payload: &[u8]) -> Result<Vec<Record>, SenmlError> {
     let mut decoder = Decoder::new(payload);
@@ -64,4 +81,28 @@ fn fraction(decoder: &mut Decoder<'_>) -> Result<Option<Decimal>, SenmlError> {
     }
     let exponent = decoder.i32()?;
     Ok(Decimal::new(decoder.int()?.into(), exponent))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn decodes_a_pack_to_senml_json() {
+        // [{0: "a", 1: "Cel", 2: 4([-1, 214]), 6: 1767480600}, {0: "b", 4: true, 6: -5}]
+        let pack = b"\x82\xa4\x00\x61a\x01\x63Cel\x02\xc4\x82\x20\x18\xd6\x06\x1a\x69\x59\x9d\x18\
+            \xa3\x00\x61b\x04\xf5\x06\x24";
+        let expected = json!([
+            { "n": "a", "u": "Cel", "v": 21.4, "t": 1_767_480_600 },
+            { "n": "b", "vb": true, "t": -5 },
+        ]);
+        assert_eq!(transcode(pack), Some(expected));
+        for length in 0..pack.len() {
+            assert_eq!(transcode(&pack[..length]), None, "cut to {length}");
+        }
+        assert_eq!(transcode(b"\x81\xa1\x08\x41\x00"), None, "a binary value");
+        assert_eq!(transcode(b"\x9b\xff\xff\xff\xff\xff\xff\xff\xff"), None, "an endless pack");
+    }
 }

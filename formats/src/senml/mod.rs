@@ -15,6 +15,7 @@ mod json;
 
 use weft_core::time::Time;
 
+pub use self::cbor::transcode;
 pub(crate) use self::{encode::to_json, json::has_known_fields_only};
 use crate::decimal::Decimal;
 
@@ -47,6 +48,25 @@ const SUM: i64 = 5;
 const TIME: i64 = 6;
 const UPDATE: i64 = 7;
 const DATA: i64 = 8;
+
+/// Names of the fields in JSON, with their labels.
+const FIELDS: [(&str, i64); 15] = [
+    ("bver", BASE_VERSION),
+    ("bn", BASE_NAME),
+    ("bt", BASE_TIME),
+    ("bu", BASE_UNIT),
+    ("bv", BASE_VALUE),
+    ("bs", BASE_SUM),
+    ("n", NAME),
+    ("u", UNIT),
+    ("v", VALUE),
+    ("vs", TEXT),
+    ("vb", BOOL),
+    ("s", SUM),
+    ("t", TIME),
+    ("ut", UPDATE),
+    ("vd", DATA),
+];
 
 /// Resolved pack.
 #[derive(Debug)]
@@ -105,24 +125,7 @@ pub enum SenmlError {
 
 /// Returns the label of the field `name`. `Err` for an unknown field that must be understood.
 fn label(name: &str) -> Result<Option<i64>, SenmlError> {
-    let known = [
-        ("bver", BASE_VERSION),
-        ("bn", BASE_NAME),
-        ("bt", BASE_TIME),
-        ("bu", BASE_UNIT),
-        ("bv", BASE_VALUE),
-        ("bs", BASE_SUM),
-        ("n", NAME),
-        ("u", UNIT),
-        ("v", VALUE),
-        ("vs", TEXT),
-        ("vb", BOOL),
-        ("s", SUM),
-        ("t", TIME),
-        ("ut", UPDATE),
-        ("vd", DATA),
-    ];
-    let found = known.iter().find(|(text, _)| *text == name).map(|(_, label)| *label);
+    let found = FIELDS.iter().find(|(text, _)| *text == name).map(|(_, label)| *label);
     if found.is_none() && name.ends_with('_') {
         return Err(invalid("an unknown field ends with _ and must be understood"));
     }

@@ -2,11 +2,17 @@
 
 use std::{fs, path::PathBuf};
 
-use weft_client::host::{BodyView, ClientError, NodeClient, ReadingView, TxDetails};
-use weft_core::digest::{BodyId, TxId};
+use serde::Serialize;
+use weft_client::host::{
+    BodyView, ClientError, NodeClient, ReadingView, TxDetails, content::Decoded,
+};
+use weft_core::{
+    digest::{BodyId, TxId},
+    tx::ContentType,
+};
 
 use crate::{
-    describe::market_operation,
+    describe::{self, market_operation},
     failure::{Exit, Failure},
     output::Output,
     target::Target,
@@ -24,11 +30,25 @@ pub(crate) struct Args {
     target: Target,
 }
 
+/// A transaction as the command prints it in JSON.
+#[derive(Serialize)]
+struct DecodedTx<'a> {
+    #[serde(flatten)]
+    tx: &'a TxDetails,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    decoded: &'a [Decoded],
+}
+
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let described = find(&node, args.id).await?;
     let Some(file) = args.raw else {
-        return output.show(&described, || text(&described));
+        let decoded = match &described.content {
+            BodyView::Data(content) => content.decoded(described.time),
+            _ => Vec::new(),
+        };
+        let shown = DecodedTx { tx: &described, decoded: &decoded };
+        return output.show(&shown, || text(&described, &decoded));
     };
     let bytes = node.transaction_bytes(described.id).await?;
     if file.as_os_str() == "-" {
@@ -64,13 +84,13 @@ async fn find(node: &NodeClient, id: TxId) -> Result<TxDetails, Failure> {
     }
 }
 
-fn text(tx: &TxDetails) -> String {
+fn text(tx: &TxDetails, decoded: &[Decoded]) -> String {
     let TxDetails { id, body, issuer, sequence, scheme, key, anchor, size, position, .. } = tx;
     let list = |ids: &[TxId]| match ids {
         [] => "none".to_owned(),
         ids => ids.iter().map(TxId::to_string).collect::<Vec<_>>().join("\n             "),
     };
-    let (about, text) = describe_payload(&tx.content);
+    let (about, text) = describe_payload(&tx.content, decoded);
     let attachments = match tx.attachments.as_slice() {
         [] => String::new(),
         ids => format!("attachments  {}\n", list(ids)),
@@ -100,23 +120,30 @@ fn text(tx: &TxDetails) -> String {
 }
 
 /// The lines about the payload, and its content.
-fn describe_payload(content: &BodyView) -> (String, &str) {
+fn describe_payload(content: &BodyView, decoded: &[Decoded]) -> (String, String) {
     match content {
         BodyView::Data(ReadingView { stream, content_type, content_type_name, text, data }) => {
             let name = content_type_name.as_deref().unwrap_or("unnamed");
             let about = format!("stream       {stream}\ntype         {content_type} ({name})\n");
-            (about, text.as_deref().or(data.as_deref()).unwrap_or_default())
+            let line = |row: &Decoded| format!("{}  {}", date(row.time), describe::values(row));
+            let content = match ContentType(*content_type) {
+                ContentType::BATCH | ContentType::SENML_CBOR | ContentType::SENML_JSON => {
+                    Some(decoded.iter().map(line).collect::<Vec<_>>().join("\n"))
+                }
+                ContentType::CBOR => decoded.first().and_then(|row| row.text.clone()),
+                _ => None,
+            };
+            (about, content.or(text.clone()).or(data.clone()).unwrap_or_default())
         }
         BodyView::Transfer { outputs, text, data } => {
             let line = |output: &weft_client::host::TransferOutput| {
                 format!("pays         {} to {}\n", output.amount, output.to)
             };
-            (
-                outputs.iter().map(line).collect(),
-                text.as_deref().or(data.as_deref()).unwrap_or_default(),
-            )
+            (outputs.iter().map(line).collect(), text.clone().or(data.clone()).unwrap_or_default())
         }
-        BodyView::KeyRotate { key, scheme } => (format!("new key      {key} ({scheme})\n"), ""),
-        market => (format!("operation    {}\n", market_operation(market)), ""),
+        BodyView::KeyRotate { key, scheme } => {
+            (format!("new key      {key} ({scheme})\n"), String::new())
+        }
+        market => (format!("operation    {}\n", market_operation(market)), String::new()),
     }
 }

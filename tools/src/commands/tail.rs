@@ -4,20 +4,28 @@
 //! second one starts after the last cursor of the first. The readings of a batch share one cursor
 //! and are printed together.
 
-mod senml;
+mod issuers;
 
-use std::pin::pin;
+use std::{
+    io::{self, IsTerminal as _},
+    pin::pin,
+};
 
 use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde_json::Value;
-use weft_client::host::{Cursor, EventFilter, NodeEvent, Reading, ReadingView};
+use weft_client::host::{
+    Cursor, EventFilter, NodeEvent, Reading, ReadingView,
+    content::{Decoded, senml},
+};
 use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
 
+use self::issuers::IssuerFilter;
 use crate::{
     failure::Failure,
     output::{Output, text_or_hex},
     target::Target,
+    time::date,
 };
 
 #[derive(Debug, clap::Args)]
@@ -28,9 +36,13 @@ pub(crate) struct Args {
     /// reading [default: new readings only]
     #[arg(long, value_name = "CURSOR")]
     from: Option<Cursor>,
-    /// Only readings posted by this address
+    /// Only readings posted by this address [default on a terminal: the account that posted to the
+    /// stream first]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
+    /// Readings of all accounts that post to the stream [default in a pipe and with --json]
+    #[arg(long, conflicts_with = "issuer")]
+    all_issuers: bool,
     /// Stop after this many readings; a batch is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
@@ -40,8 +52,17 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client_after(args.from)?;
+    if args.from == Some(Cursor(0))
+        && let (_, Some(before)) = issuers::look_up(&node, &args.stream).await
+    {
+        output.note(&format!("note: this node deleted readings before {}", date(before)));
+    }
+    let is_selected = args.issuer.is_some() || args.all_issuers;
+    // Programs receive the readings of all issuers, which is a released interface.
+    let is_for_people = io::stdout().is_terminal() && !output.is_json();
+    let mut issuers = None;
     let filter = EventFilter {
-        stream: Some(args.stream),
+        stream: Some(args.stream.clone()),
         issuer: args.issuer,
         after: args.from,
         ..EventFilter::default()
@@ -53,6 +74,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     {
         match followed? {
             NodeEvent::Reading(reading) => {
+                // After the first event, so that the request does not delay the subscription.
+                if !is_selected && issuers.is_none() {
+                    let (default, _) = issuers::look_up(&node, &args.stream).await;
+                    issuers = Some(IssuerFilter::new(default, is_for_people));
+                }
+                if issuers.as_mut().is_some_and(|filter| !filter.admit(&reading.issuer, output)) {
+                    continue;
+                }
                 for reading in members(*reading) {
                     output.value(&Line::new(reading))?;
                     left = left.saturating_sub(1);
@@ -73,7 +102,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 struct Line {
     #[serde(flatten)]
     reading: Reading,
-    /// Decoded records if the reading is SenML in CBOR.
+    decoded: Vec<Decoded>,
+    /// Records as stored, if the reading is SenML in CBOR.
     #[serde(skip_serializing_if = "Option::is_none")]
     senml: Option<Value>,
 }
@@ -82,7 +112,8 @@ impl Line {
     fn new(reading: Reading) -> Self {
         let is_senml = reading.content.content_type == ContentType::SENML_CBOR.0;
         let bytes = reading.content.bytes().filter(|_| is_senml);
-        Self { senml: bytes.and_then(|bytes| senml::records(&bytes)), reading }
+        let senml = bytes.and_then(|bytes| senml::transcode(&bytes));
+        Self { senml, decoded: reading.decoded(), reading }
     }
 }
 

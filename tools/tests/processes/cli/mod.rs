@@ -5,5 +5,6 @@ mod benchmarks;
 mod files;
 mod imports;
 mod posts;
+mod queries;
 mod shows;
 mod value;

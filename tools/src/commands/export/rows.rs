@@ -1,0 +1,163 @@
+//! Export formats with fixed fields: JSON Lines, and CSV with one row per value.
+
+use std::io::{self, BufWriter, Write};
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+use weft_client::host::{
+    FinalReading,
+    content::NamedValue,
+    time_text::{self, TimeZone},
+};
+use weft_core::{time::Time, tx::ContentType};
+
+use super::Encoder;
+use crate::output::Output;
+
+const LONG_HEADER: &str =
+    "time,committed,stream,issuer,name,value,unit,text,type,data,commit,leaf,item,part";
+
+/// Format of times and texts.
+pub(super) struct CellFormat {
+    pub(super) zone: TimeZone,
+    /// Whether text that looks like a formula stays unchanged.
+    pub(super) raw: bool,
+}
+
+impl CellFormat {
+    pub(super) fn time(&self, time_ms: u64) -> String {
+        time_text::format(Time::from_millis(time_ms), &self.zone)
+    }
+
+    /// Any account can post any text, and a spreadsheet executes text that begins like a formula.
+    pub(super) fn text(&self, text: &str) -> String {
+        let is_formula = !self.raw && text.trim_start().starts_with(['=', '+', '-', '@']);
+        if is_formula { format!("'{text}") } else { text.to_owned() }
+    }
+
+    /// The digits of a number as sent, or the text.
+    pub(super) fn value(&self, value: &NamedValue) -> String {
+        if value.value.is_some() { value.to_string() } else { self.text(&value.to_string()) }
+    }
+}
+
+/// Keeps the kind of an I/O error, which the conversion of the library drops.
+pub(super) fn io_error(error: csv::Error) -> io::Error {
+    match error.kind() {
+        csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),
+        _ => error.into(),
+    }
+}
+
+/// One JSON object per reading.
+pub(super) struct JsonLines {
+    writer: BufWriter<Box<dyn Write>>,
+    format: CellFormat,
+}
+
+#[derive(Serialize)]
+struct JsonLine<'a> {
+    time: String,
+    stream: &'a str,
+    issuer: &'a str,
+    commit: u64,
+    leaf: u32,
+    item: u16,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content: Option<Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<&'a str>,
+}
+
+impl JsonLines {
+    pub(super) fn new(writer: Box<dyn Write>, format: CellFormat) -> Self {
+        Self { writer: BufWriter::new(writer), format }
+    }
+}
+
+impl Encoder for JsonLines {
+    fn write(&mut self, reading: &FinalReading) -> io::Result<u64> {
+        let FinalReading { decoded, stream, issuer, commit, leaf, .. } = reading;
+        let content = |text| content_json(text, ContentType(decoded.content_type));
+        let line = JsonLine {
+            time: self.format.time(decoded.time),
+            stream,
+            issuer,
+            commit: *commit,
+            leaf: *leaf,
+            item: decoded.item,
+            content: decoded.text.as_deref().map(content).transpose()?,
+            data: decoded.data.as_deref(),
+        };
+        serde_json::to_writer(&mut self.writer, &line)?;
+        self.writer.write_all(b"\n").map(|()| 1)
+    }
+
+    fn finish(mut self: Box<Self>, _: Output) -> io::Result<()> {
+        self.writer.flush()
+    }
+}
+
+/// Embeds JSON and numbers with every digit, on one line. Other text becomes a string.
+fn content_json(text: &str, content_type: ContentType) -> serde_json::Result<Box<RawValue>> {
+    match serde_json::from_str::<&RawValue>(text).map(RawValue::get) {
+        Ok(json) if content_type != ContentType::TEXT || !json.starts_with(['"', 'n']) => {
+            RawValue::from_string(json.replace(['\n', '\r'], " "))
+        }
+        Ok(_) | Err(_) => serde_json::value::to_raw_value(text),
+    }
+}
+
+/// CSV with one row per value.
+pub(super) struct LongCsv {
+    writer: csv::Writer<Box<dyn Write>>,
+    format: CellFormat,
+    has_header: bool,
+}
+
+impl LongCsv {
+    pub(super) fn new(writer: Box<dyn Write>, format: CellFormat) -> Self {
+        Self { writer: csv::Writer::from_writer(writer), format, has_header: false }
+    }
+
+    /// Not part of `new`, because a refused query must write nothing.
+    fn write_header(&mut self) -> io::Result<()> {
+        if std::mem::replace(&mut self.has_header, true) {
+            return Ok(());
+        }
+        self.writer.write_record(LONG_HEADER.split(',')).map_err(io_error)
+    }
+}
+
+impl Encoder for LongCsv {
+    fn write(&mut self, reading: &FinalReading) -> io::Result<u64> {
+        self.write_header()?;
+        let (decoded, format, empty) = (&reading.decoded, &self.format, [NamedValue::default()]);
+        let values = if decoded.values.is_empty() { &empty } else { decoded.values.as_slice() };
+        for (part, value) in (u32::from(decoded.part)..).zip(values) {
+            let row = [
+                format.time(decoded.time),
+                format.time(reading.committed),
+                format.text(&reading.stream),
+                reading.issuer.clone(),
+                format.text(&value.name),
+                value.value.map(|number| number.to_string()).unwrap_or_default(),
+                format.text(value.unit.as_deref().unwrap_or_default()),
+                if value.text.is_some() { format.value(value) } else { String::new() },
+                decoded.content_type.to_string(),
+                decoded.data.clone().unwrap_or_default(),
+                reading.commit.to_string(),
+                reading.leaf.to_string(),
+                decoded.item.to_string(),
+                part.to_string(),
+            ];
+            self.writer.write_record(row).map_err(io_error)?;
+        }
+        Ok(values.len() as u64)
+    }
+
+    fn finish(mut self: Box<Self>, _: Output) -> io::Result<()> {
+        self.write_header()?;
+        self.writer.flush()
+    }
+}

@@ -1,0 +1,104 @@
+//! `weft streams`: lists streams with their newest reading, rate and issuers.
+
+use weft_client::host::{StreamPattern, StreamSummary};
+
+use crate::{
+    describe,
+    failure::Failure,
+    output::Output,
+    query::retry,
+    target::Target,
+    time::{date, now_ms},
+};
+
+/// Maximum length of the newest reading in the table, in characters.
+const VALUE_CHARACTERS_MAX: usize = 32;
+
+const HEADER: [&str; 6] = ["STREAM", "LAST READING", "VALUE", "RATE", "READINGS", "ISSUER"];
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Stream name in which * stands for any characters, such as 'hall/*' [default: all streams]
+    pattern: Option<StreamPattern>,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let (node, pattern, mut after) = (args.target.client()?, args.pattern.as_ref(), None::<String>);
+    loop {
+        let request = async || node.streams(pattern, after.as_deref()).await;
+        let page = retry(after.is_some(), output, request).await?;
+        if output.is_json() {
+            page.streams.iter().try_for_each(|stream| output.value(stream))?;
+        } else if !page.streams.is_empty() {
+            output.line(&table(&page.streams, after.is_none()))?;
+        }
+        if page.more {
+            after = Some(page.next);
+            continue;
+        }
+        if after.is_none() && page.streams.is_empty() {
+            output.note(&pattern.map_or("note: this node has no streams".to_owned(), |pattern| {
+                format!("note: no stream matches '{pattern}'; * stands for any characters")
+            }));
+        }
+        if let Some(before) = page.pruned_before {
+            output.note(&format!("note: this node deleted readings before {}", date(before)));
+        }
+        return Ok(());
+    }
+}
+
+fn table(streams: &[StreamSummary], with_header: bool) -> String {
+    let header = with_header.then(|| HEADER.map(str::to_owned));
+    let rows: Vec<_> = header.into_iter().chain(streams.iter().map(cells)).collect();
+    let mut widths = [0; HEADER.len()];
+    for row in &rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = cell.chars().count().max(*width);
+        }
+    }
+    let line = |row: &[String; HEADER.len()]| {
+        let padded = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}  "));
+        format!("{}\n", padded.collect::<String>().trim_end())
+    };
+    rows.iter().map(line).collect()
+}
+
+fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {
+    let last = stream.last.as_ref().map(|last| &last.decoded);
+    let mut value = last.map(describe::values).unwrap_or_default();
+    if value.chars().count() > VALUE_CHARACTERS_MAX {
+        value = value.chars().take(VALUE_CHARACTERS_MAX - 1).chain(['…']).collect();
+    }
+    let issuer = match stream.issuer_count {
+        0 | 1 => stream.issuer.clone(),
+        count => format!("{} and {} more", stream.issuer, count - 1),
+    };
+    [
+        stream.name.clone(),
+        last.map_or("-".to_owned(), |last| age(now_ms().saturating_sub(last.time) / 1_000)),
+        value,
+        stream.per_minute.map_or("-".to_owned(), rate),
+        stream.readings.to_string(),
+        issuer,
+    ]
+}
+
+fn age(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds} s ago"),
+        120..7_200 => format!("{} min ago", seconds / 60),
+        7_200..172_800 => format!("{} h ago", seconds / 3_600),
+        _ => format!("{} days ago", seconds / 86_400),
+    }
+}
+
+/// Selects the shortest unit in which the rate rounds to at least 1.
+fn rate(per_minute: f64) -> String {
+    let scaled = [(per_minute / 60.0, "s"), (per_minute, "min"), (per_minute * 60.0, "h")];
+    let found = scaled.into_iter().find(|(rate, _)| *rate >= 0.95);
+    let (rate, unit) = found.unwrap_or((per_minute * 1_440.0, "day"));
+    format!("{rate:.1}/{unit}")
+}

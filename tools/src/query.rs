@@ -1,0 +1,184 @@
+//! Queries by time for `weft read` and `weft export`: shared arguments, paging and notes.
+
+use std::time::{Duration, Instant};
+
+use weft_client::host::{
+    ClientError, NodeClient, TimePage, TimeQuery, machine_time,
+    time_text::{self, TimeZone},
+};
+use weft_core::{time::Time, tx::StreamName};
+
+use crate::{
+    failure::{Exit, Failure},
+    output::Output,
+    target::Target,
+};
+
+/// Maximum number of readings in a page of a node.
+const PAGE_READINGS: u16 = 1_000;
+
+/// Time for which a query that has begun waits for a node, such as a node that restarts.
+const OUTAGE_MAX: Duration = Duration::from_secs(60);
+
+/// Pause before a retry, if the node states none.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Arguments that select readings.
+#[derive(Debug, clap::Args)]
+pub(crate) struct QueryArgs {
+    /// Name of the stream; `weft streams` lists the names
+    #[arg(value_parser = StreamName::parse)]
+    stream: StreamName,
+    /// Start of the range, inclusive: 2026-12-15, "2026-12-15 14:00", 2026-12-15T14:00+01:00, or a
+    /// span before now such as 2h or 30d
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// End of the range, exclusive
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    /// Only the newest N readings of the range
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    last: Option<u32>,
+    /// Read and write times in the time zone of TZ or of this machine [default: UTC]
+    #[arg(long)]
+    local: bool,
+    /// Only readings posted by this address [default: the account that posted to the stream first]
+    #[arg(long, value_name = "ADDRESS")]
+    issuer: Option<String>,
+    /// Readings of all accounts that post to the stream
+    #[arg(long, conflicts_with = "issuer")]
+    all_issuers: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// A query and its progress.
+pub(crate) struct Query {
+    node: NodeClient,
+    stream: StreamName,
+    pub(crate) zone: TimeZone,
+    pub(crate) selection: TimeQuery,
+    received: usize,
+    is_complete: bool,
+}
+
+impl Query {
+    /// Checks the arguments. `at` is the argument `--at`.
+    pub(crate) fn new(args: QueryArgs, at: Option<&str>) -> Result<Self, Failure> {
+        let (zone, now) = (time_zone(args.local)?, machine_time());
+        let parse = |flag: &str, text: Option<&str>| {
+            let time = text.map(|text| time_text::parse_past(text, now, &zone)).transpose();
+            time.map_err(|error| Failure::usage(error).during(flag))
+        };
+        let selection = TimeQuery {
+            at: parse("--at", at)?,
+            since: parse("--since", args.since.as_deref())?,
+            until: parse("--until", args.until.as_deref())?,
+            last: args.last,
+            issuer: if args.all_issuers { Some("all".to_owned()) } else { args.issuer },
+            limit: Some(PAGE_READINGS),
+            ..TimeQuery::default()
+        };
+        if let (Some(since), Some(until)) = (selection.since, selection.until)
+            && until <= since
+        {
+            let [since, until] = [since, until].map(|time| time_text::format(time, &zone));
+            let cause = format!("the range from {since} until {until} is empty");
+            return Err(
+                Failure::usage(cause).next("set --until after --since; --until is exclusive")
+            );
+        }
+        let (node, stream) = (args.target.client()?, args.stream);
+        Ok(Self { node, stream, zone, selection, received: 0, is_complete: false })
+    }
+
+    /// Fetches the next page. The first call returns a page, or fails for an unknown stream.
+    pub(crate) async fn next_page(&mut self, output: Output) -> Result<Option<TimePage>, Failure> {
+        if self.is_complete {
+            return Ok(None);
+        }
+        let has_begun = self.selection.after.is_some();
+        let request =
+            async || self.node.readings_by_time(self.stream.as_str(), &self.selection).await;
+        let mut page = retry(has_begun, output, request).await?;
+        if !has_begun {
+            self.check_issuers(&page, output)?;
+        }
+        let wanted = self.selection.last.map_or(usize::MAX, |last| last as usize);
+        page.readings.truncate(wanted - self.received);
+        self.received += page.readings.len();
+        self.is_complete = !page.more || self.received == wanted;
+        self.selection.after = Some(page.next.clone());
+        // Another node can have another default issuer.
+        self.selection.issuer = self.selection.issuer.take().or_else(|| page.issuer.clone());
+        Ok(Some(page))
+    }
+
+    /// Formats a time in the selected zone.
+    pub(crate) fn format(&self, time_ms: u64) -> String {
+        time_text::format(Time::from_millis(time_ms), &self.zone)
+    }
+
+    /// States the `pruned_before` of a page.
+    pub(crate) fn describe_pruning(&self, before_ms: u64) -> String {
+        format!("this node deleted readings before {}", self.format(before_ms))
+    }
+
+    fn check_issuers(&self, page: &TimePage, output: Output) -> Result<(), Failure> {
+        let (stream, count) = (&self.stream, page.issuer_count);
+        if count == 0 {
+            let pruning = page.pruned_before.map(|ms| format!("; {}", self.describe_pruning(ms)));
+            let cause = format!("unknown stream {stream}{}", pruning.unwrap_or_default());
+            return Err(Failure::new(Exit::NotFound, cause).next("list the names: weft streams"));
+        }
+        if count > 1 && self.selection.issuer.is_none() {
+            let mut note = format!(
+                "note: {count} accounts post to {stream}, and the first is selected; \
+                 select others with --issuer ADDRESS or --all-issuers"
+            );
+            for one in &page.issuers {
+                let last = self.format(one.last_time);
+                note += &format!("\n  {}  readings: {}, newest: {last}", one.issuer, one.readings);
+            }
+            output.note(&note);
+        }
+        Ok(())
+    }
+}
+
+/// Repeats `request` while the node builds its index. A command that `has_begun` to receive pages
+/// also waits for the end of a short outage.
+pub(crate) async fn retry<T>(
+    has_begun: bool,
+    output: Output,
+    request: impl AsyncFn() -> Result<T, ClientError>,
+) -> Result<T, Failure> {
+    let began = Instant::now();
+    loop {
+        let error = match request().await {
+            Ok(answer) => return Ok(answer),
+            Err(error) => error,
+        };
+        match error.problem() {
+            Some(problem) if problem.code == "parameter" => {
+                return Err(Failure::usage(&problem.detail));
+            }
+            Some(problem) if problem.code == "indexing" => {}
+            _ if has_begun && error.is_transient() && began.elapsed() < OUTAGE_MAX => {}
+            _ => return Err(error.into()),
+        }
+        output.note(&format!("waiting: {error}"));
+        let pause = error.problem().and_then(|problem| problem.retry_after);
+        tokio::time::sleep(pause.unwrap_or(RETRY_PAUSE)).await;
+    }
+}
+
+fn time_zone(local: bool) -> Result<TimeZone, Failure> {
+    if !local {
+        return Ok(TimeZone::UTC);
+    }
+    TimeZone::try_system().map_err(|error| {
+        Failure::usage(format!("cannot find the local time zone: {error}"))
+            .next("set the variable TZ, such as TZ=Europe/Berlin")
+    })
+}

@@ -1,0 +1,135 @@
+//! Tests of `weft streams`, `weft read` and `weft export`.
+
+use std::{fs, process::Command};
+
+use serde_json::Value;
+
+use super::posts::SingleNode;
+use crate::support::{Process, base_port, ended, http, json, run, weft};
+
+/// 2025-10-26T00:30:00Z and one hour later: both are 02:30 in Berlin.
+const PACK: &str = r#"[{"bt":1761438600,"n":"temp","u":"Cel","v":-0.5,"t":3600},
+    {"n":"temp","u":"Cel","v":21.4},{"n":"hum","v":48},{"n":"hum","v":49}]"#;
+
+const LATE: &str = r#"{"time":1761436800,"=a":"=1+1, \"x\"","id":12345678901234567890}"#;
+
+impl SingleNode {
+    /// Waits until the body with this id is final.
+    fn await_final(&self, id: &str) {
+        while json(&self.run(&["get", id, "--json"]).ok())["outcome"].is_null() {}
+    }
+}
+
+#[test]
+fn finds_and_exports_readings_by_time() {
+    let mut node = SingleNode::start();
+    node.write("late.jsonl", LATE.as_bytes());
+    let pack = node.post(&["hall/room", "--data", PACK, "--content-type", "senml-json"]);
+    node.post(&["hall/room", "--lines", "late.jsonl", "--time", "time"]);
+    run(node.nodes.dir(), &["key", "new", "other.key"]).ok();
+    node.await_final(&pack[0]);
+    node.await_final(&node.post(&["hall/room", "--data", "a\nb", "--key", "other.key"])[0]);
+    node.nodes.take(0).kill();
+    node.nodes.start(0);
+
+    assert!(node.run(&["get", &pack[0]]).ok().contains("01:30:00.000 UTC  temp=-0.5 Cel"));
+    let streams = node.run(&["streams", "hall/*"]).ok();
+    assert!(streams.contains("temp=-0.5 Cel") && streams.contains("and 1 more"), "{streams}");
+    let read = node.run(&["read", "hall/room", "--at", "2025-10-26 01:29"]);
+    assert!(read.err.contains("2 accounts post to hall/room"), "{read:?}");
+    assert_eq!(read.ok(), "2025-10-26T00:30:00.000Z  temp=21.4 Cel  hum=48  hum=49\n");
+    assert!(node.run(&["read", "hall/room", "--all-issuers"]).ok().ends_with("  a\\nb\n"));
+    check_formats(&node);
+    check_refusals(&node);
+}
+
+fn check_formats(node: &SingleNode) {
+    let issuer = json(&node.run(&["streams", "--json"]).ok())["issuer"].clone();
+    let origin = format!("hall/room,{}", issuer.as_str().unwrap());
+    let export = |args: &[&str]| node.run(&[&["export", "hall/room"], args].concat()).ok();
+    assert!(export(&["--out", "a.csv"]).starts_with("wrote a.csv: 4 rows, 2025-10-26T00:00:00"));
+    let csv = fs::read_to_string(node.nodes.dir().join("a.csv")).unwrap();
+    let expected = [
+        "time,stream,issuer,'=a,hum,id,temp (Cel),time (field)",
+        r#"2025-10-26T00:00:00.000Z,_,"'=1+1, ""x""",,12345678901234567890,,1761436800"#,
+        "2025-10-26T00:30:00.000Z,_,,48,,21.4,",
+        "2025-10-26T00:30:00.000Z,_,,49,,,",
+        "2025-10-26T01:30:00.000Z,_,,,,-0.5,",
+    ];
+    assert_eq!(csv.replace(&origin, "_").lines().collect::<Vec<_>>(), expected);
+    assert_eq!(export(&["--raw"]), csv.replace('\'', ""));
+    assert_eq!(export(&["--until", "2020-01-01"]), "time,stream,issuer\n");
+    let long = export(&["--long"]);
+    assert!(long.lines().count() == 8 && long.contains(",temp,-0.5,Cel,,110,,"), "{long}");
+    let lines = export(&["--jsonl", "--all-issuers"]);
+    assert!(lines.lines().next().unwrap().ends_with(&format!("\"content\":{LATE}}}")), "{lines}");
+    let lines: Vec<Value> = lines.lines().map(json).collect();
+    assert!(lines[2]["content"][0]["v"] == -0.5 && lines[3]["content"] == "a\nb", "{lines:?}");
+
+    let mut local =
+        weft(node.nodes.dir(), &["export", "hall/room", "--local", "--node", &node.url]);
+    local.args(["--last", "2", "--columns", "temp (Cel), time"]).env("TZ", "Europe/Berlin");
+    let expected =
+        "temp (Cel),time\n21.4,2025-10-26T02:30:00.000+02:00\n-0.5,2025-10-26T02:30:00.000+01:00\n";
+    assert_eq!(ended(&mut local).ok(), expected);
+    ended(local.args(["--since", "2025-10-26 02:30"])).fails(2, &["add the offset"]);
+}
+
+fn check_refusals(node: &SingleNode) {
+    node.write("kept.csv", b"earlier export");
+    for (args, code, cause) in [
+        (&["hall/rom"][..], 5, "unknown stream hall/rom"),
+        (&["hall/room", "--since", "03/04/2026"], 2, "write 2026-12-15"),
+        (&["hall/room", "--since", "1h", "--until", "2h"], 2, "is empty"),
+        (&["hall/room", "--issuer", "nobody"], 2, "address"),
+    ] {
+        node.run(&[&["read"], args].concat()).fails(code, &[cause]);
+        node.run(&[&["export", "--out", "kept.csv"], args].concat()).fails(code, &[cause]);
+        assert_eq!(fs::read(node.nodes.dir().join("kept.csv")).unwrap(), b"earlier export");
+        assert!(!node.nodes.dir().join("kept.csv.part").exists());
+    }
+    node.run(&["read", "hall/room", "--at", "2020-01-01"]).fails(5, &["no reading at or before"]);
+    node.run(&["export", "hall/room", "--out", "a.xlsx"]).fails(2, &["FILE.csv"]);
+    node.run(&["export", "hall/room", "--out", "no/a.csv"]).fails(1, &["cannot write no/a.csv"]);
+    if cfg!(target_os = "linux") {
+        node.run(&["export", "hall/room", "--out", "/dev/full"]).fails(1, &["No space left"]);
+    }
+}
+
+#[test]
+fn indexes_a_store_of_the_first_release() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
+    let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/compat/samples/ccb3971/files.tar.gz");
+    ended(Command::new("tar").current_dir(&dir).args(["-xzf", sample])).ok();
+    let store = dir.path().join("net/node0/store");
+    assert!(!store.join("index").exists());
+    let url = format!("127.0.0.1:{port}");
+    let config = format!(
+        "[node]\ndata_dir = 'net/node0'\ngenesis_file = 'net/genesis.toml'\n\
+         key_file = 'net/node0/node.key'\n[api]\nlisten = '{url}'\n[p2p]\nlisten = '127.0.0.1:0'\n"
+    );
+    fs::write(dir.path().join("node.toml"), config).unwrap();
+    let node = Process::start(dir.path(), "node", &["node", "--config", "node.toml"]);
+    node.line();
+    let lines = |args: &[&str]| -> Vec<Value> {
+        let args = [args, &["--json", "--node", &url]].concat();
+        run(dir.path(), &args).ok().lines().map(json).collect()
+    };
+    let streams = lines(&["streams"]);
+    assert!(streams.len() >= 3, "{streams:?}");
+    for stream in &streams {
+        let name = stream["name"].as_str().unwrap();
+        let by_time = lines(&["read", name, "--since", "0", "--all-issuers"]);
+        let mut by_time: Vec<_> = by_time.iter().map(|row| row["body"].to_string()).collect();
+        let path = format!("/v1/readings?limit=1000&stream={name}");
+        let page = json(&http(&url, "GET", &path, "", "").unwrap().1);
+        let rows =
+            |it: &Value| vec![it["body"].to_string(); it["decoded"].as_array().unwrap().len()];
+        let mut stored: Vec<_> =
+            page["readings"].as_array().unwrap().iter().flat_map(rows).collect();
+        by_time.sort();
+        stored.sort();
+        assert_eq!(by_time, stored, "{name}");
+    }
+    assert_eq!(fs::read(store.join("format")).unwrap(), b"weft-store 4\n");
+}
