@@ -41,9 +41,9 @@ if [ -n "$packages" ]; then
     $install >/dev/null
 fi
 
-# Clients that are not ours, for the tests of the gateway; without them those are left out.
-if ! has mosquitto_pub || ! has coap-client-notls || ! has curl; then
-    clients="mosquitto-clients libcoap3-bin curl"
+# Clients that are not ours, for the tests of gateway and guides; without them those are left out.
+if ! has mosquitto_pub || ! has coap-client-notls || ! has curl || ! has jq; then
+    clients="mosquitto-clients libcoap3-bin curl jq"
     if has apt-get && [ "$(id -u)" -eq 0 ]; then
         say "apt-get install $clients"
         export DEBIAN_FRONTEND=noninteractive
@@ -51,7 +51,7 @@ if ! has mosquitto_pub || ! has coap-client-notls || ! has curl; then
             apt-get install --yes --no-install-recommends $clients >/dev/null; } ||
             say "went on without: $clients"
     else
-        say "to test the gateway with them, please install: $clients"
+        say "to test gateway and guides with them, please install: $clients"
     fi
 fi
 

@@ -14,6 +14,7 @@ mod bare;
 mod compat;
 mod counts;
 mod deny;
+mod guides;
 mod header;
 mod lock;
 mod mutants;
@@ -42,6 +43,8 @@ usage: cargo xtask <command>
   reference      write the generated pages of docs/reference
   reference --check
                  fail if one of them is outdated
+  guides <program> [page..]
+                 run the commands of docs/guide with this build of weft (minutes)
   <step>         run one step, its output straight to the terminal
 ";
 
@@ -59,6 +62,9 @@ fn main() -> ExitCode {
         ["counts", "--bless"] => counts::bless(),
         ["reference"] => reference::write(),
         ["reference", "--check"] => steps::one("reference"),
+        ["guides", program, pages @ ..] => {
+            shell::Shell::streaming().and_then(|shell| guides::run(&shell, program, pages))
+        }
         ["mutants"] => mutants::run(""),
         ["mutants", "--seeds"] => mutants::hunt(""),
         ["mutants", "--seeds", name] => mutants::hunt(name),

@@ -9,7 +9,7 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 /// The build of step `test`. `weft bench` needs the second program.
-const BUILD: &str = "cargo build --workspace --all-features --bin weft --bin weft-bench";
+pub(crate) const BUILD: &str = "cargo build --workspace --all-features --bin weft --bin weft-bench";
 const TEST: &str = "python3 -m unittest discover --start-directory tools/reference";
 const PAGES: &str = "python3 tools/reference --program target/debug/weft";
 

@@ -7,7 +7,7 @@ use anyhow::{Result, anyhow, bail};
 use crate::report::{tail, tests_summary};
 use crate::shell::{Command, Shell};
 use crate::{
-    alerts, bare, compat, counts, deny, reference, scripts, setup, tidy, tiny, unit, wasm,
+    alerts, bare, compat, counts, deny, guides, reference, scripts, setup, tidy, tiny, unit, wasm,
 };
 
 /// Result of a step that passed.
@@ -66,6 +66,7 @@ const STEPS: &[Step] = &[
         about: "the generated pages of docs/reference are up to date",
         run: reference::step,
     },
+    Step { name: "guides", about: "the commands of the short guides work", run: guides::step },
     Step {
         name: "deny",
         about: "licences, sources and advisories of dependencies",
