@@ -13,10 +13,13 @@ program that opens them is refused while the first one runs.
 
 import ctypes
 import fcntl
+import io
+import json
 import os
 import pathlib
 import ssl
 import time
+import urllib.error
 import urllib.parse
 import urllib.request
 
@@ -144,8 +147,11 @@ class Device:
             "Content-Type": "application/vnd.weft.body",
         }
         request = urllib.request.Request(self._url, body, headers)
-        with self._opener.open(request, timeout=30):
-            return identifier.hex()
+        try:
+            with self._opener.open(request, timeout=30):
+                return identifier.hex()
+        except urllib.error.HTTPError as error:
+            raise _explained(error) from None
 
     def _flash_read(self, _context, slot, record):
         try:
@@ -213,6 +219,17 @@ def _opener(url, ca_file):
         context.load_verify_locations(ca_file)
         handlers.append(urllib.request.HTTPSHandler(context=context))
     return urllib.request.build_opener(*handlers)
+
+
+def _explained(error):
+    """Returns the same error with the gateway's reason in its text. The body stays readable."""
+    with error:
+        body = error.read(_ROOM)
+    try:
+        reason = f"{error.reason}: {json.loads(body)['detail']}"
+    except (ValueError, KeyError, TypeError):
+        reason = error.reason
+    return urllib.error.HTTPError(error.url, error.code, reason, error.headers, io.BytesIO(body))
 
 
 def _check(error):

@@ -85,6 +85,11 @@ async fn readings_sealed_in_c_and_python_reach_the_node() {
     );
     let said = run(at("venv/bin/python"), &["-c", &twice]);
     assert!(said.contains("another program uses"), "{said}");
+    let wrong_token = format!(
+        "{twice}\nimport json, urllib.error\ntry: one.register()\n\
+         except urllib.error.HTTPError as e: print(e.code, json.load(e)['detail'] in str(e))"
+    );
+    assert!(run(at("venv/bin/python"), &["-c", &wrong_token]).contains("401 True"));
     gateway.shutdown().await;
     node.shutdown().await;
 }
