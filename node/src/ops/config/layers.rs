@@ -15,7 +15,7 @@ use std::{
 use serde::{Serialize, de::DeserializeOwned};
 use toml::{Table, Value};
 
-use super::Config;
+use super::{Config, hint};
 
 /// Prefix of the node's environment variables.
 const ENVIRONMENT_PREFIX: &str = "WEFT_";
@@ -355,15 +355,13 @@ impl<C: Default + Serialize + DeserializeOwned> Layers<C> {
         origin: &str,
     ) -> Result<(), ConfigError> {
         let key = format!("{section}.{name}");
-        let known = self.schema.get(section).and_then(|section| section.get(name)).is_some();
-        if !known {
-            return Err(self.unknown(&key, origin));
-        }
+        let default = self.schema.get(section).and_then(|section| section.get(name));
+        let default = default.ok_or_else(|| self.unknown(&key, origin))?;
         if let Some(Value::Table(settings)) = self.applied.get_mut(section) {
-            settings.insert(name.into(), value);
+            settings.insert(name.into(), value.clone());
         }
         self.config = C::deserialize(Value::Table(self.applied.clone())).map_err(|error| {
-            let (key, cause) = (key.clone(), error.message().into());
+            let (key, cause) = (key.clone(), hint::explain(error.message(), &value, default));
             ConfigError::Value { key, origin: origin.into(), cause }
         })?;
         self.origins.insert(key, origin.into());

@@ -8,6 +8,7 @@
 //! Left out on purpose: parameters that all nodes share (`weft_core::params`, in the genesis), and
 //! timers of the machine (`weft_core::machine::Limits`, of which only the sizes are here).
 
+mod hint;
 mod layers;
 mod market;
 mod origin;
