@@ -18,6 +18,7 @@ mod logs;
 pub mod network;
 pub mod output;
 pub mod ports;
+mod private_file;
 pub mod program;
 mod query;
 pub mod signals;

@@ -28,7 +28,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_node::{
-    config::{Config, FixedPeer},
+    config::{Config, FixedPeer, Setting},
     genesis_file,
     key_file::Seed,
 };
@@ -58,8 +58,7 @@ impl Network {
     /// Opens the network in `dir` and creates what is missing: a key for each node, keys of funded
     /// accounts, and the genesis that `plan` describes. The nodes listen at `ports`.
     pub fn open_or_make(dir: &Path, plan: &Plan<'_>, ports: &[Ports]) -> Result<Self, Failure> {
-        fs::create_dir_all(dir).map_err(|error| cannot_make(dir, &error))?;
-        let dir = fs::canonicalize(dir).map_err(|error| cannot_make(dir, &error))?;
+        let dir = make_folder(dir)?;
         let file = dir.join("genesis.toml");
         let mut keys = Vec::new();
         for index in 0..ports.len() {
@@ -114,18 +113,23 @@ impl Network {
 
     /// Writes the configuration file of node `index`.
     pub fn write_config(&self, index: usize) -> Result<(), Failure> {
-        let file = self.config_file(index);
-        let text = format!(
-            "# Node {index} of network {:?}. Settings that are not listed have their defaults.\n\
-             # Environment variables such as WEFT_API__LISTEN override this file, and flags\n\
-             # override both.\n\n\
-             # Folder of this file. If the folder is moved, the paths below move with it.\n\
-             base_dir = {}\n\n{}",
-            self.genesis.label,
-            toml::Value::from(self.dir.to_string_lossy().into_owned()),
-            settings(&self.config(index)),
-        );
-        fs::write(&file, text).map_err(|error| cannot_make(&file, &error))
+        self.write_config_with(index, &[]).map(drop)
+    }
+
+    /// Writes the configuration file of node `index` with further settings, and returns all.
+    pub(crate) fn write_config_with(
+        &self,
+        index: usize,
+        set: &[Setting],
+    ) -> Result<Config, Failure> {
+        let (file, mut config) = (self.config_file(index), self.config(index));
+        let title = format!("Node {index} of network {:?}", self.genesis.label);
+        store_config(&file, &title, &config)?;
+        if !set.is_empty() {
+            config = Config::load(Some(&file), [], set)?;
+            store_config(&file, &title, &config)?;
+        }
+        Ok(config)
     }
 
     /// Names of all files and folders of the network in its folder.
@@ -176,7 +180,7 @@ fn open_or_make_key(file: &Path) -> Result<PublicKey, Failure> {
 pub struct Plan<'a> {
     /// Name of the network, for people.
     pub label: &'a str,
-    /// Proof of work for a small transaction, in leading zero bits.
+    /// Proof of work for a small transaction, in trailing zero bits.
     pub work_bits: u8,
 }
 
@@ -213,6 +217,26 @@ impl Plan<'_> {
         genesis.check().map_err(Failure::usage)?;
         Ok(genesis)
     }
+}
+
+/// Creates a folder if it is missing, and returns its absolute path.
+pub(crate) fn make_folder(dir: &Path) -> Result<PathBuf, Failure> {
+    let made = fs::create_dir_all(dir).and_then(|()| fs::canonicalize(dir));
+    made.map_err(|error| cannot_make(dir, &error))
+}
+
+/// Writes a configuration file that can be moved with its folder. `file` is an absolute path.
+pub(crate) fn store_config(file: &Path, title: &str, config: &Config) -> Result<(), Failure> {
+    let text = format!(
+        "# {title}. Settings that are not listed have their defaults.\n\
+         # Environment variables such as WEFT_API__LISTEN override this file, and flags\n\
+         # override both.\n\n\
+         # Folder of this file. If the folder is moved, the paths below move with it.\n\
+         base_dir = {}\n\n{}",
+        toml::Value::from(file.parent().unwrap_or(file).to_string_lossy().into_owned()),
+        settings(config),
+    );
+    fs::write(file, text).map_err(|error| cannot_make(file, &error))
 }
 
 /// The settings that differ from the defaults, as TOML.

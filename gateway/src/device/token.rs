@@ -65,7 +65,7 @@ impl TokenHash {
     }
 
     /// Whether `token` has this hash.
-    pub(crate) fn matches(&self, token: &[u8]) -> bool {
+    pub fn matches(&self, token: &[u8]) -> bool {
         let token = token.get(..TOKEN_TEXT_MAX).unwrap_or(token);
         verify_slices_are_equal(&self.0, &Self::of(token).0).is_ok()
     }

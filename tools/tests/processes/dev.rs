@@ -63,6 +63,7 @@ fn readings_arrive_at_the_last_node_and_the_next_run_continues() {
     let again = process.json();
     assert_eq!(again["genesis"], ready["genesis"]);
     assert_eq!(again["nodes"][0]["node"], ready["nodes"][0]["node"]);
+    assert_eq!(again["gateway"]["token"], ready["gateway"]["token"]);
     let (next, _) = readings(&process);
     let sequence = |reading: &Value| reading["reading"]["sequence"].as_u64();
     assert!(sequence(&next[0]) > sequence(arrived.last().unwrap()), "it counts on");
@@ -122,4 +123,26 @@ fn refuses_foreign_folders_and_a_second_run() {
     process.json();
     run(dir.path(), &["dev", "--reset"]).fails(1, &["another `weft dev` is running", "next:"]);
     assert!(process.terminate().success());
+}
+
+#[test]
+fn quiet_network_applies_settings_and_keeps_its_banner() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
+    for setting in ["api.redaers=tokens", "node.data_dir=shared"] {
+        let key = setting.split('=').next().unwrap();
+        run(dir.path(), &["dev", "--set", setting]).fails(2, &[key]);
+    }
+    assert!(!dir.path().join("weft-dev").exists());
+    let options = ["--nodes", "1", "--quiet", "--set", "api.readers=tokens"];
+    let process = dev(dir.path(), port, &options);
+    let ready = process.json();
+    let read = |name| fs::read_to_string(dir.path().join("weft-dev").join(name)).unwrap();
+    assert_eq!(ready["gateway"]["token"], read("thermo-1.token").trim());
+    assert!(read("banner.txt").contains(&read("thermo-1.token")));
+    assert!(read("node0.toml").contains("readers = \"tokens\""));
+    let url = ready["nodes"][0]["api"].as_str().unwrap();
+    run(dir.path(), &["tail", "telemetry", "--limit", "1", "--node", url]).fails(4, &["token"]);
+    // The offer becomes final after the first reading of the sensor.
+    assert_eq!(process.json()["event"], "market");
+    assert_eq!(process.kill(), [""; 0]);
 }

@@ -22,6 +22,9 @@ const MARKER: &str = "weft-dev.json";
 /// Subfolder with the sales of the demo sensor.
 pub(super) const MARKET: &str = "market";
 
+/// File with the text of the banner.
+pub(super) const BANNER: &str = "banner.txt";
+
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Marker {
@@ -65,7 +68,7 @@ impl Folder {
             remove(dir, &marker.made).map_err(failed)?;
             marker.made.clear();
         }
-        let names = Network::names(nodes).into_iter().chain([MARKET.to_owned()]);
+        let names = Network::names(nodes).into_iter().chain([MARKET, BANNER].map(str::to_owned));
         let names = names.chain(gateway::NAMES.map(str::to_owned));
         marker.made.extend(names);
         marker.made.sort();

@@ -4,7 +4,9 @@
 //! as well. A second local network always takes random ports, so two networks that start at the
 //! same time do not compete for the defaults.
 //!
-//! Each run creates a new token for the device: the registry holds only hashes.
+//! The token of the device is stored in the folder, because the registry holds only hashes.
+
+use std::{env, fs, path::Path};
 
 use weft_client::host::NodeClient;
 use weft_gateway::{
@@ -18,12 +20,16 @@ use crate::{
     network::Network,
     output::Output,
     ports::{is_tcp_free, is_udp_free, loopback},
+    private_file,
     target::API_PORT,
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 5] =
-    ["gateway", "gateway.key", "devices.toml", "devices.toml.lock", "devices.toml.new"];
+pub(super) const NAMES: [&str; 6] =
+    ["gateway", "gateway.key", "devices.toml", "devices.toml.lock", "devices.toml.new", TOKEN_FILE];
+
+/// File with the token of the demo device.
+const TOKEN_FILE: &str = "thermo-1.token";
 
 /// Name of the demo device.
 pub(super) const DEVICE: &str = "thermo-1";
@@ -31,7 +37,7 @@ pub(super) const DEVICE: &str = "thermo-1";
 /// A running gateway with its demo device.
 pub(super) struct DemoGateway {
     pub(super) server: Gateway,
-    pub(super) token: Token,
+    token: String,
     /// Address of the explorer page with the stream of the device.
     page: String,
 }
@@ -59,13 +65,7 @@ impl DemoGateway {
         if !is_usual || !is_udp_free(config.coap.listen) {
             config.coap.listen = loopback(0);
         }
-        let token = Token::generate();
-        let token =
-            token.ok_or_else(|| Failure::failed("cannot get random bytes from the system"))?;
-        let mut registrar = Registrar::open(&config.gateway.devices_file)?;
-        let name = DEVICE.parse().map_err(Failure::failed)?;
-        registrar.registry.devices.insert(name, Device::new(token.hash()));
-        registrar.store()?;
+        let token = register(&config.gateway.devices_file, &network.dir().join(TOKEN_FILE))?;
         let page = format!("{}/#/stream/{DEVICE}%2Ftemp", node.url());
         Ok(Self { server: gateway::open(config, output).await?, token, page })
     }
@@ -74,12 +74,13 @@ impl DemoGateway {
     pub(super) fn tries(&self) -> String {
         let Addresses { mqtt, http, coap, .. } = self.server.addresses();
         let (device, token, port) = (DEVICE, self.token.as_str(), mqtt.port());
+        let coap_client = coap_client();
         format!(
             "\nSend readings as a device, through the gateway:\n  export TOKEN={token}\n  \
              mosquitto_sub -p {port} -u {device} -P $TOKEN -t 'dn/{device}/#' &\n  \
              mosquitto_pub -p {port} -u {device} -P $TOKEN -t up/{device}/temp -q 1 -m 21.4\n  \
              curl -H \"Authorization: Bearer $TOKEN\" -d 21.4 http://{http}/up/{device}/temp\n  \
-             coap-client -m post -e 21.4 \"coap://{coap}/up/{device}/temp?token=$TOKEN\"\n\
+             {coap_client} -m post -e 21.4 \"coap://{coap}/up/{device}/temp?token=$TOKEN\"\n\
              Watch them at {}\n",
             self.page
         )
@@ -95,4 +96,30 @@ impl DemoGateway {
         }
         shown
     }
+}
+
+/// Returns the stored token if the registry accepts it. Otherwise registers the device anew.
+fn register(devices_file: &Path, token_file: &Path) -> Result<String, Failure> {
+    let mut registrar = Registrar::open(devices_file)?;
+    let name = DEVICE.parse().map_err(Failure::failed)?;
+    if let Ok(stored) = fs::read_to_string(token_file)
+        && let Some(device) = registrar.registry.devices.get(&name)
+        && device.token.matches(stored.trim().as_bytes())
+    {
+        return Ok(stored.trim().to_owned());
+    }
+    let token = Token::generate();
+    let token = token.ok_or_else(|| Failure::failed("cannot get random bytes from the system"))?;
+    registrar.registry.devices.insert(name, Device::new(token.hash()));
+    registrar.store()?;
+    private_file::replace(token_file, &format!("{}\n", token.as_str()))?;
+    Ok(token.as_str().to_owned())
+}
+
+/// Name of the client of libcoap on this machine.
+fn coap_client() -> &'static str {
+    const DEBIAN: &str = "coap-client-notls";
+    let path = env::var_os("PATH").unwrap_or_default();
+    let is_debian = env::split_paths(&path).any(|folder| folder.join(DEBIAN).is_file());
+    if is_debian { DEBIAN } else { "coap-client" }
 }

@@ -25,11 +25,11 @@ use tokio::{
     time::{Instant, interval, sleep, sleep_until, timeout},
 };
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
-use weft_node::{Node, StopCause, config::LogConfig};
+use weft_node::{Config, Node, Setting, StopCause, config::LogConfig};
 
 use crate::{
     account::{address_of, is_taken},
-    commands::node::not_started,
+    commands::node::{not_started, parse_setting},
     failure::Failure,
     logs,
     network::{ACCOUNTS, Network, Plan},
@@ -48,6 +48,20 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// How long to wait for readings in flight at the end.
 const DRAIN_TIME: Duration = Duration::from_secs(5);
+
+/// Lower limits in bytes, because all nodes share the memory of this machine.
+const SHARED_MEMORY: [(&str, u64); 2] =
+    [("store.cache_bytes", 16 << 20), ("machine.live_bytes", 128 << 20)];
+
+/// Settings that follow from the folder and the ports.
+const OWN_SETTINGS: [&str; 6] = [
+    "api.listen",
+    "p2p.listen",
+    "p2p.peers",
+    "node.data_dir",
+    "node.key_file",
+    "node.genesis_file",
+];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -79,6 +93,12 @@ pub(crate) struct Args {
     /// Log filter of the nodes: a level such as debug, or TARGET=LEVEL, separated by commas
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
+    /// Print no line per reading, so that addresses and example commands stay visible
+    #[arg(long)]
+    quiet: bool,
+    /// Setting of all nodes for this run, such as api.readers=tokens
+    #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = parse_setting)]
+    set: Vec<Setting>,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -86,11 +106,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let quiet = LogConfig { filter: "warn".into(), ..LogConfig::default() };
     logs::start(args.log.as_deref(), &quiet)?;
     let mut asked = pin!(shutdown_signal());
+    check_settings(&args)?;
     let _folder = Folder::open(&args.dir, args.nodes, args.reset)?;
     let network = open_network(&args, output)?;
+    let configs = configure(&network, &args.set)?;
     let nodes = tokio::select! {
         asked = &mut asked => return asked,
-        nodes = start(&network) => nodes?,
+        nodes = start(configs) => nodes?,
     };
     let shown = run_sensor(&args, &network, &nodes, started, asked, output).await;
     join_all(nodes.into_iter().map(Node::shutdown)).await;
@@ -106,20 +128,30 @@ fn open_network(args: &Args, output: Output) -> Result<Network, Failure> {
         let (wanted, api) = (args.api_port, first.api);
         output.note(&format!("ports from {wanted} are taken; using ports from {api}"));
     }
-    let network = Network::open_or_make(&args.dir, &Plan { label: "dev", work_bits: 12 }, &ports)?;
-    // Configurations for users who want to start one of the nodes by itself.
-    (0..network.members.len()).try_for_each(|index| network.write_config(index))?;
-    Ok(network)
+    Network::open_or_make(&args.dir, &Plan { label: "dev", work_bits: 12 }, &ports)
 }
 
-async fn start(network: &Network) -> Result<Vec<Node>, Failure> {
-    let nodes = (0..network.members.len()).map(|index| {
-        let mut config = network.config(index);
-        // All nodes share the memory of this machine.
-        config.store.cache_bytes = 16 << 20;
-        config.machine.live_bytes = 128 << 20;
-        Node::open(config)
-    });
+/// Validates `--set` before the folder changes.
+fn check_settings(args: &Args) -> Result<(), Failure> {
+    Config::load(None, [], &args.set)?;
+    match args.set.iter().find(|setting| OWN_SETTINGS.contains(&setting.key.as_str())) {
+        None => Ok(()),
+        Some(Setting { key, .. }) => {
+            Err(Failure::usage(format!("cannot set {key}: `weft dev` selects it for each node"))
+                .next("use --api-port or --dir, or create a network with `weft init`"))
+        }
+    }
+}
+
+/// Writes the configurations, for commands that take `--config`, and returns them.
+fn configure(network: &Network, set: &[Setting]) -> Result<Vec<Config>, Failure> {
+    let shared = SHARED_MEMORY.map(|(key, bytes)| Setting::new(key, bytes.to_string()));
+    let set = [&shared, set].concat();
+    (0..network.members.len()).map(|index| network.write_config_with(index, &set)).collect()
+}
+
+async fn start(configs: Vec<Config>) -> Result<Vec<Node>, Failure> {
+    let nodes = configs.into_iter().map(Node::open);
     let nodes = try_join_all(nodes).await.map_err(|error| not_started(&error))?;
     let met = timeout(CONNECT_TIME_MAX, join_all(nodes.iter().map(wait_until_ready))).await;
     met.map_err(|_| {
@@ -161,9 +193,10 @@ async fn run_sensor(
     let accounts = accounts(network, &last).await?;
     let gateway = DemoGateway::open(network, &first, output).await?;
     let sensor = Sensor::open(network.dir(), first.clone()).await?;
-    let mut arrivals = Arrivals::new(sensor.address(), output);
+    let mut arrivals = Arrivals::new(sensor.address(), args.quiet, output);
     let took = started.elapsed();
-    Banner { network, nodes, sensor: &sensor, gateway: &gateway, took, accounts }.show(output)?;
+    Banner { network, nodes, sensor: &sensor, gateway: &gateway, took, accounts }
+        .show(args.quiet, output)?;
     let seller = seller::DemoSeller::new(network, nodes.first(), sensor.poster())?;
     let mut beat = interval(FINAL_TIME / 6);
 

@@ -14,6 +14,7 @@ use weft_core::{digest::BodyId, tx::ContentType};
 use weft_node::Node;
 
 use super::{
+    folder::BANNER,
     gateway::DemoGateway,
     sensor::{STREAM, Sensor},
 };
@@ -21,6 +22,7 @@ use crate::{
     failure::Failure,
     network::{Network, SENSOR_KEY},
     output::Output,
+    private_file,
     time::{clock, ms, now_ms},
 };
 
@@ -45,7 +47,8 @@ pub(super) struct Banner<'a> {
 }
 
 impl Banner<'_> {
-    pub(super) fn show(&self, output: Output) -> Result<(), Failure> {
+    /// Prints the banner, and stores its text in the folder.
+    pub(super) fn show(&self, is_quiet: bool, output: Output) -> Result<(), Failure> {
         let nodes: Vec<_> =
             self.nodes.iter().enumerate().map(|(at, node)| self.node(at, node)).collect();
         let value = json!({
@@ -59,7 +62,17 @@ impl Banner<'_> {
             "sensor": { "address": self.sensor.address(), "stream": STREAM,
                 "key": self.network.dir().join(SENSOR_KEY) },
         });
-        output.show(&value, || self.text())
+        let (file, mut text) = (self.network.dir().join(BANNER), self.text());
+        private_file::replace(&file, &text)?;
+        text.push_str(&format!("This text is also in {}.\n", file.display()));
+        if !is_quiet {
+            let last = self.nodes.len().saturating_sub(1);
+            text.push_str(&format!(
+                "Readings as they arrive at node {last}, with the time until they were final there \
+                 (UTC; --quiet hides them):\n"
+            ));
+        }
+        output.show(&value, || text)
     }
 
     fn node(&self, at: usize, node: &Node) -> serde_json::Value {
@@ -100,12 +113,9 @@ impl Banner<'_> {
         }
         text.push_str(&self.tries());
         text.push_str(&self.gateway.tries());
-        let last = count.saturating_sub(1);
-        text.push_str(&format!(
-            "\nStop with Ctrl-C. The next run continues this network; --reset starts a new one.\n\
-             Readings as they arrive at node {last}, with the time until they were final there \
-             (UTC):\n"
-        ));
+        text.push_str(
+            "\nStop with Ctrl-C. The next run continues this network; --reset starts a new one.\n",
+        );
         text
     }
 
@@ -164,6 +174,7 @@ fn quoted(text: &str) -> String {
 /// Counts and latencies of readings that arrived and became final.
 pub(super) struct Arrivals {
     sensor: String,
+    is_quiet: bool,
     output: Output,
     sent: u64,
     arrived: u64,
@@ -182,10 +193,11 @@ struct Waiting {
 }
 
 impl Arrivals {
-    /// Counts the readings of `sensor`, and prints those of all issuers.
-    pub(super) const fn new(sensor: String, output: Output) -> Self {
+    /// Counts the readings of `sensor`, and prints those of all issuers unless `is_quiet` is set.
+    pub(super) const fn new(sensor: String, is_quiet: bool, output: Output) -> Self {
         Self {
             sensor,
+            is_quiet,
             output,
             sent: 0,
             arrived: 0,
@@ -245,6 +257,9 @@ impl Arrivals {
         took: Option<u64>,
         committed: Option<&Committed>,
     ) -> Result<(), Failure> {
+        if self.is_quiet {
+            return Ok(());
+        }
         let Waiting { reading, arrived, .. } = waiting;
         let value = json!({ "event": "reading", "sent": reading.time, "arrived": arrived,
             "delay_ms": delay(reading, *arrived), "final_ms": took,
