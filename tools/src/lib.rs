@@ -44,7 +44,7 @@ pub fn main() -> ExitCode {
 async fn run(command: Command, output: Output) -> Result<(), Failure> {
     match command {
         Command::Dev(args) => dev::run(args, output).await,
-        Command::Init(args) => init::run(args, output),
+        Command::Init(args) => init::run(args, output).await,
         Command::Node(args) => node::run(args, output).await,
         Command::Config(args) => config::run(&args, output),
         Command::Gateway(args) => gateway::run(args, output).await,

@@ -1,5 +1,7 @@
 //! `weft init`: creates keys, genesis and node configurations of a new network in a folder.
 
+mod join;
+
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -37,17 +39,22 @@ pub(crate) struct Args {
         value_parser = value_parser!(u16).range(1..=i64::from(BASE_MAX)),
     )]
     base_port: u16,
-    /// Proof of work for a small transaction, in leading zero bits, at most 16; each bit doubles
+    /// Proof of work for a small transaction, in trailing zero bits, at most 16; each bit doubles
     /// the work
     #[arg(long, value_name = "BITS", default_value_t = 12)]
     work_bits: u8,
     /// Name of the network, for people
     #[arg(long, default_value = "dev")]
     label: String,
+    #[command(flatten)]
+    joining: join::JoinArgs,
 }
 
-pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     must_be_empty(&args.out)?;
+    if let Some(source) = &args.joining.join {
+        return join::run(&args.joining, source, &args.out, output).await;
+    }
     let ports: Vec<_> = (0..args.nodes).map(|index| Ports::of(args.base_port, index)).collect();
     let plan = Plan { label: &args.label, work_bits: args.work_bits };
     plan.check()?;
@@ -77,6 +84,12 @@ fn text(network: &Network, label: &str) -> String {
     let dir = network.dir().display();
     let number = network.genesis.network();
     let mut text = format!("network {number} ({label:?}), {count} nodes, in {dir}\n\n");
+    let faulty = network.genesis.committee.faulty();
+    text.push_str(&format!(
+        "tolerates  {faulty} of {count} validators stopped, faulty or without a disk \
+         (4 tolerate 1, 7 tolerate 2)\n\
+         back up    node.key of each node, once, offline; other nodes can restore the data\n\n"
+    ));
     text.push_str("Start each node in its own terminal:\n");
     for index in 0..count {
         let config = network.config_file(index);

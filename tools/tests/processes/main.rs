@@ -8,6 +8,7 @@
 //! dev        `weft dev` from its banner to its summary
 //! examples   the examples of `weft-client`
 //! folders    the folder of `weft init`: validated and moved
+//! join       a further node of a running network
 //! market     paid streams between two processes that are killed
 //! power      a gateway on a disk that loses everything without a sync
 //! network    several nodes: same transactions, after crashes and for new nodes
@@ -33,6 +34,7 @@ mod dev;
 mod examples;
 mod folders;
 mod gateway;
+mod join;
 mod market;
 mod network;
 mod power;

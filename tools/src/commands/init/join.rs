@@ -1,0 +1,134 @@
+//! `weft init --join`: creates key and configuration of a further node of an existing network.
+//!
+//! The node follows the ledger and serves clients. The committee does not change.
+//!
+//! Invariant: no file is created before all input is validated and the genesis is confirmed.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use serde_json::json;
+use weft_client::host::{Authorities, NodeClient};
+use weft_core::{
+    digest::NodeId,
+    genesis::Genesis,
+    keys::{Scheme, Sign as _},
+};
+use weft_node::{Config, Setting, config::FixedPeer, genesis_file, key_file::Seed};
+
+use crate::{
+    commands::node::parse_setting,
+    failure::Failure,
+    network::{make_folder, store_config},
+    output::Output,
+};
+
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = "Join a network")]
+#[group(conflicts_with_all = ["nodes", "base_port", "work_bits", "label"])]
+pub(super) struct JoinArgs {
+    /// Create one node without a vote for an existing network, from its genesis file or from the
+    /// API address of one of its nodes
+    #[arg(long, value_name = "FILE|URL", requires = "peer")]
+    pub(super) join: Option<String>,
+    /// Nodes to connect to, separated by commas; a node prints its id and its UDP port at its start
+    #[arg(long, value_name = "ID@HOST:PORT", value_delimiter = ',', requires = "join")]
+    peer: Vec<FixedPeer>,
+    /// Setting of the new node, such as api.listen=127.0.0.1:4821
+    #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = parse_setting, requires = "join")]
+    set: Vec<Setting>,
+    /// Accept the genesis from the URL without confirmation
+    #[arg(long, requires = "join")]
+    yes: bool,
+    /// PEM file with additional trusted certificate authorities
+    #[arg(long, value_name = "FILE", requires = "join")]
+    ca: Option<PathBuf>,
+}
+
+/// Settings of the files that this command creates.
+const OWN_FILES: [&str; 2] = ["node.key_file", "node.genesis_file"];
+
+pub(super) async fn run(
+    args: &JoinArgs,
+    source: &str,
+    out: &Path,
+    output: Output,
+) -> Result<(), Failure> {
+    let is_set = |key: &str| args.set.iter().any(|setting| setting.key == key);
+    if let Some(key) = OWN_FILES.into_iter().find(|key| is_set(key)) {
+        return Err(Failure::usage(format!("cannot set {key}: the file is created in --out"))
+            .next("move the file afterwards, and change node.toml"));
+    }
+    let mut config = Config::load(None, [], &args.set)?;
+    let genesis = load_genesis(args, source, output).await?;
+    let seed = Seed::generate(genesis.params.schemes.first().copied().unwrap_or(Scheme::MlDsa44))?;
+    let id = NodeId::from(seed.key()?.public_key().id());
+
+    let dir = make_folder(out)?;
+    if !is_set("node.data_dir") {
+        config.node.data_dir.clone_from(&dir);
+    }
+    config.node.key_file = dir.join("node.key");
+    config.node.genesis_file = dir.join("genesis.toml");
+    config.p2p.peers.extend(args.peer.iter().cloned());
+    seed.store(&config.node.key_file)?;
+    genesis_file::store(&genesis, &config.node.genesis_file)?;
+    let file = dir.join("node.toml");
+    store_config(&file, &format!("Node of network {:?}", genesis.label), &config)?;
+
+    let (api, p2p) = (format!("http://{}", config.api.listen), config.p2p.listen);
+    let node = json!({ "config": file, "id": id.to_string(), "api": api, "p2p": p2p });
+    let value = json!({ "dir": dir, "genesis": genesis.id().to_string(), "nodes": [node] });
+    output.show(&value, || {
+        format!(
+            "{}\ncreated    node.key, node.toml and genesis.toml in {}\nnode       {id}\n\
+             role       follows the network and serves clients at {api}; has no vote\n\
+             next:      weft node --config {}",
+            describe(&genesis),
+            out.display(),
+            out.join("node.toml").display(),
+        )
+    })
+}
+
+async fn load_genesis(args: &JoinArgs, source: &str, output: Output) -> Result<Genesis, Failure> {
+    let next = "name the genesis.toml of the network, or a running node as http://HOST:PORT";
+    if !source.contains("://") {
+        return genesis_file::load(Path::new(source))
+            .map_err(|error| Failure::from(error).next(next));
+    }
+    let trusted = args.ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
+    let fetched =
+        NodeClient::with_authorities(source, trusted.unwrap_or_default())?.genesis().await;
+    let genesis = fetched.map_err(|error| {
+        let next = error.next_step().filter(|_| source.starts_with("https")).unwrap_or(next);
+        let next = next.to_owned();
+        Failure::from(error).next(next)
+    })?;
+    if !args.yes {
+        confirm(&genesis, output)?;
+    }
+    Ok(genesis)
+}
+
+/// Asks the user, because the node at the URL could name another network.
+fn confirm(genesis: &Genesis, output: Output) -> Result<(), Failure> {
+    output.note(&format!(
+        "{}\nCompare the genesis with `weft status --json` on a node that you trust.\n\
+         Join this network? [y/N]",
+        describe(genesis)
+    ));
+    let answer = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+    if matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
+        return Ok(());
+    }
+    Err(Failure::usage("the genesis was not confirmed; nothing was created")
+        .next("answer y, add --yes, or name a genesis file"))
+}
+
+fn describe(genesis: &Genesis) -> String {
+    let (number, label, count) = (genesis.network(), &genesis.label, genesis.committee.len());
+    format!("network    {number} ({label:?}), {count} validators\ngenesis    {}", genesis.id())
+}
