@@ -29,7 +29,7 @@ use weft_core::{
 };
 use weft_node::key_file::Seed;
 
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, labels, output::Output};
 
 /// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
 const NETWORKS_MAX: usize = 64;
@@ -37,7 +37,7 @@ const NETWORKS_MAX: usize = 64;
 /// Arguments that select an account.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AccountArgs {
-    /// Address of the account [default: the account of the key]
+    /// Address or label of the account [default: the account of the key]
     address: Option<String>,
     /// Key file of the account [default: ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
@@ -48,7 +48,7 @@ impl AccountArgs {
     /// The address in the form of the network of `node`.
     pub(crate) async fn address(&self, node: &NodeClient) -> Result<String, Failure> {
         match &self.address {
-            Some(address) => Ok(address.clone()),
+            Some(address) => labels::resolve(address),
             None => Ok(address_of(self.key.as_deref())?.text(node.tips().await?.kind)),
         }
     }
@@ -103,6 +103,7 @@ pub struct Account {
     address: Address,
     /// `KEYFILE.next`, locked as long as this value exists. `None` if the folder is not writable.
     counts: Option<File>,
+    output: Output,
 }
 
 /// The key file for commands without `--key`.
@@ -136,7 +137,7 @@ impl Account {
         }
         let key = Arc::new(Seed::load(&path)?.key()?);
         let address = address_beside(&path, key.public_key().id())?;
-        Ok(Self { key, address, counts: lock_counts(&path, output)? })
+        Ok(Self { key, address, counts: lock_counts(&path, output)?, output })
     }
 
     /// The same account with the key in the file `path`, to which the account is to rotate.
@@ -152,7 +153,7 @@ impl Account {
             return unfit(format!("{file} is the key of another account"));
         }
         let counts = lock_counts(path, output)?;
-        Ok(Self { key: Arc::new(key), address: self.address, counts })
+        Ok(Self { key: Arc::new(key), address: self.address, counts, output })
     }
 
     /// Writes `KEYFILE.account` for the key file `path`, which must hold the key of this account.
@@ -191,6 +192,9 @@ impl Account {
         let poster = Poster::open_for(self.address, node, key, attach).await?;
         let counted = self.read_counts().remove(&poster.genesis().to_string());
         poster.count_from(Sequence(counted.unwrap_or(0))).await;
+        if poster.next_sequence().await.registers() && !self.output.is_json() {
+            self.output.note("the first transaction registers the account (once, a few seconds)");
+        }
         Ok(poster)
     }
 
@@ -234,8 +238,8 @@ fn lock_counts(key: &Path, output: Output) -> Result<Option<File>, Failure> {
         Ok(()) => Ok(()),
         Err(TryLockError::WouldBlock) => {
             output.note(
-                "waiting for another command that uses this key. `weft market sell` locks its key \
-                 while it runs: select another one with --key FILE",
+                "waiting for another command that uses this key. `weft post -` and `weft market \
+                 sell` lock their key while they run: select another one with --key FILE",
             );
             file.lock()
         }

@@ -7,8 +7,8 @@ use clap::{Parser, Subcommand};
 use crate::{
     commands::{
         address, balance, bench, completions, config, dev, device, doctor, export, faucet, gateway,
-        get, history, init, key, market, node, post, proof, read, rotate, send, status, streams,
-        tail, token, verify,
+        get, history, init, key, label, market, node, post, proof, read, rotate, send, status,
+        streams, tail, token, verify,
     },
     failure::EXIT_CODES,
 };
@@ -57,7 +57,7 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     /// Run a local test network with a gateway and a demo sensor
     Dev(dev::Args),
-    /// Create keys, genesis and node configurations for a lasting network; to try Weft, use `dev`
+    /// Create the files of a lasting network, or of a node that joins one; to try Weft, use `dev`
     Init(init::Args),
     /// Run a node, which stores the ledger and serves the HTTP API
     Node(node::Args),
@@ -87,6 +87,8 @@ pub(crate) enum Command {
     Get(get::Args),
     /// Show the address of an account
     Address(address::Args),
+    /// Give names to addresses, on this machine
+    Label(label::Args),
     /// Show the balance of an account
     Balance(balance::Args),
     /// Pay an amount to an address and wait until the payment is final

@@ -31,6 +31,8 @@ fn printable(text: &str) -> String {
     text.chars().map(escape).collect()
 }
 
+use crate::labels::labelled;
+
 /// Describes a market operation. Other payloads are unknown to this version.
 pub(crate) fn market_operation(payload: &BodyView) -> String {
     match payload {
@@ -39,7 +41,7 @@ pub(crate) fn market_operation(payload: &BodyView) -> String {
         }
         BodyView::OfferEnd { offer } => format!("ended offer {offer}"),
         BodyView::ChannelOpen(terms) => {
-            format!("opened a channel to {} with {}", terms.payee, terms.deposit)
+            format!("opened a channel to {} with {}", labelled(&terms.payee), terms.deposit)
         }
         BodyView::ChannelTopUp { channel, amount, .. } => format!("added {amount} to {channel}"),
         BodyView::ChannelClaim { channel, ticks, .. } => {

@@ -14,6 +14,7 @@ mod cli;
 mod commands;
 mod describe;
 pub mod failure;
+mod labels;
 mod logs;
 pub mod network;
 pub mod output;
@@ -30,8 +31,8 @@ use std::process::ExitCode;
 use cli::{Cli, Command};
 use commands::{
     address, balance, bench, completions, config, dev, device, doctor, export, faucet, gateway,
-    get, history, init, key, market, node, post, proof, read, rotate, send, status, streams, tail,
-    token, verify,
+    get, history, init, key, label, market, node, post, proof, read, rotate, send, status, streams,
+    tail, token, verify,
 };
 use failure::Failure;
 use output::Output;
@@ -59,6 +60,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Tail(args) => tail::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,
         Command::Address(args) => address::run(&args, output),
+        Command::Label(args) => label::run(args, output),
         Command::Balance(args) => balance::run(args, output).await,
         Command::Send(args) => send::run(args, output).await,
         Command::Rotate(args) => rotate::run(args, output).await,

@@ -2,7 +2,9 @@
 
 use weft_client::host::Account;
 
-use crate::{account::AccountArgs, failure::Failure, output::Output, target::Target};
+use crate::{
+    account::AccountArgs, failure::Failure, labels::labelled, output::Output, target::Target,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -20,6 +22,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 fn text(account: &Account) -> String {
     let Account { address, next, ledger, .. } = account;
+    let address = labelled(address);
     if !ledger.exists {
         let commit = ledger.commit;
         return format!(

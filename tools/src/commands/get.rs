@@ -14,6 +14,7 @@ use weft_core::{
 use crate::{
     describe::{self, market_operation},
     failure::{Exit, Failure},
+    labels::labelled,
     output::Output,
     target::Target,
     time::date,
@@ -95,6 +96,7 @@ fn text(tx: &TxDetails, decoded: &[Decoded]) -> String {
         [] => String::new(),
         ids => format!("attachments  {}\n", list(ids)),
     };
+    let issuer = labelled(issuer);
     let status = &tx.fate;
     let outcome = match (&status.outcome, status.commit) {
         (Some(outcome), Some(commit)) => format!("{} (commit {commit})", outcome.detail),
@@ -137,7 +139,7 @@ fn describe_payload(content: &BodyView, decoded: &[Decoded]) -> (String, String)
         }
         BodyView::Transfer { outputs, text, data } => {
             let line = |output: &weft_client::host::TransferOutput| {
-                format!("pays         {} to {}\n", output.amount, output.to)
+                format!("pays         {} to {}\n", output.amount, labelled(&output.to))
             };
             (outputs.iter().map(line).collect(), text.clone().or(data.clone()).unwrap_or_default())
         }

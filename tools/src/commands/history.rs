@@ -1,23 +1,29 @@
 //! `weft history`: lists the transactions that an account sent, or the payments it received.
+//!
+//! Text begins with the newest entry. JSON is always in ascending order.
+
+mod newest;
 
 use serde::Serialize;
-use weft_client::host::{BodyView, Cursor, HistoryEntry, IncomingTransfer, Page};
+use weft_client::host::{BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, Page};
 
 use crate::{
-    account::AccountArgs, describe::market_operation, failure::Failure, output::Output,
-    target::Target, time::date,
+    account::AccountArgs, describe::market_operation, failure::Failure, labels::labelled,
+    output::Output, target::Target, time::date,
 };
+use newest::{newest, scan};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     account: AccountArgs,
-    /// List payments that the account received, in ledger order, instead of its own transactions
+    /// List payments that the account received, instead of its own transactions
     #[arg(long)]
     received: bool,
-    /// Start after this cursor; 0 = from the beginning
-    #[arg(long, value_name = "CURSOR", default_value = "0")]
-    from: Cursor,
+    /// List oldest first, after this cursor; 0 = from the beginning [default: newest first; 0 with
+    /// --json]
+    #[arg(long, value_name = "CURSOR")]
+    from: Option<Cursor>,
     /// Maximum number of entries
     #[arg(long, value_name = "COUNT", default_value_t = 100)]
     limit: u64,
@@ -28,36 +34,35 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let address = args.account.address(&node).await?;
-    let (mut after, mut left) = (args.from, args.limit);
-    while left > 0 {
-        let size = u16::try_from(left).unwrap_or(1_000).min(1_000);
-        let (shown, next) = if args.received {
-            show(&node.received(&address, after, size).await?, received_line, output)?
-        } else {
-            show(&node.history(&address, after, size).await?, line, output)?
-        };
-        left = left.saturating_sub(shown);
-        if next == after {
-            break;
-        }
-        after = next;
+    if args.received {
+        let fetch = async |after, size| node.received(&address, after, size).await;
+        list(&args, fetch, received_line, output).await
+    } else {
+        let fetch = async |after, size| node.history(&address, after, size).await;
+        list(&args, fetch, line, output).await
     }
-    Ok(())
 }
 
-/// Prints a page. Returns the number of items and the cursor of the next page.
-fn show<T: Serialize>(
-    page: &Page<T>,
+async fn list<T: Serialize>(
+    args: &Args,
+    fetch: impl AsyncFn(Cursor, u16) -> Result<Page<T>, ClientError>,
     line: fn(&T) -> String,
     output: Output,
-) -> Result<(u64, Cursor), Failure> {
-    for item in &page.items {
-        output.show(item, || line(item))?;
+) -> Result<(), Failure> {
+    if args.from.is_some() || output.is_json() {
+        let show = |entry| output.show(&entry, || line(&entry));
+        scan(&fetch, args.from.unwrap_or(Cursor::START), args.limit, show).await?;
+        return Ok(());
     }
-    Ok((page.items.len() as u64, page.next))
+    let lines = newest(&fetch, args.limit, line).await?;
+    if lines.is_empty() {
+        output.note("no final transactions found");
+    }
+    lines.iter().try_for_each(|line| output.line(line))
 }
 
 fn received_line(IncomingTransfer { from, amount, done }: &IncomingTransfer) -> String {
+    let from = labelled(from);
     let reference = match &done.content {
         BodyView::Transfer { text: Some(text), .. } if !text.is_empty() => format!(" ({text:?})"),
         _ => String::new(),
@@ -79,8 +84,9 @@ fn line(done: &HistoryEntry) -> String {
     let what = match &done.content {
         BodyView::Data(content) => format!("posted to {:?}", content.stream),
         BodyView::Transfer { outputs, text, .. } => {
-            let paid =
-                outputs.iter().map(|output| format!("sent {} to {}", output.amount, output.to));
+            let paid = outputs
+                .iter()
+                .map(|output| format!("sent {} to {}", output.amount, labelled(&output.to)));
             let paid = paid.collect::<Vec<_>>().join(", ");
             let reference = text.as_deref().filter(|text| !text.is_empty());
             reference.map_or(paid.clone(), |text| format!("{paid} ({text:?})"))

@@ -17,6 +17,7 @@ use weft_core::{
 use crate::{
     account::Account,
     failure::{Exit, Failure},
+    labels::{self, labelled},
     output::Output,
     target::Target,
     time::now_ms,
@@ -27,7 +28,7 @@ const FINAL_TIME: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Address of the receiver
+    /// Address or label of the receiver
     address: String,
     /// Amount in base units, the smallest amount: a whole number
     #[arg(allow_negative_numbers = true, value_parser = parse_amount)]
@@ -61,8 +62,9 @@ pub(super) fn parse_amount(text: &str) -> Result<u64, String> {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
+    let to = labels::resolve(&args.address)?;
     let mut account = Account::open(args.key.as_deref(), output)?;
-    let payment = Payment { to: &args.address, amount: args.amount, reference: &args.reference };
+    let payment = Payment { to: &to, amount: args.amount, reference: &args.reference };
     let waits = args.wait == Wait::Committed;
     let (value, text) = payment.pay(&mut account, node, waits).await?;
     output.show(&value, || text)
@@ -107,7 +109,7 @@ impl Payment<'_> {
             return Ok((value, posted.id.to_string()));
         }
         let commit = settle(&poster, &posted, &mut value).await?;
-        let (id, amount, to) = (posted.id, self.amount, self.to);
+        let (id, amount, to) = (posted.id, self.amount, labelled(self.to));
         Ok((value, format!("{id}\nsent {amount} to {to}, final in commit {commit}")))
     }
 

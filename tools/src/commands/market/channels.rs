@@ -2,7 +2,7 @@
 
 use weft_client::host::{ChannelState, LedgerChannel, NodeClient};
 
-use crate::{account::AccountArgs, failure::Failure, output::Output, time::date};
+use crate::{account::AccountArgs, failure::Failure, labels::labelled, output::Output, time::date};
 
 /// Number of channels per request.
 const PAGE: u16 = 200;
@@ -52,8 +52,11 @@ fn describe(channel: &LedgerChannel, address: &str) -> String {
         ChannelState::Closed => "closed",
         ChannelState::Expired => "expired",
     };
-    let other =
-        if payer == address { format!("to {}", terms.payee) } else { format!("from {payer}") };
+    let other = if payer == address {
+        format!("to {}", labelled(&terms.payee))
+    } else {
+        format!("from {}", labelled(payer))
+    };
     let (deposit, price, expiry) = (terms.deposit, terms.price, date(terms.expiry));
     format!(
         "{id}  {state}, {other}\n  {claimed} paid units of {price} collected: paid out {paid_out} \

@@ -3,7 +3,12 @@
 use weft_client::host::ListedOffer;
 
 use super::context::ContextArgs;
-use crate::{failure::Failure, output::Output, time::date};
+use crate::{
+    failure::Failure,
+    labels::{self, labelled},
+    output::Output,
+    time::date,
+};
 
 /// Number of offers per request.
 const PAGE: u16 = 200;
@@ -13,7 +18,7 @@ pub(crate) struct Args {
     /// Show only offers of the stream with this name
     #[arg(long, value_name = "NAME")]
     stream: Option<String>,
-    /// Show only offers of this seller
+    /// Show only offers of this seller: an address or a label
     #[arg(long, value_name = "ADDRESS")]
     seller: Option<String>,
     #[command(flatten)]
@@ -22,7 +27,8 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.context.node()?;
-    let (stream, seller) = (args.stream.as_deref(), args.seller.as_deref());
+    let seller = args.seller.as_deref().map(labels::resolve).transpose()?;
+    let (stream, seller) = (args.stream.as_deref(), seller.as_deref());
     let (mut after, mut count) = (None, 0_u64);
     loop {
         let page = node.offers(after.as_deref(), PAGE, stream, seller).await?;
@@ -43,6 +49,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 fn describe(listed: &ListedOffer) -> String {
     let ListedOffer { id, seller, offer, .. } = listed;
+    let seller = labelled(seller);
     let sample = match offer.sample_readings {
         0 => "no sample".to_owned(),
         count => format!("free sample of {count} readings"),

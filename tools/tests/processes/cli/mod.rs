@@ -4,6 +4,7 @@ mod bench;
 mod benchmarks;
 mod files;
 mod imports;
+mod labels;
 mod posts;
 mod queries;
 mod shows;

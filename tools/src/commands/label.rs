@@ -1,0 +1,79 @@
+//! `weft label`: edits and lists the address book. Needs no node.
+
+use serde_json::json;
+use weft_core::address::{Address, NetworkKind};
+
+use crate::{
+    failure::{Exit, Failure},
+    labels::{self, Labels},
+    output::Output,
+};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Name an address; commands then accept the name and show it beside the address
+    Add {
+        /// The label, such as ann or plant-5
+        #[arg(value_parser = labels::parse_name)]
+        name: String,
+        /// Address of the account
+        #[arg(value_parser = parse_address)]
+        address: String,
+    },
+    /// Remove a label
+    Remove {
+        /// The label
+        name: String,
+    },
+    /// List the labels of ~/.config/weft/labels.toml
+    List,
+}
+
+/// Validates an address of any network and returns its normal form.
+fn parse_address(text: &str) -> Result<String, String> {
+    let is_public = text.to_lowercase().starts_with(NetworkKind::Public.prefix());
+    let kind = if is_public { NetworkKind::Public } else { NetworkKind::Test };
+    Address::parse(text, kind).map(|address| address.text(kind)).map_err(|error| error.to_string())
+}
+
+pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let show = |verb: &str, name: &str, address: &str| {
+        let value = json!({ "label": name, "address": address });
+        output.show(&value, || format!("{verb}{name:<12}  {address}"))
+    };
+    match args.action {
+        Action::Add { name, address } => {
+            labels::update(|labels| add(labels, &name, &address))?;
+            show("added ", &name, &address)
+        }
+        Action::Remove { name } => {
+            let unknown = Failure::new(Exit::NotFound, format!("no label is called {name:?}"))
+                .next("list the labels with `weft label list`");
+            let address = labels::update(|labels| labels.remove(&name).ok_or(unknown))?;
+            show("removed ", &name, &address)
+        }
+        Action::List => {
+            let labels = labels::load()?;
+            if labels.is_empty() {
+                output.note("no labels; `weft label add NAME ADDRESS` creates one");
+            }
+            labels.iter().try_for_each(|(name, address)| show("", name, address))
+        }
+    }
+}
+
+/// Refuses to change the address of a label: later payments would go to another account.
+fn add(labels: &mut Labels, name: &str, address: &str) -> Result<(), Failure> {
+    let known = labels.entry(name.to_owned()).or_insert_with(|| address.to_owned());
+    if known == address {
+        return Ok(());
+    }
+    Err(Failure::usage(format!("the label {name} already names {known}"))
+        .next(format!("select another name, or run `weft label remove {name}` first")))
+}
