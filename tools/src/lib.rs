@@ -25,6 +25,7 @@ mod query;
 pub mod signals;
 pub mod target;
 pub mod time;
+mod variables;
 
 use std::process::ExitCode;
 
@@ -43,6 +44,11 @@ pub fn main() -> ExitCode {
 }
 
 async fn run(command: Command, output: Output) -> Result<(), Failure> {
+    if let Command::Node(_) | Command::Gateway(_) | Command::Config(_) | Command::Doctor(_) =
+        command
+    {
+        variables::warn_about_unknown(output);
+    }
     match command {
         Command::Dev(args) => dev::run(args, output).await,
         Command::Init(args) => init::run(args, output).await,

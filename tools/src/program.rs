@@ -1,7 +1,9 @@
 //! Entry point that `weft` and `weft-bench` share: parses arguments, runs a command, reports
 //! errors.
 
-use std::{env, path::PathBuf, process::ExitCode};
+use std::{
+    env, error::Error, net::AddrParseError, num::ParseIntError, path::PathBuf, process::ExitCode,
+};
 
 use clap::Parser;
 
@@ -19,6 +21,9 @@ pub fn run<A: Parser>(
         Err(error) => {
             // A closed standard output is not an error: the exit code tells the result.
             let _ = error.print();
+            if let Some(form) = error.source().and_then(expected_form) {
+                Output::new(false).note(&format!("  next: write {form}"));
+            }
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
@@ -27,6 +32,14 @@ pub fn run<A: Parser>(
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => failure.report(is_json),
     }
+}
+
+/// The valid form of a value, for parsers of the standard library, whose errors do not state it.
+fn expected_form(cause: &(dyn Error + 'static)) -> Option<&'static str> {
+    if cause.is::<AddrParseError>() {
+        return Some("an IP address with a port, such as 127.0.0.1:4812");
+    }
+    cause.is::<ParseIntError>().then_some("a whole number without separator or unit")
 }
 
 fn block_on(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {

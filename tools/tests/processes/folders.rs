@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use crate::support::{base_port, run};
+use crate::support::{base_port, ended, run, weft};
 
 fn init(dir: &Path) {
     let base = base_port().to_string();
@@ -42,4 +42,27 @@ fn network_folder_can_be_moved() {
         let path = fs::canonicalize(dir.path()).unwrap().join("other/place").join(name);
         assert!(printed.contains(&format!("{:?}", path.to_str().unwrap())), "{name}: {printed}");
     }
+}
+
+#[test]
+fn unknown_variables_get_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let names = ["WEFT_API_LISTEN", "WEFT_NODE", "WEFT_TOKEN", "WEFT_LOG__FILTER"];
+    let printed = ended(weft(dir.path(), &["config", "print"]).envs(names.map(|n| (n, "debug"))));
+    assert_eq!((printed.code, printed.err.lines().count()), (0, 1), "{printed:?}");
+    assert!(printed.err.contains("variable WEFT_API_LISTEN is ignored"), "{printed:?}");
+}
+
+#[test]
+fn invalid_values_are_named_with_the_expected_form() {
+    let dir = tempfile::tempdir().unwrap();
+    for (text, parts) in [
+        ("node.retention = 30", ["30 is not a text", "unit"]),
+        ("api.listen = 'localhost'", ["\"localhost\" is not", "127.0.0.1:4811"]),
+        ("p2p.peers_max = 'many'", ["\"many\"", "default, 64"]),
+    ] {
+        fs::write(dir.path().join("node.toml"), text).unwrap();
+        run(dir.path(), &["config", "print", "--config", "node.toml"]).fails(2, &parts);
+    }
+    run(dir.path(), &["init", "--out", "net", "--nodes", "1,5"]).fails(2, &["1,5", "whole number"]);
 }

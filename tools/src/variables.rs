@@ -1,0 +1,24 @@
+//! Warning about environment variables that look like settings of Weft but have no effect.
+
+use clap::{Command, CommandFactory as _};
+
+use crate::{cli::Cli, commands::node::environment, output::Output};
+
+/// Names each `WEFT_*` variable that no command reads. Values may be secret and are not printed.
+pub(crate) fn warn_about_unknown(output: Output) {
+    let command = Cli::command();
+    for (name, _) in environment() {
+        // The configuration validates names with `__`.
+        if name.starts_with("WEFT_") && !name.contains("__") && !reads(&command, &name) {
+            output.note(&format!(
+                "warning: unknown environment variable {name} is ignored; settings have two \
+                 underscores between section and key, as in WEFT_API__LISTEN"
+            ));
+        }
+    }
+}
+
+fn reads(command: &Command, name: &str) -> bool {
+    command.get_arguments().any(|argument| argument.get_env().is_some_and(|known| known == name))
+        || command.get_subcommands().any(|below| reads(below, name))
+}
