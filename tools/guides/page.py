@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 DIRECTIVE = re.compile(r"<!-- test: *(\S+) *(.*?) *-->")
 DIRECTIVES = ("background", "dev", "example", "file", "repository", "retry", "skip")
 EXIT_CODE = re.compile(r"\s#.*\bexit code (\d+)")
+# These programs change the machine outside of the page's folder.
+SYSTEM_PROGRAM = re.compile(r"\b(sudo|systemctl|apt-get|podman|docker) ")
 # Commands in these blocks would escape the test.
 OTHER_SHELLS = ("", "bash", "console", "shell", "zsh")
 
@@ -115,6 +117,9 @@ def _check(block: Block) -> None:
             raise PageError(block.line, f"the directive {name} needs an argument")
     if block.language in OTHER_SHELLS:
         raise PageError(block.line, "name the language: sh for commands, text for output")
+    runs = block.language == "sh" and "skip" not in block.directives
+    if runs and (found := SYSTEM_PROGRAM.search(block.text)):
+        raise PageError(block.line, f"{found[1]} changes this machine; add the directive skip")
     if "background" in block.directives and not block.stated:
         raise PageError(block.line, "a background block needs stated output to wait for")
 

@@ -54,6 +54,7 @@ class RunnerTest(unittest.TestCase):
             (_block("true", directive="skip"), 2, "needs an argument"),
             (_block("true", directive="skp root"), 2, "unknown directive"),
             (_block("true", directive="background"), 2, "needs stated output"),
+            (_block("echo sudo true"), 1, "changes this machine"),
             ("```bash\nfalse\n```", 1, "name the language"),
             ("```sh\nfalse", 1, "no closing fence"),
         ]:
