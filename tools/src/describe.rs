@@ -1,10 +1,24 @@
 //! One-line descriptions of readings and market operations, for people.
 
 use weft_client::host::{
-    BodyView,
+    BodyView, ReadingView,
     content::{Decoded, NamedValue},
 };
 use weft_core::tx::ContentType;
+
+use crate::labels::labelled;
+
+/// Maximum length of a summary, in characters.
+const SUMMARY_CHARS_MAX: usize = 160;
+
+/// Describes posted data in one short line. Semicolons separate the readings of a batch.
+pub(crate) fn summary(content: &ReadingView, time_ms: u64) -> String {
+    let mut text = content.decoded(time_ms).iter().map(values).collect::<Vec<_>>().join("; ");
+    if let Some((end, _)) = text.char_indices().nth(SUMMARY_CHARS_MAX) {
+        text.replace_range(end.., "..");
+    }
+    text
+}
 
 /// Describes the content of a reading, such as `hum=48  temp=21.4 Cel`.
 pub(crate) fn values(decoded: &Decoded) -> String {
@@ -31,8 +45,6 @@ fn printable(text: &str) -> String {
     text.chars().map(escape).collect()
 }
 
-use crate::labels::labelled;
-
 /// Describes a market operation. Other payloads are unknown to this version.
 pub(crate) fn market_operation(payload: &BodyView) -> String {
     match payload {
@@ -56,5 +68,21 @@ pub(crate) fn market_operation(payload: &BodyView) -> String {
         | BodyView::Transfer { .. }
         | BodyView::KeyRotate { .. }
         | BodyView::Other => "something that this version does not know".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn summary_escapes_control_characters_and_cuts_long_texts() {
+        let of = |text: &str| {
+            let view = serde_json::json!({ "stream": "s", "content_type": 0, "text": text });
+            summary(&serde_json::from_value(view).unwrap(), 0)
+        };
+        assert_eq!(of("a\n\u{1b}[2Jb"), "a\\n\\u{1b}[2Jb");
+        let long = "\u{e9}".repeat(SUMMARY_CHARS_MAX + 1);
+        assert_eq!(of(&long).chars().count(), SUMMARY_CHARS_MAX + 2);
     }
 }

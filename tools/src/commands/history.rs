@@ -8,8 +8,13 @@ use serde::Serialize;
 use weft_client::host::{BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, Page};
 
 use crate::{
-    account::AccountArgs, describe::market_operation, failure::Failure, labels::labelled,
-    output::Output, target::Target, time::date,
+    account::AccountArgs,
+    describe::{market_operation, summary},
+    failure::Failure,
+    labels::labelled,
+    output::Output,
+    target::Target,
+    time::date,
 };
 use newest::{newest, scan};
 
@@ -82,7 +87,9 @@ fn when(done: &HistoryEntry) -> String {
 
 fn line(done: &HistoryEntry) -> String {
     let what = match &done.content {
-        BodyView::Data(content) => format!("posted to {:?}", content.stream),
+        BodyView::Data(content) => {
+            format!("posted to {:?}: {}", content.stream, summary(content, done.time))
+        }
         BodyView::Transfer { outputs, text, .. } => {
             let paid = outputs
                 .iter()

@@ -19,6 +19,7 @@ use super::{
     sensor::{STREAM, Sensor},
 };
 use crate::{
+    describe::summary,
     failure::Failure,
     network::{Network, SENSOR_KEY},
     output::Output,
@@ -31,9 +32,6 @@ const DELAYS_MAX: usize = 65_536;
 
 /// Maximum time for which a reading waits for its commit before it is printed.
 pub(super) const FINAL_TIME: Duration = Duration::from_secs(3);
-
-/// Maximum length of a reading in the output, in characters.
-const TEXT_CHARS_MAX: usize = 160;
 
 /// The banner: addresses, accounts and example commands.
 pub(super) struct Banner<'a> {
@@ -310,24 +308,11 @@ fn line(reading: &Reading, arrived: u64, took: Option<u64>) -> String {
     let delay = delay.map_or_else(String::new, |ms| format!("{ms} ms"));
     let took = took.map_or_else(|| "not yet".to_owned(), |ms| format!("{ms} ms"));
     let content = &reading.content;
-    let text = content.text.as_deref().or(content.data.as_deref()).unwrap_or_default();
     let (stream, sequence) = (&content.stream, reading.sequence);
-    let (arrived, text) = (clock(arrived), printable(text));
+    let (arrived, text) = (clock(arrived), summary(content, reading.time));
     format!(
         "sent {sent}  arrived {arrived}  {delay:>7}  final {took:>7}  {stream} #{sequence}  {text}"
     )
-}
-
-/// Makes a text safe for one line: escapes control characters and cuts long texts.
-fn printable(text: &str) -> String {
-    let mut chars = text.chars();
-    let start: String = chars.by_ref().take(TEXT_CHARS_MAX).collect();
-    let more = if chars.next().is_some() { ".." } else { "" };
-    let spelled = start.chars().map(|c| match c {
-        c if c.is_control() => c.escape_default().to_string(),
-        c => c.to_string(),
-    });
-    spelled.collect::<String>() + more
 }
 
 /// The nearest-rank percentile: the smallest value that at least `percent` of `sorted` do not
@@ -348,12 +333,5 @@ mod tests {
         let hundred: Vec<u64> = (1..=100).collect();
         assert_eq!((quantile(&hundred, 50), quantile(&hundred, 99)), (Some(50), Some(99)));
         assert_eq!(quantile(&[1, 2, 3, 4, 1_000], 99), Some(1_000));
-    }
-
-    #[test]
-    fn escapes_control_characters_and_cuts_long_texts() {
-        assert_eq!(printable("a\n\u{1b}[2Jb"), "a\\n\\u{1b}[2Jb");
-        let long = "\u{e9}".repeat(TEXT_CHARS_MAX + 1);
-        assert_eq!(printable(&long).chars().count(), TEXT_CHARS_MAX + 2);
     }
 }
