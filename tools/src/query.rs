@@ -10,6 +10,7 @@ use weft_core::{time::Time, tx::StreamName};
 
 use crate::{
     failure::{Exit, Failure},
+    labels::{self, labelled},
     output::Output,
     target::Target,
 };
@@ -42,7 +43,8 @@ pub(crate) struct QueryArgs {
     /// Read and write times in the time zone of TZ or of this machine [default: UTC]
     #[arg(long)]
     local: bool,
-    /// Only readings posted by this address [default: the account that posted to the stream first]
+    /// Only readings posted by this address or label [default: the account that posted to the
+    /// stream first]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
     /// Readings of all accounts that post to the stream
@@ -70,12 +72,13 @@ impl Query {
             let time = text.map(|text| time_text::parse_past(text, now, &zone)).transpose();
             time.map_err(|error| Failure::usage(error).during(flag))
         };
+        let issuer = args.issuer.as_deref().map(labels::resolve).transpose()?;
         let selection = TimeQuery {
             at: parse("--at", at)?,
             since: parse("--since", args.since.as_deref())?,
             until: parse("--until", args.until.as_deref())?,
             last: args.last,
-            issuer: if args.all_issuers { Some("all".to_owned()) } else { args.issuer },
+            issuer: if args.all_issuers { Some("all".to_owned()) } else { issuer },
             limit: Some(PAGE_READINGS),
             ..TimeQuery::default()
         };
@@ -138,7 +141,8 @@ impl Query {
             );
             for one in &page.issuers {
                 let last = self.format(one.last_time);
-                note += &format!("\n  {}  readings: {}, newest: {last}", one.issuer, one.readings);
+                let issuer = labelled(&one.issuer);
+                note += &format!("\n  {issuer}  readings: {}, newest: {last}", one.readings);
             }
             output.note(&note);
         }

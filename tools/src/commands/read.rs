@@ -5,6 +5,7 @@ use weft_client::host::TimeQuery;
 use crate::{
     describe,
     failure::{Exit, Failure},
+    labels::labelled,
     output::Output,
     query::{Query, QueryArgs},
 };
@@ -32,7 +33,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 let values = describe::values(&reading.decoded);
                 match page.issuer {
                     Some(_) => format!("{time}  {values}"),
-                    None => format!("{time}  {}  {values}", reading.issuer),
+                    None => format!("{time}  {}  {values}", labelled(&reading.issuer)),
                 }
             })?;
             oldest.get_or_insert(reading.decoded.time);

@@ -5,6 +5,7 @@ use weft_client::host::{StreamPattern, StreamSummary};
 use crate::{
     describe,
     failure::Failure,
+    labels::labelled,
     output::Output,
     query::retry,
     target::Target,
@@ -73,8 +74,8 @@ fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {
         value = value.chars().take(VALUE_CHARACTERS_MAX - 1).chain(['…']).collect();
     }
     let issuer = match stream.issuer_count {
-        0 | 1 => stream.issuer.clone(),
-        count => format!("{} and {} more", stream.issuer, count - 1),
+        0 | 1 => labelled(&stream.issuer),
+        count => format!("{} and {} more", labelled(&stream.issuer), count - 1),
     };
     [
         stream.name.clone(),

@@ -5,13 +5,14 @@
 //! and are printed together.
 
 mod issuers;
+mod start;
 
 use std::{
     io::{self, IsTerminal as _},
     pin::pin,
 };
 
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::{
@@ -23,6 +24,7 @@ use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
 use self::issuers::IssuerFilter;
 use crate::{
     failure::Failure,
+    labels,
     output::{Output, text_or_hex},
     target::Target,
     time::date,
@@ -36,8 +38,8 @@ pub(crate) struct Args {
     /// reading [default: new readings only]
     #[arg(long, value_name = "CURSOR")]
     from: Option<Cursor>,
-    /// Only readings posted by this address [default on a terminal: the account that posted to the
-    /// stream first]
+    /// Only readings posted by this address or label [default on a terminal: the account that
+    /// posted to the stream first]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
     /// Readings of all accounts that post to the stream [default in a pipe and with --json]
@@ -63,11 +65,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut issuers = None;
     let filter = EventFilter {
         stream: Some(args.stream.clone()),
-        issuer: args.issuer,
+        issuer: args.issuer.as_deref().map(labels::resolve).transpose()?,
         after: args.from,
         ..EventFilter::default()
     };
-    let mut events = pin!(node.events(filter));
+    let mut events = pin!(stream::once(start::subscribe(&node, &filter, output)).flatten());
     let mut left = args.limit.unwrap_or(u64::MAX);
     while left > 0
         && let Some(followed) = events.next().await

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weft_client::host::{NodeClient, TimeQuery};
 use weft_core::time::Time;
 
-use crate::output::Output;
+use crate::{labels::labelled, output::Output};
 
 /// Maximum number of further issuers that get a note.
 const NOTES_MAX: usize = 16;
@@ -32,6 +32,7 @@ impl IssuerFilter {
         }
         if self.reported.len() < NOTES_MAX && self.reported.insert(issuer.to_owned()) {
             let effect = if self.hides_others { "hidden" } else { "included" };
+            let (default, issuer) = (labelled(default), labelled(issuer));
             output.note(&format!(
                 "note: {default} posted to this stream first; readings of {issuer} are {effect}. \
                  Select with --issuer ADDRESS or --all-issuers"

@@ -23,9 +23,13 @@ fn labels_are_accepted_and_shown_in_text_only() {
     assert!(on(&["history", "ben", "--received"]).ok().contains(&format!("from ann ({ann})")));
 
     let history = on(&["history", "ann"]).ok();
-    assert!(history.starts_with("#1") && history.contains("\"hall/temp\""), "{history}");
+    assert!(history.starts_with("#1") && history.contains("\"hall/temp\": 21.4"), "{history}");
     assert!(on(&["history", "ann", "--from", "0"]).ok().starts_with("#0"));
     assert_eq!(json(&on(&["--json", "history", "ann", "--limit", "1"]).ok())["sequence"], 0);
+
+    let tail = on(&["tail", "hall/temp", "--from", "0", "--limit", "1", "--issuer", "ann"]);
+    assert_eq!(json(&tail.ok())["issuer"], ann);
+    on(&["read", "hall/temp", "--issuer", "nan"]).fails(2, &["label list"]);
 
     // A damaged address book affects only commands that name a label.
     fs::write(dir.join(".config/weft/labels.toml"), "ben =").unwrap();
