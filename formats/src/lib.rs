@@ -16,6 +16,7 @@
 //! ```
 
 mod cbor;
+mod clock;
 mod decimal;
 mod decoded;
 mod json;
@@ -30,8 +31,9 @@ use weft_core::{
 
 use self::rows::split;
 pub use self::{
+    clock::{CLOCK_AHEAD_MAX, CommitClock},
     decoded::Decoded,
-    rows::{CLOCK_AHEAD_MAX, RowKey},
+    rows::RowKey,
     value::NamedValue,
 };
 
@@ -44,19 +46,22 @@ const DEPTH_MAX: usize = 16;
 /// Decodes the content of a body with the times that the device stated. Returns one result per
 /// member of a batch and per time of a SenML pack.
 pub fn decode(stream: &str, content_type: ContentType, bytes: &[u8], time_ms: u64) -> Vec<Decoded> {
-    split(content_type, bytes, Time::from_millis(time_ms), None, |row| Decoded::new(stream, &row))
+    let time = Time::from_millis(time_ms);
+    split(content_type, bytes, time, |time| time, |row| Decoded::new(stream, &row))
 }
 
-/// Decodes the content of a body that became final at `committed`. That time replaces each device
-/// time before the year 2000 or more than [`CLOCK_AHEAD_MAX`] after the commit.
-pub fn decode_final(data: &Data, time: Time, committed: Time) -> Vec<Decoded> {
-    let stream = data.stream.as_str();
-    split(data.content_type, &data.bytes, time, Some(committed), |row| Decoded::new(stream, &row))
+/// Decodes the content of a final body, and replaces implausible times by the time of the commit.
+/// `None` if the result depends on a confirmation time that does not exist yet.
+pub fn decode_final(data: &Data, time: Time, clock: CommitClock<'_>) -> Option<Vec<Decoded>> {
+    let Data { stream, content_type, bytes } = data;
+    clock.apply(|correct| {
+        split(*content_type, bytes, time, correct, |row| Decoded::new(stream.as_str(), &row))
+    })
 }
 
 /// Returns the keys of the results of [`decode_final`], without the cost of their values.
-pub fn final_keys(data: &Data, time: Time, committed: Time) -> Vec<RowKey> {
-    split(data.content_type, &data.bytes, time, Some(committed), |row| row.key)
+pub fn final_keys(data: &Data, time: Time, clock: CommitClock<'_>) -> Option<Vec<RowKey>> {
+    clock.apply(|correct| split(data.content_type, &data.bytes, time, correct, |row| row.key))
 }
 
 #[cfg(test)]

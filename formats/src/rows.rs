@@ -1,22 +1,11 @@
 //! Rows: splits the content of a body into parts that have one time each.
 //!
-//! The time index of a node stores the keys of these rows. A change of the rules in this module or
-//! in `senml` needs a new version of that index.
+//! The time index of a node stores the keys of these rows. A change of the rules in this module, in
+//! `clock` or in `senml` needs a new version of that index.
 
-use weft_core::{
-    codec::Decode as _,
-    market::batch::Chunk,
-    time::{Span, Time},
-    tx::ContentType,
-};
+use weft_core::{codec::Decode as _, market::batch::Chunk, time::Time, tx::ContentType};
 
 use crate::senml::{Pack, Resolved, has_known_fields_only};
-
-/// Longest time by which a reading can be dated after its commit.
-pub const CLOCK_AHEAD_MAX: Span = Span::from_secs(3_600);
-
-/// Start of the year 2000. An earlier time comes from a clock that was never set.
-const TIME_MIN: Time = Time::from_millis(946_684_800_000);
 
 /// Time and position of a row in its body. `item` and `part` are unique together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,18 +30,14 @@ pub(crate) enum RowContent<'a> {
     Records(&'a [Resolved]),
 }
 
-/// Converts each row of a content, in the order of `item` and `part`.
+/// Converts each row of a content, in the order of `item` and `part`. `correct` maps device times.
 pub(crate) fn split<T>(
     content_type: ContentType,
     bytes: &[u8],
     time: Time,
-    committed: Option<Time>,
+    correct: impl Fn(Time) -> Time,
     convert: impl Fn(Row<'_>) -> T,
 ) -> Vec<T> {
-    let correct = |time: Time| match committed {
-        Some(committed) if time < TIME_MIN || time > committed + CLOCK_AHEAD_MAX => committed,
-        _ => time,
-    };
     let mut rows = Vec::new();
     let mut add_reading = |item, content_type, bytes: &[u8], time| {
         let mut key = RowKey { time: correct(time), item, part: 0 };

@@ -11,6 +11,9 @@ use super::*;
 
 const NOW: u64 = 1_760_000_000_000;
 
+const CLOCK: CommitClock<'_> =
+    CommitClock { committed: Time::from_millis(NOW), confirmed: &|| Some(Time::from_millis(NOW)) };
+
 /// One line per row: ms after `NOW`, item, part, values. Texts are quoted.
 fn lines(content_type: ContentType, bytes: &[u8]) -> Vec<String> {
     let value = |value: &NamedValue| {
@@ -104,14 +107,24 @@ fn members_of_a_batch_have_their_own_time_and_type() {
 #[test]
 fn ledger_time_replaces_implausible_device_times() {
     let (year_2000, ahead) = (946_684_800_000, NOW + 3_600_000);
-    let time = |data: &Data, ms| {
-        decode_final(data, Time::from_millis(ms), Time::from_millis(NOW)).remove(0).time
-    };
+    let time =
+        |data: &Data, ms| decode_final(data, Time::from_millis(ms), CLOCK).unwrap().remove(0).time;
     let text = data(ContentType::TEXT, b"1");
     let times = [0, year_2000 - 1, year_2000, ahead, ahead + 1].map(|ms| time(&text, ms));
     assert_eq!(times, [NOW, NOW, year_2000, ahead, NOW]);
     assert_eq!(time(&data(ContentType::JSON, br#"[{"n":"a","v":1,"t":-2}]"#), 0), NOW - 2_000);
     assert_eq!(time(&data(ContentType::JSON, br#"[{"n":"a","v":1,"t":9e9}]"#), 0), NOW);
+}
+
+#[test]
+fn readings_of_a_standstill_keep_their_times() {
+    let after = |hours: u64| Time::from_millis(NOW + hours * 3_600_000);
+    let time = |hours, confirmed: Option<Time>| {
+        let clock = CommitClock { confirmed: &|| confirmed, ..CLOCK };
+        Some(final_keys(&data(ContentType::TEXT, b"1"), after(hours), clock)?[0].time)
+    };
+    assert_eq!([time(1, None), time(5, None)], [Some(after(1)), None]);
+    assert_eq!([5, 8].map(|hours| time(hours, Some(after(6)))), [Some(after(5)), Some(after(0))]);
 }
 
 #[test]
@@ -149,7 +162,8 @@ proptest! {
             *at.get_mut(&mut bytes) = byte;
         }
         let data = data(content_type, &bytes);
-        let (rows, keys) = (decode_final(&data, now, now), final_keys(&data, now, now));
+        let rows = decode_final(&data, now, CLOCK).unwrap();
+        let keys = final_keys(&data, now, CLOCK).unwrap();
         let keys = keys.iter().map(|key| (key.item, key.part, key.time.as_millis()));
         prop_assert!(keys.eq(rows.iter().map(|row| (row.item, row.part, row.time))));
         prop_assert!(rows.is_sorted_by(|one, next| (one.item, one.part) < (next.item, next.part)));

@@ -4,7 +4,8 @@
 //! at the progress of the index. Consensus never waits for this thread.
 //!
 //! Invariant: a query answers only from an index that contains every commit that the node had
-//! before the query. After a failure, queries by time report the cause and the node keeps running.
+//! before the query. The exception is the last two rounds, while a reading in those rounds needs
+//! its confirmation time. After a failure, queries by time report the cause and the node continues.
 
 mod scan;
 
@@ -20,6 +21,7 @@ use std::{
 use tokio::sync::watch;
 use weft_core::{
     machine::{Archive, Status},
+    time::Span,
     units::CommitIndex,
 };
 use weft_formats::CLOCK_AHEAD_MAX;
@@ -28,6 +30,7 @@ use weft_storage::{
     time_index::{LedgerPosition, RowOrder, Sweep, TimeIndex},
 };
 
+pub(crate) use self::scan::confirmation_time;
 use crate::{node::StartError, supervise};
 
 /// Pause of an index that is up to date. One write then covers several commits.
@@ -39,8 +42,17 @@ const SWEPT_AT_ONCE: usize = 4_096;
 /// Pause after a sweep, as a multiple of its work: sweeps take at most 5 % of a core.
 const SWEEP_PAUSE_FACTOR: u32 = 19;
 
-/// The last commit that is indexed completely, or the cause of a failure.
-type IndexState = Result<CommitIndex, String>;
+/// Progress of the thread, or the cause of its failure.
+type IndexState = Result<Coverage, String>;
+
+/// Part of the ledger that the index covers.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Coverage {
+    /// The last commit that is indexed completely.
+    pub(crate) indexed: CommitIndex,
+    /// The last commit that is indexed, or waits for a confirmation time.
+    pub(crate) examined: CommitIndex,
+}
 
 /// The index as queries use it.
 #[derive(Clone)]
@@ -58,7 +70,7 @@ impl IndexHandle {
         status: watch::Receiver<Arc<Status>>,
     ) -> Result<(Self, supervise::Ended), StartError> {
         let (wake, woken) = sync_channel(1);
-        let (reported, state) = watch::channel(Ok(CommitIndex::ZERO));
+        let (reported, state) = watch::channel(Ok(Coverage::default()));
         let sweeps = SweepSchedule { open: None, lowest: CommitIndex(1), due: Instant::now() };
         let mut indexer = Indexer { index: index.clone(), store, status, reported, sweeps };
         let ended = supervise::spawn("index", indexer.store.clone(), move || {
@@ -71,9 +83,13 @@ impl IndexHandle {
         Ok((Self { index, state, wake }, ended))
     }
 
-    /// Waits until `commit` is indexed, or for `patience`. Returns the state at that time.
-    pub(crate) async fn wait_for(&self, commit: CommitIndex, patience: Duration) -> IndexState {
-        let is_decided = |state: &IndexState| !matches!(state, Ok(indexed) if *indexed < commit);
+    /// Waits until the coverage `is_enough`, or for `patience`. Returns the state at that time.
+    pub(crate) async fn wait_for(
+        &self,
+        is_enough: impl Fn(&Coverage) -> bool,
+        patience: Duration,
+    ) -> IndexState {
+        let is_decided = |state: &IndexState| state.as_ref().map_or(true, &is_enough);
         let mut state = self.state.clone();
         if !is_decided(&state.borrow()) {
             // A full channel wakes the thread as well.
@@ -111,17 +127,21 @@ impl Indexer {
             next = next.max(LedgerPosition::new(status.lowest, 0));
             // The commits of the store can have a gap during a state sync.
             let has_work = |next: LedgerPosition| status.sync.is_none() && next.commit() <= last;
+            let mut is_deferred = false;
             if has_work(next) {
                 let scanned = read_for_client(&*self.store, |store| scan::scan(store, next, last))?;
-                if let Some((batch, progress)) = scanned? {
-                    self.index.write(&batch, progress)?;
-                    next = progress.next;
+                if let Some(scanned) = scanned? {
+                    if scanned.progress.next > next {
+                        self.index.write(&scanned.batch, scanned.progress)?;
+                    }
+                    (next, is_deferred) = (scanned.progress.next, scanned.is_deferred);
                 }
             }
             let indexed = CommitIndex(next.commit().0.saturating_sub(1));
-            self.reported.send_modify(|state| *state = Ok(indexed));
+            let examined = if is_deferred { last } else { indexed };
+            self.reported.send_modify(|state| *state = Ok(Coverage { indexed, examined }));
             self.sweep(status.lowest)?;
-            let is_idle = !has_work(next) && self.sweeps.open.is_none();
+            let is_idle = (is_deferred || !has_work(next)) && self.sweeps.open.is_none();
             if is_idle && woken.recv_timeout(PAUSE) == Err(RecvTimeoutError::Disconnected) {
                 break;
             }
@@ -133,8 +153,11 @@ impl Indexer {
     fn sweep(&mut self, lowest: CommitIndex) -> Result<(), Box<dyn Error>> {
         let (sweeps, began) = (&mut self.sweeps, Instant::now());
         if sweeps.open.is_none() && lowest > sweeps.lowest && began >= sweeps.due {
-            let oldest = read_for_client(&*self.store, |store| Archive::new(store).record(lowest))?;
-            let horizon = oldest.map_or(RowOrder::END.time, |oldest| oldest.time + CLOCK_AHEAD_MAX);
+            let confirmed = read_for_client(&*self.store, |store| {
+                confirmation_time(store, &Archive::new(store).record(lowest)?)
+            })?;
+            let after = |time| time + CLOCK_AHEAD_MAX + Span::from_millis(1);
+            let horizon = confirmed.map_or(RowOrder::END.time, after);
             *sweeps = SweepSchedule { open: Some(Sweep::new(lowest, horizon)), lowest, due: began };
         }
         if let Some(sweep) = sweeps.open.take() {

@@ -55,11 +55,13 @@ async fn selects_by_time_and_issuer_with_any_page_size() {
     let world = World::of_one(&[]);
     let node = world.start("a", &[]).await;
     let (api, [ann, eve]) = (Api::of(&node), [1, 2].map(|seed| Account::new(&world.genesis, seed)));
+    // The first commits have the time of the genesis, 1970, as after a long standstill.
     api.settle(&batch(&ann, [30, 10, 20])).await;
     api.settle(&batch(&eve, [0, 25, 99])).await;
     api.settle(&batch(&ann, [20, 5, 21])).await;
     // The sequence is used, so this body has no effect.
-    api.settle(&ann.reading_at(1, "hall/temp", b"666")).await;
+    let last = api.settle(&ann.reading_at(1, "hall/temp", b"666")).await;
+    api.until_certified(last.json["commit"].as_u64().unwrap() + 1).await;
     let of_eve = format!("final=1&issuer={}", eve.address_text());
     for (query, expected) in [
         ("final=1", &[5, 10, 20, 20, 21, 30][..]),

@@ -17,20 +17,23 @@ use weft_core::{
     machine::{Archive, SubmitRefusal},
     units::Position,
 };
-use weft_formats::{Decoded, decode_final};
+use weft_formats::{CommitClock, Decoded, decode_final};
 use weft_storage::{
     Store,
     time_index::{IndexError, Row, RowOrder, Series, TimeIndex},
 };
 
 use super::PAGE_BYTES;
-use crate::api::{
-    Api,
-    params::Cursor,
-    problem::{ApiResult, Problem},
-    pruned::pruned_before,
-    query::stored_body,
-    wait::{FinalityWait, Wait},
+use crate::{
+    api::{
+        Api,
+        params::Cursor,
+        problem::{ApiResult, Problem},
+        pruned::pruned_before,
+        query::stored_body,
+        wait::{FinalityWait, Wait},
+    },
+    pipeline::indexer::confirmation_time,
 };
 
 /// Longest wait of a query for the index, and for the finality of a submission.
@@ -99,9 +102,16 @@ struct IssuerSummary {
 }
 
 impl Api {
-    /// Waits briefly until the newest submission to this node is final, so that a client reads the
-    /// reading that it has just posted.
+    /// Waits briefly until the newest submission to this node is final and indexed, so that a client
+    /// reads the reading that it has just posted.
     pub(super) async fn await_submissions(&self, stream: Option<StreamId>) -> ApiResult<()> {
+        self.await_finality(stream).await?;
+        let last = self.status.borrow().anchor.index;
+        let coverage = self.index.wait_for(|coverage| coverage.indexed >= last, PATIENCE).await;
+        coverage.map(drop).map_err(index_failure)
+    }
+
+    async fn await_finality(&self, stream: Option<StreamId>) -> ApiResult<()> {
         let is_pending = self.status.borrow().unordered > 0;
         let wait = FinalityWait::begin(self, is_pending.then_some(Wait::Committed));
         let Some(mut finality) = wait else { return Ok(()) };
@@ -129,7 +139,8 @@ impl Api {
             return Err(SubmitRefusal::Behind.into());
         }
         let last = status.anchor.index;
-        let indexed = self.index.wait_for(last, PATIENCE).await.map_err(index_failure)?;
+        let coverage = self.index.wait_for(|coverage| coverage.examined >= last, PATIENCE).await;
+        let indexed = coverage.map_err(index_failure)?.examined;
         if indexed < last {
             let detail =
                 format!("the node builds its time index: commit {indexed} of {last}; retry later");
@@ -206,9 +217,11 @@ impl IndexedStore<'_> {
             Entry::Vacant(slot) => {
                 let entry = self.store.entry(&row.tx)?;
                 let body = stored_body(self.store, &entry)?.body;
-                let committed = Archive::new(self.store).record(position.commit())?.time;
+                let record = Archive::new(self.store).record(position.commit())?;
+                let confirmed = || confirmation_time(self.store, &record);
+                let clock = CommitClock { committed: record.time, confirmed: &confirmed };
                 let data = body.payload.reading()?;
-                let decoded = decode_final(data, body.time, committed);
+                let decoded = decode_final(data, body.time, clock)?;
                 self.bytes += entry.bytes as usize;
                 self.bytes += decoded.iter().map(Decoded::memory_bytes).sum::<usize>();
                 let origin = ReadingOrigin {
@@ -220,7 +233,7 @@ impl IndexedStore<'_> {
                     sequence: body.sequence.0,
                     commit: position.commit().0,
                     leaf: position.leaf(),
-                    committed: committed.as_millis(),
+                    committed: record.time.as_millis(),
                 };
                 slot.insert((origin, decoded))
             }

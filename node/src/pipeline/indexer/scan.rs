@@ -2,14 +2,14 @@
 
 use weft_core::{
     codec::Decode as _,
-    commit::Leaf,
+    commit::CommitRecord,
     machine::Archive,
     outcome::Outcome,
     time::Time,
     tx::{Payload, SealedBody},
     units::CommitIndex,
 };
-use weft_formats::{RowKey, final_keys};
+use weft_formats::{CommitClock, RowKey, final_keys};
 use weft_storage::{
     Store,
     time_index::{IndexBatch, LedgerPosition, Progress, Row, RowOrder},
@@ -23,13 +23,29 @@ const WORK_MAX: usize = 16_384;
 #[error("the store lacks data of commit {0}")]
 pub(super) struct MissingCommit(CommitIndex);
 
+/// Result of a scan.
+pub(super) struct Scanned {
+    pub(super) batch: IndexBatch,
+    pub(super) progress: Progress,
+    /// Whether the next transaction needs a confirmation time that does not exist yet.
+    pub(super) is_deferred: bool,
+}
+
+/// Time of the first commit whose leader is at least two rounds later. That time is a median of
+/// checkpoints that follow the leader of `record`, so a standstill before that leader is included.
+pub(crate) fn confirmation_time(store: &dyn Store, record: &CommitRecord) -> Option<Time> {
+    let archive = Archive::new(store);
+    let mut later = (record.index.0 + 1..).map_while(|index| archive.record(CommitIndex(index)));
+    later.find(|later| later.leader.round.0 >= record.leader.round.0 + 2).map(|later| later.time)
+}
+
 /// Reads a limited part of the ledger from `from` up to commit `last`. Returns `None` if the store
 /// pruned that part meanwhile.
 pub(super) fn scan(
     store: &dyn Store,
     from: LedgerPosition,
     last: CommitIndex,
-) -> Result<Option<(IndexBatch, Progress)>, MissingCommit> {
+) -> Result<Option<Scanned>, MissingCommit> {
     match scan_stored(store, from, last) {
         Err(MissingCommit(commit)) if commit < Archive::new(store).lowest() => Ok(None),
         scanned => scanned.map(Some),
@@ -40,46 +56,39 @@ fn scan_stored(
     store: &dyn Store,
     mut next: LedgerPosition,
     last: CommitIndex,
-) -> Result<(IndexBatch, Progress), MissingCommit> {
+) -> Result<Scanned, MissingCommit> {
     let (archive, mut batch, mut work) = (Archive::new(store), IndexBatch::default(), 0);
     loop {
         let commit = next.commit();
         let record = archive.record(commit).ok_or(MissingCommit(commit))?;
         let leaves = archive.leaves(commit).ok_or(MissingCommit(commit))?;
-        for leaf in leaves.iter().skip(next.leaf() as usize) {
+        let confirmed = || confirmation_time(store, &record);
+        let clock = CommitClock { committed: record.time, confirmed: &confirmed };
+        let progress = |next| Progress { next, commit, id: record.id() };
+        let unread = (0..).zip(&leaves).skip(next.leaf() as usize);
+        for (number, leaf) in unread.filter(|(_, leaf)| leaf.outcome == Outcome::Applied) {
+            let position = LedgerPosition::new(commit, number);
             if work >= WORK_MAX {
-                return Ok((batch, Progress { next, commit, id: record.id() }));
+                return Ok(Scanned { batch, progress: progress(position), is_deferred: false });
             }
-            let rows = add_leaf(store, leaf, next, record.time, &mut batch);
-            work += 1 + rows.ok_or(MissingCommit(commit))?;
-            next.0 += 1;
+            work += 1;
+            let bytes = store.sealed_body(&leaf.body).ok_or(MissingCommit(commit))?;
+            let body = SealedBody::from_bytes(&bytes).map_err(|_| MissingCommit(commit))?.body;
+            let Payload::Data(data) = body.payload else { continue };
+            let Some(keys) = final_keys(&data, body.time, clock) else {
+                return Ok(Scanned { batch, progress: progress(position), is_deferred: true });
+            };
+            work += keys.len();
+            let row = |RowKey { time, item, part }| Row {
+                order: RowOrder { time, position, item, part },
+                tx: leaf.tx,
+            };
+            batch.add(data.stream, body.issuer, keys.into_iter().map(row));
         }
         next = LedgerPosition::new(CommitIndex(commit.0 + 1), 0);
         work += 1;
         if commit >= last || work >= WORK_MAX {
-            return Ok((batch, Progress { next, commit, id: record.id() }));
+            return Ok(Scanned { batch, progress: progress(next), is_deferred: false });
         }
     }
-}
-
-/// Returns the number of added rows; `None` if the body is missing.
-fn add_leaf(
-    store: &dyn Store,
-    leaf: &Leaf,
-    position: LedgerPosition,
-    committed: Time,
-    batch: &mut IndexBatch,
-) -> Option<usize> {
-    if leaf.outcome != Outcome::Applied {
-        return Some(0);
-    }
-    let body = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?.body;
-    let Payload::Data(data) = body.payload else { return Some(0) };
-    let keys = final_keys(&data, body.time, committed);
-    let row = |&RowKey { time, item, part }: &RowKey| Row {
-        order: RowOrder { time, position, item, part },
-        tx: leaf.tx,
-    };
-    batch.add(data.stream, body.issuer, keys.iter().map(row));
-    Some(keys.len())
 }
