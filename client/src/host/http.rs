@@ -7,6 +7,7 @@
 //! [`NodeClient::events`].
 
 mod access;
+mod batch;
 mod failover;
 mod history;
 mod keys;
@@ -32,7 +33,7 @@ use weft_core::{
 use self::failover::NodeList;
 use super::{
     Account, Authorities, ClientError, Commit, Cursor, LogLine, Page, Peer, Problem, Readiness,
-    Reading, Status, Submitted, SubmittedBodies, Tips, TxDetails, clock,
+    Reading, Status, Submitted, Tips, TxDetails, clock,
 };
 
 pub use access::{Access, Readers};
@@ -94,17 +95,6 @@ impl NodeClient {
     /// refuse with code `quota`.
     pub async fn submit_body(&self, sealed: &SealedBody) -> Result<Submitted, ClientError> {
         self.submit(&["v1", "bodies"], sealed.to_bytes()).await
-    }
-
-    /// Submits bodies in order, as [`Self::submit_body`] does with one. The response contains those
-    /// before the first refusal, and the reason of that refusal. Nodes without this route answer
-    /// with status 404 or 405.
-    pub async fn submit_bodies(
-        &self,
-        bodies: &[SealedBody],
-    ) -> Result<SubmittedBodies, ClientError> {
-        let bytes = bodies.iter().flat_map(|sealed| sealed.to_bytes()).collect();
-        self.submit(&["v1", "bodies", "batch"], bytes).await
     }
 
     /// Returns a transaction. Fails with status 404 if the node does not know it.

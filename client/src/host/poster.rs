@@ -12,6 +12,7 @@
 //! and the second body with a sequence takes no effect. Any number of tasks may share one poster
 //! instead.
 
+mod batch;
 mod finish;
 mod parents;
 mod seal;

@@ -7,7 +7,10 @@ mod seal;
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, MutexGuard, atomic::AtomicU64},
+    sync::{
+        Arc, MutexGuard,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -66,6 +69,8 @@ pub(super) struct DeliveryPipeline {
     builder: Builder,
     work_bits: u8,
     next: AtomicU64,
+    /// Cleared when the node turns out to be of a version without batch submission.
+    has_batch_route: AtomicBool,
     /// One permit per body that is not final.
     outgoing: Arc<Semaphore>,
     submitting: Arc<Semaphore>,
@@ -94,6 +99,7 @@ impl DeliveryPipeline {
             poster,
             work_bits,
             next,
+            has_batch_route: AtomicBool::new(true),
             outgoing: Arc::new(Semaphore::new(OUTGOING_MAX)),
             submitting: Arc::new(Semaphore::new(SUBMITTING_MAX)),
             following: Semaphore::new(FOLLOWING_MAX),
@@ -214,10 +220,19 @@ impl DeliveryPipeline {
         let mut bodies: VecDeque<_> = bodies.into_iter().map(subscribe).collect();
         let mut followed = JoinSet::new();
         let mut not_before = Time::ZERO;
+        let mut is_batching = self.has_batch_route.load(Ordering::Relaxed);
         loop {
-            for posted in self.submit_batch(&bodies).await {
-                let Some((pending, body)) = bodies.pop_front() else { break };
-                followed.spawn(self.clone().follow(body, posted, Some(pending)));
+            if is_batching && bodies.len() > 1 {
+                let (acknowledged, is_accepted) = self.submit_batch(&bodies).await;
+                for posted in acknowledged {
+                    let Some((pending, body)) = bodies.pop_front() else { break };
+                    followed.spawn(self.clone().follow(body, posted, Some(pending)));
+                }
+                if is_accepted {
+                    continue;
+                }
+                // Each refusal wastes the proof of work that this machine did for later bodies.
+                is_batching = self.sender.attach == Attach::AtNode;
             }
             let Some((pending, body)) = bodies.pop_front() else { break };
             if let Some(posted) = self.submit(&body).await {
@@ -236,27 +251,31 @@ impl DeliveryPipeline {
         while followed.join_next().await.is_some() {}
     }
 
-    /// Submits the bodies of a batch in one request. Returns the acknowledged ones, which come
-    /// first. The caller submits the others with [`Self::submit`].
-    async fn submit_batch(&self, bodies: &VecDeque<(PendingOutcome, InFlightBody)>) -> Vec<Posted> {
-        if bodies.len() < 2 || self.sender.attach != Attach::AtNode {
-            return Vec::new();
-        }
-        let sealed: Vec<_> = bodies.iter().map(|(_, body)| body.sealed.clone()).collect();
-        let answer = match self.sender.node.submit_bodies(&sealed).await {
+    /// Submits the first bodies of a batch in one request. Returns the acknowledged ones, and
+    /// whether the node accepted the whole request.
+    async fn submit_batch(
+        &self,
+        bodies: &VecDeque<(PendingOutcome, InFlightBody)>,
+    ) -> (Vec<Posted>, bool) {
+        let sealed = bodies.iter().map(|(_, body)| body.sealed.clone()).collect();
+        let answer = match self.poster.send_batch(sealed).await {
             Ok(answer) => answer,
             Err(error) => {
+                if error.problem().is_some_and(|problem| matches!(problem.status, 404 | 405)) {
+                    self.has_batch_route.store(false, Ordering::Relaxed);
+                }
                 tracing::debug!(%error, "batch submission failed; submitting bodies individually");
-                return Vec::new();
+                return (Vec::new(), false);
             }
         };
+        let is_accepted = answer.refused.is_none() && !answer.submitted.is_empty();
         let submitted = answer.submitted.into_iter().zip(bodies);
         let posted = submitted.map(|(Submitted { id, body, position }, (_, sent))| {
             self.sender.metrics.attached();
             self.publish_stage(sent, Stage::Attached { body, tx: id });
             Posted { id, body, position, sequence: sent.sealed.body.sequence }
         });
-        posted.collect()
+        (posted.collect(), is_accepted)
     }
 
     /// Submits a body until the node has stored it durably. `None` if the node refuses it

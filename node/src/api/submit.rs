@@ -66,6 +66,7 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         .routes(routes!(post_transaction))
         .routes(routes!(post_body))
         .routes(routes!(batch::post_bodies))
+        .routes(routes!(batch::post_transactions))
 }
 
 /// Submits a complete transaction, attached by the client. Responds once it is on disk.

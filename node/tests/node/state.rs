@@ -117,6 +117,7 @@ async fn the_api_serves_its_openapi_document() {
             "/v1/streams/{stream}/readings",
             "/v1/tips",
             "/v1/transactions",
+            "/v1/transactions/batch",
             "/v1/transactions/{id}",
         ]
     );

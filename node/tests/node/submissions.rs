@@ -162,3 +162,35 @@ async fn bodies_of_one_request_are_attached_in_their_order_up_to_the_first_refus
         api.post("/v1/bodies/batch", request).await.expect(status);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_chain_of_transactions_is_attached_up_to_the_first_refused() {
+    let world = World::new();
+    let node = world.start("a", &[]).await;
+    let api = Api::of(&node);
+    let account = Account::new(&world.genesis, 1);
+    api.post_body(&account.reading("s", "first")).await.expect(201);
+    let mut sealed: Vec<_> = (0..8).map(|n| account.reading("s", &n.to_string())).collect();
+    sealed[5].seal = sealed[0].seal.clone();
+    let (mut parents, mut chain) = (api.parents().await, Vec::new());
+    for sealed in sealed {
+        let tx = account.attach(sealed, parents);
+        parents = [tx.id(), parents[0]];
+        chain.push(tx);
+    }
+    let request: Vec<u8> = chain.iter().flat_map(|tx| tx.to_bytes()).collect();
+
+    let answer = api.post("/v1/transactions/batch", request.clone()).await.expect(200);
+    let submitted = answer.json["submitted"].as_array().unwrap();
+    assert_eq!(submitted.len(), 5);
+    for (one, tx) in submitted.iter().zip(&chain) {
+        assert_eq!(one["id"], tx.id().to_string());
+    }
+    assert_eq!(answer.json["refused"]["code"], "seal");
+    let again = api.post("/v1/transactions/batch", request.clone()).await.expect(200);
+    assert_eq!(again.json, answer.json, "the same request has the same answer");
+    api.get(&format!("/v1/transactions/{}", chain[6].id())).await.expect(404);
+    for invalid in [Vec::new(), request[..100].to_vec(), chain[0].to_bytes().repeat(65)] {
+        api.post("/v1/transactions/batch", invalid).await.expect(400);
+    }
+}

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Time for which received tips are reused, so that bursts of readings need one request.
-const TIPS_FRESH: Duration = Duration::from_millis(200);
+pub(super) const TIPS_FRESH: Duration = Duration::from_millis(200);
 
 impl Poster {
     /// Returns an attachment point whose tips no other transaction of this poster uses, if
@@ -51,7 +51,7 @@ impl Poster {
 }
 
 /// Replaces one parent by `root`, if there is one.
-fn below_root(root: Option<TxId>, parents: [TxId; 2]) -> [TxId; 2] {
+pub(super) fn below_root(root: Option<TxId>, parents: [TxId; 2]) -> [TxId; 2] {
     let [first, second] = parents;
     root.map_or(parents, |root| [root, if first == root { second } else { first }])
 }

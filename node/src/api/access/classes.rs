@@ -33,7 +33,10 @@ impl RouteClass {
     /// Returns the class of a route, if the route has one.
     pub(super) fn listed(method: &Method, route: &str) -> Option<Self> {
         if method == Method::POST {
-            let submits = matches!(route, "/v1/transactions" | "/v1/bodies" | "/v1/bodies/batch");
+            let submits = matches!(
+                route,
+                "/v1/transactions" | "/v1/transactions/batch" | "/v1/bodies" | "/v1/bodies/batch"
+            );
             return submits.then_some(Self::Public);
         }
         Some(match route {

@@ -1,17 +1,18 @@
-//! Batch submission: several bodies in one request share a round trip and a disk sync.
+//! Batch submission: the bodies or transactions of one request share a round trip and a disk sync.
 //!
-//! Invariant: each body has the previous one as a parent. No node attaches or orders a body before
-//! its predecessor, and the first rejected body ends the batch.
+//! Invariant: each body that this node attaches has the previous one as a parent. No node attaches
+//! or orders a body before its predecessor, and the first rejected body ends the batch. A client
+//! that submits transactions gets the same guarantee by choosing the same parents.
 
 use axum::{Extension, Json, extract::State};
 use futures_util::future::join_all;
 use serde::Serialize;
 use utoipa::ToSchema;
 use weft_core::{
-    admit::Refusal,
-    codec::{Decode as _, Reader},
+    admit::{Candidate, Refusal},
+    codec::{Decode, Encode as _, Reader},
     digest::{BodyId, TxId},
-    tx::SealedBody,
+    tx::{SealedBody, Transaction},
 };
 
 use super::{Api, ApiResult, Attachable, Client, Octets, Problem, SharedApi, Submitted};
@@ -59,7 +60,7 @@ pub(super) async fn post_bodies(
     Extension(client): Extension<Client>,
     Octets(bytes): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<SubmittedBodies>> {
-    let bodies = parse(&bytes)?;
+    let bodies: Vec<SealedBody> = parse(&bytes, "bodies")?;
     let mut ids: Vec<BodyId> = bodies.iter().map(|sealed| sealed.body.id()).collect();
     // Sorted, so that two requests with the same bodies cannot deadlock.
     ids.sort_unstable();
@@ -83,34 +84,70 @@ pub(super) async fn post_bodies(
             }
         }
     }
+    Ok(Json(acknowledge(queued, refused).await))
+}
+
+/// Submits up to 64 complete transactions in one request: their bytes without separators, at most
+/// 1 MiB. A transaction may have earlier ones of the request as parents. The response lists the
+/// transactions before the first error, once they are on disk. A later transaction may be attached
+/// too, unless it descends from the rejected one.
+#[utoipa::path(
+    post,
+    path = "/v1/transactions/batch",
+    tag = "submit",
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses(
+        (status = 200, description = "Attached transactions, and the first error",
+            body = SubmittedBodies),
+        (status = 400, description = "Malformed transactions; none was attached", body = Problem),
+        (status = 413, description = "Request too long; none was attached", body = Problem),
+        (status = 503, description = "Overloaded or stopping", body = Problem),
+    )
+)]
+pub(super) async fn post_transactions(
+    State(api): State<SharedApi>,
+    Octets(bytes): Octets<BYTES_MAX>,
+) -> ApiResult<Json<SubmittedBodies>> {
+    let transactions: Vec<Transaction> = parse(&bytes, "transactions")?;
+    let mut queued = Vec::with_capacity(transactions.len());
+    let result = transactions.iter().try_for_each(|tx| {
+        // A copy, because a slice would keep the whole request in memory.
+        let candidate = Candidate::parse(tx.to_bytes().into(), api.checks.rules())
+            .inspect_err(|refusal| api.metrics.refusal("local", refusal.code()))?;
+        queued.push(Queued::Pending(candidate.body_id(), api.queue(candidate)?));
+        Ok(())
+    });
+    Ok(Json(acknowledge(queued, result.err()).await))
+}
+
+/// Splits a request into its items. `noun` names them in errors.
+fn parse<T: Decode>(bytes: &[u8], noun: &str) -> ApiResult<Vec<T>> {
+    let mut reader = Reader::new(bytes);
+    let mut items = Vec::new();
+    while reader.remaining() > 0 {
+        if items.len() == BODIES_MAX {
+            let detail =
+                format!("at most {BODIES_MAX} {noun} per request; send the rest in another one");
+            return Err(Problem::parameter(detail));
+        }
+        items.push(T::decode(&mut reader).map_err(Refusal::from)?);
+    }
+    if items.is_empty() {
+        return Err(Problem::parameter(format!("empty request; send the bytes of signed {noun}")));
+    }
+    Ok(items)
+}
+
+/// Waits until the queued bodies are on disk. `refused` is the error of the body after them.
+async fn acknowledge(queued: Vec<Queued>, refused: Option<Problem>) -> SubmittedBodies {
     let mut submitted = Vec::with_capacity(queued.len());
     for body in queued {
         match body.placed().await {
             Ok(placed) => submitted.push(placed),
-            Err(problem) => {
-                refused = Some(problem);
-                break;
-            }
+            Err(problem) => return SubmittedBodies { submitted, refused: Some(problem) },
         }
     }
-    Ok(Json(SubmittedBodies { submitted, refused }))
-}
-
-fn parse(bytes: &[u8]) -> ApiResult<Vec<SealedBody>> {
-    let mut reader = Reader::new(bytes);
-    let mut bodies = Vec::new();
-    while reader.remaining() > 0 {
-        if bodies.len() == BODIES_MAX {
-            let detail =
-                format!("at most {BODIES_MAX} bodies per request; send the rest in another one");
-            return Err(Problem::parameter(detail));
-        }
-        bodies.push(SealedBody::decode(&mut reader).map_err(Refusal::from)?);
-    }
-    if bodies.is_empty() {
-        return Err(Problem::parameter("empty request; send the bytes of signed bodies"));
-    }
-    Ok(bodies)
+    SubmittedBodies { submitted, refused }
 }
 
 impl Queued {
