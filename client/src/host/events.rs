@@ -129,12 +129,31 @@ impl NodeClient {
         &self,
         filter: EventFilter,
     ) -> impl Stream<Item = Result<NodeEvent, ClientError>> + Send + use<> {
+        self.follow(filter, None)
+    }
+
+    /// Follows the events after a commit, beginning with the readings that the commit has not
+    /// ordered. So each later `committed` event of a reading follows its `attached` event. The
+    /// cursor of the filter is ignored.
+    pub fn events_after_commit(
+        &self,
+        filter: EventFilter,
+        commit: u64,
+    ) -> impl Stream<Item = Result<NodeEvent, ClientError>> + Send + use<> {
+        self.follow(EventFilter { after: None, ..filter }, Some(commit))
+    }
+
+    fn follow(
+        &self,
+        filter: EventFilter,
+        floor: Option<u64>,
+    ) -> impl Stream<Item = Result<NodeEvent, ClientError>> + Send + use<> {
         let state = Follower {
             nodes: self.clone(),
             node: self.pin(),
             filter,
             last: None,
-            floor: None,
+            floor,
             handover: self.can_fail_over().then(Handover::default),
             state: FollowerState::Begin,
             ready: VecDeque::new(),
@@ -157,7 +176,7 @@ struct Follower {
     filter: EventFilter,
     /// Id of the last returned event.
     last: Option<String>,
-    /// Commit after which `node` took over from another node.
+    /// Commit after which the stream began, or `node` took over from another node.
     floor: Option<u64>,
     /// `None` without further nodes.
     handover: Option<Handover>,

@@ -32,28 +32,31 @@ impl Follower {
         let follower = &*self;
         let opened = nodes.fail_over(|node| async move {
             let (last, commit) = follower.start(&node).await?;
-            let response = follower.open(&node, None, Some(&last)).await?;
+            let response = follower.open(&node, follower.floor, last.as_deref()).await?;
             Ok((node, last, commit, response))
         });
         let (node, last, commit, response) = opened.await?;
         if let (Some(handover), Some(commit)) = (&mut self.handover, commit) {
             handover.advance(commit);
         }
-        (self.node, self.last) = (node, Some(last));
+        (self.node, self.last) = (node, last);
         self.state = FollowerState::Open(Box::new(response), Parser::default());
         Ok(())
     }
 
-    /// Returns the event id after which the stream starts, and its commit if that is known.
-    async fn start(&self, node: &NodeClient) -> Result<(String, Option<u64>), ClientError> {
+    /// Returns the event id and the commit after which the stream starts; at least one is known.
+    async fn start(&self, node: &NodeClient) -> Result<(Option<String>, Option<u64>), ClientError> {
+        if self.floor.is_some() {
+            return Ok((None, self.floor));
+        }
         if let Some(cursor) = self.filter.after {
-            return Ok((cursor.to_string(), None));
+            return Ok((Some(cursor.to_string()), None));
         }
         let status = node.status().await?;
         let (position, commit) = (status.position, status.finality.committed);
         let plain = self.filter.kinds.is_default();
         let id = if plain { position.to_string() } else { format!("{position}.{commit}") };
-        Ok((id, Some(commit)))
+        Ok((Some(id), Some(commit)))
     }
 
     /// Reconnects to the same node, or else to another one. Returns an event if the node changes.
