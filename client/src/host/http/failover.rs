@@ -6,11 +6,15 @@
 //! Invariants: all nodes that a client uses have the genesis of the first node that answered. A
 //! cursor is sent to one node only.
 
-use std::sync::{
-    OnceLock,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    sync::{
+        OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
+use futures_util::future::join_all;
 use reqwest::Url;
 use weft_core::digest::GenesisId;
 
@@ -90,6 +94,23 @@ impl NodeClient {
     /// Whether the client has several nodes to choose from.
     pub fn can_fail_over(&self) -> bool {
         self.pinned.is_none() && self.nodes.endpoints.len() > 1
+    }
+
+    /// Restricts the failover of this client and its clones to nodes with `genesis`. Call it before
+    /// the first request, which otherwise selects the network. A single address is always used.
+    pub fn select_network(&self, genesis: GenesisId) {
+        self.nodes.genesis.get_or_init(|| genesis);
+    }
+
+    /// Returns the URL of each node, with its genesis if the node answers within `timeout`.
+    pub async fn genesis_of_each(&self, timeout: Duration) -> Vec<(String, Option<GenesisId>)> {
+        let ask = |index| async move {
+            let node = self.pin_to(index);
+            let answer = node.exchange(node.get(&["v1", "status"], &[]).timeout(timeout)).await;
+            let status = answer.and_then(|answer| node.parsed::<Status>(&answer));
+            (node.url().to_owned(), status.ok().map(|status| status.genesis))
+        };
+        join_all((0..self.nodes.endpoints.len()).map(ask)).await
     }
 
     /// Returns a client that uses the current node only.
