@@ -1,5 +1,27 @@
 # Alerts for Prometheus. `promtool test rules deploy/alerts_test.yml` shows that each one fires.
 groups:
+  - name: weft-gateway
+    rules:
+      - alert: WeftGatewayDown
+        expr: up{job="weft-gateway"} == 0
+        for: 2m
+        annotations:
+          summary: "gateway {{ $labels.instance }} does not respond: check its log and restart it"
+
+      - alert: WeftGatewayBacklog
+        expr: weft_gateway_oldest_age_ms > 300000
+        for: 5m
+        annotations:
+          summary: "messages wait at gateway {{ $labels.instance }}: check its log and its node"
+
+      - alert: WeftDeviceSilent
+        # One hour in total. A new device has the time 0, and so 45 minutes for its first message.
+        # `max`, because a device may use any of several gateways.
+        expr: time() - max by (device) (weft_gateway_last_message_seconds) > 15 * 60
+        for: 45m
+        annotations:
+          summary: "device {{ $labels.device }} is silent: check it, or run `weft device off`"
+
   - name: weft
     rules:
       - alert: WeftDown

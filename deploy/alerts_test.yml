@@ -2,6 +2,37 @@
 rule_files: [alerts.yml]
 evaluation_interval: 30s
 tests:
+  - name: a device is silent after an hour without a message at any gateway
+    interval: 1m
+    input_series:
+      - {series: 'weft_gateway_last_message_seconds{device="dead", instance="a"}', values: "60x70"}
+      - {series: 'weft_gateway_last_message_seconds{device="moved", instance="a"}', values: "60x70"}
+      - series: 'weft_gateway_last_message_seconds{device="moved", instance="b"}'
+        values: "0+60x70"
+      - series: 'weft_gateway_last_message_seconds{device="new", instance="a"}'
+        values: "_x40 0x30"
+    alert_rule_test:
+      - {alertname: WeftDeviceSilent, eval_time: 59m, exp_alerts: []}
+      - alertname: WeftDeviceSilent
+        eval_time: 63m
+        exp_alerts:
+          - exp_labels: {device: dead}
+            exp_annotations: {summary: "device dead is silent: check it, or run `weft device off`"}
+
+  - name: one gateway is down, one does not deliver, one is healthy
+    interval: 1m
+    input_series:
+      - {series: 'up{job="weft-gateway", instance="a"}', values: "0x20"}
+      - {series: 'weft_gateway_oldest_age_ms{instance="b"}', values: "0+60000x20"}
+      - {series: 'up{job="weft-gateway", instance="c"}', values: "1x20"}
+      - {series: 'weft_gateway_oldest_age_ms{instance="c"}', values: "9000x20"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="WeftGatewayDown", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftGatewayBacklog", instance="b"}', value: 1}
+
   - name: a healthy node that orders what comes in
     interval: 30s
     input_series:

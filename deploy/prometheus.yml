@@ -1,4 +1,4 @@
-# Prometheus configuration for one node. Prometheus must be able to reach the node's API.
+# Prometheus configuration for one node and one gateway. Prometheus must reach their HTTP ports.
 global:
   scrape_interval: 10s
 rule_files: [alerts.yml]
@@ -7,3 +7,7 @@ scrape_configs:
     metrics_path: /metrics
     static_configs:
       - targets: ["127.0.0.1:4811"]
+  # Remove this job if there is no gateway.
+  - job_name: weft-gateway
+    static_configs:
+      - targets: ["127.0.0.1:4880"]

@@ -109,7 +109,8 @@ impl Ingest {
         let _ = self.network.set(network);
     }
 
-    fn registry(&self) -> Arc<Registry> {
+    /// Returns the current registry.
+    pub(crate) fn registry(&self) -> Arc<Registry> {
         self.registry.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

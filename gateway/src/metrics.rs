@@ -12,6 +12,7 @@ use prometheus_client::{
 use weft_core::time::Time;
 
 use crate::{
+    device::DeviceName,
     lock::lock,
     queue::QueueStats,
     upload::{Accepted, Refusal},
@@ -22,7 +23,13 @@ struct Reason {
     reason: &'static str,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct DeviceLabel {
+    device: String,
+}
+
 /// Metrics of a gateway.
+#[derive(Default)]
 pub(crate) struct Metrics {
     registry: Mutex<Registry>,
     accepted: Counter,
@@ -40,29 +47,13 @@ pub(crate) struct Metrics {
     connections: Gauge,
     clock_offset: Gauge,
     device_clocks: Counter,
+    last_message: Family<DeviceLabel, Gauge>,
 }
 
 impl Metrics {
     pub(crate) fn new() -> Self {
         let mut registry = Registry::with_prefix("weft_gateway");
-        let metrics = Self {
-            registry: Mutex::default(),
-            accepted: Counter::default(),
-            repeated: Counter::default(),
-            refused: Family::default(),
-            attached: Counter::default(),
-            finals: Family::default(),
-            requeued: Counter::default(),
-            receipts_lost: Counter::default(),
-            waiting: Gauge::default(),
-            waiting_bytes: Gauge::default(),
-            waiting_devices: Gauge::default(),
-            oldest_ms: Gauge::default(),
-            outgoing: Gauge::default(),
-            connections: Gauge::default(),
-            clock_offset: Gauge::default(),
-            device_clocks: Counter::default(),
-        };
+        let metrics = Self::default();
         let m = &metrics;
         registry.register("accepted", "Messages stored durably", m.accepted.clone());
         registry.register(
@@ -110,6 +101,9 @@ impl Metrics {
         registry.register("clock_offset_seconds", offset, m.clock_offset.clone());
         let wrong = "Readings whose device stated an impossible time";
         registry.register("device_clock_wrong", wrong, m.device_clocks.clone());
+        let last =
+            "Unix time of the last stored message of each enabled device; 0 if there is none";
+        registry.register("last_message_seconds", last, m.last_message.clone());
         Self { registry: Mutex::new(registry), ..metrics }
     }
 
@@ -160,8 +154,14 @@ impl Metrics {
         self.outgoing.set(i64::try_from(count).unwrap_or(i64::MAX));
     }
 
-    /// Returns all metrics in OpenMetrics format, with the current queue statistics.
-    pub(crate) fn text(&self, stats: QueueStats, now: Time) -> String {
+    /// Returns all metrics in OpenMetrics format, with the current queue statistics and the time of
+    /// the last message of each device.
+    pub(crate) fn text(
+        &self,
+        stats: QueueStats,
+        devices: Vec<(DeviceName, Time)>,
+        now: Time,
+    ) -> String {
         let signed = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
         let oldest = stats.oldest.unwrap_or(now);
         self.waiting.set(signed(stats.count as u64));
@@ -170,6 +170,11 @@ impl Metrics {
         self.oldest_ms.set(signed(now.as_millis().saturating_sub(oldest.as_millis())));
         let mut out = String::new();
         let registry = lock(&self.registry);
+        self.last_message.clear();
+        for (device, last) in devices {
+            let label = DeviceLabel { device: device.into() };
+            self.last_message.get_or_create(&label).set(signed(last.as_millis() / 1_000));
+        }
         text::encode(&mut out, &registry).expect("writing to a string never fails");
         out
     }

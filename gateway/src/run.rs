@@ -230,6 +230,7 @@ impl Shared {
             current: self.current.clone(),
             backlog: self.backlog.clone(),
             metrics: self.metrics.clone(),
+            scraping: Arc::default(),
             mqtt: self.mqtt.clone(),
             mqtt_slots: mqtt_slots.clone(),
             clock: self.clock.clone(),

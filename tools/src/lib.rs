@@ -55,7 +55,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Node(args) => node::run(args, output).await,
         Command::Config(args) => config::run(&args, output),
         Command::Gateway(args) => gateway::run(args, output).await,
-        Command::Device(args) => device::run(args, output),
+        Command::Device(args) => device::run(args, output).await,
         Command::Token(args) => token::run(&args, output),
         Command::Key(args) => key::run(args, output),
         Command::Market(args) => market::run(args, output).await,

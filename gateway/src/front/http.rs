@@ -10,6 +10,7 @@
 //! Invariant: 201 is sent after the message is stored durably.
 
 mod login;
+mod scrape;
 mod websocket;
 
 use std::{
@@ -44,7 +45,7 @@ use hyper_util::{
 use serde_json::json;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    sync::watch,
+    sync::{Mutex as AsyncMutex, watch},
     time::{sleep, timeout},
 };
 
@@ -57,7 +58,6 @@ use crate::{
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
     device::DeviceName,
     ingest::Ingest,
-    lock::lock,
     metrics::Metrics,
     queue::{Backlog, CurrentStore},
     receipt::{Receipt, Stage},
@@ -82,6 +82,8 @@ pub(crate) struct Http {
     pub(crate) current: Arc<CurrentStore>,
     pub(crate) backlog: Arc<Mutex<Backlog>>,
     pub(crate) metrics: Arc<Metrics>,
+    /// Held while metrics are collected.
+    pub(crate) scraping: Arc<AsyncMutex<()>>,
     pub(crate) mqtt: Arc<Mqtt>,
     /// Connection slots that MQTT over WebSocket shares with MQTT over TCP.
     pub(crate) mqtt_slots: ConnectionSlots,
@@ -101,7 +103,7 @@ impl HttpHandler {
             )
             .route("/receipts/{device}/{id}", get(receipt))
             .route("/mqtt", get(websocket::upgrade))
-            .route("/metrics", get(metrics))
+            .route("/metrics", get(scrape::metrics))
             .route("/healthz", get(health))
             .method_not_allowed_fallback(method_not_allowed)
             .fallback(not_found)
@@ -308,12 +310,6 @@ async fn health(State(http): State<Arc<Http>>) -> Response {
         }
         Some(cause) => (StatusCode::SERVICE_UNAVAILABLE, format!("{cause}\n")).into_response(),
     }
-}
-
-async fn metrics(State(http): State<Arc<Http>>) -> Response {
-    let stats = lock(&http.backlog).stats();
-    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    ([(CONTENT_TYPE, kind)], http.metrics.text(stats, http.clock.now())).into_response()
 }
 
 fn json_answer(json: Vec<u8>) -> Response {

@@ -5,8 +5,8 @@
 //! b | body id 32           -> in flight  a sealed body, with its message numbers
 //! n | slot 4 BE            -> delivery   key of a delivery, to detect repeats (`deliveries`)
 //! t | slot 4 BE            -> receipt    of a final message (`receipts`)
-//! u | device               -> day 8 | messages 8 | bytes 8      written by the writer
-//! v | device               -> day 8 | work 8                    written by the sender
+//! u | device               -> day 8 | messages 8 | bytes 8 | last 8    written by the writer
+//! v | device               -> day 8 | work 8                           written by the sender
 //! s | device | 0 | client 32 -> session  of an MQTT client (`sessions`)
 //! m | name                 -> counters, and the format number (`migrate`)
 //! ```
@@ -21,7 +21,7 @@ use std::{
 };
 
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
-use weft_core::{codec::Decode as _, digest::BodyId, units::Sequence};
+use weft_core::{codec::Decode as _, digest::BodyId, time::Time, units::Sequence};
 
 use super::{
     Entry, FreeSpace, Outgoing, WriteBatch,
@@ -111,12 +111,14 @@ pub(crate) struct Usage {
     pub(crate) day: u64,
     pub(crate) messages: u64,
     pub(crate) bytes: u64,
+    /// Arrival of the last stored message; [`Time::ZERO`] if none is recorded.
+    pub(crate) last: Time,
 }
 
 impl Usage {
     /// Returns the usage on `day`, which is zero if `day` is later.
     pub(crate) const fn on(self, day: u64) -> Self {
-        if self.day < day { Self { day, messages: 0, bytes: 0 } } else { self }
+        if self.day < day { Self { day, messages: 0, bytes: 0, ..self } } else { self }
     }
 }
 
@@ -231,7 +233,9 @@ impl Store {
     pub(crate) fn usage(&self, device: &DeviceName) -> Result<Usage, StoreError> {
         let value = self.records.get(key(b'u', device.as_str().as_bytes()))?.unwrap_or_default();
         let numbers = number(&value, 0).zip(number(&value, 1)).zip(number(&value, 2));
-        let usage = numbers.map(|((day, messages), bytes)| Usage { day, messages, bytes });
+        // Records of older versions end before this field.
+        let last = number(&value, 3).map_or(Time::ZERO, Time::from_millis);
+        let usage = numbers.map(|((day, messages), bytes)| Usage { day, messages, bytes, last });
         Ok(usage.unwrap_or_default())
     }
 

@@ -223,7 +223,10 @@ fn format_1_is_migrated_completely_also_after_a_crash() {
         assert_eq!(store.receipt(&a, MessageId(2)).unwrap(), Some(done.to_json()));
         let accepted = store.receipt(&a, MessageId(4)).unwrap().unwrap();
         assert!(String::from_utf8(accepted).unwrap().contains("0000000000000004"), "it waits");
-        assert_eq!(store.usage(&a).unwrap(), Usage { day: 3, messages: 4, bytes: 5 });
+        assert_eq!(
+            store.usage(&a).unwrap(),
+            Usage { day: 3, messages: 4, bytes: 5, last: Time::ZERO }
+        );
         assert_eq!((store.next_id().unwrap(), store.next_sequence()), (6, Sequence(9)));
         for first in [10, 11] {
             let known = KnownDelivery { id: MessageId(first.into()), at_ms: 5, content: 0 };

@@ -57,7 +57,8 @@ impl<'a> WriteBatch<'a> {
 
     /// Sets the usage of `device`.
     pub(crate) fn set_usage(&mut self, device: &DeviceName, usage: Usage) {
-        let value = [usage.day, usage.messages, usage.bytes].map(u64::to_le_bytes).concat();
+        let Usage { day, messages, bytes, last } = usage;
+        let value = [day, messages, bytes, last.as_millis()].map(u64::to_le_bytes).concat();
         self.insert(key(b'u', device.as_str().as_bytes()), value);
     }
 

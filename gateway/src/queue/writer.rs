@@ -201,7 +201,7 @@ impl Writer {
         writes.add_message(&entry);
         self.dedup.add(delivery, id, at, writes);
         self.next_id += 1;
-        group.usage.insert(entry.device.clone(), usage);
+        group.usage.insert(entry.device.clone(), Usage { last: self.clock.date(at), ..usage });
         group.bytes = bytes;
         group.entries.push((entry, settings.batch));
         Ok(Accepted { id, is_repeat: false, at })

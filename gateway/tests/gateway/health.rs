@@ -87,3 +87,30 @@ async fn a_full_queue_is_reported_as_unhealthy() {
     assert!(cause.contains("the queue is full: 1 messages wait"), "{cause}");
     gateway.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_time_of_the_last_message_survives_a_restart() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    network.device("silent");
+    network.device_with("off", |device| device.enabled = false);
+    let gateway = network.gateway(&unreachable_node()).await;
+    let before = now_ms() / 1_000;
+    assert_eq!(post(&gateway, "/up/a/t", &token, &[], "1").await.0, 201);
+    let sent = before..=now_ms() / 1_000;
+    gateway.shutdown().await;
+
+    let clock = Clock::default();
+    clock.advance(48 * HOUR_MS);
+    let gateway = network.gateway_at(network.config(&unreachable_node()), &clock).await;
+    let json = [("content-type", "application/json")];
+    assert_eq!(post(&gateway, "/up/a/t", &token, &json, "{").await.0, 400);
+    let (_, metrics) = get(&gateway, "/metrics", "").await;
+    let last = |device: &str| {
+        let series = format!("weft_gateway_last_message_seconds{{device=\"{device}\"}} ");
+        metrics.lines().find_map(|line| line.strip_prefix(&series)?.parse::<u64>().ok())
+    };
+    assert!(sent.contains(&last("a").unwrap()), "a refused message does not count: {metrics}");
+    assert_eq!((last("silent"), last("off")), (Some(0), None));
+    gateway.shutdown().await;
+}

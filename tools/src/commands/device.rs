@@ -4,13 +4,21 @@
 //!
 //! Invariant: a token is printed once, when it is created. The file holds only its hash.
 
-use std::path::PathBuf;
+mod list;
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use clap::Subcommand;
 use serde_json::json;
-use weft_gateway::device::{Device, DeviceName, Quota, Registrar, Registry, RegistryError, Token};
+use weft_gateway::device::{Device, DeviceName, Quota, Registrar, RegistryError, Token};
 
 use crate::{failure::Failure, output::Output};
+
+/// Registry of `weft dev` in its default folder.
+const DEV_REGISTRY: &str = "weft-dev/devices.toml";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -48,8 +56,8 @@ enum Action {
         #[arg(long, value_name = "TRIES")]
         work: Option<u64>,
     },
-    /// List the devices
-    List,
+    /// List the devices; with --gateway also the time of their last message
+    List(list::Args),
     /// Enable a device
     On {
         /// Name of the device
@@ -67,10 +75,10 @@ enum Action {
     },
 }
 
-pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let Args { devices: file, action } = args;
     match action {
-        Action::List => list(&Registry::load(&file)?, output),
+        Action::List(args) => list::run(&file, args, output).await,
         Action::New { name, batch, messages, bytes, work } => {
             let usual = Quota::default();
             let quota = Quota {
@@ -87,14 +95,14 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
             let device = Device { batch, quota, ..Device::new(token.hash()) };
             registrar.registry.devices.insert(name.clone(), device);
             registrar.store()?;
-            show_token(&name, &token, output)
+            show_token(&file, &name, &token, output)
         }
         Action::On { name } => change(&file, &name, |device| device.enabled = true),
         Action::Off { name } => change(&file, &name, |device| device.enabled = false),
         Action::Token { name } => {
             let token = new_token()?;
             change(&file, &name, |device| device.token = token.hash())?;
-            show_token(&name, &token, output)
+            show_token(&file, &name, &token, output)
         }
     }
 }
@@ -103,11 +111,7 @@ fn new_token() -> Result<Token, Failure> {
     Token::generate().ok_or_else(|| Failure::failed("cannot get random bytes from the system"))
 }
 
-fn change(
-    file: &std::path::Path,
-    name: &DeviceName,
-    change: impl FnOnce(&mut Device),
-) -> Result<(), Failure> {
+fn change(file: &Path, name: &DeviceName, change: impl FnOnce(&mut Device)) -> Result<(), Failure> {
     let mut registrar = Registrar::open(file)?;
     let Some(device) = registrar.registry.devices.get_mut(name) else {
         let cause = format!("{} does not contain device {name}", file.display());
@@ -117,31 +121,31 @@ fn change(
     Ok(registrar.store()?)
 }
 
-fn show_token(name: &DeviceName, token: &Token, output: Output) -> Result<(), Failure> {
-    let token = token.as_str();
-    let value = json!({ "device": name.as_str(), "token": token });
+fn show_token(
+    file: &Path,
+    name: &DeviceName,
+    token: &Token,
+    output: Output,
+) -> Result<(), Failure> {
+    let file = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    let (token, path) = (token.as_str(), file.display().to_string());
+    let is_dev = fs::canonicalize(DEV_REGISTRY).ok().map(|dev| dev == file);
+    let value = json!({ "device": name.as_str(), "token": token, "file": path });
     output.show(&value, || {
+        let reader = match is_dev {
+            Some(true) => "the gateway of `weft dev`".to_owned(),
+            _ => format!("`weft gateway --devices {path}`"),
+        };
         format!(
             "device  {name}\ntoken   {token}  (shown only once)\n\
-             try     mosquitto_pub -t up/{name}/temp -u {name} -P {token} -q 1 -m 21.4"
+             try     mosquitto_pub -t up/{name}/temp -u {name} -P {token} -q 1 -m 21.4\n\
+             file    {path}, read by {reader}"
         )
-    })
-}
-
-fn list(registry: &Registry, output: Output) -> Result<(), Failure> {
-    for (name, device) in &registry.devices {
-        let Device { enabled, batch, quota, .. } = device;
-        let value = json!({ "device": name.as_str(), "enabled": enabled, "batch": batch,
-            "quota": quota });
-        output.show(&value, || {
-            let state = if *enabled { "on" } else { "off" };
-            let how = if *batch { "batched" } else { "single" };
-            let Quota { messages_per_day, bytes_per_day, work_per_day } = quota;
-            format!(
-                "{name:<32}  {state:<3}  {how:<10}  per day: {messages_per_day} messages, \
-                 {bytes_per_day} bytes, {work_per_day} hash attempts"
-            )
-        })?;
+    })?;
+    if is_dev == Some(false) {
+        output.note(&format!(
+            "the gateway of `weft dev` reads another file; select it with --devices {DEV_REGISTRY}"
+        ));
     }
     Ok(())
 }

@@ -1,0 +1,40 @@
+//! Metrics endpoint: collects the state of queue and devices for Prometheus.
+//!
+//! Invariant: one scrape runs at a time, because a scrape reads a record of each device.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::State,
+    http::header::CONTENT_TYPE,
+    response::{IntoResponse as _, Response},
+};
+use tokio::task::spawn_blocking;
+use weft_core::time::Time;
+
+use super::{Http, problem};
+use crate::{device::DeviceName, lock::lock, queue::StoreError, upload::Refusal};
+
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+pub(super) async fn metrics(State(http): State<Arc<Http>>) -> Response {
+    let guard = http.scraping.clone().lock_owned().await;
+    let text = spawn_blocking(move || {
+        let _guard = guard;
+        // The other metrics must stay available while the disk fails.
+        let devices = last_messages(&http).unwrap_or_default();
+        let stats = lock(&http.backlog).stats();
+        http.metrics.text(stats, devices, http.clock.now())
+    });
+    match text.await {
+        Ok(text) => ([(CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
+        Err(_) => problem(&Refusal::Storage),
+    }
+}
+
+/// Returns the time of the last message of each enabled device.
+fn last_messages(http: &Http) -> Result<Vec<(DeviceName, Time)>, StoreError> {
+    let (store, registry) = (http.current.store()?, http.ingest.registry());
+    let enabled = registry.devices.iter().filter(|(_, device)| device.enabled);
+    enabled.map(|(name, _)| Ok((name.clone(), store.usage(name)?.last))).collect()
+}
