@@ -72,6 +72,29 @@ pub struct MqttConfig {
     /// Maximum concurrent connections; further ones wait to be accepted. Each needs up to 64 KiB of
     /// memory. Default 16,384.
     pub connections_max: usize,
+    /// Clients that may subscribe to readings without a login, if the node needs no reader token:
+    /// `none`, `local` (this machine, not over WebSocket) or `all`. Behind a TCP proxy on this
+    /// machine every client is local. Default `local`.
+    pub anonymous_readers: AnonymousReaders,
+}
+
+/// Clients that may subscribe to the readings of an open node without a login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum AnonymousReaders {
+    /// No client.
+    None,
+    /// Clients with a loopback address, except over WebSocket.
+    Local,
+    /// All clients that reach the gateway.
+    All,
+}
+
+impl AnonymousReaders {
+    pub(crate) const fn admits(self, is_local: bool) -> bool {
+        matches!((self, is_local), (Self::All, _) | (Self::Local, true))
+    }
 }
 
 impl Default for MqttConfig {
@@ -80,6 +103,7 @@ impl Default for MqttConfig {
             listen: SocketAddr::from(([127, 0, 0, 1], 1883)),
             tls_listen: SocketAddr::from(([0, 0, 0, 0], 8883)),
             connections_max: 16_384,
+            anonymous_readers: AnonymousReaders::Local,
         }
     }
 }

@@ -133,6 +133,11 @@ impl Ingest {
         self.registry().devices.get(name).cloned()
     }
 
+    /// Whether the registry contains a device with this name.
+    pub(crate) fn is_registered(&self, name: &str) -> bool {
+        name.parse().is_ok_and(|name| self.device(&name).is_some())
+    }
+
     /// Notifies of changes of the registry.
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()

@@ -47,6 +47,9 @@ pub(crate) struct Metrics {
     connections: Gauge,
     clock_offset: Gauge,
     device_clocks: Counter,
+    readers: Gauge,
+    slow_readers: Counter,
+    skipped: Family<Reason, Counter>,
     last_message: Family<DeviceLabel, Gauge>,
 }
 
@@ -104,6 +107,12 @@ impl Metrics {
         let last =
             "Unix time of the last stored message of each enabled device; 0 if there is none";
         registry.register("last_message_seconds", last, m.last_message.clone());
+        registry.register("readers", "Connected MQTT readers", m.readers.clone());
+        let slow = "Readers that were disconnected because their queue was full";
+        registry.register("slow_readers", slow, m.slow_readers.clone());
+        let skipped = "Readings withheld from readers: of another `issuer`, or over the `backlog`";
+        registry.register("readings_skipped", skipped, m.skipped.clone());
+        ["issuer", "backlog"].into_iter().for_each(|reason| m.readings_skipped(reason, 0));
         Self { registry: Mutex::new(registry), ..metrics }
     }
 
@@ -148,6 +157,19 @@ impl Metrics {
 
     pub(crate) fn connected(&self, change: i64) {
         self.connections.inc_by(change);
+    }
+
+    pub(crate) fn reader_connected(&self, change: i64) {
+        self.connected(change);
+        self.readers.inc_by(change);
+    }
+
+    pub(crate) fn slow_reader(&self) {
+        self.slow_readers.inc();
+    }
+
+    pub(crate) fn readings_skipped(&self, reason: &'static str, count: u64) {
+        self.skipped.get_or_create(&Reason { reason }).inc_by(count);
     }
 
     pub(crate) fn outgoing(&self, count: usize) {

@@ -27,7 +27,7 @@ use crate::{
         coap,
         http::{Http, HttpHandler},
         listen::{ConnectionSlots, Limits as ConnectionLimits, listen},
-        mqtt::{Connections, Mqtt},
+        mqtt::{Connections, Mqtt, Readers},
     },
     ingest::Ingest,
     metrics::Metrics,
@@ -128,7 +128,7 @@ impl Gateway {
     ) -> Result<Self, StartError> {
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
-        let shared = Shared::open(&config, clock)?;
+        let shared = Shared::open(&config, &node, clock)?;
         let (stop, stopping) = watch::channel(false);
         let (stuck, is_stuck) = watch::channel(None);
         let attach = match config.gateway.attach_at_node {
@@ -202,7 +202,7 @@ fn not_opened(config: &Config, error: &StoreError) -> StartError {
 }
 
 impl Shared {
-    fn open(config: &Config, clock: Clock) -> Result<Self, StartError> {
+    fn open(config: &Config, node: &NodeClient, clock: Clock) -> Result<Self, StartError> {
         let metrics = Arc::new(Metrics::new());
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
@@ -213,7 +213,8 @@ impl Shared {
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections);
-        let mqtt = Arc::new(Mqtt::new(ingest.clone(), connections.clone()));
+        let readers = Readers::new(node.clone(), config.mqtt.anonymous_readers, metrics.clone());
+        let mqtt = Arc::new(Mqtt::new(ingest.clone(), connections.clone(), readers));
         Ok(Self { ingest, current, backlog, metrics, connections, mqtt, clock, incoming })
     }
 

@@ -113,7 +113,7 @@ impl HttpHandler {
 }
 
 impl ConnectionHandler for HttpHandler {
-    async fn handle_connection<Io>(&self, io: Io, mut stop: watch::Receiver<bool>)
+    async fn handle_connection<Io>(&self, io: Io, _: bool, mut stop: watch::Receiver<bool>)
     where
         Io: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {

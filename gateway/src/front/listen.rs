@@ -27,10 +27,12 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Protocol implementation for accepted connections.
 pub(crate) trait ConnectionHandler: Send + Sync + 'static {
-    /// Serves a connection until it ends or `stop` is set.
+    /// Serves a connection until it ends or `stop` is set. `is_local`: the client has a loopback
+    /// address.
     fn handle_connection<Io>(
         &self,
         io: Io,
+        is_local: bool,
         stop: watch::Receiver<bool>,
     ) -> impl Future<Output = ()> + Send
     where
@@ -123,11 +125,12 @@ pub(crate) async fn listen<S: ConnectionHandler>(
         // Responses are small and written at once.
         let _ = stream.set_nodelay(true);
         let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
+        let is_local = client.ip().to_canonical().is_loopback();
         connections.spawn(async move {
             match tls {
-                None => handler.handle_connection(stream, stop).await,
+                None => handler.handle_connection(stream, is_local, stop).await,
                 Some(tls) => match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
-                    Ok(Ok(stream)) => handler.handle_connection(stream, stop).await,
+                    Ok(Ok(stream)) => handler.handle_connection(stream, is_local, stop).await,
                     Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
                     Err(_) => tracing::debug!("TLS handshake timed out"),
                 },

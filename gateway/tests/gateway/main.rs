@@ -13,6 +13,7 @@ mod http;
 mod mqtt;
 mod offline;
 mod outage;
+mod readers;
 mod sessions;
 mod support;
 mod tiny;

@@ -15,14 +15,18 @@ use weft_gateway::Gateway;
 
 use crate::support::{DEADLINE, TestNetwork, get, post, readings, texts, unreachable_node};
 
-fn v4_client(gateway: &Gateway, device: &str, token: &str) -> (AsyncClient, EventLoop) {
+pub(crate) fn v4_client(gateway: &Gateway, device: &str, token: &str) -> (AsyncClient, EventLoop) {
     let port = gateway.addresses().mqtt.port();
     let mut options = MqttOptions::new("client", "127.0.0.1", port);
     options.set_credentials(device, token);
     AsyncClient::new(options, 32)
 }
 
-fn v5_client(gateway: &Gateway, device: &str, token: &str) -> (v5::AsyncClient, v5::EventLoop) {
+pub(crate) fn v5_client(
+    gateway: &Gateway,
+    device: &str,
+    token: &str,
+) -> (v5::AsyncClient, v5::EventLoop) {
     let port = gateway.addresses().mqtt.port();
     let mut options = v5::MqttOptions::new("client", "127.0.0.1", port);
     options.set_credentials(device, token);
@@ -30,7 +34,7 @@ fn v5_client(gateway: &Gateway, device: &str, token: &str) -> (v5::AsyncClient, 
 }
 
 /// Returns the next packet for which `wanted` returns a value.
-async fn next<T>(events: &mut EventLoop, wanted: impl Fn(Packet) -> Option<T>) -> T {
+pub(crate) async fn next<T>(events: &mut EventLoop, wanted: impl Fn(Packet) -> Option<T>) -> T {
     let found = async {
         loop {
             if let Event::Incoming(packet) = events.poll().await.unwrap()
@@ -43,7 +47,10 @@ async fn next<T>(events: &mut EventLoop, wanted: impl Fn(Packet) -> Option<T>) -
     tokio::time::timeout(DEADLINE, found).await.unwrap()
 }
 
-async fn next_v5<T>(events: &mut v5::EventLoop, wanted: impl Fn(PacketV5) -> Option<T>) -> T {
+pub(crate) async fn next_v5<T>(
+    events: &mut v5::EventLoop,
+    wanted: impl Fn(PacketV5) -> Option<T>,
+) -> T {
     let found = async {
         loop {
             if let v5::Event::Incoming(packet) = events.poll().await.unwrap()
@@ -57,7 +64,7 @@ async fn next_v5<T>(events: &mut v5::EventLoop, wanted: impl Fn(PacketV5) -> Opt
 }
 
 /// Polls until the connection ends.
-async fn end(events: &mut EventLoop) -> ConnectionError {
+pub(crate) async fn end(events: &mut EventLoop) -> ConnectionError {
     let ended = async {
         loop {
             if let Err(error) = events.poll().await {
@@ -68,7 +75,7 @@ async fn end(events: &mut EventLoop) -> ConnectionError {
     tokio::time::timeout(DEADLINE, ended).await.unwrap()
 }
 
-fn puback(packet: PacketV5) -> Option<PubAckReason> {
+pub(crate) fn puback(packet: PacketV5) -> Option<PubAckReason> {
     match packet {
         PacketV5::PubAck(ack) => Some(ack.reason),
         _ => None,

@@ -40,7 +40,7 @@ impl TestNetwork {
         Self { dir: tempfile::tempdir().unwrap(), genesis }
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
@@ -51,11 +51,21 @@ impl TestNetwork {
 
     /// Starts the node with `clock`, on the files of the previous one, which must have stopped.
     pub(crate) async fn node_at(&self, clock: NodeClock) -> (Node, NodeClient) {
+        self.node_with(clock, |_| ()).await
+    }
+
+    /// Starts the node with changed settings.
+    pub(crate) async fn node_with(
+        &self,
+        clock: NodeClock,
+        change: impl FnOnce(&mut weft_node::Config),
+    ) -> (Node, NodeClient) {
         let mut config = weft_node::Config::default();
         config.node.data_dir = self.path("node");
         config.p2p.listen = loopback();
         config.api.listen = loopback();
         config.store.cache_bytes = 8 << 20;
+        change(&mut config);
         let node = Node::start_at(config, self.genesis.clone(), &seed(), clock).await.unwrap();
         let client = NodeClient::new(&format!("http://{}", node.api_addr())).unwrap();
         (node, client)
@@ -116,7 +126,7 @@ impl TestNetwork {
     }
 }
 
-async fn open(config: Config, key: u8, clock: &Clock) -> Gateway {
+pub(crate) async fn open(config: Config, key: u8, clock: &Clock) -> Gateway {
     let key = HostKey::from_seed(Scheme::MlDsa44, &[key; 32]).unwrap();
     Gateway::open_at(config, Arc::new(key), clock.clone()).await.unwrap()
 }
@@ -197,4 +207,13 @@ pub(crate) async fn final_receipt(
         assert!(start.elapsed() < DEADLINE, "{receipt}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
+}
+
+/// Posts a reading of the device that `stream` begins with, and waits until the reading is final.
+pub(crate) async fn post_final(gateway: &Gateway, stream: &str, token: &str, body: &[u8]) {
+    let (status, answer) = post(gateway, &format!("/up/{stream}"), token, &[], body).await;
+    assert_eq!(status, 201, "{answer}");
+    let (device, _) = stream.split_once('/').unwrap();
+    let location = format!("/receipts/{device}/{}", answer["messages"][0].as_str().unwrap());
+    assert_eq!(final_receipt(gateway, &location, token).await["outcome"], "applied");
 }

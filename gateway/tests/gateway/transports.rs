@@ -30,7 +30,7 @@ pub(crate) fn connect(device: &str, token: &str) -> Vec<u8> {
 }
 
 /// Encodes a PUBLISH with QoS 1 and packet identifier 1.
-fn publish(topic: &str, payload: &str) -> Vec<u8> {
+pub(crate) fn publish(topic: &str, payload: &str) -> Vec<u8> {
     let head = [text(topic), vec![0, 1], payload.as_bytes().to_vec()].concat();
     [vec![0x32, u8::try_from(head.len()).unwrap()], head].concat()
 }
@@ -92,19 +92,8 @@ async fn the_hybrid_key_exchange_is_used_if_the_client_offers_it() {
     gateway.shutdown().await;
 }
 
-/// Encodes a binary frame of a client (RFC 6455 section 5.2). Its mask is zero, so the payload is
-/// plain.
-fn frame(payload: &[u8]) -> Vec<u8> {
-    let length = u8::try_from(payload.len()).unwrap();
-    assert!(length < 126);
-    [&[0x82, 0x80 | length, 0, 0, 0, 0], payload].concat()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn websocket_frames_need_no_alignment_with_packets() {
-    let network = TestNetwork::new();
-    let token = network.device("a");
-    let gateway = network.gateway(&unreachable_node()).await;
+/// Opens a connection for MQTT over WebSocket.
+pub(crate) async fn open_websocket(gateway: &weft_gateway::Gateway) -> TcpStream {
     let mut stream = TcpStream::connect(gateway.addresses().http).await.unwrap();
     let request = "GET /mqtt HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
@@ -116,6 +105,23 @@ async fn websocket_frames_need_no_alignment_with_packets() {
     }
     let head = String::from_utf8(head).unwrap().to_lowercase();
     assert!(head.starts_with("http/1.1 101") && head.contains("protocol: mqtt"), "{head}");
+    stream
+}
+
+/// Encodes a binary frame of a client (RFC 6455 section 5.2). Its mask is zero, so the payload is
+/// plain.
+pub(crate) fn frame(payload: &[u8]) -> Vec<u8> {
+    let length = u8::try_from(payload.len()).unwrap();
+    assert!(length < 126);
+    [&[0x82, 0x80 | length, 0, 0, 0, 0], payload].concat()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn websocket_frames_need_no_alignment_with_packets() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let gateway = network.gateway(&unreachable_node()).await;
+    let mut stream = open_websocket(&gateway).await;
     // One packet in two frames, then the next packet in one.
     let first = connect("a", &token);
     let (begin, rest) = first.split_at(9);

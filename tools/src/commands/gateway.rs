@@ -37,6 +37,8 @@ fn after_help() -> String {
          MQTT at {mqtt}: user NAME, password TOKEN, topic up/NAME/STREAM\n\
          HTTP at {http}: POST /up/NAME/STREAM with the header `Authorization: Bearer TOKEN`\n\
          CoAP at {coap}: POST /up/NAME/STREAM?token=TOKEN\n\
+         Readers subscribe to the MQTT topic weft/STREAM, with a reader token as password if the \
+         node needs one.\n\
          These are the default addresses. Others are set with mqtt.listen, http.listen and \
          coap.listen."
     )

@@ -44,7 +44,9 @@ pub(super) async fn upgrade(State(http): State<Arc<Http>>, upgrade: WebSocketUpg
             .with::<Bytes, _, _, io::Error>(|bytes| ready(Ok(Message::Binary(bytes))));
         let reader = StreamReader::new(Box::pin(stream));
         let writer = SinkWriter::new(CopyToBytes::new(Box::pin(sink)));
-        http.mqtt.handle_connection(tokio::io::join(reader, writer), http.stop.clone()).await;
+        // Reverse proxies, and any web page in a browser on this machine, have a loopback address.
+        let (io, is_local) = (tokio::io::join(reader, writer), false);
+        http.mqtt.handle_connection(io, is_local, http.stop.clone()).await;
         drop(slot);
     })
 }

@@ -6,12 +6,12 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use rmqtt_codec::{MqttPacket, error::EncodeError, v3::Packet as PacketV3, v5::Packet as PacketV5};
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt as _},
-    time::timeout,
+    time::{Instant, sleep_until, timeout},
 };
 use tokio_util::codec::Framed;
 
 use super::{
-    packets::{Connect, Inbound, Outbound, Publish},
+    packets::{Connect, DisconnectReason, Inbound, Outbound, Publish},
     v3, v5,
     wire::{CodecError, ConnectionCodec, Frame},
 };
@@ -90,8 +90,22 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
         }
     }
 
+    /// Tells the client why the gateway closes the connection.
+    pub(super) async fn close<T>(&mut self, reason: DisconnectReason) -> Result<T, CloseReason> {
+        self.send(Outbound::Disconnect(reason)).await?;
+        Err("closed by the gateway")
+    }
+
     /// Whether refusals have reason codes: with MQTT 5 and QoS 1 or 2.
     pub(super) const fn is_v5(&self) -> bool {
         self.is_v5
+    }
+}
+
+/// Waits for one and a half keep-alive periods after the last packet; forever for period 0.
+pub(super) async fn keep_alive_expired(period_s: u16, last_received: Instant) {
+    match period_s {
+        0 => std::future::pending().await,
+        _ => sleep_until(last_received + Duration::from_millis(u64::from(period_s) * 1_500)).await,
     }
 }

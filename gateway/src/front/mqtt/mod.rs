@@ -1,4 +1,4 @@
-//! MQTT front end for devices: versions 3.1.1 and 5 on one port.
+//! MQTT front end for devices and [`readers`]: versions 3.1.1 and 5 on one port.
 //!
 //! A device publishes below `up/{device}/` and subscribes below `dn/{device}/`. `rmqtt-codec`
 //! encodes and decodes packets; the behaviour is implemented here. No embeddable broker
@@ -17,6 +17,7 @@
 mod acks;
 mod link;
 mod packets;
+mod readers;
 mod session;
 mod state;
 mod topics;
@@ -39,6 +40,7 @@ use tokio::{
 };
 use weft_core::time::Time;
 
+pub(crate) use self::readers::Readers;
 use super::listen::ConnectionHandler;
 use crate::{
     clock::Clock, device::DeviceName, ingest::Ingest, lock::lock, metrics::Metrics,
@@ -90,11 +92,16 @@ pub(crate) struct Connections {
 pub(crate) struct Mqtt {
     ingest: Arc<Ingest>,
     connections: Arc<Connections>,
+    readers: Readers,
 }
 
 impl Mqtt {
-    pub(crate) const fn new(ingest: Arc<Ingest>, connections: Arc<Connections>) -> Self {
-        Self { ingest, connections }
+    pub(crate) const fn new(
+        ingest: Arc<Ingest>,
+        connections: Arc<Connections>,
+        readers: Readers,
+    ) -> Self {
+        Self { ingest, connections, readers }
     }
 }
 
@@ -183,11 +190,11 @@ impl Downlink for Connections {
 }
 
 impl ConnectionHandler for Mqtt {
-    async fn handle_connection<Io>(&self, io: Io, stop: watch::Receiver<bool>)
+    async fn handle_connection<Io>(&self, io: Io, is_local: bool, stop: watch::Receiver<bool>)
     where
         Io: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        if let Err(reason) = session::run(self, io, stop).await {
+        if let Err(reason) = session::run(self, io, is_local, stop).await {
             tracing::debug!(reason, "connection closed");
         }
     }

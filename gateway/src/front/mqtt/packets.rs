@@ -1,10 +1,17 @@
 //! Version-independent MQTT packets. [`super::v3`] and [`super::v5`] convert them.
 
-use std::num::NonZeroU16;
+use std::{
+    num::{NonZeroU16, NonZeroU32},
+    sync::Arc,
+};
 
 use bytes::Bytes;
-use rmqtt_codec::types::QoS;
+use rmqtt_codec::{
+    types::{Publish as Message, QoS},
+    v5::SubscriptionOptions,
+};
 
+use super::readers::ReadingMessage;
 use crate::{
     decode::{Declared, FormatError},
     upload::Refusal,
@@ -38,7 +45,23 @@ pub(super) struct Publish {
     pub(super) declared: Result<Declared, FormatError>,
 }
 
-/// Packet from a device.
+/// Topic filter of a SUBSCRIBE. Version 3.1.1 has the default options.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Subscription {
+    pub(super) filter: String,
+    pub(super) options: SubscriptionOptions,
+    /// Subscription Identifier, which matching messages repeat.
+    pub(super) id: Option<NonZeroU32>,
+}
+
+/// Fields of a PUBLISH that depend on the subscriptions of its receiver.
+#[derive(Debug, Default)]
+pub(super) struct PublishOptions {
+    pub(super) retain: bool,
+    pub(super) subscription_ids: Vec<NonZeroU32>,
+}
+
+/// Packet from a client.
 #[derive(Debug)]
 pub(super) enum Inbound {
     Publish(Publish),
@@ -46,7 +69,7 @@ pub(super) enum Inbound {
     Release(NonZeroU16),
     Subscribe {
         id: NonZeroU16,
-        filters: Vec<String>,
+        subscriptions: Vec<Subscription>,
     },
     Unsubscribe {
         id: NonZeroU16,
@@ -78,7 +101,7 @@ pub(super) enum DisconnectReason {
     ShuttingDown,
     /// The same client connected again.
     TakenOver,
-    /// The device was disabled, or its token was replaced.
+    /// The device was disabled, the token is no longer valid, or a reader published a reading.
     NotAuthorized,
     /// No packet arrived within one and a half keep-alive periods.
     KeepAliveTimeout,
@@ -88,11 +111,13 @@ pub(super) enum DisconnectReason {
     TopicAlias,
     /// The bytes are not a valid packet.
     Malformed,
-    /// The disk failed. The device retransmits unacknowledged messages to the restarted gateway.
+    /// The disk failed, or the node cannot serve a reader. The client may connect again.
     Unavailable,
+    /// The queue of a reader is full.
+    TooSlow,
 }
 
-/// Packet to a device.
+/// Packet to a client.
 #[derive(Debug)]
 pub(super) enum Outbound {
     ConnectAccepted {
@@ -100,6 +125,10 @@ pub(super) enum Outbound {
         assigned: Option<String>,
         /// Whether an earlier session is resumed.
         is_present: bool,
+    },
+    /// CONNACK of a reader, whose session ends with its connection.
+    ReaderAccepted {
+        assigned: Option<String>,
     },
     ConnectRefused(Refusal),
     /// PUBACK, or PUBREC if `is_exact`.
@@ -115,6 +144,11 @@ pub(super) enum Outbound {
         is_exact: bool,
         refusal: Refusal,
     },
+    /// Negative acknowledgement of a message of a reader.
+    ReadOnly {
+        id: NonZeroU16,
+        is_exact: bool,
+    },
     Completed(NonZeroU16),
     /// Result for each filter.
     Subscribed(NonZeroU16, Vec<bool>),
@@ -124,5 +158,12 @@ pub(super) enum Outbound {
         topic: String,
         payload: Bytes,
     },
+    Reading(Arc<ReadingMessage>, PublishOptions),
     Disconnect(DisconnectReason),
+}
+
+/// Creates a PUBLISH with QoS 0 and without properties.
+pub(super) fn at_most_once(topic: &str, payload: Bytes, retain: bool) -> Message {
+    let (qos, topic) = (QoS::AtMostOnce, topic.into());
+    Message { dup: false, retain, qos, topic, packet_id: None, payload, properties: None }
 }

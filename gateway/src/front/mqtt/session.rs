@@ -4,7 +4,7 @@
 //! [`UNACKNOWLEDGED_MAX`] unanswered messages, the connection is not read, so that TCP applies
 //! backpressure.
 
-use std::{convert::Infallible, mem, num::NonZeroU16, pin::pin, time::Duration};
+use std::{convert::Infallible, mem, num::NonZeroU16, time::Duration};
 
 use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesOrdered};
 use rmqtt_codec::types::QoS;
@@ -12,15 +12,16 @@ use serde_json::json;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::{oneshot, watch},
-    time::{Instant, sleep_until, timeout},
+    time::{Instant, timeout},
 };
 use weft_core::time::Time;
 
 use super::{
     Connections, Mqtt, Registration, UNACKNOWLEDGED_MAX,
     acks::{AckTracker, SEEN_TIME},
-    link::{CloseReason, Link},
+    link::{CloseReason, Link, keep_alive_expired},
     packets::{ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish},
+    readers,
     state::ClientState,
     topics,
 };
@@ -68,18 +69,11 @@ struct PublishResult {
 /// Unanswered messages in order.
 type PendingResults<'a> = FuturesOrdered<BoxFuture<'a, PublishResult>>;
 
-/// Waits until an instant; forever for `None`.
-async fn sleep_until_some(moment: Option<Instant>) {
-    match moment {
-        Some(moment) => sleep_until(moment).await,
-        None => std::future::pending().await,
-    }
-}
-
 /// Serves an MQTT connection until it ends.
 pub(super) async fn run<Io>(
     mqtt: &Mqtt,
     io: Io,
+    is_local: bool,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), CloseReason>
 where
@@ -87,6 +81,12 @@ where
 {
     let opened = timeout(CONNECT_TIME, Link::open(io)).await;
     let (mut link, connect) = opened.map_err(|_| "CONNECT timeout")??;
+    if !mqtt.ingest.is_registered(&connect.user)
+        && let Some(credential) = mqtt.readers.credential(&connect, is_local)
+    {
+        // Boxed, so that the connections of devices do not pay for its state.
+        return Box::pin(readers::session::run(mqtt, link, connect, credential, stop)).await;
+    }
     let changes = mqtt.ingest.changes();
     let device = match mqtt.ingest.authenticate(&connect.user, &connect.password) {
         Ok(device) => device,
@@ -141,15 +141,10 @@ impl<'a> Session<'a> {
         mut changes: watch::Receiver<u64>,
         stop: &mut watch::Receiver<bool>,
     ) -> Result<ClientDisconnect, CloseReason> {
-        let keep_alive_timeout =
-            (keep_alive > 0).then(|| Duration::from_millis(u64::from(keep_alive) * 1_500));
         let mut last_received = Instant::now();
         loop {
             let is_reading = pending.len() < UNACKNOWLEDGED_MAX.into();
-            let until = keep_alive_timeout
-                .filter(|_| is_reading)
-                .map(|keep_alive_timeout| last_received + keep_alive_timeout);
-            let mut idle = pin!(sleep_until_some(until));
+            let idle = keep_alive_expired(keep_alive, last_received);
             let reason = tokio::select! {
                 Some(answer) = pending.next(), if !pending.is_empty() => {
                     if !is_reading {
@@ -191,9 +186,9 @@ impl<'a> Session<'a> {
                 }
                 () = wait_until_set(&mut registration.taken_over) => DisconnectReason::TakenOver,
                 () = wait_until_set(stop) => DisconnectReason::ShuttingDown,
-                () = &mut idle => DisconnectReason::KeepAliveTimeout,
+                () = idle, if is_reading => DisconnectReason::KeepAliveTimeout,
             };
-            return close(link, reason).await;
+            return link.close(reason).await;
         }
     }
 
@@ -308,9 +303,9 @@ impl<'a> Session<'a> {
         // A message that may be accepted later is not acknowledged, so that the device retransmits
         // it.
         match refusal {
-            Refusal::Login => return close(link, DisconnectReason::NotAuthorized).await,
+            Refusal::Login => return link.close(DisconnectReason::NotAuthorized).await,
             Refusal::Full { .. } | Refusal::Storage => {
-                return close(link, DisconnectReason::Unavailable).await;
+                return link.close(DisconnectReason::Unavailable).await;
             }
             Refusal::NotAllowed { .. } | Refusal::Format(_) | Refusal::Quota { .. } => {}
         }
@@ -349,15 +344,16 @@ impl<'a> Session<'a> {
         match received {
             // A retransmitted PUBLISH has the DUP flag, so PUBREL needs no state.
             Inbound::Release(id) => link.send(Outbound::Completed(id)).await,
-            Inbound::Subscribe { id, filters } => {
+            Inbound::Subscribe { id, subscriptions } => {
+                let filters = subscriptions.into_iter().map(|one| one.filter).collect();
                 let Ok(granted) = self.state.subscribe(filters).await else {
-                    return close(link, DisconnectReason::Unavailable).await;
+                    return link.close(DisconnectReason::Unavailable).await;
                 };
                 link.send(Outbound::Subscribed(id, granted)).await
             }
             Inbound::Unsubscribe { id, filters } => {
                 if self.state.unsubscribe(&filters).await.is_err() {
-                    return close(link, DisconnectReason::Unavailable).await;
+                    return link.close(DisconnectReason::Unavailable).await;
                 }
                 link.send(Outbound::Unsubscribed(id, filters.len())).await
             }
@@ -381,13 +377,4 @@ impl<'a> Session<'a> {
         }
         Ok(())
     }
-}
-
-/// Closes a connection with a reason.
-async fn close<Io, T>(link: &mut Link<Io>, reason: DisconnectReason) -> Result<T, CloseReason>
-where
-    Io: AsyncRead + AsyncWrite + Unpin,
-{
-    link.send(Outbound::Disconnect(reason)).await?;
-    Err("closed by the gateway")
 }

@@ -18,7 +18,7 @@ pub(super) fn may_subscribe(device: &DeviceName, filter: &str) -> bool {
 }
 
 /// Whether each wildcard occupies a whole level, and `#` the last one.
-fn is_filter(filter: &str) -> bool {
+pub(super) fn is_filter(filter: &str) -> bool {
     let count = filter.split('/').count();
     !filter.is_empty()
         && filter.split('/').enumerate().all(|(at, level)| match level {

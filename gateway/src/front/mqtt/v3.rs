@@ -6,7 +6,9 @@ use rmqtt_codec::{
     v3::{Connect as ConnectPacket, ConnectAck, ConnectAckReason, Packet, SubscribeReturnCode},
 };
 
-use super::packets::{ClientDisconnect, Connect, Inbound, Outbound, Publish};
+use super::packets::{
+    ClientDisconnect, Connect, Inbound, Outbound, Publish, Subscription, at_most_once,
+};
 use crate::{decode::Declared, upload::Refusal};
 
 pub(super) fn connect(first: ConnectPacket) -> Connect {
@@ -35,7 +37,9 @@ pub(super) fn received(packet: Packet) -> Inbound {
         Packet::PublishRelease { packet_id } => Inbound::Release(packet_id),
         Packet::Subscribe { packet_id, topic_filters } => {
             let filters = topic_filters.into_iter().map(|(filter, _)| filter.to_string());
-            Inbound::Subscribe { id: packet_id, filters: filters.collect() }
+            let subscriptions =
+                filters.map(|filter| Subscription { filter, ..Subscription::default() });
+            Inbound::Subscribe { id: packet_id, subscriptions: subscriptions.collect() }
         }
         Packet::Unsubscribe { packet_id, topic_filters } => {
             let filters = topic_filters.into_iter().map(|filter| filter.to_string());
@@ -67,11 +71,13 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
         Outbound::ConnectAccepted { is_present, .. } => {
             connack(ConnectAckReason::ConnectionAccepted, is_present)
         }
+        Outbound::ReaderAccepted { .. } => connack(ConnectAckReason::ConnectionAccepted, false),
         Outbound::ConnectRefused(Refusal::Login) => {
             connack(ConnectAckReason::BadUserNameOrPassword, false)
         }
         Outbound::ConnectRefused(_) => connack(ConnectAckReason::ServiceUnavailable, false),
         Outbound::Acknowledged { id: packet_id, is_exact, .. }
+        | Outbound::ReadOnly { id: packet_id, is_exact }
         | Outbound::Refused { id: packet_id, is_exact, .. } => match is_exact {
             false => Packet::PublishAck { packet_id },
             true => Packet::PublishReceived { packet_id },
@@ -86,15 +92,13 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
         }
         Outbound::Unsubscribed(packet_id, _) => Packet::UnsubscribeAck { packet_id },
         Outbound::Pong => Packet::PingResponse,
-        Outbound::Publish { topic, payload } => Packet::Publish(Box::new(Message {
-            dup: false,
-            retain: false,
-            qos: QoS::AtMostOnce,
-            topic: topic.into(),
-            packet_id: None,
-            payload,
-            properties: None,
-        })),
+        Outbound::Publish { topic, payload } => {
+            Packet::Publish(Box::new(at_most_once(&topic, payload, false)))
+        }
+        Outbound::Reading(reading, options) => {
+            let message = at_most_once(&reading.topic, reading.payload.clone(), options.retain);
+            Packet::Publish(Box::new(message))
+        }
         Outbound::Disconnect(_) => return None,
     };
     Some(MqttPacket::V3(packet))

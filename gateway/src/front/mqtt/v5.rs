@@ -2,9 +2,10 @@
 
 use std::num::NonZeroU16;
 
+use bytes::Bytes;
 use rmqtt_codec::{
     MqttPacket,
-    types::{Publish as Message, QoS},
+    types::Publish as Message,
     v5::{
         Connect as ConnectPacket, ConnectAck, ConnectAckReason, Disconnect, DisconnectReasonCode,
         Packet, PublishAck, PublishAck2, PublishAck2Reason, PublishAckReason, PublishProperties,
@@ -14,7 +15,11 @@ use rmqtt_codec::{
 
 use super::{
     UNACKNOWLEDGED_MAX,
-    packets::{ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish},
+    packets::{
+        ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish, PublishOptions,
+        Subscription, at_most_once,
+    },
+    readers::ReadingMessage,
 };
 use crate::{
     decode::{Declared, FormatError},
@@ -46,8 +51,10 @@ pub(super) fn received(packet: Packet) -> Inbound {
         Packet::Publish(message) => publish(*message).map_or(Inbound::Alias, Inbound::Publish),
         Packet::PublishRelease(PublishAck2 { packet_id, .. }) => Inbound::Release(packet_id),
         Packet::Subscribe(subscribe) => {
-            let filters = subscribe.topic_filters.into_iter().map(|(filter, _)| filter.to_string());
-            Inbound::Subscribe { id: subscribe.packet_id, filters: filters.collect() }
+            let subscriptions = subscribe.topic_filters.into_iter().map(|(filter, options)| {
+                Subscription { filter: filter.to_string(), options, id: subscribe.id }
+            });
+            Inbound::Subscribe { id: subscribe.packet_id, subscriptions: subscriptions.collect() }
         }
         Packet::Unsubscribe(unsubscribe) => {
             let filters = unsubscribe.topic_filters.into_iter().map(|filter| filter.to_string());
@@ -96,6 +103,12 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
                 ..connack(ConnectAckReason::Success)
             }))
         }
+        Outbound::ReaderAccepted { assigned } => Packet::ConnectAck(Box::new(ConnectAck {
+            assigned_client_id: assigned.map(Into::into),
+            session_expiry_interval_secs: Some(0),
+            subscription_identifiers_available: true,
+            ..connack(ConnectAckReason::Success)
+        })),
         Outbound::ConnectRefused(refusal) => Packet::ConnectAck(Box::new(connack(match refusal {
             Refusal::Login => ConnectAckReason::BadUserNameOrPassword,
             _ => ConnectAckReason::ServerUnavailable,
@@ -111,6 +124,10 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
             let properties = wait.map(|wait| ("retry-after".into(), wait)).into_iter().collect();
             let reason_code = reason(&refusal);
             let ack = PublishAck { reason_code, reason_string, properties, ..puback(id) };
+            if is_exact { Packet::PublishReceived(ack) } else { Packet::PublishAck(ack) }
+        }
+        Outbound::ReadOnly { id, is_exact } => {
+            let ack = PublishAck { reason_code: PublishAckReason::NotAuthorized, ..puback(id) };
             if is_exact { Packet::PublishReceived(ack) } else { Packet::PublishAck(ack) }
         }
         Outbound::Completed(packet_id) => Packet::PublishComplete(PublishAck2 {
@@ -134,21 +151,29 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
             Packet::UnsubscribeAck(UnsubscribeAck { packet_id, properties, reason_string, status })
         }
         Outbound::Pong => Packet::PingResponse,
-        Outbound::Publish { topic, payload } => Packet::Publish(Box::new(Message {
-            dup: false,
-            retain: false,
-            qos: QoS::AtMostOnce,
-            topic: topic.into(),
-            packet_id: None,
-            payload,
-            properties: Some(PublishProperties {
-                content_type: Some("application/json".into()),
-                ..PublishProperties::default()
-            }),
-        })),
+        Outbound::Publish { topic, payload } => receipt(&topic, payload),
+        Outbound::Reading(message, options) => reading(&message, options),
         Outbound::Disconnect(reason) => Packet::Disconnect(Disconnect::new(code(reason))),
     };
     MqttPacket::V5(packet)
+}
+
+fn receipt(topic: &str, payload: Bytes) -> Packet {
+    let content_type = Some("application/json".into());
+    let properties = Some(PublishProperties { content_type, ..PublishProperties::default() });
+    Packet::Publish(Box::new(Message { properties, ..at_most_once(topic, payload, false) }))
+}
+
+fn reading(reading: &ReadingMessage, options: PublishOptions) -> Packet {
+    let pairs =
+        reading.properties.iter().map(|(name, value)| ((*name).into(), value.as_str().into()));
+    let properties = Some(PublishProperties {
+        user_properties: pairs.collect(),
+        subscription_ids: options.subscription_ids,
+        ..PublishProperties::default()
+    });
+    let message = at_most_once(&reading.topic, reading.payload.clone(), options.retain);
+    Packet::Publish(Box::new(Message { properties, ..message }))
 }
 
 /// Maximum Packet Size is omitted, because a PUBLISH that is too long gets a reason code. Retain is
@@ -191,5 +216,6 @@ const fn code(reason: DisconnectReason) -> DisconnectReasonCode {
         DisconnectReason::TopicAlias => DisconnectReasonCode::TopicAliasInvalid,
         DisconnectReason::Malformed => DisconnectReasonCode::MalformedPacket,
         DisconnectReason::Unavailable => DisconnectReasonCode::ServerBusy,
+        DisconnectReason::TooSlow => DisconnectReasonCode::QuotaExceeded,
     }
 }

@@ -1,0 +1,171 @@
+//! Feed: follows the final readings that one credential opens, and routes them to its subscribers.
+//!
+//! Invariants: readings are routed in ledger order, and no subscriber delays another one. A feed
+//! outlasts an unreachable node, and ends when the node's answer about the credential changes.
+
+use std::{
+    convert::Infallible,
+    pin::pin,
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use futures_util::StreamExt as _;
+use tokio::{
+    sync::watch,
+    task::AbortHandle,
+    time::{sleep, timeout},
+};
+use weft_client::host::{
+    Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, machine_time,
+};
+
+use super::{
+    issuers::IssuerCache,
+    message::{self, ReadingMessage},
+    pending::PendingReadings,
+    subscriber::Subscriber,
+};
+use crate::{front::mqtt::packets::DisconnectReason, lock::lock, metrics::Metrics};
+
+/// Time for which the node's answer about a credential is used, and timeout of the next request.
+const ACCESS_PERIOD: Duration = Duration::from_secs(2);
+
+/// Running feed, which stops when the handle is dropped.
+pub(super) struct FeedHandle {
+    pub(super) feed: Arc<Feed>,
+    task: AbortHandle,
+}
+
+/// State that the task of a feed shares with the sessions.
+pub(super) struct Feed {
+    /// Client with the credential.
+    pub(super) node: NodeClient,
+    pub(super) access: Access,
+    /// Set when the feed ends.
+    pub(super) closed: watch::Sender<Option<DisconnectReason>>,
+    subscribers: Mutex<Vec<Weak<Subscriber>>>,
+    metrics: Arc<Metrics>,
+}
+
+impl FeedHandle {
+    /// Starts a feed of the readings that become final after `commit`.
+    pub(super) fn start(
+        node: NodeClient,
+        access: Access,
+        commit: u64,
+        metrics: Arc<Metrics>,
+    ) -> Self {
+        let (closed, subscribers) = (watch::Sender::new(None), Mutex::default());
+        let feed = Arc::new(Feed { node, access, closed, subscribers, metrics });
+        Self { task: tokio::spawn(feed.clone().run(commit)).abort_handle(), feed }
+    }
+}
+
+impl Drop for FeedHandle {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Feed {
+    /// Whether a new reader with `access` can use this feed.
+    pub(super) fn serves(&self, access: &Access) -> bool {
+        self.closed.borrow().is_none() && self.access == *access
+    }
+
+    /// Adds a subscriber until it is dropped. Ends an older one of the same client (MQTT-3.1.4-3).
+    pub(super) fn add(&self, subscriber: &Arc<Subscriber>) {
+        let mut subscribers = lock(&self.subscribers);
+        subscribers.retain(|other| other.strong_count() > 0);
+        for other in subscribers.iter().filter_map(Weak::upgrade) {
+            if other.client == subscriber.client {
+                other.closed.send_replace(Some(DisconnectReason::TakenOver));
+            }
+        }
+        subscribers.push(Arc::downgrade(subscriber));
+    }
+
+    async fn run(self: Arc<Self>, commit: u64) {
+        let reason = tokio::select! {
+            () = self.wait_for_revocation() => DisconnectReason::NotAuthorized,
+            Err(reason) = self.follow(commit) => reason,
+        };
+        self.closed.send_replace(Some(reason));
+    }
+
+    /// Returns once the credential has expired, was removed, or opens other streams.
+    async fn wait_for_revocation(&self) {
+        while self.access.until.is_none_or(|until| machine_time().as_millis() < until) {
+            sleep(ACCESS_PERIOD).await;
+            match timeout(ACCESS_PERIOD, self.node.access()).await {
+                Ok(Ok(access)) if access != self.access => return,
+                Ok(Err(error)) if is_unauthorized(&error) => return,
+                // An unreachable node sends no readings either.
+                _ => {}
+            }
+        }
+    }
+
+    async fn follow(&self, commit: u64) -> Result<Infallible, DisconnectReason> {
+        let kinds = EventKinds { attached: true, committed: true, certified: false };
+        let filter = EventFilter { kinds, ..EventFilter::default() };
+        let mut events = pin!(self.node.events_after_commit(filter, commit));
+        let (mut pending, mut issuers) = (PendingReadings::default(), IssuerCache::default());
+        while let Some(event) = events.next().await {
+            match event? {
+                NodeEvent::Reading(reading) => {
+                    self.metrics.readings_skipped("backlog", pending.insert(*reading));
+                }
+                NodeEvent::Committed(event) if event.outcome.is_settled() => {
+                    let reading = pending.remove(&event.body);
+                    if let Some(reading) = reading.filter(|_| event.outcome.code == "applied") {
+                        self.route(&reading, event.time, &mut issuers).await?;
+                    }
+                }
+                NodeEvent::Cut { reason, .. } => {
+                    tracing::debug!(reason, "readers wait for the node")
+                }
+                NodeEvent::Committed(_) | NodeEvent::Certified(_) => {}
+            }
+        }
+        Err(DisconnectReason::Unavailable)
+    }
+
+    async fn route(
+        &self,
+        reading: &Reading,
+        committed_ms: u64,
+        issuers: &mut IssuerCache,
+    ) -> Result<(), ClientError> {
+        let topic = message::topic(&reading.content.stream);
+        let mut subscribers: Vec<_> =
+            lock(&self.subscribers).iter().filter_map(Weak::upgrade).collect();
+        subscribers.retain(|subscriber| subscriber.options(&topic).is_some());
+        if subscribers.is_empty() {
+            return Ok(());
+        }
+        if !issuers.is_default(&self.node, reading).await? {
+            self.metrics.readings_skipped("issuer", 1);
+            return Ok(());
+        }
+        for message in ReadingMessage::decode(reading, committed_ms).map(Arc::new) {
+            subscribers.iter().for_each(|subscriber| subscriber.enqueue(&message));
+        }
+        Ok(())
+    }
+}
+
+impl From<ClientError> for DisconnectReason {
+    fn from(error: ClientError) -> Self {
+        if is_unauthorized(&error) {
+            return Self::NotAuthorized;
+        }
+        tracing::warn!(%error, "cannot read from the node; readers are disconnected");
+        Self::Unavailable
+    }
+}
+
+fn is_unauthorized(error: &ClientError) -> bool {
+    error.problem().is_some_and(|problem| matches!(problem.status, 401 | 403))
+}

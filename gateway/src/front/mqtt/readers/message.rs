@@ -1,0 +1,122 @@
+//! Reading messages: topics and payloads of readings, and the streams that a topic filter selects.
+//!
+//! Invariant: each stream name has its own valid topic. Clients disconnect at an invalid topic, so
+//! one stream name could otherwise disconnect all readers.
+
+use bytes::Bytes;
+use data_encoding::{HEXLOWER, HEXUPPER};
+use weft_client::host::{
+    Reading, StreamPattern,
+    content::{Decoded, decode_final},
+    time_text::{self, TimeZone},
+};
+use weft_core::{
+    time::Time,
+    tx::{ContentType, Data, StreamName},
+};
+
+use crate::front::mqtt::topics;
+
+/// First level of the topics of readings, with its separator.
+const PREFIX: &str = "weft/";
+
+/// Decoded reading, ready for PUBLISH.
+#[derive(Debug)]
+pub(in crate::front::mqtt) struct ReadingMessage {
+    pub(in crate::front::mqtt) topic: String,
+    pub(in crate::front::mqtt) payload: Bytes,
+    /// User properties of MQTT 5.
+    pub(in crate::front::mqtt) properties: [(&'static str, String); 2],
+}
+
+impl ReadingMessage {
+    pub(super) fn new(stream: &str, issuer: &str, decoded: Decoded) -> Self {
+        let Decoded { time, text, data, .. } = decoded;
+        let binary = || HEXLOWER.decode(data?.as_bytes()).ok();
+        let payload = text.map(String::into_bytes).or_else(binary).unwrap_or_default();
+        let time = time_text::format(Time::from_millis(time), &TimeZone::UTC);
+        let properties = [("issuer", issuer.to_owned()), ("time", time)];
+        Self { topic: topic(stream), payload: payload.into(), properties }
+    }
+
+    /// Returns one message per member of a batch and per time of a SenML pack.
+    pub(super) fn decode(reading: &Reading, committed_ms: u64) -> impl Iterator<Item = Self> {
+        let content = &reading.content;
+        let rows =
+            StreamName::parse(&content.stream).ok().zip(content.bytes()).map(|(stream, bytes)| {
+                let data = Data {
+                    stream,
+                    content_type: ContentType(content.content_type),
+                    bytes: bytes.into(),
+                };
+                decode_final(
+                    &data,
+                    Time::from_millis(reading.time),
+                    Time::from_millis(committed_ms),
+                )
+            });
+        rows.into_iter().flatten().map(|row| Self::new(&content.stream, &reading.issuer, row))
+    }
+}
+
+/// Returns the topic of a stream. Wildcards, `%`, and the code points of MQTT 5.0 section 1.5.4 are
+/// percent-encoded.
+pub(super) fn topic(stream: &str) -> String {
+    let mut topic = PREFIX.to_owned();
+    for character in stream.chars() {
+        let is_reserved = matches!(character, '+' | '#' | '%' | '\u{fdd0}'..='\u{fdef}');
+        if is_reserved || character.is_control() || u32::from(character) & 0xfffe == 0xfffe {
+            for byte in character.encode_utf8(&mut [0; 4]).bytes() {
+                topic.push('%');
+                HEXUPPER.encode_append(&[byte], &mut topic);
+            }
+        } else {
+            topic.push(character);
+        }
+    }
+    topic
+}
+
+/// Returns a pattern that matches at least the streams of a filter; `None` if the filter is invalid
+/// or selects no readings.
+pub(super) fn pattern(filter: &str) -> Option<StreamPattern> {
+    let levels = filter.strip_prefix(PREFIX).or_else(|| filter.strip_prefix("+/"));
+    let levels = levels.or((filter == "#").then_some(filter)).filter(|it| topics::is_filter(it))?;
+    match levels.split_once(['+', '#', '%']) {
+        // `hall/#` also matches `hall`. A prefix of the maximum length leaves no room for `*`.
+        Some((prefix, _)) => {
+            let prefix = prefix.trim_end_matches('/');
+            format!("{prefix}*").parse().or_else(|_| prefix.parse()).ok()
+        }
+        None => levels.parse().ok(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_stream_has_a_valid_topic_that_selects_the_stream() {
+        for (stream, expected) in [
+            ("hall/Küche *", "weft/hall/Küche *"),
+            ("a+b/#1", "weft/a%2Bb/%231"),
+            ("a%2Bb", "weft/a%252Bb"),
+            ("\u{ffff}\u{fdd0}", "weft/%EF%BF%BF%EF%B7%90"),
+        ] {
+            assert_eq!(topic(stream), expected);
+            assert!(pattern(expected).unwrap().matches(stream), "{stream}");
+        }
+    }
+
+    #[test]
+    fn only_valid_filters_of_readings_have_a_pattern() {
+        for (filter, expected) in [("#", "*"), ("+/a", "a"), ("weft/a/#", "a*"), ("weft/+/t", "*")]
+        {
+            assert_eq!(pattern(filter).unwrap().to_string(), expected);
+        }
+        for filter in ["", "weft", "weft/", "weft/#/a", "weft/a+", "dn/a/#", "$share/g/weft/#"] {
+            assert_eq!(pattern(filter), None, "{filter}");
+        }
+    }
+}

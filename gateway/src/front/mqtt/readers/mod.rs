@@ -1,0 +1,123 @@
+//! Readers: MQTT clients that subscribe to the final readings of the ledger at `weft/STREAM`.
+//!
+//! ```text
+//! node -> feed (one per token) -> subscriber (filters, bounded queue) -> session -> client
+//! ```
+//!
+//! Invariant: each request to the node has the token of the reader, so the node decides what a
+//! reader receives. The gateway has no read access of its own.
+//!
+//! Left out on purpose: QoS 1 and stored sessions. The node answers queries for missed readings.
+
+mod feed;
+mod issuers;
+mod message;
+mod pending;
+pub(super) mod session;
+mod subscriber;
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+use weft_client::host::{self, ClientError, NodeClient};
+
+use self::feed::FeedHandle;
+pub(super) use self::message::ReadingMessage;
+use super::packets::Connect;
+use crate::{config::AnonymousReaders, lock::lock, metrics::Metrics, upload::Refusal};
+
+/// Maximum connected readers, with those that log in. Further ones are refused.
+const READERS_MAX: usize = 256;
+
+/// Maximum tokens in use; further ones are refused. Each occupies an event stream of the node.
+const FEEDS_MAX: usize = 64;
+
+/// Maximum length of a reader token, in bytes. A longer password is not sent to the node.
+const TOKEN_BYTES_MAX: usize = 256;
+
+/// Refusal of a reader that may succeed later.
+const UNAVAILABLE: Refusal = Refusal::Full { retry_after: Duration::from_secs(1) };
+
+/// Login of a reader. Not `Debug`, so that no log contains a token.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) enum Credential {
+    Anonymous,
+    Token(String),
+}
+
+/// Admits readers and shares the feeds between them.
+pub(crate) struct Readers {
+    node: NodeClient,
+    anonymous: AnonymousReaders,
+    metrics: Arc<Metrics>,
+    slots: Semaphore,
+    feeds: Mutex<HashMap<Credential, Weak<FeedHandle>>>,
+}
+
+impl Readers {
+    pub(crate) fn new(
+        node: NodeClient,
+        anonymous: AnonymousReaders,
+        metrics: Arc<Metrics>,
+    ) -> Self {
+        Self {
+            node,
+            anonymous,
+            metrics,
+            slots: Semaphore::new(READERS_MAX),
+            feeds: Mutex::default(),
+        }
+    }
+
+    /// Returns the credential of a reader; `None` if the client must log in as a device. A reader
+    /// token contains a dot and a device token does not, so no device token reaches the node.
+    pub(super) fn credential(&self, connect: &Connect, is_local: bool) -> Option<Credential> {
+        if connect.user.is_empty() && connect.password.is_empty() {
+            return self.anonymous.admits(is_local).then_some(Credential::Anonymous);
+        }
+        let token = str::from_utf8(&connect.password).ok()?;
+        let is_token = token.contains('.') && token.len() <= TOKEN_BYTES_MAX;
+        is_token.then(|| Credential::Token(token.to_owned()))
+    }
+
+    /// Asks the node about a credential. Returns the feed and the slot of the reader.
+    async fn log_in(
+        &self,
+        credential: Credential,
+    ) -> Result<(Arc<FeedHandle>, SemaphorePermit<'_>), Refusal> {
+        let slot = self.slots.try_acquire().map_err(|_| UNAVAILABLE)?;
+        let (node, expected) = match &credential {
+            Credential::Anonymous => (self.node.clone(), host::Readers::Open),
+            // An open node verifies no token, and a wrong password must not succeed.
+            Credential::Token(token) => {
+                (self.node.clone().with_token(token), host::Readers::Tokens)
+            }
+        };
+        let access = node.access().await.map_err(|error| refusal(&error))?;
+        if access.readers != expected {
+            return Err(Refusal::Login);
+        }
+        let commit = node.status().await.map_err(|error| refusal(&error))?.finality.committed;
+        let mut feeds = lock(&self.feeds);
+        feeds.retain(|_, feed| feed.strong_count() > 0);
+        let running = feeds.get(&credential).and_then(Weak::upgrade);
+        if let Some(handle) = running.filter(|handle| handle.feed.serves(&access)) {
+            return Ok((handle, slot));
+        }
+        if feeds.len() >= FEEDS_MAX {
+            return Err(UNAVAILABLE);
+        }
+        let handle = Arc::new(FeedHandle::start(node, access, commit, self.metrics.clone()));
+        feeds.insert(credential, Arc::downgrade(&handle));
+        Ok((handle, slot))
+    }
+}
+
+fn refusal(error: &ClientError) -> Refusal {
+    tracing::debug!(%error, "reader refused");
+    if error.is_transient() { UNAVAILABLE } else { Refusal::Login }
+}

@@ -1,0 +1,207 @@
+//! Reader session: serves the connection of a reader from CONNECT to its end.
+//!
+//! Invariant: a filter is active before its last values are requested, so no reading is lost
+//! between the two. A reading of that moment may arrive twice.
+
+use std::{num::NonZeroU16, sync::Arc, time::Duration};
+
+use rmqtt_codec::{types::QoS, v5::RetainHandling};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    sync::{mpsc, watch},
+    time::{Instant, timeout},
+};
+use weft_client::host::StreamPattern;
+
+use super::{
+    Credential, ReadingMessage,
+    feed::Feed,
+    message,
+    subscriber::{QueuedMessage, Subscriber},
+};
+use crate::front::{
+    listen::wait_until_set,
+    mqtt::{
+        Mqtt,
+        link::{CloseReason, Link, keep_alive_expired},
+        packets::{
+            Connect, DisconnectReason, Inbound, Outbound, Publish, PublishOptions, Subscription,
+        },
+        topics,
+    },
+};
+
+/// Timeout for DISCONNECT. Short, because the reader may have stopped reading.
+const DISCONNECT_TIME: Duration = Duration::from_millis(500);
+
+/// Cause of the end of a session.
+enum SessionError {
+    /// The connection is unusable.
+    Link(CloseReason),
+    /// The gateway ends the session, and tells the reader.
+    Disconnect(DisconnectReason),
+}
+
+struct ReaderSession<'a, Io> {
+    link: Link<Io>,
+    feed: &'a Feed,
+    subscriber: &'a Subscriber,
+}
+
+/// Serves a reader until its connection ends. A will is ignored.
+pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
+    mqtt: &Mqtt,
+    mut link: Link<Io>,
+    connect: Connect,
+    credential: Credential,
+    mut stop: watch::Receiver<bool>,
+) -> Result<(), CloseReason> {
+    let (handle, _slot) = match mqtt.readers.log_in(credential).await {
+        Ok(admitted) => admitted,
+        Err(refusal) => {
+            mqtt.ingest.refused(&refusal);
+            link.send(Outbound::ConnectRefused(refusal)).await?;
+            return Err("reader refused");
+        }
+    };
+    let assigned = connect.client.is_empty().then(|| mqtt.connections.new_client_id());
+    let client = assigned.clone().unwrap_or(connect.client);
+    let (subscriber, queue) = Subscriber::new(client, mqtt.readers.metrics.clone());
+    handle.feed.add(&subscriber);
+    link.send(Outbound::ReaderAccepted { assigned }).await?;
+    let mut session = ReaderSession { link, feed: &handle.feed, subscriber: &subscriber };
+    // These signals also interrupt a blocked write.
+    let reason = tokio::select! {
+        biased;
+        reason = wait_for_reason(&handle.feed.closed) => reason,
+        reason = wait_for_reason(&subscriber.closed) => reason,
+        () = wait_until_set(&mut stop) => DisconnectReason::ShuttingDown,
+        served = session.serve(queue, connect.keep_alive) => match served {
+            Ok(()) => return Ok(()),
+            Err(SessionError::Link(reason)) => return Err(reason),
+            Err(SessionError::Disconnect(reason)) => reason,
+        },
+    };
+    timeout(DISCONNECT_TIME, session.link.close(reason)).await.unwrap_or(Err("write timeout"))
+}
+
+async fn wait_for_reason(closed: &watch::Sender<Option<DisconnectReason>>) -> DisconnectReason {
+    let reason = closed.subscribe().wait_for(Option::is_some).await.ok().and_then(|set| *set);
+    reason.expect("the borrowed sender keeps the channel open")
+}
+
+impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
+    /// Serves packets and readings. Returns `Ok` if the reader sent DISCONNECT.
+    async fn serve(
+        &mut self,
+        mut queue: mpsc::Receiver<QueuedMessage>,
+        keep_alive: u16,
+    ) -> Result<(), SessionError> {
+        let mut last_received = Instant::now();
+        loop {
+            tokio::select! {
+                biased;
+                received = self.link.next() => {
+                    match received.map_err(SessionError::Link)? {
+                        Inbound::Disconnect(_) => return Ok(()),
+                        packet => self.handle_packet(packet).await?,
+                    }
+                    last_received = Instant::now();
+                }
+                () = keep_alive_expired(keep_alive, last_received) => {
+                    return Err(SessionError::Disconnect(DisconnectReason::KeepAliveTimeout));
+                }
+                Some((message, _share)) = queue.recv() => {
+                    if let Some(options) = self.subscriber.options(&message.topic) {
+                        self.send(Outbound::Reading(message, options)).await?;
+                    }
+                }
+            }
+        }
+    }
+
+    async fn handle_packet(&mut self, packet: Inbound) -> Result<(), SessionError> {
+        let disconnect = |reason| Err(SessionError::Disconnect(reason));
+        match packet {
+            Inbound::Subscribe { id, subscriptions } => self.subscribe(id, subscriptions).await,
+            Inbound::Unsubscribe { id, filters } => {
+                filters.iter().for_each(|filter| self.subscriber.unsubscribe(filter));
+                self.send(Outbound::Unsubscribed(id, filters.len())).await
+            }
+            // A device without its login must not take an acknowledgement for a stored reading.
+            Inbound::Publish(Publish { topic, .. }) if topic.starts_with("up/") => {
+                tracing::debug!(topic, "a reader cannot publish; log in as a device");
+                disconnect(DisconnectReason::NotAuthorized)
+            }
+            // Home Assistant and bridges publish their status, and must stay connected.
+            Inbound::Publish(Publish { id: None, .. }) => Ok(()),
+            Inbound::Publish(Publish { id: Some(id), qos, .. }) => {
+                self.send(Outbound::ReadOnly { id, is_exact: qos == QoS::ExactlyOnce }).await
+            }
+            Inbound::Release(id) => self.send(Outbound::Completed(id)).await,
+            Inbound::Ping => self.send(Outbound::Pong).await,
+            Inbound::Alias => disconnect(DisconnectReason::TopicAlias),
+            Inbound::Malformed => disconnect(DisconnectReason::Malformed),
+            Inbound::Disconnect(_) | Inbound::Other => disconnect(DisconnectReason::ProtocolError),
+        }
+    }
+
+    async fn subscribe(
+        &mut self,
+        id: NonZeroU16,
+        subscriptions: Vec<Subscription>,
+    ) -> Result<(), SessionError> {
+        let grant = |subscription: &Subscription| {
+            let pattern = message::pattern(&subscription.filter).filter(|it| self.may_read(it))?;
+            Some((pattern, self.subscriber.subscribe(subscription)?))
+        };
+        let grants: Vec<_> = subscriptions.iter().map(grant).collect();
+        self.send(Outbound::Subscribed(id, grants.iter().map(Option::is_some).collect())).await?;
+        for (subscription, grant) in subscriptions.iter().zip(grants) {
+            if let (RetainHandling::AtSubscribe, Some((pattern, _)))
+            | (RetainHandling::AtSubscribeNew, Some((pattern, true))) =
+                (subscription.options.retain_handling, grant)
+            {
+                self.send_retained(subscription, &pattern).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the token may open a stream of `pattern`. This only reports a useless filter early;
+    /// the node enforces the token.
+    fn may_read(&self, pattern: &StreamPattern) -> bool {
+        let wanted = pattern.prefix();
+        let mut opened = self.feed.access.read.iter().map(StreamPattern::prefix);
+        opened.any(|opened| opened.starts_with(wanted) || wanted.starts_with(opened))
+    }
+
+    /// Sends the last reading of each stream of a subscription.
+    async fn send_retained(
+        &mut self,
+        subscription: &Subscription,
+        pattern: &StreamPattern,
+    ) -> Result<(), SessionError> {
+        let mut after = None;
+        loop {
+            let page = self.feed.node.streams(Some(pattern), after.as_deref()).await;
+            let page = page.map_err(|error| SessionError::Disconnect(error.into()))?;
+            for last in page.streams.into_iter().filter_map(|stream| stream.last) {
+                let message = ReadingMessage::new(&last.stream, &last.issuer, last.decoded);
+                if topics::matches(&subscription.filter, &message.topic) {
+                    let subscription_ids = Vec::from_iter(subscription.id);
+                    let options = PublishOptions { retain: true, subscription_ids };
+                    self.send(Outbound::Reading(Arc::new(message), options)).await?;
+                }
+            }
+            if !page.more {
+                return Ok(());
+            }
+            after = Some(page.next);
+        }
+    }
+
+    async fn send(&mut self, packet: Outbound) -> Result<(), SessionError> {
+        self.link.send(packet).await.map_err(SessionError::Link)
+    }
+}
