@@ -5,10 +5,12 @@
 //!
 //! Invariant: a resolved outcome is final for all attachments of the body. An outcome may be missed
 //! if the stream was interrupted for long, or if the event came before the subscription.
-//! Subscribers poll the node after a timeout.
+//! Subscribers poll the node after a timeout, or at once if the node requires a reader token for
+//! its events.
 
 use std::{
     collections::HashMap,
+    mem,
     pin::pin,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -16,19 +18,21 @@ use std::{
 
 use futures_util::StreamExt as _;
 use tokio::{
-    sync::oneshot,
+    sync::{oneshot, watch},
     time::{sleep, timeout},
 };
 use weft_client::host::{Filter, Followed, Kinds, NodeClient};
 use weft_core::digest::BodyId;
 
 use super::PAUSE_MAX;
-use crate::lock::lock;
+use crate::{front::listen::wait_until_set, lock::lock};
 
 /// Subscribers by body, as many as there are bodies in flight.
 #[derive(Debug, Default)]
 pub(super) struct OutcomeTracker {
     expected: Mutex<HashMap<BodyId, oneshot::Sender<String>>>,
+    /// Set while the node refuses the event stream.
+    is_refused: watch::Sender<bool>,
 }
 
 /// Subscription to an outcome, until dropped.
@@ -40,9 +44,13 @@ pub(super) struct PendingOutcome {
 }
 
 impl PendingOutcome {
-    /// Returns the code of the outcome; `None` after the timeout.
+    /// Returns the code of the outcome; `None` after the timeout, or if no event can arrive.
     pub(super) async fn wait(mut self, patience: Duration) -> Option<String> {
-        timeout(patience, &mut self.receiver).await.ok()?.ok()
+        let mut is_refused = self.outcomes.is_refused.subscribe();
+        tokio::select! {
+            outcome = timeout(patience, &mut self.receiver) => outcome.ok()?.ok(),
+            () = wait_until_set(&mut is_refused) => None,
+        }
     }
 }
 
@@ -66,6 +74,9 @@ impl OutcomeTracker {
         loop {
             let mut events = pin!(node.events(Filter { kinds, ..Filter::default() }));
             while let Some(followed) = events.next().await {
+                let is_refused = followed.as_ref().is_err_and(|error| !error.is_transient());
+                self.is_refused
+                    .send_if_modified(|flag| mem::replace(flag, is_refused) != is_refused);
                 match followed {
                     Ok(Followed::Committed(committed)) if committed.outcome.is_settled() => {
                         self.resolve(&committed.body, committed.outcome.code);
@@ -94,7 +105,18 @@ impl OutcomeTracker {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
+
+    #[tokio::test]
+    async fn no_subscriber_waits_for_a_refused_event_stream() {
+        let outcomes = Arc::new(OutcomeTracker::default());
+        let mut waiting = pin!(outcomes.subscribe(BodyId([1; 32])).wait(Duration::MAX));
+        assert_eq!(waiting.as_mut().now_or_never(), None);
+        outcomes.is_refused.send_replace(true);
+        assert_eq!(waiting.now_or_never(), Some(None));
+    }
 
     #[tokio::test]
     async fn subscribers_receive_only_their_outcome_and_leave_no_state() {
