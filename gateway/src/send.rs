@@ -116,13 +116,14 @@ impl Sender {
         // Before the first reading is dated.
         self.compare_clocks().await;
         let work_bits = self.node.tips().await.map_err(text)?.work_bits;
-        poster.count_from(self.store.next_sequence()).await;
+        // The node decides, because the sequence of the queue may be that of a lost key.
         if poster.next_sequence().await.registers() {
             // The poster attaches all further bodies above this one until it is ordered.
             let hello = format!(r#"{{"version":"{}"}}"#, env!("CARGO_PKG_VERSION"));
             let hello = NewReading::now(OWN_STREAM, ContentType::JSON, hello.into_bytes());
             poster.post(hello).await.map_err(|error| error.to_string())?;
         }
+        poster.count_from(self.store.next_sequence()).await;
         let mut writes = self.store.write_batch();
         writes.set_genesis(genesis.as_bytes());
         writes.commit(None).map_err(|error| error.to_string())?;

@@ -11,6 +11,7 @@ mod crash;
 mod health;
 mod http;
 mod mqtt;
+mod nodes;
 mod offline;
 mod outage;
 mod readers;
