@@ -6,6 +6,7 @@
 use std::{net::SocketAddr, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
+use weft_client::host::DEFAULT_NODES;
 
 /// All settings of a gateway.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -36,7 +37,9 @@ pub struct GatewayConfig {
     pub key_file: PathBuf,
     /// Device registry, managed by `weft device`. Default `devices.toml`.
     pub devices_file: PathBuf,
-    /// URL of the node's API, http or https. Default `http://127.0.0.1:4811`.
+    /// URL of the node's API, http or https. Several URLs, separated by commas, are tried in order;
+    /// only nodes of the queue's network are used. Default
+    /// `http://127.0.0.1:14265,http://127.0.0.1:4811`.
     pub node: String,
     /// PEM file with certificate authorities to trust in addition to those of the system, for an
     /// https node. Empty: none. Default empty.
@@ -52,7 +55,7 @@ impl Default for GatewayConfig {
             data_dir: "weft-gateway".into(),
             key_file: "weft-gateway.key".into(),
             devices_file: "devices.toml".into(),
-            node: "http://127.0.0.1:4811".to_owned(),
+            node: DEFAULT_NODES.to_owned(),
             ca_file: PathBuf::new(),
             attach_at_node: false,
         }

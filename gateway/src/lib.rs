@@ -27,6 +27,7 @@ mod front;
 mod ingest;
 mod lock;
 mod metrics;
+mod network;
 mod queue;
 mod receipt;
 mod recovery;

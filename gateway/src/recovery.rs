@@ -151,6 +151,7 @@ impl QueueSupervisor {
             key: self.key.clone(),
             attach: self.attach,
             clock: self.clock.clone(),
+            stuck: self.stuck.clone(),
             wrong_clocks: Mutex::default(),
         })
     }

@@ -16,7 +16,7 @@ use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
 };
-use weft_client::host::{Attach, Authorities, NodeClient};
+use weft_client::host::{Attach, Authorities, ClientError, NodeClient};
 use weft_core::keys::Sign;
 
 use crate::{
@@ -72,9 +72,9 @@ pub enum StartError {
     /// The device registry cannot be read.
     #[error(transparent)]
     Registry(#[from] RegistryError),
-    /// The URL of the node is invalid.
+    /// The URL of the node is invalid, or its network is not that of the queue.
     #[error(transparent)]
-    Node(#[from] weft_client::host::ClientError),
+    Node(#[from] ClientError),
     /// The certificate or its key cannot be used.
     #[error("{0}")]
     Tls(String),
@@ -129,6 +129,7 @@ impl Gateway {
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
         let shared = Shared::open(&config, &node, clock)?;
+        bind_network(&config, &shared.current, &node).await?;
         let (stop, stopping) = watch::channel(false);
         let (stuck, is_stuck) = watch::channel(None);
         let attach = match config.gateway.attach_at_node {
@@ -171,8 +172,8 @@ impl Gateway {
         self.addresses
     }
 
-    /// Returns the cause once the gateway cannot store readings and needs a restart. A full disk is
-    /// not such a cause: the gateway continues when there is space.
+    /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full
+    /// disk is not such a cause: the gateway continues when there is space.
     pub async fn failed(&self) -> String {
         let mut stuck = self.stuck.clone();
         if let Ok(cause) = stuck.wait_for(Option::is_some).await {
@@ -193,6 +194,21 @@ impl Gateway {
         if tokio::time::timeout(SHUTDOWN_TIMEOUT, engine).await.is_err() {
             tracing::error!("timeout: the queue did not close; acknowledged messages are stored");
         }
+    }
+}
+
+/// Restricts `node` and its clones to the network of the queue, and refuses another network.
+async fn bind_network(
+    config: &Config,
+    current: &CurrentStore,
+    node: &NodeClient,
+) -> Result<(), StartError> {
+    let network = current.store().and_then(|store| store.network());
+    let Some(network) = network.map_err(|error| not_opened(config, &error))? else { return Ok(()) };
+    node.select_network(network.genesis);
+    match network.mismatch(node).await {
+        Some(reason) => Err(ClientError::Url { url: config.gateway.node.clone(), reason }.into()),
+        None => Ok(()),
     }
 }
 

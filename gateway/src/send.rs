@@ -21,7 +21,11 @@ use std::{
     time::Duration,
 };
 
-use tokio::{sync::Notify, task::JoinSet, time::sleep};
+use tokio::{
+    sync::{Notify, watch},
+    task::JoinSet,
+    time::sleep,
+};
 use weft_client::host::{Attach, ClientError, NewReading, NodeClient, Poster, Retry};
 use weft_core::{keys::Sign, tx::ContentType};
 
@@ -30,6 +34,7 @@ use crate::{
     device::DeviceName,
     ingest::Ingest,
     metrics::Metrics,
+    network::NetworkBinding,
     queue::{Backlog, Store},
     receipt::Downlink,
 };
@@ -56,6 +61,8 @@ pub(crate) struct Sender {
     pub(crate) key: Arc<dyn Sign>,
     pub(crate) attach: Attach,
     pub(crate) clock: Clock,
+    /// Set to the cause when the gateway must stop.
+    pub(crate) stuck: watch::Sender<Option<String>>,
     /// Devices that were already reported for a wrong clock.
     pub(crate) wrong_clocks: Mutex<BTreeSet<DeviceName>>,
 }
@@ -91,6 +98,11 @@ impl Sender {
                 }
                 Err(cause) => tracing::warn!(cause, "cannot use the node yet; messages are queued"),
             }
+            if let Ok(Some(network)) = self.store.network()
+                && let Some(cause) = network.mismatch(&self.node).await
+            {
+                self.stuck.send_replace(Some(cause));
+            }
             sleep(pause).await;
             pause = (pause * 2).min(PAUSE_MAX);
         }
@@ -103,15 +115,9 @@ impl Sender {
         // Long retries happen in `submit`.
         let poster = poster.with_retry(Retry { tries: 3, patience: Duration::from_secs(10) });
         let genesis = poster.genesis();
-        match self.store.genesis().map_err(|error| error.to_string())? {
-            Some(known) if known != genesis.as_bytes() => {
-                return Err(format!(
-                    "network mismatch: node {} (genesis {genesis}) is not on the queue's network; \
-                     use a node of that network, or another data_dir",
-                    self.node.url(),
-                ));
-            }
-            _ => {}
+        let known = self.store.network().map_err(|error| error.to_string())?;
+        if known.is_some_and(|known| known.genesis != genesis) {
+            return Err(format!("the node at {} is of another network", self.node.url()));
         }
         // Before the first reading is dated.
         self.compare_clocks().await;
@@ -125,7 +131,7 @@ impl Sender {
         }
         poster.count_from(self.store.next_sequence()).await;
         let mut writes = self.store.write_batch();
-        writes.set_genesis(genesis.as_bytes());
+        writes.set_network(NetworkBinding::new(genesis, self.node.url()));
         writes.commit(None).map_err(|error| error.to_string())?;
         Ok((poster, work_bits))
     }

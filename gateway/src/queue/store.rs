@@ -21,7 +21,12 @@ use std::{
 };
 
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
-use weft_core::{codec::Decode as _, digest::BodyId, time::Time, units::Sequence};
+use weft_core::{
+    codec::Decode as _,
+    digest::{BodyId, GenesisId},
+    time::Time,
+    units::Sequence,
+};
 
 use super::{
     Entry, FreeSpace, Outgoing, WriteBatch,
@@ -33,6 +38,7 @@ use super::{
 use crate::{
     device::DeviceName,
     lock::lock,
+    network::NetworkBinding,
     receipt::{Receipt, Stage},
     upload::MessageId,
 };
@@ -47,6 +53,7 @@ pub(super) const OLD_RECEIPTS: &[u8] = b"mold_receipts";
 pub(super) const NEXT_DELIVERY: &[u8] = b"mnext_name";
 pub(super) const NEXT_SEQUENCE: &[u8] = b"mnext_sequence";
 pub(super) const GENESIS: &[u8] = b"mgenesis";
+pub(super) const NODE: &[u8] = b"mnode";
 
 /// Store of the queue.
 pub(crate) struct Store {
@@ -161,9 +168,14 @@ impl Store {
         counter(&self.records, NEXT_DELIVERY)
     }
 
-    /// Returns the genesis id of the queue's network, once it is set.
-    pub(crate) fn genesis(&self) -> Result<Option<Vec<u8>>, StoreError> {
-        Ok(self.records.get(GENESIS)?.map(|value| value.to_vec()))
+    /// Returns the network of the queue, once it is set.
+    pub(crate) fn network(&self) -> Result<Option<NetworkBinding>, StoreError> {
+        let read = |key: &[u8]| {
+            let digest = self.records.get(key)?.map(|value| <[u8; 32]>::try_from(&*value));
+            digest.transpose().map_err(|error| StoreError::Record(error.to_string()))
+        };
+        let node = read(NODE)?;
+        Ok(read(GENESIS)?.map(|genesis| NetworkBinding { genesis: GenesisId(genesis), node }))
     }
 
     /// Returns the given `messages` of a device that are not final. Their numbers must be

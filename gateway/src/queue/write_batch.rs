@@ -8,9 +8,9 @@ use super::{
     deliveries::{DeliveryRecord, KnownDelivery},
     entry::InFlightRecord,
     receipts::{self, RECEIPTS_MAX},
-    store::{GENESIS, NEXT_DELIVERY, NEXT_ID, NEXT_SEQUENCE, Usage, key, waiting},
+    store::{GENESIS, NEXT_DELIVERY, NEXT_ID, NEXT_SEQUENCE, NODE, Usage, key, waiting},
 };
-use crate::{device::DeviceName, receipt::Receipt};
+use crate::{device::DeviceName, network::NetworkBinding, receipt::Receipt};
 
 /// Changes that become durable together.
 pub(crate) struct WriteBatch<'a> {
@@ -69,8 +69,11 @@ impl<'a> WriteBatch<'a> {
     }
 
     /// Binds the queue to a network.
-    pub(crate) fn set_genesis(&mut self, genesis: &[u8]) {
-        self.insert(GENESIS, genesis);
+    pub(crate) fn set_network(&mut self, network: NetworkBinding) {
+        self.insert(GENESIS, network.genesis.0);
+        if let Some(node) = network.node {
+            self.insert(NODE, node);
+        }
     }
 
     /// Moves waiting messages into a body in flight.

@@ -1,8 +1,15 @@
 //! Queues that meet other nodes, another network or another key.
 
-use weft_gateway::Clock;
+use std::sync::Arc;
 
-use crate::support::{TestNetwork, open, post, post_final, readings, texts, unreachable_node};
+use tokio::time::timeout;
+use weft_core::keys::{HostKey, Scheme};
+use weft_gateway::{Clock, Gateway};
+use weft_node::Clock as NodeClock;
+
+use crate::support::{
+    DEADLINE, TestNetwork, open, post, post_final, readings, texts, unreachable_node,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_key_delivers_the_queue_of_a_lost_key() {
@@ -23,4 +30,32 @@ async fn a_new_key_delivers_the_queue_of_a_lost_key() {
     assert_ne!(found[0].issuer, found[1].issuer);
     gateway.shutdown().await;
     node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_queue_uses_only_nodes_of_its_network() {
+    let (network, mut other) = (TestNetwork::new(), TestNetwork::new());
+    other.genesis.params.work_bits += 1;
+    let token = network.device("a");
+    let ((node, own), (other_node, foreign)) = tokio::join!(network.node(), other.node());
+    let (own, foreign, down) = (own.url(), foreign.url(), unreachable_node());
+    for nodes in [format!("{down},{own}"), format!("{foreign},{own}")] {
+        let gateway = network.gateway(&nodes).await;
+        post_final(&gateway, "a/t", &token, b"1").await;
+        gateway.shutdown().await;
+    }
+    let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
+    let error = Gateway::open(network.config(foreign), key).await.err().unwrap().to_string();
+    assert!(error.contains("network mismatch") && error.contains(foreign), "{error}");
+
+    // The gateway waits for its own node, until another network appears at that address.
+    let address = node.api_addr();
+    node.shutdown().await;
+    let gateway = network.gateway(&format!("{foreign},{own},{down}")).await;
+    other_node.shutdown().await;
+    let (other_node, _) = other.node_with(NodeClock::start(), |it| it.api.listen = address).await;
+    let cause = timeout(DEADLINE, gateway.failed()).await.unwrap();
+    assert!(cause.contains("network mismatch") && cause.contains(own), "{cause}");
+    gateway.shutdown().await;
+    other_node.shutdown().await;
 }

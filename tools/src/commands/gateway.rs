@@ -50,7 +50,8 @@ pub(crate) struct Args {
     /// Configuration file (TOML) with the same settings as --set [default: none]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// API address of the node to post through
+    /// API address of the node to post through; several, separated by commas, fail over [default:
+    /// 127.0.0.1:14265, then 127.0.0.1:4811]
     #[arg(long, value_name = "URL", env = "WEFT_NODE")]
     node: Option<String>,
     /// Registry file with the devices, created by `weft device`
