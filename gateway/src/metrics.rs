@@ -201,3 +201,28 @@ impl Metrics {
         out
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dashboard_and_alerts_use_existing_metrics() {
+        let metrics = Metrics::new();
+        metrics.refused(&Refusal::Login);
+        metrics.finalized(true);
+        let devices = vec![("a".parse().unwrap(), Time::ZERO)];
+        let text = metrics.text(QueueStats::default(), devices, Time::ZERO);
+        let names = |text: &str| -> Vec<String> {
+            let words = text.split(|it: char| !it.is_ascii_lowercase() && it != '_');
+            words.filter(|word| word.starts_with("weft_gateway_")).map(Into::into).collect()
+        };
+        let samples = text.lines().filter(|line| !line.starts_with('#'));
+        let served: Vec<_> = samples.flat_map(names).collect();
+        let dashboard = include_str!("../../deploy/grafana/weft-gateway.json");
+        for used in [dashboard, include_str!("../../deploy/alerts.yml")].map(names) {
+            assert!(!used.is_empty());
+            assert_eq!(used.iter().find(|name| !served.contains(name)), None);
+        }
+    }
+}
