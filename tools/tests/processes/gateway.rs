@@ -204,3 +204,26 @@ fn devices_are_created_listed_disabled_and_get_new_tokens() {
     weft(&["device", "on", "a"]).ok();
     assert!(!weft(&["device", "token", "a"]).ok().contains(token));
 }
+
+#[test]
+fn the_device_list_shows_the_last_messages_at_a_gateway() {
+    let dir = tempfile::tempdir().unwrap();
+    let weft = |args: &[&str]| run(dir.path(), args);
+    let made: Value = serde_json::from_str(&weft(&["device", "new", "a", "--json"]).ok()).unwrap();
+    assert!(weft(&["device", "new", "b"]).ok().contains(made["file"].as_str().unwrap()));
+    let listeners = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
+    let mut args = vec!["gateway", "--json", "--node", "127.0.0.1:1"];
+    args.extend(listeners.iter().map(String::as_str));
+    let gateway = Process::start(dir.path(), "gateway", &args);
+    let url = gateway.json()["http"].as_str().unwrap().to_owned();
+    let upload = format!("{url}/up/a/t?token={}&v=1", made["token"].as_str().unwrap());
+    let Some(sent) = tool("curl", &["-sSf", &upload]) else { return };
+    sent.ok();
+    for file in ["devices.toml", "on-another-machine.toml"] {
+        let listed = weft(&["device", "list", "--gateway", &url, "--devices", file]).ok();
+        assert!(listed.starts_with("a  on   last message 2"), "{listed}");
+        assert!(listed.contains("b  on   no message yet"), "{listed}");
+    }
+    assert!(gateway.terminate().success());
+    weft(&["device", "list", "--gateway", &url]).fails(3, &["cannot query the gateway", &url]);
+}
