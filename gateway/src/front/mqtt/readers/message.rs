@@ -7,7 +7,8 @@ use bytes::Bytes;
 use data_encoding::{HEXLOWER, HEXUPPER};
 use weft_client::host::{
     Reading, StreamPattern,
-    content::{Decoded, decode_final},
+    content::{CommitClock, Decoded, decode_final},
+    machine_time,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -41,22 +42,20 @@ impl ReadingMessage {
 
     /// Returns one message per member of a batch and per time of a SenML pack.
     pub(super) fn decode(reading: &Reading, committed_ms: u64) -> impl Iterator<Item = Self> {
-        let content = &reading.content;
-        let rows =
-            StreamName::parse(&content.stream).ok().zip(content.bytes()).map(|(stream, bytes)| {
-                let data = Data {
-                    stream,
-                    content_type: ContentType(content.content_type),
-                    bytes: bytes.into(),
-                };
-                decode_final(
-                    &data,
-                    Time::from_millis(reading.time),
-                    Time::from_millis(committed_ms),
-                )
-            });
-        rows.into_iter().flatten().map(|row| Self::new(&content.stream, &reading.issuer, row))
+        let rows = decode_rows(reading, Time::from_millis(committed_ms)).unwrap_or_default();
+        rows.into_iter().map(|row| Self::new(&reading.content.stream, &reading.issuer, row))
     }
+}
+
+fn decode_rows(Reading { content, time, .. }: &Reading, committed: Time) -> Option<Vec<Decoded>> {
+    let data = Data {
+        stream: StreamName::parse(&content.stream).ok()?,
+        content_type: ContentType(content.content_type),
+        bytes: content.bytes()?.into(),
+    };
+    // The commit is recent, so its confirmation time is about the present time.
+    let clock = CommitClock { committed, confirmed: &|| Some(machine_time()) };
+    decode_final(&data, Time::from_millis(*time), clock)
 }
 
 /// Returns the topic of a stream. Wildcards, `%`, and the code points of MQTT 5.0 section 1.5.4 are
