@@ -100,6 +100,18 @@ pub trait Store: Reads + Send + Sync {
     /// Storage statistics.
     fn stats(&self) -> Stats;
 
+    /// Measures the store's files and their file system. `None` in memory, and if the system does
+    /// not report free space.
+    fn space(&self) -> Option<Space> {
+        None
+    }
+
+    /// Returns the space of pruned data to the file system. Blocks while all keys are rewritten,
+    /// and needs [`Space::compaction_bytes`] meanwhile. Other threads continue to read and write.
+    fn compact(&self) -> std::io::Result<()> {
+        Ok(())
+    }
+
     /// Calls `request` once with a handle for one client request. A failed read there ends the
     /// request and is returned as the error; this store keeps running.
     fn serve(&self, request: &mut dyn FnMut(&dyn Store)) -> Result<(), StoreError>;
@@ -131,4 +143,17 @@ pub struct Stats {
     pub disk_bytes: u64,
     /// Journal files, each about 64 MiB. More than a handful means that the disk does not keep up.
     pub journals: u64,
+}
+
+/// Disk space of a store, in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Space {
+    /// All files in the directory of the store.
+    pub used_bytes: u64,
+    /// Free space of the file system for an unprivileged user.
+    pub free_bytes: u64,
+    /// Size of the file system.
+    pub total_bytes: u64,
+    /// Estimate of the free space that [`Store::compact`] needs while it runs.
+    pub compaction_bytes: u64,
 }

@@ -5,11 +5,10 @@
 
 use std::{error::Error, io, iter, path::Path};
 
-use super::{damage::renewal, read::ReadError};
+use super::{damage::renewal, read::ReadError, space::free_and_total};
 use crate::StoreError;
 
 /// Minimum free space for the database, in bytes: a merge writes eight tables of 32 MiB.
-#[cfg(target_os = "linux")]
 const FREE_BYTES_MIN: u64 = 256 << 20;
 
 /// Describes a write that failed.
@@ -45,15 +44,8 @@ fn is_full(error: &(dyn Error + 'static), dir: &Path) -> bool {
     is_told || (is_poisoned && lacks_space(dir))
 }
 
-#[cfg(target_os = "linux")]
 fn lacks_space(dir: &Path) -> bool {
-    let found = rustix::fs::statvfs(dir);
-    found.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < FREE_BYTES_MIN)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn lacks_space(_: &Path) -> bool {
-    false
+    free_and_total(dir).is_some_and(|(free, _)| free < FREE_BYTES_MIN)
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ mod extent;
 pub(crate) mod failure;
 mod prune;
 mod read;
+mod space;
 mod sweep;
 
 use std::{

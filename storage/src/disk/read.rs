@@ -20,7 +20,7 @@ use weft_core::{
 
 use super::{Disk, FjallStore, lock};
 use crate::{
-    ATTACHMENTS_LISTED_MAX, Stats, Store, StoreError, Totals,
+    ATTACHMENTS_LISTED_MAX, Space, Stats, Store, StoreError, Totals,
     record::{self, LogRecord},
 };
 
@@ -282,6 +282,14 @@ impl Store for FjallStore {
 
     fn transaction(&self, id: &TxId) -> Option<Bytes> {
         self.answer(self.disk.try_transaction(id))
+    }
+
+    fn space(&self) -> Option<Space> {
+        self.disk.space()
+    }
+
+    fn compact(&self) -> std::io::Result<()> {
+        self.disk.compact().map_err(std::io::Error::other)
     }
 
     fn stats(&self) -> Stats {

@@ -14,6 +14,7 @@ mod model;
 mod opening;
 mod pruning;
 mod refused;
+mod space;
 mod support;
 mod survivors;
 

@@ -1,0 +1,114 @@
+//! Disk space: measures the store, and returns the space of pruned data to the file system.
+//!
+//! Pruning only writes tombstones. Bodies lie in blob files, and fjall deletes such a file once
+//! compactions have met the tombstones of all its bodies. Their keys are random, so only a major
+//! compaction does that within a known time (`docs/decisions/0005-store.md`).
+//!
+//! Invariant: a compaction changes no record. A crash during it loses nothing.
+
+use std::{collections::BTreeMap, fs, path::Path, sync::Arc, thread, time::Duration};
+
+use fjall::{AbstractTree as _, PersistMode, compaction::Leveled};
+
+use super::Disk;
+use crate::Space;
+
+/// Keys of no record, below and above all others. Their tombstones fill an empty memtable, which
+/// fjall would not flush, and make its table overlap every other one.
+const UNUSED_KEYS: [[u8; 1]; 2] = [[0], [u8::MAX]];
+
+/// Table size of the merge that follows a major compaction. With a small size, fjall merges into a
+/// new level and does not rewrite the last level again.
+const SMALL_TABLE_BYTES: u64 = 8 << 20;
+
+/// A blob file is fragmented if one part in this many is stale (fjall's `staleness_threshold`).
+const FRAGMENTED_PART: u64 = 4;
+
+/// A compaction rewrites one in this many fragmented blob files (fjall's `age_cutoff`).
+const RELOCATED_PART: usize = 4;
+
+/// Interval at which the end of a flush is polled.
+const FLUSH_POLL: Duration = Duration::from_millis(10);
+
+impl Disk {
+    pub(super) fn space(&self) -> Option<Space> {
+        let dir = self.directory.path();
+        let (free_bytes, total_bytes) = free_and_total(dir)?;
+        let (used_bytes, compaction_bytes) = (directory_bytes(dir), self.compaction_bytes());
+        Some(Space { used_bytes, free_bytes, total_bytes, compaction_bytes })
+    }
+
+    pub(super) fn compact(&self) -> fjall::Result<()> {
+        self.flush_memtable()?;
+        self.records.major_compact()?;
+        // The next merge drops the blob files that are now unreferenced. It needs two new tables.
+        self.flush_memtable()?;
+        self.flush_memtable()?;
+        let two = Leveled::default().with_l0_threshold(2).with_table_target_size(SMALL_TABLE_BYTES);
+        // Watermark 0: this merge keeps all versions of a record, so it affects no reader.
+        self.records.tree.compact(Arc::new(two), 0)?;
+        // A flush releases the earlier versions of the tree, which deletes their files.
+        self.flush_memtable()
+    }
+
+    /// A major compaction copies all tables, and the live values of the oldest fragmented blob
+    /// files.
+    fn compaction_bytes(&self) -> u64 {
+        let version = self.records.tree.current_version();
+        let tables: u64 = version.iter_tables().map(|table| table.metadata.file_size).sum();
+        let (mut one_file, mut live_bytes) = (version.gc_stats().clone(), BTreeMap::new());
+        for (id, entry) in version.gc_stats().iter() {
+            // fjall shows stale bytes only as the sum over a map.
+            one_file.clear();
+            one_file.shrink_to_fit();
+            one_file.insert(*id, *entry);
+            let stale = one_file.stale_bytes();
+            let file = version.blob_files.get(*id).and_then(|file| file.path().metadata().ok());
+            if let Some(file) = file.filter(|file| stale >= file.len() / FRAGMENTED_PART) {
+                live_bytes.insert(*id, file.len().saturating_sub(stale));
+            }
+        }
+        tables + live_bytes.values().take(live_bytes.len() / RELOCATED_PART).sum::<u64>()
+    }
+
+    /// Writes the memtable to a table. fjall's own wait would never end after a failed flush.
+    fn flush_memtable(&self) -> fjall::Result<()> {
+        UNUSED_KEYS.into_iter().try_for_each(|key| self.records.remove(key))?;
+        let written = self.records.tree.get_highest_memtable_seqno();
+        self.records.rotate_memtable()?;
+        while self.records.sealed_memtable_count() > 0
+            && self.records.tree.get_highest_persisted_seqno() < written
+        {
+            // Fails once a thread of the database has failed.
+            self.database.persist(PersistMode::Buffer)?;
+            thread::sleep(FLUSH_POLL);
+        }
+        Ok(())
+    }
+}
+
+/// Size of all files below `dir`. A file that is deleted meanwhile does not count.
+fn directory_bytes(dir: &Path) -> u64 {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    let sizes = entries.map(|entry| match entry.metadata() {
+        Ok(found) if found.is_dir() => directory_bytes(&entry.path()),
+        // Journals are sparse files, so the allocated blocks count.
+        #[cfg(unix)]
+        Ok(file) => std::os::unix::fs::MetadataExt::blocks(&file) * 512,
+        _ => 0,
+    });
+    sizes.sum()
+}
+
+/// Free space and size of the file system with `dir`, in bytes.
+#[cfg(unix)]
+pub(super) fn free_and_total(dir: &Path) -> Option<(u64, u64)> {
+    // Some network file systems report a size of zero.
+    let disk = rustix::fs::statvfs(dir).ok().filter(|disk| disk.f_blocks > 0)?;
+    Some((disk.f_bavail.saturating_mul(disk.f_frsize), disk.f_blocks.saturating_mul(disk.f_frsize)))
+}
+
+#[cfg(not(unix))]
+pub(super) fn free_and_total(_: &Path) -> Option<(u64, u64)> {
+    None
+}
