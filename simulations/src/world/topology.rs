@@ -1,6 +1,6 @@
 //! Topology: adds parties and configures their connections.
 
-use weft_core::machine::History;
+use weft_core::{machine::History, units::CommitIndex};
 
 use crate::world::{
     byzantine_peer::ByzantinePeer,
@@ -25,6 +25,13 @@ impl World {
         let mut node = Node::new(self.parties.len() as u64, &self.genesis, &settings);
         node.start(self.now);
         self.add(Party::Node(Box::new(node)))
+    }
+
+    /// Lets a running node prune the history below `commit`, as if its disk were short of space.
+    pub fn prune_below(&mut self, node: usize, commit: CommitIndex) {
+        if let Some(live) = self.node_mut(node).and_then(|node| node.live.as_mut()) {
+            live.machine.prune_below(commit);
+        }
     }
 
     /// Adds a Byzantine peer.

@@ -2,6 +2,7 @@
 
 use weft_core::{
     machine::{By, History, Signing},
+    params::KEEP_ROUNDS,
     time::Span,
     units::CommitIndex,
 };
@@ -139,6 +140,41 @@ fn long_offline_validator_signs_again() {
     assert!(status.anchor.index > before && status.lowest.0 > 600, "{status:?}");
     assert_eq!(status.signing, Signing::Active);
     world.run(secs(10)).unwrap();
+    world.finish_and_check(secs(10)).unwrap();
+}
+
+/// Three followers without an age limit are offline for more than a retention window.
+#[test]
+fn returning_node_keeps_its_history_unless_commits_or_space_are_missing() {
+    let mut settings = Settings { validators: 1, ..fast(77) };
+    settings.limits.history = History::UNLIMITED;
+    let mut world = World::new(settings);
+    let validator = world.add_node();
+    world.add_poster(validator, Posting { every: ms(60), ..Posting::default() }, secs(60));
+    let followers @ [replays, short, late] = [(); 3].map(|()| join(&mut world, &[validator]));
+    world.run(secs(5)).unwrap();
+    followers.iter().for_each(|node| world.fault(&Fault::Crash(*node)));
+    world.run(secs(55)).unwrap();
+    let before = at(&world, validator);
+    let lowest = |world: &World, node| {
+        assert!(at(world, node) >= before && sync_method(world, node).is_none(), "{node} syncs");
+        world.node(node).status().unwrap().lowest.0
+    };
+
+    [replays, short].iter().for_each(|node| world.fault(&Fault::Restart(*node)));
+    world.prune_below(short, CommitIndex(2));
+    world.run(secs(15)).unwrap();
+    assert_eq!(lowest(&world, replays), 1);
+    assert!(lowest(&world, short) > 500, "a replay needs space");
+
+    [validator, replays].iter().for_each(|node| world.prune_below(*node, CommitIndex(500)));
+    world.run(secs(8)).unwrap();
+    assert_eq!(lowest(&world, validator), 500, "pruning ends at the requested commit");
+    world.prune_below(validator, CommitIndex(u64::MAX));
+    world.fault(&Fault::Restart(late));
+    world.run(secs(45)).unwrap();
+    assert!(lowest(&world, late) > 500, "no peer had the missed commits");
+    assert!(lowest(&world, validator) + KEEP_ROUNDS < at(&world, validator).0, "the window stays");
     world.finish_and_check(secs(10)).unwrap();
 }
 
