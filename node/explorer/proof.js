@@ -97,9 +97,11 @@ function verdict(proven, took) {
       ["Content", words(said)],
       ["Time stated by the device",
         proven.time === 0 ? "none" : [moment(proven.time), " (not proven)"]],
-      ["Outcome", proven.outcome],
+      ["Outcome", [proven.outcome, " in commit ", commitLink(proven.commit)]],
       ["Created after", before],
-      ["Created before", [moment(proven.not_after), " (commit ", commitLink(proven.commit), ")"]],
+      // Rounded up: times of other days are shown without milliseconds.
+      ["Created before",
+        [moment(Math.ceil(proven.not_after / 1000) * 1000), ", by the clocks of the validators"]],
       ["Signature", proven.signed ? "valid signature of the account's key"
         : "not in the proof; the committee verified it"],
       ["Committee", `${whole(weight)} of ${whole(all)} votes, ${whole(needed)} needed,`

@@ -210,3 +210,25 @@ fn hex(text: &str) -> Vec<u8> {
     let digits = text.as_bytes().chunks(2);
     digits.map(|two| u8::from_str_radix(std::str::from_utf8(two).unwrap(), 16).unwrap()).collect()
 }
+
+/// Each body is made after the commit before it, when the validator has become idle or is about to.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_upper_time_bound_of_a_proof_is_never_before_the_body() {
+    let (world, clock) = (World::of_one(&[1]), weft_node::Clock::start());
+    let node = world.start("a", &[]).await;
+    let (api, account) = (Api::of(&node), Account::new(&world.genesis, 1));
+    let (committee, network) = (&world.genesis.committee, world.genesis.network());
+    let mut commits_before_their_body = 0;
+    for _ in 0..12 {
+        let reading = account.reading("s", "21.5");
+        let made = clock.now();
+        let done = api.settle(&reading).await.expect(201);
+        api.until_certified(done.json["commit"].as_u64().unwrap()).await;
+        let file = api.get(&format!("/v1/proofs/{}", done.id())).await.expect(200);
+        let proof = Proof::from_bytes(&file.bytes).unwrap();
+        let proven = proof.verify(committee, network, &HostVerifier, None).unwrap();
+        assert!(made <= proven.not_after, "{made:?} is after {:?}", proven.not_after);
+        commits_before_their_body += usize::from(proof.record.time < made);
+    }
+    assert!(commits_before_their_body > 0, "the time of the commit would have been a bound too");
+}

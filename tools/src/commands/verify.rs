@@ -104,6 +104,7 @@ impl VerifiedProof<'_> {
             "not_before": not_before.ok().map(Time::as_millis),
             "no_lower_bound": not_before.err().map(|why| why.to_string()),
             "not_after": proven.not_after.as_millis(), "signed": proven.signed,
+            "commit_time": proof.record.time.as_millis(),
             "certified": proven.certified.index.0, "weight": proven.weight,
             "bytes": { "all": sizes.whole, "certificate": sizes.certificate, "body": sizes.body,
                 "seal": sizes.seal },
@@ -128,7 +129,8 @@ impl VerifiedProof<'_> {
         format!(
             "transaction  {}\nbody         {}\ncontent      {content}\n{one}\
              issuer       {}, sequence {}\nissuer time  {clock}\n\
-             outcome      {}\nafter        {not_before}\nbefore       {} (commit {})\n\
+             outcome      {}\ncommit       {}\nafter        {not_before}\n\
+             before       {}, by the clocks of the validators\n\
              signature    {signature}\n\
              committee    {} of {quorum} required signatures on commit {}\n\
              size         {} bytes: certificate {}, body {}, seal and key {}\n",
@@ -137,8 +139,8 @@ impl VerifiedProof<'_> {
             proof.body.issuer.text(*kind),
             proof.body.sequence,
             proven.outcome,
-            date(proven.not_after.as_millis()),
             proven.commit,
+            date(proven.not_after.as_millis()),
             proven.weight,
             proven.certified.index,
             sizes.whole,
