@@ -52,6 +52,25 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} is slow: check its load"
 
+      - alert: WeftDiskFillsSoon
+        expr: >-
+          weft_disk_until_full_seconds > 0 < 7 * 86400
+          unless weft_retention_pruning == 1
+        for: 2h
+        annotations:
+          summary: "{{ $labels.instance }} reaches its disk limit within a week: add disk space"
+
+      - alert: WeftDeletesReadings
+        # Pruning at node.disk_max is intended.
+        expr: weft_retention_pruning == 1 unless weft_disk_limit_bytes == weft_disk_max_bytes
+        annotations:
+          summary: "{{ $labels.instance }} deletes its oldest readings: add disk space"
+
+      - alert: WeftRefusesReadings
+        expr: weft_retention_refusing == 1
+        annotations:
+          summary: "{{ $labels.instance }} refuses readings: add disk space or raise node.disk_max"
+
       - alert: WeftBlamesPeers
         expr: sum by (instance) (rate(weft_faults_total[5m])) > 0.1
         for: 5m

@@ -33,7 +33,13 @@ use crate::{
     },
     clock::Clock,
     node::StartError,
-    ops::{config::Config, health::StopCause, key_file::Seed, metrics::Metrics},
+    ops::{
+        config::Config,
+        health::StopCause,
+        key_file::Seed,
+        metrics::Metrics,
+        retention::{self, DiskMonitor},
+    },
     pipeline::{
         checks::{Checks, ChecksConfig},
         feed::{Feed, FinalityProgress},
@@ -102,12 +108,7 @@ impl Components {
     ) -> Result<(JoinHandle<()>, Submitter), StartError> {
         let mut machine = self.machine(clock).await?;
         let shared = self.shared_state(clock)?;
-        let start = machine.status();
-        shared.feed.set_progress(FinalityProgress {
-            committed: start.anchor.index,
-            certified: start.certified,
-        });
-        let (status_in, status) = watch::channel(Arc::new(start));
+        let (status_in, status) = watch::channel(first_status(&mut machine, &shared.feed));
         let limits = queue_limits(&self.config);
         let (submissions_in, submissions) = mpsc::channel(limits.submissions_max);
         let (stop_ingest, ingest_stops) = StopSender::new();
@@ -133,6 +134,7 @@ impl Components {
             metrics: metrics.clone(),
             clock,
             activity,
+            disk: api.disk.clone(),
             group_max: limits.group_max,
         };
         let ingest = Ingest {
@@ -147,6 +149,7 @@ impl Components {
             batch_max: limits.batch_max,
         };
         let [machine_ended, ingest_ended] = start_threads(runner, ingest, &self.store, &queue)?;
+        let retention = tokio::spawn(retention::run(api.clone()));
         // Ends with the shutdown signal, or with the feed.
         let reattach = tokio::spawn(api::reattach::run(api.clone()));
         let server =
@@ -157,6 +160,7 @@ impl Components {
             cause,
             server,
             reattach,
+            retention,
             machine_ended,
             ingest_ended,
             indexer_ended,
@@ -247,6 +251,7 @@ impl Components {
             submitter,
             queue: shared.queue.clone(),
             activity: shared.activity.clone(),
+            disk: Arc::new(DiskMonitor::new(&self.config.node, &*self.store)),
             clock: shared.clock,
             started: Instant::now(),
             lost: self.lost,
@@ -262,6 +267,14 @@ impl Components {
             config,
         }))
     }
+}
+
+/// The status of a restored machine. Tells `feed` the progress of finality.
+fn first_status(machine: &mut Machine, feed: &Feed) -> Arc<Status> {
+    let status = machine.status();
+    let (committed, certified) = (status.anchor.index, status.certified);
+    feed.set_progress(FinalityProgress { committed, certified });
+    Arc::new(status)
 }
 
 /// Starts the threads of the machine and of ingest.

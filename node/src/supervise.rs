@@ -75,6 +75,7 @@ pub(crate) struct Supervisor {
     pub(crate) cause: watch::Sender<Option<StopCause>>,
     pub(crate) server: JoinHandle<()>,
     pub(crate) reattach: JoinHandle<()>,
+    pub(crate) retention: JoinHandle<()>,
     pub(crate) machine_ended: Ended,
     pub(crate) ingest_ended: Ended,
     pub(crate) indexer_ended: Ended,
@@ -102,6 +103,7 @@ impl Supervisor {
                 let _ = self.indexer_ended.await;
                 net.close().await;
                 feed.close();
+                let _ = self.retention.await;
                 tracing::info!(cause = %end, "node stopped");
                 self.cause.send_replace(Some(end));
             }
@@ -117,6 +119,7 @@ impl Supervisor {
                 let _ = self.server.await;
                 let _ = self.reattach.await;
                 let _ = self.indexer_ended.await;
+                let _ = self.retention.await;
             }
         }
     }

@@ -22,6 +22,7 @@ pub mod ports;
 mod private_file;
 pub mod program;
 mod query;
+mod retention;
 pub mod signals;
 pub mod target;
 pub mod time;

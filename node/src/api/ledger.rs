@@ -262,7 +262,7 @@ impl Api {
             "no {what} here: pruned at commit {pruned}; if it is older, ask an archive node, else \
              it may not have arrived yet"
         );
-        Problem::new(StatusCode::NOT_FOUND, "pruned", detail)
+        self.pruned_problem(StatusCode::NOT_FOUND, detail)
     }
 
     /// Progress of finality.

@@ -30,6 +30,7 @@ pub(crate) mod quota;
 mod readings;
 pub(crate) mod reattach;
 mod resume;
+mod retention;
 pub(crate) mod serve;
 mod state;
 mod submit;
@@ -71,7 +72,7 @@ use self::problem::{ApiResult, Problem};
 use crate::{
     api::{body_locks::BodyLocks, proof_of_work::WorkPool, purchases::Purchases, quota::Quota},
     clock::Clock,
-    ops::{config::ApiConfig, health::StopCause, metrics::Metrics},
+    ops::{config::ApiConfig, health::StopCause, metrics::Metrics, retention::DiskMonitor},
     pipeline::{
         checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue, run::MachineActivity,
         submit::Submitter,
@@ -94,6 +95,7 @@ pub(crate) struct Api {
     pub(crate) submitter: Submitter,
     pub(crate) queue: Arc<Queue<Input>>,
     pub(crate) activity: Arc<MachineActivity>,
+    pub(crate) disk: Arc<DiskMonitor>,
     pub(crate) clock: Clock,
     pub(crate) started: Instant,
     /// Synced transactions that the store had lost when it was opened.

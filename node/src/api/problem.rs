@@ -18,7 +18,7 @@ use crate::pipeline::submit::SubmitError;
 pub(crate) struct Problem {
     /// `/problems/` and the code.
     #[serde(rename = "type")]
-    kind: String,
+    kind: Box<str>,
     /// The code in words.
     title: String,
     /// The HTTP status.
@@ -30,6 +30,10 @@ pub(crate) struct Problem {
     /// Time until a retry can succeed, in milliseconds. Missing if a retry cannot help.
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_after_ms: Option<u64>,
+    /// With the code `pruned`: ledger time before which this node has no data, in ms since the Unix
+    /// epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pruned_before: Option<u64>,
 }
 
 /// Result of a handler.
@@ -39,12 +43,13 @@ impl Problem {
     /// Creates a problem; `detail` contains the cause and the next step.
     pub(crate) fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
         Self {
-            kind: format!("/problems/{code}"),
+            kind: format!("/problems/{code}").into(),
             title: code.replace('_', " "),
             status: status.as_u16(),
             detail: detail.into(),
             code,
             retry_after_ms: None,
+            pruned_before: None,
         }
     }
 
@@ -55,6 +60,12 @@ impl Problem {
         let ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX).max(1);
         self.retry_after_ms = Some(ms);
         self
+    }
+
+    /// Adds the time before which data is pruned.
+    #[must_use]
+    pub(crate) fn pruned_before(self, time_ms: Option<u64>) -> Self {
+        Self { pruned_before: time_ms, ..self }
     }
 
     /// An invalid parameter in the path or query.

@@ -15,7 +15,7 @@ use weft_core::{
 };
 use weft_net::PeerInfo;
 
-use super::{Api, SharedApi, params::Cursor, problem::ApiResult};
+use super::{Api, SharedApi, params::Cursor, problem::ApiResult, retention::RetentionStatus};
 use crate::ops::{
     health::{HealthSnapshot, Readiness},
     metrics::{Gauges, signing_kind},
@@ -99,6 +99,8 @@ struct StatusAnswer {
     throughput: ThroughputView,
     /// State of the store.
     store: StoreStatus,
+    /// Limits of the history, and disk use.
+    retention: RetentionStatus,
 }
 
 /// Progress of finality at this node.
@@ -215,6 +217,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
         },
         pace: throughput.clone(),
         throughput,
+        retention: api.retention(),
         store: StoreStatus {
             lost: api.lost,
             disk_bytes: stats.disk_bytes,
@@ -383,6 +386,7 @@ impl Api {
             lowest: status.lowest.0,
             sync_target: status.sync.map_or(0, |sync| sync.to.0),
             signing: signing_kind(status.signing),
+            disk: self.disk.usage(),
             ready: self.readiness().ready,
         }
     }

@@ -21,7 +21,7 @@ use weft_core::{
     digest::{BodyId, TxId},
     keys::HostVerifier,
     machine::{Archive, LogEntry, SubmitRefusal},
-    tx::{Attachment, SealedBody, choose_parents},
+    tx::{Attachment, SealedBody, Transaction, choose_parents},
 };
 
 use super::{
@@ -55,7 +55,7 @@ enum SubmitResponses {
     Rejected(Problem),
     #[response(status = 422, description = "Unknown key of the issuer")]
     UnknownKey(Problem),
-    #[response(status = 503, description = "Overloaded or stopping")]
+    #[response(status = 503, description = "Overloaded, stopping, or at the disk limit")]
     Busy(Problem),
     #[response(status = 504, description = "Not attached before the timeout; it may still be")]
     Timeout(Problem),
@@ -99,6 +99,10 @@ async fn post_transaction(
     {
         let known = Ok((StatusCode::OK, Json(Submitted::new(id, body, entry.position))));
         return api.settled(known, body, finality).await;
+    }
+    if api.refuses_readings() {
+        let tx = Transaction::from_bytes(candidate.bytes()).map_err(Refusal::from)?;
+        api.check_space(&tx.body.payload)?;
     }
     let acknowledged = api.acknowledged(candidate, false).await;
     api.settled(acknowledged, body, finality).await
@@ -197,6 +201,7 @@ impl Api {
             return Ok(Attachable::Attached(candidate.into()));
         }
         self.refuse_pruned(sealed).await?;
+        self.check_space(&sealed.body.payload)?;
         Ok(Attachable::Due(bits))
     }
 
@@ -223,7 +228,7 @@ impl Api {
             "sequence {sequence} of this account was consumed or skipped, and its transaction is \
              pruned at commit {pruned}; ask an archive node whether it was this body"
         );
-        Err(Problem::new(StatusCode::CONFLICT, "pruned", detail))
+        Err(self.pruned_problem(StatusCode::CONFLICT, detail))
     }
 
     /// Attaches a body on behalf of a client.

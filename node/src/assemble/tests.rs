@@ -1,5 +1,7 @@
 //! Nodes on a failing disk.
 
+mod disk_limit;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
@@ -18,7 +20,7 @@ use weft_core::{
     units::{Position, Sequence},
 };
 use weft_net::NetConfig;
-use weft_storage::{MemoryStore, Stats, StoreError, Totals};
+use weft_storage::{MemoryStore, Space, Stats, StoreError, Totals};
 
 use super::*;
 use crate::ops::config::FixedPeer;
@@ -33,6 +35,8 @@ struct Failing {
     damaged: AtomicBool,
     /// Signals a read of damaged data.
     met: Notify,
+    /// Less than a tenth of the disk is free.
+    short: AtomicBool,
 }
 
 impl Reads for Failing {
@@ -91,6 +95,10 @@ impl Store for Failing {
     }
     fn stats(&self) -> Stats {
         self.store.stats()
+    }
+    fn space(&self) -> Option<Space> {
+        let free_bytes = if self.short.load(Ordering::Relaxed) { 9 << 30 } else { 30 << 30 };
+        Some(Space { used_bytes: 50 << 30, free_bytes, total_bytes: 100 << 30, ..Space::default() })
     }
     fn serve(&self, request: &mut dyn FnMut(&dyn Store)) -> Result<(), StoreError> {
         request(self);

@@ -4,6 +4,8 @@
 //! `weft_<quantity>_<unit>`; counters end in `_total`. All label values come from the code: no
 //! input from clients or peers becomes a label.
 
+mod disk;
+mod errors;
 mod gauges;
 
 use std::{
@@ -29,8 +31,8 @@ use weft_core::{
     message::Message,
 };
 
-use self::gauges::GaugeMetrics;
 pub(crate) use self::gauges::Gauges;
+use self::{errors::fault_kind, gauges::GaugeMetrics};
 use crate::{
     lock::lock,
     ops::throughput::{Throughput, ThroughputView},
@@ -125,6 +127,7 @@ impl Metrics {
             ready: Gauge::default(),
         };
         metrics.register(version);
+        metrics.create_error_series();
         metrics
     }
 
@@ -278,20 +281,6 @@ const fn input_kind(input: &Input) -> &'static str {
         Input::PeerDown { .. } => "peer_down",
         Input::DialFailed { .. } => "dial_failed",
         Input::Tick => "tick",
-    }
-}
-
-const fn fault_kind(fault: &Fault) -> &'static str {
-    match fault {
-        Fault::Malformed(_) => "malformed",
-        Fault::Oversized { .. } => "oversized",
-        Fault::Misplaced { .. } => "misplaced",
-        Fault::Refused(_) => "refused",
-        Fault::BadCheckpoint(_) => "bad_checkpoint",
-        Fault::UnwantedKey => "unwanted_key",
-        Fault::TooManyRequests { .. } => "too_many_requests",
-        Fault::EmptyAnswer => "empty_answer",
-        Fault::BadAnswer => "bad_answer",
     }
 }
 

@@ -6,5 +6,6 @@ pub(crate) mod health;
 pub mod key_file;
 pub mod logging;
 pub(crate) mod metrics;
+pub(crate) mod retention;
 pub(crate) mod throughput;
 pub mod tokens;

@@ -32,7 +32,7 @@ use weft_storage::{Store, StoreError, read_for_client};
 
 use crate::{
     clock::Clock,
-    ops::metrics::Metrics,
+    ops::{metrics::Metrics, retention::DiskMonitor},
     pipeline::{
         checks::Checks,
         feed::{Attachment, Feed},
@@ -107,6 +107,7 @@ pub(crate) struct Runner {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) clock: Clock,
     pub(crate) activity: Arc<MachineActivity>,
+    pub(crate) disk: Arc<DiskMonitor>,
     pub(crate) group_max: usize,
 }
 
@@ -130,6 +131,7 @@ impl Runner {
     fn step(&mut self, group: Vec<Input>, out: &mut Outbox) -> Result<(), StoreError> {
         let now = self.clock.now();
         self.activity.begin(now);
+        self.machine.prune_below(self.disk.usage().prune_below);
         let (began, inputs) = (Instant::now(), group.len());
         if group.is_empty() {
             self.handle(now, Input::Tick, out);

@@ -24,12 +24,16 @@ pub(crate) struct Args {
     /// Directory of the store
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
-    /// Delete final transactions, readings included, after this time: 90s, 2m, 12h or 30d [default:
-    /// from the configuration]
+    /// Delete final transactions, readings included, after this time: 90s, 2m, 12h, 30d or
+    /// unlimited [default: from the configuration]
     #[arg(long, value_name = "TIME", conflicts_with = "archive")]
     retention: Option<String>,
-    /// Delete nothing: keep the whole history, and sync by replaying all commits instead of loading
-    /// a snapshot
+    /// Delete the oldest readings when the store exceeds this size: 500MB, 20GB or 1.5TiB [default:
+    /// from the configuration]
+    #[arg(long, value_name = "SIZE")]
+    disk_max: Option<String>,
+    /// Delete nothing: keep the whole history, refuse new readings at the disk limit, and sync by
+    /// replaying all commits instead of loading a snapshot
     #[arg(long)]
     archive: bool,
     /// Peers to connect to, each ID@HOST:PORT; replaces the peers of the configuration
@@ -87,6 +91,7 @@ impl Args {
             ("node.data_dir", &self.data_dir),
             ("p2p.peers", &peers),
             ("node.retention", &self.retention),
+            ("node.disk_max", &self.disk_max),
             ("node.archive", &archive),
         ];
         let flags = flags

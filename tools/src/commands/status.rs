@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 use weft_client::host::{Peer, Status};
 
-use crate::{failure::Failure, output::Output, target::Target, time::now_ms};
+use crate::{
+    failure::Failure, output::Output, retention::RetentionStatus, target::Target, time::now_ms,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -33,6 +35,13 @@ fn text(status: &Status, peers: &[Peer]) -> String {
     for (name, value) in &status.more {
         // Nodes also report `throughput` under its earlier name.
         if name == "pace" && status.more.contains_key("throughput") {
+            continue;
+        }
+        if name == "retention"
+            && let Some(retention) = RetentionStatus::of(status)
+        {
+            let (policy, usage) = (retention.policy(), retention.usage());
+            text.push_str(&format!("retention  {policy}\nusage      {usage}\n"));
             continue;
         }
         let (label, unit) = label_and_unit(name);

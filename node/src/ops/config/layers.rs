@@ -167,6 +167,8 @@ impl Config {
     /// Returns an error for settings that a node cannot run with.
     pub fn check(&self) -> Result<(), ConfigError> {
         self.tls.check()?;
+        let disk_max = self.node.disk_max.map_or(u64::MAX, |size| size.0);
+        within("node.disk_max", disk_max, 500_000_000, u64::MAX, DISK_RULE)?;
         let api = &self.api;
         let counts = [
             ("p2p.peers_max", self.p2p.peers_max),
@@ -219,6 +221,7 @@ pub fn load<C: Default + Serialize + DeserializeOwned>(
     Ok(Layers::read(file, prefix, environment, given)?.config)
 }
 
+const DISK_RULE: &str = "it must be at least 500 MB; write a size with its unit, such as 20GB";
 const SUBMIT_RULE: &str = "it must be at least 1 and not above api.request_timeout_ms";
 const TIMEOUT_RULE: &str = "it must be between 1 and 3,600,000 (an hour)";
 const BURST_RULE: &str = "it must be between 2^16 and 2^48: one body must fit into it";

@@ -8,6 +8,7 @@
 //! Left out on purpose: parameters that all nodes share (`weft_core::params`, in the genesis), and
 //! timers of the machine (`weft_core::machine::Limits`, of which only the sizes are here).
 
+mod byte_size;
 mod hint;
 mod layers;
 mod market;
@@ -20,6 +21,7 @@ use std::{net::SocketAddr, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+pub use byte_size::{ByteSize, ParseByteSizeError};
 pub use layers::{ConfigError, Effective, InForce, Setting, load};
 pub use market::MarketConfig;
 pub use origin::{ParseOriginError, WebOrigin};
@@ -66,10 +68,14 @@ pub struct NodeConfig {
     pub genesis_file: PathBuf,
     /// Retention of final transactions in ledger time: a number with the unit s, m, h or d. Data
     /// that other nodes need to sync is kept longer: some minutes under load, up to an hour when
-    /// idle. Default `30d`.
+    /// idle. Default `unlimited`: only the disk and `disk_max` limit the history.
     pub retention: Retention,
+    /// Size limit of the store, such as `20GB` or `1.5 TiB`, at least 500 MB. The node deletes the
+    /// oldest readings above it, and also when less than 10 % of the disk is free. Default empty.
+    #[serde(with = "none_is_empty")]
+    pub disk_max: Option<ByteSize>,
     /// Whether to keep the complete history, whatever `retention` says, and to sync commit by
-    /// commit. Default false.
+    /// commit. At the disk limit an archive refuses new readings. Default false.
     pub archive: bool,
 }
 
@@ -80,6 +86,7 @@ impl Default for NodeConfig {
             key_file: "weft-data/node.key".into(),
             genesis_file: "genesis.toml".into(),
             retention: Retention::default(),
+            disk_max: None,
             archive: false,
         }
     }

@@ -1,4 +1,4 @@
-//! Retention time of final transactions, written `90s`, `2m`, `12h` or `30d`.
+//! Retention time of final transactions, written `90s`, `2m`, `12h`, `30d` or `unlimited`.
 
 use std::{fmt, str::FromStr};
 
@@ -19,10 +19,16 @@ const UNITS: [(char, u64); 4] = [('d', 24 * 3_600), ('h', 3_600), ('m', 60), ('s
 
 /// A text that is not a retention time.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a retention time; write a number and one of s, m, h, d, from 10s on: 30d")]
+#[error(
+    "{0:?} is not a retention time; write unlimited, or a number and one of s, m, h, d, from 10s \
+     on: 30d"
+)]
 pub struct ParseRetentionError(String);
 
 impl Retention {
+    /// No age limit. Its span is the longest one.
+    pub const UNLIMITED: Self = Self { seconds: u64::MAX };
+
     /// The time as the machine expects it.
     pub const fn span(self) -> Span {
         Span::from_secs(self.seconds)
@@ -30,9 +36,8 @@ impl Retention {
 }
 
 impl Default for Retention {
-    /// Thirty days.
     fn default() -> Self {
-        Self { seconds: 30 * 24 * 3_600 }
+        Self::UNLIMITED
     }
 }
 
@@ -40,6 +45,9 @@ impl FromStr for Retention {
     type Err = ParseRetentionError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text == "unlimited" {
+            return Ok(Self::UNLIMITED);
+        }
         let wrong = || ParseRetentionError(text.to_owned());
         let unit = text.chars().last().ok_or_else(wrong)?;
         let (_, seconds) = UNITS.into_iter().find(|(sign, _)| *sign == unit).ok_or_else(wrong)?;
@@ -53,6 +61,9 @@ impl FromStr for Retention {
 
 impl fmt::Display for Retention {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if *self == Self::UNLIMITED {
+            return f.write_str("unlimited");
+        }
         let fits = |(_, unit): &(char, u64)| self.seconds.is_multiple_of(*unit);
         let (sign, unit) = UNITS.into_iter().find(fits).unwrap_or(('s', 1));
         write!(f, "{}{sign}", self.seconds / unit)
@@ -73,12 +84,19 @@ impl<'de> Deserialize<'de> for Retention {
 
 #[cfg(test)]
 mod tests {
+    use weft_core::machine::History;
+
     use super::*;
     use crate::ops::config::{Config, Setting};
 
     #[test]
+    fn the_default_is_the_unlimited_history_of_the_machine() {
+        assert_eq!(History::For(Retention::default().span()), History::UNLIMITED);
+    }
+
+    #[test]
     fn times_read_as_people_write_them() {
-        for text in ["10s", "90s", "2m", "12h", "30d", "36500d"] {
+        for text in ["10s", "90s", "2m", "12h", "30d", "36500d", "unlimited"] {
             let shown = text.parse::<Retention>().map(|time| time.to_string());
             assert_eq!(shown.as_deref(), Ok(text));
         }

@@ -8,7 +8,8 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::Kind;
+use super::{Kind, disk::DiskGauges};
+use crate::ops::retention::DiskUsage;
 
 /// Current values of all gauges.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +44,7 @@ pub(crate) struct Gauges {
     /// The commit that state sync will reach; 0 if the node is synced.
     pub(crate) sync_target: u64,
     pub(crate) signing: &'static str,
+    pub(crate) disk: DiskUsage,
     pub(crate) ready: bool,
 }
 
@@ -178,6 +180,7 @@ impl Group {
 pub(super) struct GaugeMetrics {
     counts: Group,
     sizes: Group,
+    disk: DiskGauges,
 }
 
 impl GaugeMetrics {
@@ -187,11 +190,13 @@ impl GaugeMetrics {
         Self {
             counts: Group::register(registry, COUNTS, counts),
             sizes: Group::register(registry, SIZES, sizes),
+            disk: DiskGauges::register(registry),
         }
     }
 
     pub(super) fn set(&self, values: &Gauges) {
         self.counts.set(values);
         self.sizes.set(values);
+        self.disk.set(&values.disk);
     }
 }

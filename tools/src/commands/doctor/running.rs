@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use weft_client::host::{Finality, NodeClient};
 
 use super::Finding;
-use crate::failure::Failure;
+use crate::{failure::Failure, retention::RetentionStatus};
 
 /// Tolerated difference between two clocks, in ms.
 const CLOCK_APART_MS: u64 = 2_000;
@@ -23,6 +23,7 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let (lost, damage) = (lost(&status.more), damage(&status.more));
     findings.extend(Some(lost).filter(|lost| !lost.ok || damage.is_empty()));
     findings.extend(damage);
+    findings.extend(RetentionStatus::of(&status).iter().flat_map(retention));
     findings.push(clock(node).await);
     findings.extend(committee_clock(&status.finality));
     findings
@@ -99,6 +100,14 @@ fn lost(more: &serde_json::Map<String, serde_json::Value>) -> Finding {
             "check its write cache and its health; peers returned the lost transactions",
         ),
     }
+}
+
+fn retention(status: &RetentionStatus) -> [Finding; 2] {
+    let policy = match status.next_step() {
+        Some(next) => Finding::wrong("retention", status.policy(), next),
+        None => Finding::fine("retention", status.policy()),
+    };
+    [policy, Finding::fine("usage", status.usage())]
 }
 
 async fn clock(node: &NodeClient) -> Finding {

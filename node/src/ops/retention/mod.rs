@@ -1,0 +1,162 @@
+//! Retention by disk space: deletes the oldest history at the disk limit, or refuses new readings.
+//!
+//! `policy` computes the limit, `controller` decides when to prune and to compact, `target` how
+//! much to prune, and `forecast` when the limit is reached. The machine does the pruning.
+//!
+//! Invariant: lack of space never pauses consensus. Only submissions of readings are refused.
+//!
+//! Left out on purpose: the age limit, which the machine enforces alone.
+
+mod controller;
+mod forecast;
+mod policy;
+mod target;
+
+use std::{
+    sync::Mutex,
+    time::{Duration, Instant},
+};
+
+use serde::Serialize;
+use tokio::{task::spawn_blocking, time::timeout};
+use utoipa::ToSchema;
+use weft_core::units::CommitIndex;
+use weft_storage::{Space, Store, read_for_client};
+
+use self::{controller::Controller, forecast::Forecast, policy::Policy, target::StoredHistory};
+use crate::{api::SharedApi, lock::lock, ops::config::NodeConfig};
+
+/// Shortest pause between two measurements.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+
+/// Pause as a multiple of the duration of a measurement, which visits every file of the store.
+const PAUSE_FACTOR: u32 = 50;
+
+/// Longest pause between two measurements.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// Reaction of a node to its disk limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RetentionState {
+    /// The node deletes nothing for lack of space.
+    #[default]
+    Keeping,
+    /// The node has reached the limit and deletes its oldest readings.
+    Pruning,
+    /// The node cannot free space and refuses new readings.
+    Refusing,
+}
+
+/// Result of the last measurement.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct DiskUsage {
+    pub(crate) policy: Policy,
+    pub(crate) space: Space,
+    pub(crate) state: RetentionState,
+    pub(crate) bytes_per_reading: Option<u64>,
+    pub(crate) seconds_until_full: Option<u64>,
+    /// Request to the machine; zero if the node has enough space.
+    pub(crate) prune_below: CommitIndex,
+}
+
+impl DiskUsage {
+    /// Size that the store may reach, in bytes.
+    pub(crate) fn limit_bytes(&self) -> u64 {
+        self.policy.limit_bytes(&self.space)
+    }
+}
+
+/// Disk usage of a node, published for the API and the machine thread.
+#[derive(Debug)]
+pub(crate) struct DiskMonitor(Mutex<DiskUsage>);
+
+impl DiskMonitor {
+    /// Measures once, so that a full node refuses readings from its first request on.
+    pub(crate) fn new(config: &NodeConfig, store: &dyn Store) -> Self {
+        let (policy, space) = (Policy::of(config), store.space().unwrap_or_default());
+        let state = Controller::new(policy).state(&space);
+        Self(Mutex::new(DiskUsage { policy, space, state, ..DiskUsage::default() }))
+    }
+
+    pub(crate) fn usage(&self) -> DiskUsage {
+        *lock(&self.0)
+    }
+}
+
+/// Runs until the node stops. A running compaction completes first.
+pub(crate) async fn run(api: SharedApi) {
+    let (mut stop, controller) = (api.stopping.clone(), Controller::new(api.disk.usage().policy));
+    let mut task = RetentionTask { api, controller, forecast: Forecast::default() };
+    loop {
+        let pause;
+        (pause, task) = match spawn_blocking(move || (task.step(), task)).await {
+            Ok(done) => done,
+            Err(error) => return tracing::error!(%error, "disk limit no longer enforced; restart"),
+        };
+        if timeout(pause, stop.wait()).await.is_ok() {
+            return;
+        }
+    }
+}
+
+struct RetentionTask {
+    api: SharedApi,
+    controller: Controller,
+    forecast: Forecast,
+}
+
+impl RetentionTask {
+    /// Measures, publishes the result, and compacts if that is due. Returns the next pause.
+    fn step(&mut self) -> Duration {
+        let (store, began) = (self.api.checks.store.clone(), Instant::now());
+        let Some(space) = store.space() else { return PAUSE_MAX };
+        let pause = (began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
+        // The store reports a failed read itself.
+        let Ok(usage) = read_for_client(&*store, |store| self.decide(space, store)) else {
+            self.controller.handle_failure(self.api.clock.now());
+            return PAUSE_MAX;
+        };
+        self.publish(usage);
+        if self.controller.is_compaction_due() {
+            tracing::info!(used_bytes = space.used_bytes, "compacting the store");
+            if let Err(error) = store.compact() {
+                tracing::error!(%error, "compaction failed; check the disk and its free space");
+                self.controller.handle_failure(self.api.clock.now());
+            }
+        }
+        pause
+    }
+
+    fn decide(&mut self, space: Space, store: &dyn Store) -> DiskUsage {
+        let (now, policy) = (self.api.clock.now(), self.api.disk.usage().policy);
+        let status = self.api.status.borrow().clone();
+        let history = StoredHistory::read(&status, store);
+        let target = |bytes| history.target(bytes, space.used_bytes, history.log(store));
+        self.controller.advance(now, &space, &history, target);
+        self.forecast.record(now, space.used_bytes);
+        DiskUsage {
+            policy,
+            space,
+            state: self.controller.state(&space),
+            bytes_per_reading: forecast::bytes_per_reading(&space, &history),
+            seconds_until_full: self.forecast.seconds_until_full(now, &policy, &space, &history),
+            prune_below: self.controller.prune_below(),
+        }
+    }
+
+    fn publish(&self, usage: DiskUsage) {
+        let before = std::mem::replace(&mut *lock(&self.api.disk.0), usage);
+        if before.state == usage.state {
+            return;
+        }
+        let (used_bytes, limit_bytes) = (usage.space.used_bytes, usage.limit_bytes());
+        let action = match usage.state {
+            RetentionState::Keeping => return tracing::info!(limit_bytes, "disk space available"),
+            RetentionState::Pruning => "deleting the oldest readings",
+            RetentionState::Refusing => "refusing new readings",
+        };
+        let hint = "free disk space, or raise node.disk_max";
+        tracing::warn!(used_bytes, limit_bytes, hint, "disk limit reached: {action}");
+    }
+}
