@@ -4,7 +4,11 @@ use std::fs;
 
 use serde_json::json;
 use weft_client::host::{BodyView, NodeClient};
-use weft_core::tx::CommitRef;
+use weft_core::{
+    codec::{Decode as _, Encode as _},
+    pow::Search,
+    tx::{CommitRef, choose_parents},
+};
 use weft_node::{
     Node,
     config::Readers,
@@ -76,6 +80,7 @@ async fn no_route_shows_another_stream() {
         format!("/v1/proofs/{}", posted.id()),
         format!("/v1/accounts/{}/history", account.address_text()),
         "/v1/readings?stream=vault/x".to_owned(),
+        "/v1/streams/vault/x/readings?last=1".to_owned(),
     ] {
         assert_eq!(api.get(&path).await.code(), (401, "unauthorized"));
         assert_eq!(api.get_with_token(&path, ann.as_str()).await.code(), (403, "forbidden"));
@@ -105,6 +110,8 @@ async fn live_and_replayed_events_contain_the_streams_of_the_token_only() {
     }
     let page = api.get_with_token("/v1/readings?stream=hall/temp", ann.as_str()).await;
     assert_eq!(page.json["readings"][0]["text"], "2");
+    let list = api.get_with_token("/v1/streams?limit=1", ann.as_str()).await.json;
+    assert_eq!((&list["streams"][0]["name"], &list["more"]), (&json!("hall/temp"), &json!(false)));
     let access = api.get_with_token("/v1/access", ann.as_str()).await.json;
     let expected = json!({ "readers": "tokens", "name": "ann", "read": ["hall/*"], "all": false });
     assert_eq!(access, expected);
@@ -161,4 +168,25 @@ async fn a_poster_without_a_valid_token_learns_outcomes_and_no_content() {
     assert!(commit.beacon().is_some() && commit.leaves.is_empty());
     assert!(client.with_token(node.reader_token()).access().await.unwrap().all);
     api.get("/").await.expect(200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_withheld_body_that_needs_another_attachment_gets_404() {
+    let world = World::of_one(&[1]);
+    let (node, api, _) = start(&world).await;
+    let client = NodeClient::new(&node.api_addr().to_string()).unwrap();
+    let account = Account::new(&world.genesis, 1);
+    let first = api.settle(&account.reading("s", "1")).await.id();
+    let sealed = account.reading("s", "2");
+    let mut tx = account.attach(sealed.clone(), choose_parents(&[first], [1, 2]));
+    let mut anchor = client.tips().await.unwrap().anchor.to_bytes();
+    anchor[31] ^= 1;
+    tx.attachment.anchor = CommitRef::from_bytes(&anchor).unwrap();
+    let prefix = tx.attachment.work_prefix(&tx.body_id());
+    tx.attachment.nonce = Search::new(&prefix, 8, 0).step(u32::MAX).unwrap();
+    api.post_transaction(&tx).await.expect(201);
+    assert!(client.settled(tx.body_id()).await.unwrap().fate.needs_attachment());
+    let path = format!("/v1/transactions/{}", tx.id());
+    assert_eq!(api.get_bytes(&path).await.code(), (404, "not_found"));
+    assert_eq!(api.settle(&sealed).await.json["outcome"]["code"], "applied");
 }
