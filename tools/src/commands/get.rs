@@ -43,6 +43,11 @@ struct DecodedTx<'a> {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let described = find(&node, args.id).await?;
+    if described.issuer.is_empty() {
+        let cause = format!("{} withholds the content of {}", node.url(), args.id);
+        let next = "set WEFT_TOKEN to a token of `weft token new NAME --all`";
+        return Err(Failure::new(Exit::Refused, cause).next(next));
+    }
     let Some(file) = args.raw else {
         let decoded = match &described.content {
             BodyView::Data(content) => content.decoded(described.time),

@@ -19,7 +19,8 @@ fn a_token_opens_its_streams_until_it_is_removed() {
     assert_eq!(created.err, "", "the node is not open");
     let token = json(&created.ok())["token"].as_str().unwrap().to_owned();
     let at_node = |line: &str| command(&nodes, &format!("{line} --node {url}"));
-    at_node("post hall/temp --data 21.4").ok();
+    let posted = json(&at_node("post hall/temp --data 21.4 --json").ok());
+    at_node(&format!("get {}", posted["id"].as_str().unwrap())).fails(4, &["withholds", "--all"]);
     at_node("tail hall/temp").fails(4, &["requires a reader token", "WEFT_TOKEN"]);
     at_node(&format!("tail lab --token {token}")).fails(4, &["hall/*", "403"]);
     let mut tail = weft(dir, &["tail", "hall/temp", "--from", "0", "--node", &url]);
