@@ -4,12 +4,13 @@
 //! therefore receives a sample at the rate that it requests, which prefers vertices with visible
 //! parents, and the exact totals.
 //!
-//! Invariant: the size of an event is bounded by the requested rate and by the vertices sent
-//! before. The stream cannot be resumed.
+//! Invariant: the size of an event is bounded by the requested rate, by the requested number of
+//! stored transactions and by the vertices sent before. The stream cannot be resumed.
 
 #![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
 
 mod sample;
+mod stored;
 mod watcher;
 
 use std::convert::Infallible;
@@ -37,6 +38,8 @@ use super::{
 pub(super) const RATE_MAX: u32 = 200;
 /// Default rate in vertices per second.
 const RATE_DEFAULT: u32 = 60;
+/// Maximum number of stored transactions that a client can request.
+const RECENT_MAX: usize = 200;
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
     OpenApiRouter::new().routes(routes!(dag))
@@ -47,6 +50,9 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
 struct DagParams {
     /// Maximum number of vertices per second, 1 to 200. Default 60.
     rate: Option<String>,
+    /// Number of newest stored transactions in the first event, 0 to 200. Default 0. The totals
+    /// exclude them. Their `at` is the ledger time of their commit, or the present without one.
+    recent: Option<String>,
 }
 
 /// Changes since the previous event.
@@ -123,7 +129,8 @@ struct CheckpointView {
 }
 
 /// Streams the growing DAG: four events per second of kind `beat`, each with a sample of the new
-/// transactions and exact totals. Starts with the present and cannot be resumed.
+/// transactions and exact totals. Starts with the present, or with `recent` stored transactions,
+/// and cannot be resumed.
 #[utoipa::path(
     get, path = "/v1/dag", tag = "events", params(DagParams),
     responses(
@@ -137,9 +144,15 @@ async fn dag(
     Params(query): Params<DagParams>,
 ) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
     let rate = rate(query.rate.as_deref())?;
+    let recent = recent(query.recent.as_deref())?;
     let slot = api.subscribers.clone().try_acquire_owned();
     let slot = slot.map_err(|_| Problem::busy("too many open event streams"))?;
-    let watcher = Watcher::new(api, rate, slot);
+    // Subscribes before it reads the store, so that no transaction is missed.
+    let mut watcher = Watcher::new(api.clone(), rate, slot);
+    if recent > 0 {
+        let as_of = api.as_of();
+        watcher.replay(&api.read(move |store| stored::newest(store, recent, as_of)).await?);
+    }
     let beats = stream::unfold(watcher, |mut watcher| async move {
         let beat = watcher.next_beat().await?;
         // Encoding numbers and strings cannot fail.
@@ -153,4 +166,12 @@ fn rate(text: Option<&str>) -> ApiResult<u32> {
     let Some(text) = text else { return Ok(RATE_DEFAULT) };
     let rate = text.parse().ok().filter(|rate| (1..=RATE_MAX).contains(rate));
     rate.ok_or_else(|| Problem::parameter(format!("rate must be 1 to {RATE_MAX}")))
+}
+
+fn recent(text: Option<&str>) -> ApiResult<usize> {
+    let Some(text) = text else { return Ok(0) };
+    let count = text.parse().ok().filter(|count| *count <= RECENT_MAX);
+    count.ok_or_else(|| {
+        Problem::parameter(format!("recent must be 0 to {RECENT_MAX}, not {text:?}"))
+    })
 }

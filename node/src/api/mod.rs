@@ -33,6 +33,7 @@ mod resume;
 mod retention;
 pub(crate) mod serve;
 mod state;
+mod status_history;
 mod submit;
 mod tx_status;
 mod views;
@@ -174,6 +175,7 @@ fn documented() -> (Router<SharedApi>, OpenApi) {
         .merge(dag::routes())
         .merge(genesis::routes())
         .merge(state::routes())
+        .merge(status_history::routes())
         .split_for_parts()
 }
 

@@ -19,7 +19,7 @@ use super::{Api, SharedApi, params::Cursor, problem::ApiResult, retention::Reten
 use crate::ops::{
     health::{HealthSnapshot, Readiness},
     metrics::{Gauges, signing_kind},
-    throughput::ThroughputView,
+    throughput::{ThroughputView, millis},
 };
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
@@ -390,8 +390,4 @@ impl Api {
             ready: self.readiness().ready,
         }
     }
-}
-
-fn millis(span: std::time::Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

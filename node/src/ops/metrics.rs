@@ -29,13 +29,14 @@ use weft_core::{
     digest::TxId,
     machine::{Fault, Input, Signing, Source},
     message::Message,
+    time::Time,
 };
 
 pub(crate) use self::gauges::Gauges;
 use self::{errors::fault_kind, gauges::GaugeMetrics};
 use crate::{
     lock::lock,
-    ops::throughput::{Throughput, ThroughputView},
+    ops::throughput::{Throughput, ThroughputSample, ThroughputView},
     recent::Recent,
 };
 
@@ -198,6 +199,11 @@ impl Metrics {
     /// Throughput and commit latency of the last minute.
     pub(crate) fn throughput(&self) -> ThroughputView {
         self.throughput.view(Instant::now())
+    }
+
+    /// Throughput and commit latency of the hour before `now`.
+    pub(crate) fn throughput_history(&self, now: Time) -> Vec<ThroughputSample> {
+        self.throughput.history(Instant::now(), now)
     }
 
     /// Counts a message to a peer.

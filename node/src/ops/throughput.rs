@@ -3,7 +3,9 @@
 //! Operators without a metrics server need rates and percentiles from the node itself. Each second
 //! has a slot with counters and a histogram; slots are reused in a ring.
 //!
-//! Invariant: memory is fixed at about 350 KiB, whatever the load.
+//! Invariant: memory is fixed at about 400 KiB, whatever the load.
+
+mod history;
 
 use std::{
     sync::Mutex,
@@ -13,7 +15,10 @@ use std::{
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use utoipa::ToSchema;
+use weft_core::time::Time;
 
+use self::history::SampleHistory;
+pub(crate) use self::history::ThroughputSample;
 use crate::lock::lock;
 
 /// Window of the latency percentiles, in seconds.
@@ -25,11 +30,12 @@ const SLOTS: usize = TIMES_SECONDS + 1;
 /// Highest latency that is recorded, in milliseconds; higher ones count as this.
 const TIME_MAX_MS: u64 = 120_000;
 
-/// Counters of the last minute.
+/// Counters of the last minute, and samples of the last hour.
 #[derive(Debug)]
 pub(crate) struct Throughput {
     born: Instant,
     slots: Mutex<Vec<Slot>>,
+    history: Mutex<SampleHistory>,
 }
 
 /// Counters of one second.
@@ -65,25 +71,48 @@ fn times() -> Histogram<u32> {
     Histogram::new_with_bounds(1, TIME_MAX_MS, 2).expect("bounds of which the library approves")
 }
 
+fn percentile(times: &Histogram<u32>, quantile: f64) -> Option<u64> {
+    (!times.is_empty()).then(|| times.value_at_quantile(quantile))
+}
+
+/// Whole milliseconds of a span.
+pub(crate) fn millis(span: Duration) -> u64 {
+    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
+}
+
 impl Throughput {
     pub(crate) fn new(now: Instant) -> Self {
         let slot = |_| Slot { second: 0, attached: 0, ordered: 0, times: times() };
-        Self { born: now, slots: Mutex::new((0..SLOTS).map(slot).collect()) }
+        Self {
+            born: now,
+            slots: Mutex::new((0..SLOTS).map(slot).collect()),
+            history: Mutex::new(SampleHistory::new()),
+        }
     }
 
     /// Records an attached transaction.
     pub(crate) fn attached(&self, now: Instant) {
         self.with_slot(now, |slot| slot.attached += 1);
+        lock(&self.history).advance(self.uptime(now)).attached += 1;
     }
 
     /// Records a commit of `count` transactions, and the latencies of those attached here.
     pub(crate) fn ordered(&self, now: Instant, count: u64, took: impl Iterator<Item = Duration>) {
+        let mut history = lock(&self.history);
+        let interval = history.advance(self.uptime(now));
+        interval.ordered += count;
         self.with_slot(now, |slot| {
             slot.ordered += count;
-            for took in took {
-                slot.times.saturating_record(u64::try_from(took.as_millis()).unwrap_or(u64::MAX));
+            for took_ms in took.map(millis) {
+                slot.times.saturating_record(took_ms);
+                interval.times.saturating_record(took_ms);
             }
         });
+    }
+
+    /// Returns the samples of the last hour. `time` is the clock of the node at `now`.
+    pub(crate) fn history(&self, now: Instant, time: Time) -> Vec<ThroughputSample> {
+        lock(&self.history).samples(self.uptime(now), time)
     }
 
     pub(crate) fn view(&self, now: Instant) -> ThroughputView {
@@ -101,12 +130,11 @@ impl Throughput {
         for slot in recent {
             all.add(&slot.times).expect("both have the same bounds");
         }
-        let at = |quantile| (!all.is_empty()).then(|| all.value_at_quantile(quantile));
         ThroughputView {
             attached_per_second: rate(whole.iter().map(|slot| slot.attached).sum()),
             ordered_per_second: rate(whole.iter().map(|slot| slot.ordered).sum()),
-            final_p50_ms: at(0.5),
-            final_p99_ms: at(0.99),
+            final_p50_ms: percentile(&all, 0.5),
+            final_p99_ms: percentile(&all, 0.99),
             final_count: all.len(),
         }
     }
@@ -124,7 +152,11 @@ impl Throughput {
     }
 
     fn second(&self, now: Instant) -> u64 {
-        now.saturating_duration_since(self.born).as_secs()
+        self.uptime(now).as_secs()
+    }
+
+    fn uptime(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.born)
     }
 }
 

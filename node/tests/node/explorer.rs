@@ -89,6 +89,52 @@ async fn a_beat_has_exact_totals_tips_and_checkpoints() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_dag_stream_starts_with_the_requested_stored_transactions() {
+    let world = World::of_one(&[1]);
+    let node = world.start("a", &[]).await;
+    let api = Api::of(&node);
+    assert_eq!(api.get("/v1/dag?recent=201").await.code(), (400, "parameter"));
+    let account = Account::new(&world.genesis, 1);
+    api.settle(&account.reading("hall", "1")).await.expect(201);
+    let second = api.settle(&account.reading("hall", "2")).await.expect(201);
+    let poor = account.transfer(account.address(), u64::MAX, CommitRef::NONE);
+    let poor = api.settle(&poor).await.expect(201);
+    // The feed can publish a transaction after its submission has returned.
+    api.stream("/v1/events?kinds=committed&after=0").await.take(3).await;
+    let present = api.stream("/v1/dag").await.next().await.unwrap().data;
+    assert!(column(&present["vertices"], "id").is_empty());
+
+    let mut beats = api.stream("/v1/dag?recent=2").await;
+    let first = beats.next().await.unwrap().data;
+    assert_eq!(column(&first["vertices"], "id"), [second.text("id"), poor.text("id")]);
+    assert_eq!(column(&first["settled"], "outcome")[..2], ["applied", "insufficient"]);
+    let commits = [second.json["commit"].clone(), poor.json["commit"].clone()];
+    assert_eq!(column(&first["checkpoints"], "commit")[..2], commits);
+    assert_eq!(first["attached"], 0);
+    let third = api.post_body(&account.reading("hall", "3")).await.expect(201);
+    let next = until(&mut beats, "vertices", |_| true).await;
+    assert_eq!(next["id"], third.text("id"), "no stored transaction is repeated");
+    assert!(next["parents"].as_array().unwrap().contains(&first["vertices"][1]["number"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_history_counts_transactions_from_before_the_first_request() {
+    let world = World::of_one(&[1]);
+    let node = world.start("a", &[]).await;
+    let api = Api::of(&node);
+    let mut commits = api.stream("/v1/events?kinds=committed").await;
+    let account = Account::new(&world.genesis, 1);
+    for text in ["1", "2", "3"] {
+        api.settle(&account.reading("hall", text)).await.expect(201);
+    }
+    commits.take(3).await;
+    let samples = &api.get("/v1/status/history").await.expect(200).json["samples"];
+    let sum = |field| column(samples, field).iter().filter_map(Value::as_u64).sum::<u64>();
+    assert_eq!((sum("attached"), sum("ordered")), (3, 3));
+    assert!(column(samples, "final_p99_ms").iter().any(Value::is_u64), "{samples}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_browser_can_check_a_proof_with_the_served_verifier() {
     let world = World::of_one(&[1]);
     let node = world.start("a", &[]).await;
@@ -124,6 +170,11 @@ async fn a_browser_can_check_a_proof_with_the_served_verifier() {
     let other = World::of_one(&[2]).genesis;
     let other = weft_core::codec::Encode::to_bytes(&other);
     assert!(judge(&other, &proof.bytes)["refused"].is_string(), "of another network");
+}
+
+/// One field of each item of `list`.
+fn column(list: &Value, field: &str) -> Vec<Value> {
+    list.as_array().unwrap().iter().map(|item| item[field].clone()).collect()
 }
 
 /// The first matching item of `list` in the next events.

@@ -115,6 +115,7 @@ async fn the_api_serves_its_openapi_document() {
             "/v1/proofs/{id}",
             "/v1/readings",
             "/v1/status",
+            "/v1/status/history",
             "/v1/streams",
             "/v1/streams/{stream}/readings",
             "/v1/tips",

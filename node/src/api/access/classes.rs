@@ -46,6 +46,7 @@ impl RouteClass {
             | "/readyz"
             | "/metrics"
             | "/v1/status"
+            | "/v1/status/history"
             | "/v1/peers"
             | "/v1/genesis"
             | "/v1/tips"

@@ -1,7 +1,7 @@
 //! Client of the live DAG view: collects changes and sends them at a fixed interval.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{BTreeMap, HashMap, VecDeque},
     mem,
     sync::Arc,
     time::Duration,
@@ -20,10 +20,11 @@ use weft_core::{
     digest::TxId,
     outcome::Outcome,
     time::Time,
-    tx::Payload,
+    tx::{Body, Payload},
+    units::{CommitIndex, Position},
 };
 
-use super::{CheckpointView, OrderedVertex, Update, Vertex, sample::Sample};
+use super::{CheckpointView, OrderedVertex, Update, Vertex, sample::Sample, stored::StoredVertex};
 use crate::{
     api::{SharedApi, tx_status::outcome_code},
     pipeline::feed::{Attachment, Finality},
@@ -55,6 +56,11 @@ impl Watcher {
         let sample = Sample::new(rate, api.clock.now());
         let picture = Picture::new(sample, api.genesis.kind);
         Self { live, finality, stop: api.stopping.clone(), beats, picture, _slot: slot, api }
+    }
+
+    /// Adds stored transactions, parents first, to the first event.
+    pub(super) fn replay(&mut self, stored: &[StoredVertex]) {
+        self.picture.replay(stored, self.api.clock.now());
     }
 
     /// Returns the next event, or `None` when the node stops.
@@ -93,6 +99,9 @@ struct Picture {
     shown: HashMap<TxId, Shown>,
     /// The ids in `shown`, oldest first.
     order: VecDeque<TxId>,
+    /// Newest position and commit from the store. The feed can repeat them and older ones.
+    replayed_position: Option<Position>,
+    replayed_commit: Option<CommitIndex>,
     beat: Update,
 }
 
@@ -105,35 +114,73 @@ struct Shown {
 impl Picture {
     fn new(sample: Sample, network: NetworkKind) -> Self {
         let (shown, order) = (HashMap::new(), VecDeque::new());
-        Self { sample, network, shown, order, beat: Update::default() }
+        Self {
+            sample,
+            network,
+            shown,
+            order,
+            replayed_position: None,
+            replayed_commit: None,
+            beat: Update::default(),
+        }
+    }
+
+    fn replay(&mut self, stored: &[StoredVertex], now: Time) {
+        let mut commits = BTreeMap::new();
+        for StoredVertex { entry, body, ordered, is_stale } in stored {
+            let parents = self.approve(entry.attachment.transactions());
+            let at = ordered.as_ref().map_or(now, |(record, _)| record.time);
+            self.show(entry.position, entry.id, parents, body, at);
+            let number = entry.position.0;
+            if let Some((record, outcome)) = ordered {
+                self.beat.settled.push(OrderedVertex { number, outcome: outcome_code(*outcome) });
+                commits.insert(record.index, checkpoint(record, at));
+            } else if *is_stale {
+                self.beat.stale.push(number);
+            }
+        }
+        self.replayed_position = stored.last().map(|vertex| vertex.entry.position);
+        self.replayed_commit = commits.keys().next_back().copied();
+        self.beat.checkpoints.extend(commits.into_values());
     }
 
     fn attached(&mut self, Attachment { position, at, tx, .. }: &Attachment) {
         self.beat.attached += 1;
+        if Some(*position) <= self.replayed_position {
+            return;
+        }
         let transaction = tx.transaction();
+        let parents = self.approve(transaction.attachment.transactions());
+        if self.sample.takes(*at, !parents.is_empty()) {
+            self.show(*position, tx.id(), parents, &transaction.body, *at);
+        }
+    }
+
+    /// Marks the parents that are in the sample as approved, and returns their numbers.
+    fn approve(&mut self, ids: impl Iterator<Item = TxId>) -> Vec<u64> {
         let mut parents = Vec::new();
-        for parent in transaction.attachment.transactions() {
+        for parent in ids {
             let Some(shown) = self.shown.get_mut(&parent) else { continue };
             parents.push(shown.number);
             if mem::replace(&mut shown.is_tip, false) {
                 self.beat.approved.push(shown.number);
             }
         }
-        if !self.sample.takes(*at, !parents.is_empty()) {
-            return;
-        }
-        let body = &transaction.body;
+        parents
+    }
+
+    fn show(&mut self, position: Position, id: TxId, parents: Vec<u64>, body: &Body, at: Time) {
         self.beat.vertices.push(Vertex {
             number: position.0,
-            id: tx.id().to_string(),
+            id: id.to_string(),
             parents,
             issuer: body.issuer.text(self.network),
             kind: kind(&body.payload),
             stream: body.payload.reading().map(|data| data.stream.as_str().to_owned()),
             at: at.as_millis(),
         });
-        self.shown.insert(tx.id(), Shown { number: position.0, is_tip: true });
-        self.order.push_back(tx.id());
+        self.shown.insert(id, Shown { number: position.0, is_tip: true });
+        self.order.push_back(id);
         if self.order.len() > SHOWN_MAX
             && let Some(oldest) = self.order.pop_front()
         {
@@ -145,13 +192,9 @@ impl Picture {
         let rejected = leaves.iter().filter(|leaf| leaf.outcome != Outcome::Applied).count();
         self.beat.ordered += leaves.len() as u64;
         self.beat.rejected += rejected as u64;
-        self.beat.checkpoints.push(CheckpointView {
-            commit: record.index.0,
-            round: record.leader.round.0,
-            leader: record.leader.author.0,
-            at: now.as_millis(),
-            ordered: leaves.len() as u64,
-        });
+        if Some(record.index) > self.replayed_commit {
+            self.beat.checkpoints.push(checkpoint(record, now));
+        }
         for leaf in leaves {
             if let Some(Shown { number, .. }) = self.shown.get(&leaf.tx) {
                 let outcome = outcome_code(leaf.outcome);
@@ -163,6 +206,16 @@ impl Picture {
     fn stale(&mut self, ids: &[TxId]) {
         let shown = ids.iter().filter_map(|id| self.shown.get(id));
         self.beat.stale.extend(shown.map(|shown| shown.number));
+    }
+}
+
+fn checkpoint(record: &CommitRecord, at: Time) -> CheckpointView {
+    CheckpointView {
+        commit: record.index.0,
+        round: record.leader.round.0,
+        leader: record.leader.author.0,
+        at: at.as_millis(),
+        ordered: record.leaves.into(),
     }
 }
 
