@@ -1,6 +1,7 @@
 // One account: what it owns, what it did, what others paid to it.
 
 import { el, empty, facts, figure, panel, replace, table } from "./dom.js";
+import { nameForm, nameOf } from "./names.js";
 import { account as find, json } from "./node.js";
 import { summary } from "./said.js";
 import { accountLink, commitLink, fate, moment, pill, txLink, whole } from "./words.js";
@@ -16,10 +17,14 @@ export async function account(main, address) {
   done.set(whole(found.consumed - unused));
   open.set(whole(found.commit));
   const [did, got] = [listing("Show older"), listing("Show newer")];
+  const heading = el("h1", {});
+  const rename = () => replace(heading, nameOf(found.address) ?? "Account");
+  rename();
   replace(
     main,
-    el("div", { class: "title" }, el("h1", {}, "Account"), registered(found)),
+    el("div", { class: "title" }, heading, registered(found)),
     el("p", {}, el("code", {}, found.address)),
+    nameForm(found.address, rename),
     el("dl", { class: "figures" }, [balance, done, open].map(({ element }) => element)),
     panel("Key and sequences", null, el("div", { class: "inside" }, facts([
       ["Current key", el("code", {}, found.key)],
@@ -78,7 +83,7 @@ async function received({ address }, { list, more, foot }) {
     rows.push(...transfers.map((paid) => [BigInt(paid.amount).toLocaleString("en-US"),
       accountLink(paid.from), commitLink(paid.commit), moment(paid.time), txLink(paid.id)]));
     replace(list, rows.length
-      ? table("Received", [["Amount", "number"], ["From", "wide"], ["Commit", "number"],
+      ? table("Received", [["Amount", "number"], ["From", ""], ["Commit", "number"],
         ["Sender clock", "", "Time stated by the sender, not proven"], ["Transaction", ""]], rows)
       : empty("No transfers", "Transfers to this account appear here once they are final."));
     foot.hidden = transfers.length < PAGE;

@@ -1,36 +1,44 @@
 // The frame: which view is shown, the search, the colours. A view is a function that fills `main`
 // and may return how to end it: nothing that a view started goes on after it.
 
+import { forbidden, signedIn, tokenPrompt } from "./access.js";
 import { account } from "./account.js";
 import { commit } from "./commit.js";
 import { live } from "./dag.js";
 import { announce, el, empty, replace } from "./dom.js";
+import { authorizeDownloads } from "./download.js";
 import { market } from "./market.js";
 import { network } from "./network.js";
-import { status } from "./node.js";
+import { access, status } from "./node.js";
 import { search } from "./search.js";
 import { stream } from "./stream.js";
+import { streams } from "./streams.js";
 import { body, transaction } from "./transaction.js";
 import { short } from "./words.js";
 
 const VIEWS = {
   "": ["Live", live, "live"],
+  streams: ["Streams", streams, "streams"],
   network: ["Network", network, "network"],
   market: ["Market", market, "market"],
   tx: ["Transaction", transaction],
   body: ["Body", body],
   account: ["Account", account],
-  stream: ["Stream", stream],
+  stream: ["Stream", stream, "streams"],
   commit: ["Commit", commit],
 };
+
+/** Views that need no token, and views that need a token for all content. */
+const PUBLIC = [network, market];
+const RESTRICTED = [live, transaction, body, account, commit];
 
 const main = document.getElementById("main");
 let leave = () => {};
 let turn = 0;
 
 async function show() {
-  const [name = "", ...rest] = location.hash.replace(/^#\/?/, "").split("/");
-  const [title, view, tab] = VIEWS[name] ?? [];
+  const [, name, path, query] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash);
+  const [title, view, tab] = Object.hasOwn(VIEWS, name) ? VIEWS[name] : [];
   leave();
   leave = () => {};
   const own = ++turn;
@@ -38,19 +46,37 @@ async function show() {
     if (link.dataset.view === tab) link.setAttribute("aria-current", "page");
     else link.removeAttribute("aria-current");
   }
-  replace(main);
+  // Each view has its own element, so that a late answer cannot replace the next view.
+  const page = el("div", { class: "view" });
+  replace(main, page);
   if (!view) {
-    replace(main, empty("Unknown page", "Use the links above."));
+    replace(page, empty("Unknown page", "Use the links above."));
     return;
   }
   document.title = `${title} · Weft explorer`;
+  let granted;
+  const fail = (trouble) => {
+    if (own !== turn) return;
+    leave();
+    if (trouble.status === 401) replace(main, tokenPrompt(show));
+    else if (trouble.status === 403 && granted) replace(page, forbidden(granted));
+    else replace(page, empty(`No ${title.toLowerCase()}`, trouble.message));
+  };
+  authorizeDownloads(page, fail);
   try {
-    const end = await view(main, decodeURIComponent(rest.join("/")));
+    granted = PUBLIC.includes(view) ? undefined : await access();
+    if (own !== turn) return;
+    if (granted) document.querySelector('[data-view="live"]').hidden = !granted.all;
+    if (granted?.name) main.append(signedIn(granted, show));
+    if (RESTRICTED.includes(view) && !granted.all) {
+      return view === live ? location.replace("#/streams") : replace(page, forbidden(granted));
+    }
+    const end = await view(page, decodeURIComponent(path), new URLSearchParams(query), fail);
     // Whoever is slow may be gone already.
     if (own === turn) leave = end ?? (() => {});
     else end?.();
   } catch (trouble) {
-    if (own === turn) replace(main, empty(`No ${title.toLowerCase()}`, trouble.message));
+    fail(trouble);
   }
   if (own === turn) announce(`${title} view`);
 }
@@ -106,8 +132,14 @@ async function introduce() {
 colours();
 search(document.getElementById("search"));
 introduce();
+document.querySelector(".skip").addEventListener("click", (event) => {
+  // The fragment of the URL selects the view, so the link must not change it.
+  event.preventDefault();
+  main.focus({ preventScroll: true });
+});
 addEventListener("hashchange", () => {
-  show().then(() => main.focus({ preventScroll: false }));
-  scrollTo(0, 0);
+  show();
+  main.focus({ preventScroll: true });
+  scrollTo({ top: 0, behavior: "instant" });
 });
 show();

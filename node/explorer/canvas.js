@@ -1,20 +1,23 @@
-// Draws the picture on a canvas and says what lies where. Time goes from left to right and ends at
-// now; a vertex is a dot, its parents are to its left. A few passes, one per colour: thousands of
+// Draws the picture on a canvas and says what lies where. The newest vertex is at the right
+// end; a vertex is a dot, its parents are to its left. A few passes, one per colour: thousands of
 // vertices stay far below the time of a frame.
 
 import { Lanes } from "./lanes.js";
+import { nameOf } from "./names.js";
 import { STATES } from "./picture.js";
-import { short } from "./words.js";
+import { Viewport } from "./viewport.js";
+import { age } from "./words.js";
 
-/** How far the right end is behind now: what comes in a beat has come by then. */
-const DELAY_MS = 450;
-/** How much time it shows: at first, and later. */
-const SPAN_MIN_MS = 4000;
-const SPAN_MS = 20_000;
 const STRIP = 34;
-const LABELS = 108;
+/** Left of the lanes, for their names: on a wide and on a narrow screen. */
+const LABELS = 140;
+const LABELS_NARROW = 84;
+/** Least distance between two times. */
+const TIMES = 90;
 /** Below the lanes, for the times. */
-const FOOT = 26;
+const FOOT = 36;
+/** Distance left of the picture up to which a parent still gets an edge. */
+const EDGE_REACH = 60;
 const FLASH_MS = 500;
 
 const calm = matchMedia("(prefers-reduced-motion: reduce)");
@@ -25,6 +28,7 @@ export class Canvas {
   selected = null;
   hovered = null;
   #lanes = new Lanes();
+  #viewport = new Viewport();
   #frozen = null;
 
   constructor(canvas, picture) {
@@ -48,15 +52,17 @@ export class Canvas {
   }
 
   freeze(frozen) {
-    this.#frozen = frozen ? this.#end() : null;
+    const { vertices, checkpoints } = this.picture;
+    this.#frozen = frozen ? { vertices: new Map(vertices), checkpoints: [...checkpoints] } : null;
   }
 
   get isFrozen() {
     return this.#frozen !== null;
   }
 
-  #end() {
-    return this.#frozen ?? this.picture.now() - DELAY_MS;
+  /** The vertices and checkpoints that are drawn. */
+  get shown() {
+    return this.#frozen ?? this.picture;
   }
 
   /** Takes over the size of the element. */
@@ -69,51 +75,60 @@ export class Canvas {
       this.canvas.height = high;
       this.#lanes.resize(Math.max(3, Math.min(12, Math.floor((height - STRIP) / 40))));
     }
-    const narrow = width < 640;
-    // It begins near and steps back as it learns more, so that it is never half empty.
-    const seen = this.#end() - (this.picture.first ?? this.#end());
-    const spanMs = Math.min(Math.max(seen, SPAN_MIN_MS), narrow ? 10_000 : SPAN_MS);
-    this.left = this.layout === "By account" && !narrow ? LABELS : 14;
-    this.right = 20;
-    Object.assign(this, { width, height, ratio, spanMs });
+    this.left = width < 640 ? LABELS_NARROW : LABELS;
+    this.right = 24;
+    Object.assign(this, { width, height, ratio });
   }
 
-  x(at) {
+  x(slot) {
     const room = this.width - this.left - this.right;
-    return this.width - this.right - ((this.#end() - at) / this.spanMs) * room;
+    const { end, count } = this.#viewport;
+    return this.width - this.right - ((end - slot) / count) * room;
   }
 
   #y(vertex) {
     const room = this.height - STRIP - FOOT;
     if (this.layout === "Scattered") return STRIP + 8 + scatter(vertex.number) * room;
     const high = room / this.#lanes.count;
-    const lane = this.#lanes.of(vertex.issuer, vertex.at);
-    return STRIP + 8 + (lane + 0.5 + (scatter(vertex.number) - 0.5) * 0.6) * high;
+    return STRIP + 8 + (vertex.lane + 0.5 + (scatter(vertex.number) - 0.5) * 0.6) * high;
   }
 
   /** Draws everything as it is now. */
   draw() {
     this.#size();
     if (!this.width) return;
-    const begin = this.#end() - this.spanMs;
     if (!this.isFrozen) {
-      this.picture.forget(begin - 2000);
-      this.#lanes.forget(begin);
+      const { slot: newest, vertices: { size: known } } = this.picture;
+      const perSecond = this.picture.rates()?.shown ?? 0;
+      this.#viewport.follow({ newest, known, perSecond }, this.width - this.left, !calm.matches);
     }
+    this.#place();
     const pen = this.canvas.getContext("2d");
     pen.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
     pen.clearRect(0, 0, this.width, this.height);
-    this.placed = [];
-    for (const vertex of this.picture.vertices.values()) {
-      vertex.x = this.x(vertex.at);
-      vertex.y = this.#y(vertex);
-      if (vertex.x > this.left - 8 && vertex.x < this.width) this.placed.push(vertex);
-    }
     this.#ground(pen);
+    // No edge crosses the names of the lanes.
+    pen.save();
+    pen.beginPath();
+    pen.rect(this.left - 6, 0, this.width, this.height);
+    pen.clip();
     this.#edges(pen);
     this.#vertices(pen);
     this.#checkpoints(pen);
     this.#highlight(pen);
+    pen.restore();
+  }
+
+  #place() {
+    this.#lanes.forget(this.#viewport.end - this.#viewport.count);
+    this.placed = [];
+    for (const vertex of this.shown.vertices.values()) {
+      vertex.x = this.x(vertex.slot);
+      if (vertex.x < this.left || vertex.x > this.width) continue;
+      vertex.lane = this.#lanes.of(vertex.issuer, vertex.slot);
+      this.placed.push(vertex);
+    }
+    for (const vertex of this.placed) vertex.y = this.#y(vertex);
   }
 
   #ground(pen) {
@@ -123,28 +138,35 @@ export class Canvas {
     pen.strokeStyle = this.ink.line;
     pen.lineWidth = 1;
     pen.textAlign = "left";
-    if (this.left === LABELS) pen.fillText("commits", 16, STRIP / 2 + 3);
+    if (this.placed.length) pen.fillText("commits", 14, STRIP / 2 + 3);
     if (this.layout === "By account") {
       const high = (this.height - STRIP - FOOT) / this.#lanes.count;
       this.#lanes.names().forEach((issuer, lane) => {
         const y = STRIP + 8 + (lane + 0.5) * high;
         line(pen, this.left, y, this.width - this.right, y);
-        const name = issuer ? short(issuer.replace(/^t?weft1/, ""), 5, 4) : "";
-        const others = lane === this.#lanes.count - 1 && this.#lanes.isShared;
-        if (this.left === LABELS) pen.fillText(others ? "others" : name, 16, y);
+        const prefix = this.left === LABELS ? "account " : "";
+        const name = issuer ? nameOf(issuer) ?? `${prefix}…${issuer.slice(-6)}` : "others";
+        pen.fillText(fit(pen, name, this.left - 20), 14, y);
       });
     }
-    pen.textAlign = "center";
-    for (let ago = 0; ago <= this.spanMs; ago += this.spanMs > 8000 ? 5000 : 1000) {
-      const x = this.x(this.#end() - ago);
-      if (x < this.left + 10) break;
-      pen.fillText(ago ? `−${ago / 1000} s` : "now", x - (ago ? 0 : 6), this.height - 8);
+    this.#times(pen);
+  }
+
+  /** Writes the age of the vertices below them. */
+  #times(pen) {
+    pen.textAlign = "right";
+    let previous;
+    for (let x = this.width - this.right + 8; x > this.left + 20; x -= TIMES) {
+      const vertex = this.placed.findLast((vertex) => vertex.x <= x);
+      const text = vertex && age(this.picture.now() - vertex.at);
+      if (text && text !== previous) pen.fillText(text, x, this.height - 12);
+      previous = text;
     }
   }
 
   #edges(pen) {
     pen.strokeStyle = this.ink.muted;
-    pen.globalAlpha = 0.32;
+    pen.globalAlpha = this.placed.length > 100 ? 0.32 : 0.7;
     pen.lineWidth = 1;
     pen.beginPath();
     for (const vertex of this.placed) this.#edgesOf(pen, vertex);
@@ -154,17 +176,19 @@ export class Canvas {
 
   #edgesOf(pen, vertex) {
     for (const number of vertex.parents) {
-      const parent = this.picture.vertices.get(number);
-      if (!parent || parent.x === undefined) continue;
+      const parent = this.shown.vertices.get(number);
+      // Edges to all parents outside of the picture would cover the picture.
+      if (!(parent?.x > this.left - EDGE_REACH)) continue;
       const middle = (vertex.x + parent.x) / 2;
       pen.moveTo(vertex.x, vertex.y);
-      pen.bezierCurveTo(middle, vertex.y, middle, parent.y, parent.x, parent.y);
+      const y = parent.y ?? vertex.y;
+      pen.bezierCurveTo(middle, vertex.y, middle, y, parent.x, y);
     }
   }
 
   #vertices(pen) {
     const now = this.picture.now();
-    const size = this.placed.length > 600 ? 3.2 : 4.2;
+    const size = Math.max(3, Math.min(6, (this.x(1) - this.x(0)) / 3));
     for (const state of STATES) {
       pen.fillStyle = this.ink[state];
       pen.beginPath();
@@ -201,13 +225,13 @@ export class Canvas {
     pen.lineWidth = 1.6;
     const y = STRIP / 2 + 3;
     let free = -Infinity;
-    for (const checkpoint of this.picture.checkpoints) {
-      const x = this.x(checkpoint.at);
+    for (const checkpoint of this.shown.checkpoints) {
+      const x = this.x(checkpoint.slot);
       checkpoint.x = x;
       if (x < this.left || x > this.width || x < free) continue;
       // Where they stand closer than they are wide, some are enough.
       free = x + 10;
-      pen.fillStyle = checkpoint.ordered ? this.ink.done : this.ink.raised;
+      pen.fillStyle = this.ink.raised;
       pen.beginPath();
       pen.moveTo(x, y - 5);
       pen.lineTo(x + 5, y);
@@ -228,7 +252,7 @@ export class Canvas {
     this.#edgesOf(pen, vertex);
     pen.stroke();
     pen.beginPath();
-    dot(pen, vertex, 7.5);
+    dot(pen, vertex, 9);
     pen.lineWidth = 2;
     pen.stroke();
   }
@@ -236,7 +260,7 @@ export class Canvas {
   /** The vertex or the checkpoint at a place, if there is one near. */
   at(x, y) {
     if (y < STRIP) {
-      const near = this.picture.checkpoints.filter((checkpoint) => Math.abs(checkpoint.x - x) < 8);
+      const near = this.shown.checkpoints.filter((checkpoint) => Math.abs(checkpoint.x - x) < 8);
       const checkpoint = near.sort((a, b) => Math.abs(a.x - x) - Math.abs(b.x - x))[0];
       return checkpoint ? { checkpoint } : {};
     }
@@ -270,6 +294,15 @@ export class Canvas {
 
 /** A number between 0 and 1 that looks like chance and is always the same. */
 const scatter = (number) => (number * 0.6180339887) % 1;
+
+/** Shortens a text to a width. */
+function fit(pen, text, width) {
+  let shown = text;
+  for (let end = text.length - 1; end > 0 && pen.measureText(shown).width > width; end -= 1) {
+    shown = `${text.slice(0, end)}…`;
+  }
+  return shown;
+}
 
 function line(pen, x1, y1, x2, y2) {
   pen.beginPath();

@@ -1,71 +1,140 @@
-// A line over time, as SVG: for a handful of series, some hundred points, and no more than that.
+// Line chart over time, as SVG. Pointer, touch and arrow keys select a point.
+//
+// Invariant: all text lies outside of the plot area, so no label covers the curve.
 
-import { svg } from "./dom.js";
-import { number } from "./words.js";
+import { drawable, timeTicks, valueTicks } from "./axes.js";
+import { el, replace, svg } from "./dom.js";
+import { moment } from "./words.js";
 
-const HEIGHT = 260;
-/** Around a chart, in its panel. */
-const PADDING = 18;
-const LEFT = 58;
-const RIGHT = 14;
-const TOP = 12;
-const BOTTOM = 28;
+/** @typedef {{time: number, value: number, text: string}} Point */
 
-/**
- * Draws `points`, each [x, y], ascending by x, as wide as `place` is. `label` is for those who do
- * not see it; with `floor` the lowest line is there, if nothing is lower.
- */
-export function chart(place, points, label, options = {}) {
-  const { unit = "", ticks = number, height = HEIGHT, floor } = options;
-  const width = Math.max(240, place.clientWidth - 2 * PADDING);
-  const values = points.map(([, y]) => y);
-  if (floor !== undefined) values.push(floor);
-  const [low, high, step] = scale(values, height < 200 ? 2 : 4);
-  const [first, last] = [points[0][0], points.at(-1)[0]];
-  const wide = Math.max(last - first, 1);
-  const x = (value) => LEFT + ((value - first) / wide) * (width - LEFT - RIGHT);
-  const y = (value) => TOP + ((high - value) / (high - low)) * (height - TOP - BOTTOM);
-  const line = points.map(([at, value], index) =>
-    `${index ? "L" : "M"}${x(at).toFixed(1)} ${y(value).toFixed(1)}`).join("");
-  const lines = [];
-  for (let value = low; value <= high + step / 2; value += step) {
-    const at = y(value);
-    lines.push(svg("line", { class: "grid", x1: LEFT, x2: width - RIGHT, y1: at, y2: at }));
-    lines.push(svg("text", { x: LEFT - 8, y: at + 4, "text-anchor": "end" }, number(value)));
+/** Margins of the plot area and sizes of labels, in pixels. */
+const TOP = 10;
+const RIGHT = 8;
+const BOTTOM = 30;
+const CHAR_WIDTH = 8;
+const TIME_LABEL_WIDTH = 72;
+/** A chart with at most this many points marks each point. */
+const MARKED_MAX = 60;
+
+export class Chart {
+  /** @type {Point[]} */
+  #points = [];
+  /** @type {{x: number, y: number}[]} */
+  #positions = [];
+  /** Index of the selected point; null selects the newest. @type {number | null} */
+  #selected = null;
+  #options;
+  #readout = el("p", { class: "readout" });
+  #cursor = svg("g");
+  #plot = svg("svg", { class: "chart", role: "slider", tabindex: 0, "aria-valuemin": 0 });
+  element = el("div", {}, this.#readout, this.#plot);
+
+  /** @param {{height: number, floor?: number}} options the value axis includes `floor` */
+  constructor(options) {
+    this.#options = options;
+    const plot = /** @type {SVGElement} */ (this.#plot);
+    plot.setAttribute("height", String(options.height));
+    plot.onpointerdown = plot.onpointermove = (event) => {
+      const x = event.clientX - plot.getBoundingClientRect().left;
+      const distances = this.#positions.map((position) => Math.abs(position.x - x));
+      this.#select(distances.indexOf(Math.min(...distances)));
+    };
+    plot.onpointerleave = (event) => {
+      if (event.pointerType === "mouse") this.#select(null);
+    };
+    plot.onkeydown = (event) => this.#handleKey(event);
+    new ResizeObserver(() => this.#draw()).observe(plot);
   }
-  const parts = width < 500 ? [0, 0.5, 1] : [0, 0.25, 0.5, 0.75, 1];
-  const marks = points.length > 1 && parts.map((part) => svg("text", {
-    x: LEFT + part * (width - LEFT - RIGHT),
-    y: height - 8,
-    "text-anchor": part === 0 ? "start" : part === 1 ? "end" : "middle",
-  }, ticks(first + part * wide)));
-  const foot = `V${y(low).toFixed(1)}H${x(first).toFixed(1)}Z`;
-  return svg(
-    "svg",
-    { class: "chart", viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": label },
-    svg("title", {}, label),
-    lines,
-    marks || [],
-    unit && svg("text", { x: LEFT + 6, y: TOP + 12 }, unit),
-    points.length > 1 ? svg("path", { class: "area", d: line + foot }) : null,
-    points.length > 1 ? svg("path", { class: "line", d: line }) : null,
-    svg("circle", { class: "last", cx: x(last), cy: y(points.at(-1)[1]), r: 3.5 }),
-  );
+
+  /**
+   * Replaces the points and keeps the selection. A chart without points is hidden.
+   * @param {Point[]} points ascending by time
+   * @param {string} label for screen readers
+   */
+  show(points, label) {
+    const time = this.#selected === null ? Infinity : this.#points[this.#selected].time;
+    const index = points.findIndex((point) => point.time >= time);
+    this.#selected = index < 0 ? null : index;
+    this.#points = points;
+    this.element.hidden = !points.length;
+    this.#plot.setAttribute("aria-label", label);
+    this.#plot.setAttribute("aria-valuemax", points.length - 1);
+    this.#draw();
+  }
+
+  #draw() {
+    const [points, width, { height, floor }] =
+      [this.#points, this.#plot.clientWidth, this.#options];
+    if (!points.length || !width) return;
+    const values = points.map(({ value }) => value).concat(floor ?? []);
+    const levels = valueTicks(values, height < 200 ? 3 : 5);
+    const [low, high] = [levels[0].at, levels[levels.length - 1].at];
+    const left = 12 + CHAR_WIDTH * Math.max(...levels.map(({ label }) => label.length));
+    const [wide, tall] = [width - left - RIGHT, height - TOP - BOTTOM];
+    const last = points[points.length - 1].time;
+    const first = Math.min(points[0].time, last - 1);
+    const x = (/** @type {number} */ time) => left + ((time - first) / (last - first)) * wide;
+    const y = (/** @type {number} */ at) => TOP + ((high - drawable(at)) / (high - low)) * tall;
+    this.#positions = points.map(({ time, value }) => ({ x: x(time), y: y(value) }));
+    const times = timeTicks(first, last, Math.max(1, wide / TIME_LABEL_WIDTH))
+      .filter(({ at }) => x(at) > TIME_LABEL_WIDTH / 2 && x(at) < width - TIME_LABEL_WIDTH / 2);
+    replace(
+      this.#plot,
+      levels.flatMap(({ at, label }) => [
+        svg("line", { class: "grid", x1: left, x2: left + wide, y1: y(at), y2: y(at) }),
+        svg("text", { x: left - 10, y: y(at) + 4, "text-anchor": "end" }, label)]),
+      times.flatMap(({ at, label }) => [
+        svg("path", { class: "grid", d: `M${x(at)} ${TOP + tall}v6` }),
+        svg("text", { x: x(at), y: height - 6, "text-anchor": "middle" }, label)]),
+      curve(this.#positions, wide),
+      this.#cursor,
+    );
+    this.#select(this.#selected);
+  }
+
+  /** @param {number | null} selected */
+  #select(selected) {
+    const index = selected ?? this.#points.length - 1;
+    const [point, position] = [this.#points[index], this.#positions[index]];
+    if (!point || !position) return;
+    this.#selected = selected;
+    const rule = `M${position.x} ${TOP}V${this.#options.height - BOTTOM}`;
+    replace(this.#cursor, selected !== null && svg("path", { class: "rule", d: rule }),
+      svg("circle", { class: "dot", cx: position.x, cy: position.y, r: 4.5 }));
+    replace(this.#readout, el("b", {}, point.text), " ", el("span", {}, moment(point.time)));
+    this.#plot.setAttribute("aria-valuenow", index);
+    this.#plot.setAttribute("aria-valuetext", this.#readout.textContent);
+  }
+
+  /** @param {KeyboardEvent} event */
+  #handleKey(event) {
+    const last = this.#points.length - 1;
+    const index = this.#selected ?? last;
+    const target = {
+      ArrowLeft: index - 1, ArrowDown: index - 1, ArrowRight: index + 1, ArrowUp: index + 1,
+      PageDown: index - 10, PageUp: index + 10, Home: 0, End: last, Escape: null,
+    }[event.key];
+    if (target === undefined || event.altKey) return;
+    event.preventDefault();
+    this.#select(target === null ? null : Math.max(0, Math.min(last, target)));
+  }
 }
 
-/** A round lowest and highest value, and the step between lines. */
-export function scale(values, lines) {
-  let low = Infinity, high = -Infinity;
-  for (const value of values) {
-    low = Math.min(low, value);
-    high = Math.max(high, value);
-  }
-  if (low === high) {
-    low -= Math.abs(low) * 0.05 || 1;
-    high += Math.abs(high) * 0.05 || 1;
-  }
-  const raw = (high - low) / lines;
-  const size = 10 ** Math.floor(Math.log10(raw));
-  const step = size * ([1, 2, 2.5, 5, 10].find((factor) => factor * size >= raw) ?? 10);
-  return [Math.floor(low / step) * step, Math.ceil(high / step) * step, step];
+/**
+ * Draws the line. An outage interrupts the line: a distance of more than 10 times the median, and
+ * of more than 2 % of the width.
+ * @param {{x: number, y: number}[]} positions
+ * @param {number} width
+ */
+function curve(positions, width) {
+  const distances = positions.slice(1).map(({ x }, index) => x - positions[index].x);
+  const median = distances.toSorted((a, b) => a - b)[distances.length >> 1];
+  const isJoined = distances.map((distance) => distance <= Math.max(10 * median, width / 50));
+  const steps = positions.map(({ x, y }, index) =>
+    `${isJoined[index - 1] ? "L" : "M"}${x.toFixed(1)} ${y.toFixed(1)}`);
+  const marked = positions.filter((_, index) =>
+    positions.length <= MARKED_MAX || !(isJoined[index - 1] || isJoined[index]));
+  return [svg("path", { class: "line", d: steps.join("") }),
+    ...marked.map(({ x, y }) => svg("circle", { class: "dot", cx: x, cy: y, r: 2.5 }))];
 }

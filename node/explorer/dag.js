@@ -1,28 +1,31 @@
 // The live view: the Tangle as it grows, what it does a second, and the same as a table.
 
 import { Canvas } from "./canvas.js";
-import { announce, choice, el, facts, figure, panel, replace, table } from "./dom.js";
-import { listen, often, status } from "./node.js";
+import { announce, choice, el, empty, facts, figure, panel, refresh, replace, table }
+  from "./dom.js";
+import { access, isDenied, listen, often, status } from "./node.js";
 import { Picture } from "./picture.js";
-import { accountLink, commitLink, kind, moment, number, pill, span, streamLink, txLink, whole }
+import { activeStreams, preview } from "./preview.js";
+import { accountLink, age, commitLink, kind, moment, number, pill, span, streamLink, txLink, whole }
   from "./words.js";
 
 const STATUS_MS = 2000;
 const LISTS_MS = 1000;
 const RENEW_MS = 300;
-const STREAMS_MAX = 8;
+const COMMITS_MAX = 6;
+/** Stored transactions with which the graph begins. */
+const RECENT = 100;
 
 /** Shows the view, and tells how to end it. */
-export function live(main) {
+export function live(main, _path, _query, fail) {
   const picture = new Picture();
   const parts = frame();
   const canvas = new Canvas(parts.canvas, picture);
   replace(main, parts.all);
   const pause = hands(canvas, parts);
   const ends = [
-    watch(picture, parts),
+    watch(picture, parts, fail),
     figures(parts.figures),
-    lists(picture, parts),
     draw(canvas),
     pause,
   ];
@@ -33,7 +36,7 @@ export function live(main) {
 function frame() {
   const names = { rate: "New transactions", p50: "Commit latency, median",
     p99: "Commit latency, p99",
-    commit: "Newest commit", tips: "Not yet approved" };
+    commit: "Newest commit", tips: "Not yet approved (tips)" };
   const entries = Object.entries(names).map(([name, title]) => [name, figure(title)]);
   const figures = Object.fromEntries(entries);
   const canvas = el("canvas", {
@@ -42,7 +45,10 @@ function frame() {
   });
   const sample = el("span", { class: "side" }, "Connecting …");
   const tools = el("div", { class: "row" });
-  const stage = el("div", { class: "picture" }, canvas);
+  const none = empty("No transactions yet", "Post a reading, and it appears here: ",
+    el("code", {}, "weft post hall/temp --data 21.4"));
+  none.hidden = true;
+  const stage = el("div", { class: "picture" }, canvas, none);
   const legend = [["tip", "newest, not yet approved by a later one"],
     ["waits", "not final yet"], ["done", "final"], ["lost", "without effect, or too old"],
     ["point", "commit: the validators made a group final"]];
@@ -62,34 +68,47 @@ function frame() {
   const details = el("details", { class: "panel" }, el("summary", {}, "Table view"), rows);
   const all = [
     el("div", { class: "title" }, el("h1", {}, "Live"), el("p", { class: "lead" },
-      "Every dot is a transaction; lines lead to the earlier ones that it approves.")),
-    el("dl", { class: "figures" }, entries.map(([, { element }]) => element)),
+      "Each dot is a transaction, the newest on the right. Lines lead to the earlier ones that it"
+      + " approves. Select a dot to see its content.")),
     shown,
-    el("div", { class: "columns" }, panel("Newest commits", null, commits),
-      panel("Active streams", "in the graph", streams)),
+    el("div", { class: "columns" },
+      panel("Active streams", el("a", { href: "#/streams" }, "All streams"), streams),
+      panel("Newest commits", "empty commits are omitted", commits)),
+    el("dl", { class: "figures" }, entries.map(([, { element }]) => element)),
     details,
   ];
-  return { all, figures, canvas, sample, tools, stage, commits, streams, details, rows };
+  return { all, figures, canvas, sample, tools, stage, none, commits, streams, details, rows };
 }
 
-function watch(picture, { sample }) {
+function watch(picture, parts, fail) {
+  const { sample, none } = parts;
   const phone = innerWidth < 640;
-  return listen(`/v1/dag?rate=${phone ? 40 : 80}`, {
+  let listEnds;
+  const end = listen(`/v1/dag?rate=${phone ? 20 : 80}&recent=${RECENT}`, {
     beat: (beat) => {
       picture.take(beat);
+      none.hidden = picture.vertices.size > 0;
+      listEnds ??= [lists(picture, parts), activeStreams(parts.streams, picture.vertices)];
       const rates = picture.rates();
-      if (rates) replace(sample, said(rates));
+      if (rates) refresh(sample, said(rates, picture));
     },
   }, (stands) => {
-    if (!stands) replace(sample, "Node unreachable; retrying …");
+    if (stands) return picture.clear();
+    replace(sample, "Node unreachable; retrying …");
+    // An event source does not tell the status of a refusal.
+    access().catch((trouble) => isDenied(trouble) && fail(trouble));
   });
+  return () => [end, ...listEnds ?? []].forEach((end) => end());
 }
 
 /** How much of what happens is in the picture. */
-function said({ attached, shown, missed }) {
+function said({ attached, shown, missed }, picture) {
   if (missed > 0) return "Browser too slow: some events are missing";
-  if (attached < 0.05) return "Idle: no new transactions";
-  if (shown > attached * 0.98) return `All of ${number(attached)} transactions per second`;
+  if (attached < 0.05) {
+    const [newest] = picture.newest(1);
+    return newest ? `Newest transaction: ${age(picture.now() - newest.at)}` : "Connected";
+  }
+  if (shown > attached * 0.98) return `Transactions per second: ${attached.toFixed(1)}`;
   return `A sample: ${whole(shown)} of ${whole(attached)} transactions per second`;
 }
 
@@ -107,23 +126,17 @@ function figures({ rate, p50, p99, commit, tips }) {
 }
 
 /** The lists below the picture. */
-function lists(picture, { commits, streams, details, rows }) {
+function lists(picture, { commits, details, rows }) {
   return often(LISTS_MS, () => {
-    const newest = picture.checkpoints.slice(-STREAMS_MAX).reverse();
-    replace(commits, table("Newest commits", [["Commit", ""], ["Transactions", "number"],
-      ["Validator", "number"], ["Time", ""]], newest.map((checkpoint) => [
-      commitLink(checkpoint.commit), whole(checkpoint.ordered), String(checkpoint.leader),
-      moment(checkpoint.at)])));
-    const counts = new Map();
-    for (const { stream } of picture.vertices.values()) {
-      if (stream !== undefined) counts.set(stream, (counts.get(stream) ?? 0) + 1);
-    }
-    const most = [...counts].sort((a, b) => b[1] - a[1]).slice(0, STREAMS_MAX);
-    replace(streams, table("Active streams", [["Stream", "wide"], ["Transactions", "number"]],
-      most.map(([name, count]) => [streamLink(name), whole(count)])));
+    const newest = picture.checkpoints.slice(-COMMITS_MAX).reverse();
+    refresh(commits, newest.length ? table("Newest commits", [["Commit", ""],
+      ["Transactions", "number"], ["Validator", "number"], ["Time", ""]],
+    newest.map((checkpoint) => [commitLink(checkpoint.commit), whole(checkpoint.ordered),
+      String(checkpoint.leader), moment(checkpoint.at)]))
+      : empty("No commits with transactions", "A commit makes a group of transactions final."));
     if (details.open) {
-      replace(rows, table("Newest transactions", [["Transaction", ""], ["Kind", ""],
-        ["Issuer", ""], ["Stored", ""], ["State", ""]], picture.newest(20).map((vertex) => [
+      refresh(rows, table("Newest transactions", [["Transaction", ""], ["Kind", ""],
+        ["Issuer", ""], ["Time", ""], ["State", ""]], picture.newest(20).map((vertex) => [
         txLink(vertex.id), kind(vertex.kind), accountLink(vertex.issuer), moment(vertex.at),
         state(vertex)])));
     }
@@ -182,13 +195,14 @@ function hands(canvas, { canvas: element, tools, stage }) {
     canvas.selected = vertex ?? null;
     if (!vertex) return;
     renew(vertex);
+    card.scrollIntoView({ block: "nearest", behavior: "instant" });
     announce(`${kind(vertex.kind)} of ${vertex.issuer.slice(-6)}, ${state(vertex).textContent}`);
   };
   // What is selected goes on, and leaves with the picture.
   const timer = setInterval(() => {
     const chosen = canvas.selected;
     if (!chosen) return;
-    if (!canvas.picture.vertices.has(chosen.number)) select(null);
+    if (!canvas.shown.vertices.has(chosen.number)) select(null);
     else if (card && card.dataset.state !== stateOf(chosen)) renew(chosen);
   }, RENEW_MS);
   const spot = (event) => {
@@ -222,17 +236,20 @@ function hands(canvas, { canvas: element, tools, stage }) {
 /** What is known of one vertex; the rest is on its own page. */
 function detail(vertex, close) {
   const took = vertex.settled ? span(Math.max(0, vertex.settled - vertex.at)) : null;
+  const content = el("div", {}, "Loading …");
+  preview(vertex, true).then((loaded) => replace(content, loaded));
   return el(
     "div",
     { class: "card", role: "group", "aria-label": "Selected transaction" },
     el("button", { class: "close", type: "button", "aria-label": "Close", onclick: close }, "×"),
     el("div", { class: "row" }, el("strong", {}, kind(vertex.kind)), state(vertex)),
+    content,
     facts([
-      ["Id", txLink(vertex.id, 12, 8)],
+      vertex.stream !== undefined && ["Stream", streamLink(vertex.stream, vertex.issuer)],
       ["Issuer", accountLink(vertex.issuer)],
-      vertex.stream !== undefined && ["Stream", streamLink(vertex.stream)],
-      ["Stored", moment(vertex.at)],
-      took && ["Commit latency", `about ${took}`],
+      ["Time", moment(vertex.at)],
+      took && ["Final after", `about ${took}`],
+      ["Id", txLink(vertex.id, 12, 8)],
     ]),
     el("a", { class: "button", href: `#/tx/${vertex.id}` }, "Details and proof"),
   );

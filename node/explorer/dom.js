@@ -31,6 +31,19 @@ export function replace(parent, ...children) {
   parent.replaceChildren(...children.flat().filter(isThere));
 }
 
+/** Like `replace`, for periodic updates: keeps equal content, the focus and the scroll position. */
+export function refresh(parent, ...children) {
+  const next = parent.cloneNode();
+  replace(next, ...children);
+  if (next.isEqualNode(parent)) return;
+  const focusable = () => [...parent.querySelectorAll("a, [tabindex]")];
+  const focused = focusable().indexOf(document.activeElement);
+  const left = parent.querySelector(".scroll")?.scrollLeft;
+  replace(parent, [...next.childNodes]);
+  focusable()[focused]?.focus({ preventScroll: true });
+  if (left) parent.querySelector(".scroll")?.scrollTo(left, 0);
+}
+
 /** A panel with a heading. */
 export function panel(heading, side, ...inside) {
   return el(
@@ -41,12 +54,12 @@ export function panel(heading, side, ...inside) {
   );
 }
 
-/** A list of names and what they are. Entries without a value are left out. */
+/** A list of [name, value, explanation]. Entries without a value are left out. */
 export function facts(entries) {
   const shown = entries.filter((entry) => entry && entry[1] !== undefined && entry[1] !== null);
-  return el("dl", { class: "facts" }, shown.map(([name, value]) => [
+  return el("dl", { class: "facts" }, shown.map(([name, value, hint]) => [
     el("dt", {}, name),
-    el("dd", {}, value),
+    el("dd", {}, value, hint && el("small", { class: "hint" }, hint)),
   ]).flat());
 }
 
@@ -65,7 +78,7 @@ export function table(caption, columns, rows) {
   const head = columns.map(([heading, kind, title]) =>
     el("th", { scope: "col", class: kind, title }, heading));
   const line = (cells) => el("tr", {}, cells.map((cell, at) =>
-    el("td", { class: columns[at][1] }, cell)));
+    el("td", { class: columns[at][1], "data-label": columns[at][0] }, cell)));
   return el(
     "div",
     { class: "scroll", tabindex: 0, role: "region", "aria-label": caption },

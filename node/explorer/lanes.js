@@ -5,7 +5,6 @@
 export class Lanes {
   #lanes = [];
   #where = new Map();
-  #shared = -Infinity;
   isShared = false;
 
   /** Makes it `count` lanes; what stood beyond moves to the last one. */
@@ -14,11 +13,13 @@ export class Lanes {
     for (const { issuer } of this.#lanes.splice(count)) this.#where.delete(issuer);
   }
 
+  /** Number of lanes up to the last one in use. */
   get count() {
-    return this.#lanes.length;
+    if (this.isShared) return this.#lanes.length;
+    return this.#lanes.findLastIndex((lane) => lane.issuer !== null) + 1;
   }
 
-  /** The lane of `issuer`, who has something at the time `at`. */
+  /** The lane of `issuer`, who has something in the slot `at`. */
   of(issuer, at) {
     const known = this.#where.get(issuer);
     if (known !== undefined) {
@@ -28,7 +29,7 @@ export class Lanes {
     const last = this.#lanes.length - 1;
     const free = this.#lanes.findIndex((lane, place) => lane.issuer === null && place < last);
     if (free < 0) {
-      this.#shared = Math.max(this.#shared, at);
+      this.isShared = true;
       return last;
     }
     this.#lanes[free] = { issuer, seen: at };
@@ -38,17 +39,16 @@ export class Lanes {
 
   /** Frees the lanes of those who have had nothing since `before`. */
   forget(before) {
-    this.isShared = this.#shared >= before;
-    for (const lane of this.#lanes) {
-      if (lane.issuer !== null && lane.seen < before) {
-        this.#where.delete(lane.issuer);
-        lane.issuer = null;
-      }
-    }
+    this.isShared = false;
+    const { length } = this.#lanes;
+    // The remaining lanes move up, so that no empty lane takes space.
+    this.#lanes = this.#lanes.filter((lane) => lane.issuer !== null && lane.seen >= before);
+    this.#where = new Map(this.#lanes.map((lane, index) => [lane.issuer, index]));
+    this.resize(length);
   }
 
   /** Who has each lane; the last one belongs to all who have none. */
   names() {
-    return this.#lanes.map((lane) => lane.issuer);
+    return this.#lanes.slice(0, this.count).map((lane) => lane.issuer);
   }
 }

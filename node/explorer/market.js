@@ -4,19 +4,22 @@ import { el, empty, panel, replace, table } from "./dom.js";
 import { json, Trouble } from "./node.js";
 import { accountLink, bodyLink, moment, streamLink, whole } from "./words.js";
 
-/** Shows the view. */
-export async function market(main) {
+/** Shows all offers, or the offer `id`. */
+export async function market(main, id) {
+  const offer = id && await json(`/v1/market/offers/${encodeURIComponent(id)}`);
+  const named = offer ? offer.id : "OFFER";
   const list = el("div", {});
   replace(
     main,
     el("div", { class: "title" }, el("h1", {}, "Market"), el("p", { class: "lead" },
       "Data streams for sale, paid per reading.")),
     panel("Offers", null, list),
-    el("p", { class: "note" }, "Buy a stream: ", el("code", {}, "weft market buy OFFER --max 1000"),
-      ", where OFFER is the id in the last column. Most sellers offer free samples: ",
-      el("code", {}, "weft market sample OFFER"), "."),
+    el("p", { class: "note" }, "Buy a stream: ",
+      el("code", {}, `weft market buy ${named} --max 1000`),
+      !id && ", where OFFER is the id in the last column", ". Most sellers offer free samples: ",
+      el("code", {}, `weft market sample ${named}`), "."),
   );
-  replace(list, await offers());
+  replace(list, offer ? offerTable([offer]) : await offers());
 }
 
 async function offers() {
@@ -31,13 +34,17 @@ async function offers() {
     return empty("No offers", "Sell a stream with ",
       el("code", {}, "weft market sell STREAM --price 1 --per reading"));
   }
-  return table("Offers", [["Title", "wide"], ["Stream", ""], ["Price", ""], ["Sample", "number"],
-    ["Seller", ""], ["Until", ""], ["Offer", ""]], page.offers.map((offer) => [
-    offer.title, streamLink(offer.stream), price(offer), sample(offer), accountLink(offer.seller),
-    moment(offer.expiry), bodyLink(offer.id)]));
+  return offerTable(page.offers);
 }
 
-const price = (offer) => `${BigInt(offer.price).toLocaleString("en-US")} per ${offer.unit}`;
+function offerTable(list) {
+  return table("Offers", [["Title", "wide"], ["Stream", ""], ["Price", ""], ["Sample", "number"],
+    ["Seller", ""], ["Until", ""], ["Offer", ""]], list.map((offer) => [
+    offer.title, streamLink(offer.stream, offer.seller), price(offer), sample(offer),
+    accountLink(offer.seller), moment(offer.expiry), bodyLink(offer.id)]));
+}
+
+export const price = (offer) => `${BigInt(offer.price).toLocaleString("en-US")} per ${offer.unit}`;
 
 const sample = ({ sample_readings }) =>
   sample_readings ? `${whole(sample_readings)} readings` : "none";

@@ -1,35 +1,33 @@
 // How this node and its network are: pace, checks, peers.
 
-import { chart } from "./chart.js";
-import { el, empty, facts, figure, panel, replace, table } from "./dom.js";
-import { often, peers, readiness, status } from "./node.js";
+import { Chart } from "./chart.js";
+import { el, empty, facts, figure, panel, refresh, replace, table } from "./dom.js";
+import { often, peers, readiness, status, statusHistory } from "./node.js";
+import { retentionFacts } from "./retention.js";
 import { bytes, number, pill, short, span, whole } from "./words.js";
 
 const BEAT_MS = 2000;
-/** Three minutes. */
-const HISTORY_MAX = 90;
+/** The newest interval is drawn from this length on; a shorter one gives an erratic rate. */
+const INTERVAL_MIN_MS = 3000;
 
 /** Shows the view, and tells how to end it. */
 export function network(main) {
   const parts = frame();
   replace(main, parts.all);
-  const rates = [], times = [];
   return often(BEAT_MS, async () => {
-    const asked = [status(), readiness(), peers()];
-    const [now, ready, all] = await Promise.all(asked).catch(() => []);
+    const asked = [status(), readiness(), peers(), statusHistory()];
+    const [now, ready, all, history] = await Promise.all(asked).catch(() => []);
     if (!now) {
       replace(parts.verdict, pill("bad", "node unreachable"));
       return;
     }
     replace(parts.verdict, ready.ready ? pill("good", "ready") : pill("bad", "not ready"));
     figures(parts, now);
-    keep(rates, [Date.now(), now.pace.ordered_per_second]);
-    if (now.pace.final_p99_ms !== undefined) keep(times, [Date.now(), now.pace.final_p99_ms]);
-    draw(parts.rates, rates, "Transactions ordered per second", "tx/s");
-    draw(parts.times, times, "Commit latency, 99th percentile", "ms");
-    replace(parts.checks, checks(ready.checks));
-    replace(parts.peers, who(all.peers));
-    replace(parts.node, about(now));
+    draw(parts, history.samples);
+    refresh(parts.checks, checks(ready.checks));
+    refresh(parts.peers, who(all.peers));
+    refresh(parts.node, about(now));
+    refresh(parts.retention, retentionFacts(now.retention));
   });
 }
 
@@ -38,19 +36,23 @@ function frame() {
     "Peers", "Not final yet"];
   const figures = names.map(figure);
   const verdict = el("span", {});
-  const [rates, times, checks, peers, node] = Array.from({ length: 5 }, () => el("div", {}));
-  for (const chart of [rates, times]) chart.className = "inside";
-  checks.className = node.className = "inside";
+  const [rates, times] = [0, 1].map(() => new Chart({ height: 180, floor: 0 }));
+  const idle = empty("No measurement", "No transaction became final in this period.");
+  idle.hidden = true;
+  const inside = (...children) => el("div", { class: "inside" }, children);
+  const [checks, node, retention, peers] = [inside(), inside(), inside(), el("div", {})];
   const all = [
     el("div", { class: "title" }, el("h1", {}, "Network"), verdict),
+    el("div", { class: "columns" },
+      panel("Throughput", "final transactions, last hour", inside(rates.element)),
+      panel("Commit latency", "time until final (p99), last hour", inside(times.element, idle))),
     el("dl", { class: "figures" }, figures.map(({ element }) => element)),
-    el("div", { class: "columns" }, panel("Throughput", "transactions ordered per second", rates),
-      panel("Commit latency", "99th percentile of the last minute", times)),
     panel("Health", "checks of /readyz", checks),
     panel("Peers", null, peers),
-    panel("This node", null, node),
+    el("div", { class: "columns" }, panel("This node", null, node),
+      panel("Retention", "how long this node keeps readings", retention)),
   ];
-  return { all, figures, verdict, rates, times, checks, peers, node };
+  return { all, figures, verdict, rates, times, idle, checks, peers, node, retention };
 }
 
 function figures({ figures: [ordered, p50, p99, commit, peers, waiting] }, now) {
@@ -64,19 +66,16 @@ function figures({ figures: [ordered, p50, p99, commit, peers, waiting] }, now) 
   waiting.set(whole(finality.unordered));
 }
 
-function keep(list, point) {
-  list.push(point);
-  if (list.length > HISTORY_MAX) list.shift();
-}
-
-function draw(place, points, label, unit) {
-  if (points.length < 2) {
-    replace(place, empty("Collecting data", "The chart appears in a few seconds."));
-    return;
-  }
-  const end = points.at(-1)[0];
-  const ticks = (at) => (end - at < 500 ? "now" : `−${span(end - at)}`);
-  replace(place, chart(place, points, label, { unit, ticks, height: 180, floor: 0 }));
+function draw({ rates, times, idle }, samples) {
+  const point = (time, value, unit) =>
+    ({ time: time - (time % 1000), value, text: `${number(value)} ${unit}` });
+  const long = samples.filter(({ duration_ms }) => duration_ms >= INTERVAL_MIN_MS);
+  rates.show(long.map(({ time, ordered, duration_ms }) =>
+    point(time, (ordered * 1000) / duration_ms, "tx/s")), "Final transactions per second");
+  const measured = samples.filter(({ final_p99_ms }) => final_p99_ms !== undefined);
+  times.show(measured.map(({ time, final_p99_ms }) => point(time, final_p99_ms, "ms")),
+    "Commit latency, 99th percentile");
+  idle.hidden = measured.length > 0;
 }
 
 function checks(list) {
@@ -107,7 +106,7 @@ function who(list) {
 }
 
 function about(now) {
-  const { finality, live, store } = now;
+  const { finality, live } = now;
   return facts([
     ["Node", el("code", {}, now.node)],
     ["Genesis", el("code", {}, now.genesis)],
@@ -115,9 +114,8 @@ function about(now) {
     ["Uptime", span(now.uptime_ms)],
     ["Validator", finality.signing],
     ["Provable", `up to commit ${whole(finality.certified)}`],
-    ["History", finality.lowest > 1 ? `from commit ${whole(finality.lowest)}` : "complete"],
-    ["Transactions", `${whole(now.position)} stored, ${whole(live.count)} in memory`
-      + ` (${bytes(live.bytes)}), ${whole(now.tips)} tips`],
-    ["On disk", bytes(store.disk_bytes)],
+    ["Oldest commit", whole(finality.lowest)],
+    ["Transactions", `${whole(now.position)} received, ${whole(live.count)} in memory`
+      + ` (${bytes(live.bytes)}), ${whole(now.tips)} not yet approved (tips)`],
   ]);
 }

@@ -1,6 +1,8 @@
 // Asks the node that served this page. Every trouble comes as an error whose text says what to do:
 // the node's own words where it has some.
 
+import { authorization, readerToken } from "./token.js";
+
 /** Why something could not be had. */
 export class Trouble extends Error {
   constructor(status, code, detail) {
@@ -10,13 +12,17 @@ export class Trouble extends Error {
   }
 }
 
+/** Whether a request failed because of the reader token. */
+export const isDenied = (trouble) => trouble.status === 401 || trouble.status === 403;
+
 /** The address of `path` at this node, wherever a proxy has put the page. */
 export const at = (path) => new URL(path.slice(1), document.baseURI).href;
 
 async function ask(path) {
   let answer;
   try {
-    answer = await fetch(at(path), { headers: { accept: "application/json, */*" } });
+    const headers = { accept: "application/json, */*", ...authorization() };
+    answer = await fetch(at(path), { headers });
   } catch {
     throw new Trouble(0, "unreachable", "The node does not respond. Is it running?");
   }
@@ -33,6 +39,8 @@ export const json = async (path) => (await ask(path)).json();
 export const octets = async (path) => new Uint8Array(await (await ask(path)).arrayBuffer());
 
 export const status = () => json("/v1/status");
+export const statusHistory = () => json("/v1/status/history");
+export const access = () => json("/v1/access");
 export const peers = () => json("/v1/peers");
 export const readiness = () => json("/readyz");
 export const transaction = (id) => json(`/v1/transactions/${encodeURIComponent(id)}`);
@@ -52,7 +60,10 @@ const RETRY_MS = 3000;
 export function listen(path, heard, changed = () => {}) {
   let source, timer;
   const open = () => {
-    source = new EventSource(at(path));
+    const url = new URL(at(path));
+    // An event source cannot set a header.
+    if (readerToken()) url.searchParams.set("access_token", readerToken());
+    source = new EventSource(url);
     source.onopen = () => changed(true);
     source.onerror = () => {
       changed(false);
@@ -73,7 +84,8 @@ export function listen(path, heard, changed = () => {}) {
 export function often(ms, act) {
   let timer, over = false;
   const round = async () => {
-    await act();
+    // A tab in the background sends no further requests.
+    if (timer === undefined || !document.hidden) await act();
     if (!over) timer = setTimeout(round, ms);
   };
   round();

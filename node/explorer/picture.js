@@ -1,8 +1,7 @@
 // What the picture holds: the newest vertices and checkpoints, and what became of them. Knows
-// nothing of drawing. Bounded: what is older than the window leaves, and so do the oldest beyond a
-// count, whatever the node sends.
+// nothing of drawing. Bounded: the oldest are evicted beyond a count, whatever the node sends.
 
-const VERTICES_MAX = 6000;
+const VERTICES_MAX = 1500;
 const CHECKPOINTS_MAX = 1000;
 /** Beats over which rates are told: two seconds. */
 const BEATS = 8;
@@ -14,25 +13,39 @@ export const STATES = ["waits", "done", "lost"];
 export class Picture {
   vertices = new Map();
   checkpoints = [];
+  /** Slot of the newest vertex: vertices are numbered in the order of their arrival. */
+  slot = 0;
   #beats = [];
+
+  /** Removes everything: a new connection begins with the stored transactions again. */
+  clear() {
+    this.vertices.clear();
+    this.checkpoints = [];
+    this.#beats = [];
+  }
 
   /** Takes one beat of the node. Times become those of this browser. */
   take(beat) {
     const shift = Date.now() - beat.at;
     // The smallest shift seen is the one with the least delay on the way.
     this.shift = this.shift === undefined ? shift : Math.min(this.shift + 1, shift);
-    this.first ??= beat.vertices[0]?.at;
     for (const { number, id, parents, issuer, kind, stream, at } of beat.vertices) {
       const vertex = { number, id, parents, issuer, kind, stream, at, state: "waits", tip: true };
-      this.vertices.set(number, vertex);
+      this.vertices.set(number, { ...vertex, slot: ++this.slot });
     }
     for (const number of beat.approved) this.#change(number, { tip: false });
     for (const { number, outcome } of beat.settled) {
       const state = outcome === "applied" ? "done" : "lost";
-      this.#change(number, { state, outcome, tip: false, settled: beat.at });
+      // The first beat has stored transactions, whose latency is unknown.
+      const settled = this.#beats.length ? beat.at : undefined;
+      this.#change(number, { state, outcome, tip: false, settled });
     }
     for (const number of beat.stale) this.#change(number, { state: "lost", outcome: "stale" });
-    this.checkpoints.push(...beat.checkpoints);
+    for (const checkpoint of beat.checkpoints.filter(({ ordered }) => ordered > 0)) {
+      const later = beat.vertices.filter(({ at }) => at > checkpoint.at).length;
+      this.checkpoints.push({ ...checkpoint, slot: this.slot - later });
+    }
+    this.#evict();
     this.#beats.push(beat);
     if (this.#beats.length > BEATS) this.#beats.shift();
   }
@@ -47,15 +60,12 @@ export class Picture {
     return Date.now() - (this.shift ?? 0);
   }
 
-  /** Lets go of what is older than `before`, and of too much. */
-  forget(before) {
+  #evict() {
     // A map keeps the order in which things came: the oldest are first.
-    for (const [number, vertex] of this.vertices) {
-      if (vertex.at >= before && this.vertices.size <= VERTICES_MAX) break;
+    for (const number of this.vertices.keys()) {
+      if (this.vertices.size <= VERTICES_MAX) break;
       this.vertices.delete(number);
     }
-    const keep = this.checkpoints.findIndex((checkpoint) => checkpoint.at >= before);
-    this.checkpoints.splice(0, keep < 0 ? this.checkpoints.length : keep);
     this.checkpoints.splice(0, Math.max(0, this.checkpoints.length - CHECKPOINTS_MAX));
   }
 

@@ -2,7 +2,8 @@
 // digits one has to ask the node whether they are a transaction or a body.
 
 import { announce } from "./dom.js";
-import { body, transaction, Trouble } from "./node.js";
+import { addressOf } from "./names.js";
+import { body, isDenied, transaction, Trouble } from "./node.js";
 
 /** Where a text leads, without the leading `#`. */
 export async function place(text) {
@@ -11,6 +12,8 @@ export async function place(text) {
   if (/^[0-9a-f]{64}$/.test(bare)) return `/${await which(bare)}/${bare}`;
   if (/^t?weft1[0-9a-z]{20,}$/.test(bare)) return `/account/${bare}`;
   if (/^#?[0-9][0-9,]*$/.test(query)) return `/commit/${query.replace(/[#,]/g, "")}`;
+  if (addressOf(query)) return `/account/${addressOf(query)}`;
+  if (query.includes("*")) return `/streams?filter=${encodeURIComponent(query)}`;
   return `/stream/${encodeURIComponent(query)}`;
 }
 
@@ -20,6 +23,7 @@ async function which(id) {
       await find(id);
       return view;
     } catch (trouble) {
+      if (isDenied(trouble)) break;
       if (!(trouble instanceof Trouble) || trouble.status !== 404) throw trouble;
     }
   }

@@ -4,7 +4,9 @@
 import { el, facts, panel, replace } from "./dom.js";
 import * as node from "./node.js";
 import { proofPanel } from "./proof.js";
-import { deal, together, unpacked } from "./said.js";
+import { deal, together } from "./said.js";
+import { sealedNotice } from "./sealed.js";
+import { isSealed, valueList } from "./values.js";
 import { accountLink, ago, bodyLink, bytes, commitLink, fate, kind, streamLink, txLink, whole }
   from "./words.js";
 
@@ -21,7 +23,7 @@ async function show(main, find) {
   replace(
     main,
     el("div", { class: "title" }, el("h1", {}, title(found.content.kind)), state),
-    el("p", {}, el("code", {}, found.id)),
+    reading(found),
     steps,
     el("div", { class: "columns" }, said(found), place(found)),
     proof.element,
@@ -64,36 +66,51 @@ function way({ state, commit, leaf, outcome }) {
 
 const commitPlace = (commit, leaf) => ["in commit ", commitLink(commit), `, index ${whole(leaf)}`];
 
+/** The decoded values of a reading. */
+function reading({ content, issuer }) {
+  const { stream, decoded } = content;
+  if (isSealed(content)) return sealedNotice(stream, issuer);
+  if (!decoded?.length) return null;
+  const isOne = decoded.length === 1;
+  const side = isOne ? ago(decoded[0].time) : `${whole(decoded.length)} readings`;
+  return panel(streamLink(stream, issuer), side, isOne
+    ? el("div", { class: "inside large" }, valueList(decoded[0], Infinity))
+    : el("div", { class: "inside" }, together(decoded)));
+}
+
 function said({ content, issuer, sequence, time, expires }) {
-  const batch = content.kind === "data" ? unpacked(content) : null;
   return panel("Content", null, el("div", { class: "inside" }, facts([
-    content.kind === "data" && ["Stream", streamLink(content.stream)],
-    content.kind === "data" && !batch && ["Reading", el("pre", { tabindex: 0 }, pretty(content))],
-    batch && [`${whole(batch.length)} readings`, el("div", {}, ...together(batch))],
+    content.kind === "data" && ["Stream", streamLink(content.stream, issuer)],
+    content.kind === "data" && ["As sent", el("details", { open: !content.decoded },
+      el("summary", {}, "Raw content"), el("pre", { tabindex: 0 }, pretty(content)))],
     content.kind === "data" && ["Format", content.content_type_name ?? `${content.content_type}`],
     content.kind === "transfer" && ["Sends", el("ul", {}, content.outputs.map(({ to, amount }) =>
       el("li", {}, `${BigInt(amount).toLocaleString("en-US")} to `, accountLink(to))))],
     content.kind === "transfer" && content.text && ["Reference", content.text],
     content.kind === "key_rotate" && ["Next key", el("code", {}, content.key)],
     ...deal(content),
-    ["Issuer", accountLink(issuer, 18, 10)],
-    ["Sequence", whole(sequence)],
+    ["Issuer", accountLink(issuer, 18, 10), "The account that signed the content."],
+    ["Sequence", whole(sequence), "The issuer's own count; each number takes effect once."],
     ["Time stated by the device", time ? [ago(time), ", not proven"] : "none"],
     expires > 0 && ["Expires", ago(expires)],
   ])));
 }
 
-function place({ body, parents, position, size, scheme, key, nonce, attachments }) {
+function place({ id, body, parents, position, size, scheme, key, nonce, attachments }) {
   const list = (ids) => el("ul", {}, ids.map((id) => el("li", {}, txLink(id, 16, 12))));
-  return panel("Position in the DAG", null, el("div", { class: "inside" }, facts([
-    ["Parents", parents.length ? list(parents) : "none: first transaction"],
+  return panel("In the transaction graph", null, el("div", { class: "inside" }, facts([
+    ["Transaction id", el("code", {}, id)],
+    ["Approves (parents)", parents.length ? list(parents) : "no earlier transaction",
+      "A transaction contains the hashes of up to two earlier ones, as a block contains the hash"
+      + " of the previous block."],
     ["Signed content (body)", bodyLink(body, 16, 12)],
     attachments && ["Submitted as", list(attachments)],
-    ["Position at this node", whole(position)],
+    ["Arrival number (position)", whole(position), "This node numbers transactions as it stores"
+      + " them. Other nodes have other numbers; commits define the common order."],
     ["Size", bytes(size)],
     ["Signature", scheme],
     ["Signing key", el("code", {}, key)],
-    ["Proof of work", el("code", {}, nonce)],
+    ["Proof of work", el("code", {}, nonce), "The nonce. The work limits spam; it earns nothing."],
   ])));
 }
 

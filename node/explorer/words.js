@@ -1,6 +1,7 @@
 // Numbers, times, ids and states as people read them.
 
 import { el } from "./dom.js";
+import { nameOf } from "./names.js";
 
 /** A whole number in groups of three. */
 export const whole = (number) => Math.round(Number(number)).toLocaleString("en-US");
@@ -34,15 +35,27 @@ export function span(ms) {
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-/** A moment: today's by its time, others with the day. */
+/** How long ago something was, in one unit. */
+export function age(ms) {
+  const units = [[86_400_000, "d"], [3_600_000, "h"], [60_000, "min"], [1000, "s"]];
+  const [size, unit] = units.find(([size]) => Math.abs(ms) >= 2 * size) ?? [];
+  if (!unit) return "now";
+  const text = `${Math.floor(Math.abs(ms) / size)} ${unit}`;
+  return ms < 0 ? `in ${text}` : `${text} ago`;
+}
+
+const DAY = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium" });
+const TIME = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit",
+  second: "2-digit", fractionalSecondDigits: 3, timeZoneName: "short" });
+
+/** A moment with the time zone of the browser: today's by its time, others with the day. */
 export function moment(ms) {
   if (!ms) return "no clock";
   const date = new Date(ms);
-  const time = date.toLocaleTimeString("en-GB", { hour12: false });
-  const millis = String(date.getMilliseconds()).padStart(3, "0");
+  if (Number.isNaN(date.getTime())) return `${ms} ms after 1970`;
+  const time = TIME.format(date).replace(".000", "");
   const today = date.toDateString() === new Date().toDateString();
-  const day = date.toLocaleDateString("en-GB", { day: "numeric", month: "short", year: "numeric" });
-  return today ? `${time}.${millis}` : `${day}, ${time}`;
+  return today ? time : `${DAY.format(date)}, ${time}`;
 }
 
 /** A moment with how long ago it was. */
@@ -65,10 +78,18 @@ function link(view, id, start, end) {
 
 export const txLink = (id, start, end) => link("tx", id, start, end);
 export const bodyLink = (id, start, end) => link("body", id, start, end);
-export const accountLink = (address, start = 11, end = 6) => link("account", address, start, end);
 
-export const streamLink = (name) =>
-  el("a", { href: `#/stream/${encodeURIComponent(name)}` }, name);
+/** The name of an account in this browser, or its short address. */
+export const accountName = (address) => nameOf(address) ?? short(address, 11, 6);
+
+export const accountLink = (address, start = 11, end = 6) => (nameOf(address)
+  ? el("a", { href: `#/account/${address}`, title: address }, nameOf(address))
+  : link("account", address, start, end));
+
+/** A link to the readings of `issuer`, or to those of the first issuer. */
+export const streamLink = (name, issuer) =>
+  el("a", { href: `#/stream/${encodeURIComponent(name)}${issuer ? `?issuer=${issuer}` : ""}` },
+    name);
 
 export const commitLink = (index) => el("a", { href: `#/commit/${index}` }, whole(index));
 

@@ -1,0 +1,100 @@
+// List of streams with their newest readings, filtered by a pattern, one page at a time.
+
+import { el, empty, refresh, replace, table } from "./dom.js";
+import { isDenied, json, often } from "./node.js";
+import { valueList } from "./values.js";
+import { accountLink, age, moment, number, streamLink, whole } from "./words.js";
+
+/**
+ * @typedef {object} Stream
+ * @property {string} name
+ * @property {string} issuer
+ * @property {number} issuer_count
+ * @property {number} readings
+ * @property {number | null} per_minute
+ * @property {import("./readings.js").Reading | null} last
+ */
+
+const PAGE = 50;
+const POLL_MS = 3000;
+const COLUMNS = [["Stream", "wide"], ["Newest reading", "wide"], ["Age", ""], ["Rate", "number"],
+  ["Readings", "number"], ["Issuer", "", "The account that posted to the stream first"]];
+
+/**
+ * Shows the view, and returns the function that ends its updates.
+ * @param {HTMLElement} main
+ * @param {string} _path
+ * @param {URLSearchParams} query
+ * @param {(error: unknown) => void} fail replaces the view
+ */
+export function streams(main, _path, query, fail) {
+  const [filter, after] = [query.get("filter") ?? "", query.get("after")];
+  const parameters = new URLSearchParams({ limit: String(PAGE), ...(after && { after }) });
+  if (filter) parameters.set("pattern", filter.includes("*") ? filter : `*${filter}*`);
+  const list = el("section", { class: "panel" }, empty("Loading …"));
+  const foot = el("div", { class: "row" });
+  replace(main, el("div", { class: "title" }, el("h1", {}, "Streams"),
+    el("p", { class: "lead" }, "A stream is a series of readings under one name.")),
+  filterForm(filter), list, foot);
+  return often(POLL_MS, async () => {
+    try {
+      const page = await json(`/v1/streams?${parameters}`);
+      refresh(list, page.streams.length ? table("Streams", COLUMNS, page.streams.map(row))
+        : noStreams(filter, page.more));
+      refresh(foot,
+        after !== null && el("a", { class: "button", href: link({ filter }) }, "First page"),
+        page.more && el("a", { class: "button", href: link({ filter, after: page.next }) },
+          "Next page"),
+        prunedNotice(page.pruned_before));
+    } catch (error) {
+      if (isDenied(error)) fail(error);
+      else refresh(list, empty("Cannot list the streams", /** @type {Error} */ (error).message));
+    }
+  });
+}
+
+/** @param {number | null} before */
+export const prunedNotice = (before) => before !== null && el("p", { class: "notice" },
+  `This node deleted the readings before ${moment(before)}. Ask an archive node for older ones.`);
+
+/** @param {Record<string, string>} query */
+const link = (query) => `#/streams?${new URLSearchParams(query)}`;
+
+/** @param {string} filter */
+function filterForm(filter) {
+  const input = el("input", { value: filter, autocapitalize: "off" });
+  /** @param {Event} event */
+  const onsubmit = (event) => {
+    event.preventDefault();
+    location.hash = link({ filter: input.value.trim() });
+  };
+  return el("form", { class: "controls", onsubmit },
+    el("label", {}, "Name or pattern, such as hall/*", input),
+    el("button", { class: "button" }, "Filter"));
+}
+
+/**
+ * @param {string} filter
+ * @param {boolean} more
+ */
+function noStreams(filter, more) {
+  if (more) return empty("No match on this page", "Continue with the next page.");
+  if (filter) return empty("No streams", `No name matches "${filter}". * matches any characters.`);
+  return empty("No streams yet", "A stream appears here with its first final reading.");
+}
+
+/** @param {Stream} stream */
+function row({ name, issuer, issuer_count, readings, per_minute, last }) {
+  return [
+    streamLink(name),
+    last ? valueList(last, 3) : "deleted",
+    last ? el("span", { title: moment(last.time) }, age(Date.now() - last.time)) : "–",
+    per_minute === null ? "–" : rate(per_minute),
+    whole(readings),
+    [accountLink(issuer), issuer_count > 1 && ` and ${whole(issuer_count - 1)} more`],
+  ];
+}
+
+/** @param {number} perMinute */
+const rate = (perMinute) =>
+  (perMinute < 1 ? `${number(perMinute * 60)}/h` : `${number(perMinute)}/min`);
