@@ -2,7 +2,8 @@
 
 Starts `weft dev` in a folder of its own and `weft bench load` beside it, then goes through every
 view at the width of a phone and of a desk. Each check waits for what it expects; a word on the
-console, a page that is wider than the screen, or a request to anybody else fails it.
+console, a page that is wider than the screen, or a request to anybody else fails it. So do the
+faults that layout.js finds. quiet.py has the checks on a network without load.
 
 Left out on purpose: how it looks. `--pictures DIR` is for eyes.
 """
@@ -10,6 +11,7 @@ Left out on purpose: how it looks. `--pictures DIR` is for eyes.
 import argparse
 import json
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -18,6 +20,8 @@ import time
 import urllib.error
 import urllib.request
 
+import layout
+import quiet
 from playwright.sync_api import expect, sync_playwright
 
 WIDTHS = {"phone": (390, 844), "desk": (1440, 900)}
@@ -56,7 +60,7 @@ class Network:
                                      text=True)
         # It signs everything before it posts anything.
         for line in self.load.stderr:
-            if line.startswith("posts"):
+            if line.startswith("posting"):
                 break
         threading.Thread(target=self.load.stderr.read, daemon=True).start()
         return self
@@ -103,7 +107,8 @@ class Page:
     def __init__(self, browser, base, size, name, dark, options):
         width, height = size
         self.context = browser.new_context(
-            viewport={"width": width, "height": height},
+            viewport={"width": width, "height": height}, has_touch=True,
+            timezone_id="Asia/Kolkata",
             color_scheme="dark" if dark else "light", device_scale_factor=2 if width < 500 else 1)
         self.page = self.context.new_page()
         self.page.set_default_timeout(PATIENCE_MS)
@@ -111,6 +116,7 @@ class Page:
         self.base, self.pictures, self.name, self.troubles = base, options.pictures, name, []
         if options.files:
             self.page.route("**/explorer/*", lambda route: fresh(route, options.files))
+        layout.install(self.page)
         self.page.on("console", self.heard)
         self.page.on("pageerror", lambda error: self.troubles.append(f"error: {error}"))
         self.page.on("request", self.asked)
@@ -130,14 +136,16 @@ class Page:
     def open(self, route):
         self.page.goto(f"{self.base}/#/{route}")
 
-    def done(self, view):
+    def done(self, view, statuses=()):
         """The view stands: nothing was wrong, and it fits the screen."""
+        self.troubles = [trouble for trouble in self.troubles
+                         if not any(f"a status of {status} " in trouble for status in statuses)]
+        self.troubles += layout.find_faults(self.page)
         wide = self.page.evaluate(
             "document.documentElement.scrollWidth - document.body.clientWidth")
         if wide > 0:
             self.troubles.append(f"{wide} pixels wider than the screen")
         if self.pictures:
-            self.page.evaluate("scrollTo({top: 0, behavior: 'instant'})")
             path = self.pictures / f"{self.name}-{view}.png"
             self.page.screenshot(path=path, full_page=True)
         print(f"{'WRONG' if self.troubles else 'ok':<6} {self.name:<12} {view}", flush=True)
@@ -262,7 +270,8 @@ def others(page, network):
     expect(page.page.get_by_role("region", name="History").locator("tbody tr").first).to_be_visible()
     page.done("account")
     page.open("network")
-    expect(page.page.locator(".checks li")).to_have_count(6)
+    checks = page.page.evaluate("fetch('readyz').then((answer) => answer.json())")["checks"]
+    expect(page.page.locator(".checks li")).to_contain_text([check["name"] for check in checks])
     expect(page.page.locator(".chart .line")).to_have_count(2)
     expect(page.page.get_by_role("region", name="Peers").locator("tbody tr")).to_have_count(3)
     page.done("network")
@@ -273,13 +282,21 @@ def others(page, network):
     offer = page.page.get_by_role("region", name="Offers").locator("tbody tr").first
     expect(offer).to_contain_text("telemetry/paid")
     page.done("market")
+    target = offer.get_by_role("link").last.get_attribute("href")
+    offer.get_by_role("link", name="telemetry/paid").click()
+    link = page.page.get_by_role("link", name="Offer: ")
+    expect(link).to_have_attribute("href", target.replace("body", "market"))
+    page.done("sealed")
+    link.click()
+    expect(page.page.locator("main")).to_contain_text(f"weft market buy {target[-64:]}")
+    page.done("market-offer")
     offer.get_by_role("link").last.click()
     expect(page.page.get_by_role("heading", level=1)).to_have_text("Offer")
     page.page.get_by_role("button", name="Verify in this browser").click()
     expect(page.page.locator(".verdict.good")).to_contain_text("1 per reading")
     page.done("offer")
     page.open("nothing")
-    expect(page.page.locator("main")).to_contain_text("no such view")
+    expect(page.page.locator("main")).to_contain_text("Unknown page")
 
 
 def colours(page):
@@ -294,6 +311,31 @@ def colours(page):
     page.done("colours")
 
 
+def screens(browser, base, options):
+    """A page for each width and colour scheme."""
+    for name, size in WIDTHS.items():
+        for dark in (False, True):
+            page = Page(browser, base, size, f"{name}-{'dark' if dark else 'light'}", dark, options)
+            yield page
+            page.context.close()
+
+
+def busy(browser, options):
+    with Network(options.weft, options.rate) as network:
+        for page in screens(browser, network.nodes[-1], options):
+            if options.smooth:
+                smooth(page)
+            else:
+                live(page)
+                assert network.load.poll() is None, "the load ended before the checks"
+                search(page, network)
+                proof(page, network)
+                stream(page)
+                sensor(page, network)
+                others(page, network)
+                colours(page)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--weft", required=True)
@@ -302,27 +344,17 @@ def main():
     parser.add_argument("--files", type=pathlib.Path,
                         help="take the explorer's files from this folder, to work on them")
     parser.add_argument("--smooth", action="store_true", help="only measure frames")
+    parser.add_argument("--only", choices=["quiet", "busy"], help="check one network only")
     options = parser.parse_args()
     if options.pictures:
         options.pictures.mkdir(parents=True, exist_ok=True)
     began = time.monotonic()
-    with Network(options.weft, options.rate) as network, sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path="/usr/bin/chromium", args=["--no-sandbox"])
-        for name, size in WIDTHS.items():
-            for dark in (False, True):
-                label = f"{name}-{'dark' if dark else 'light'}"
-                page = Page(browser, network.nodes[-1], size, label, dark, options)
-                if options.smooth:
-                    smooth(page)
-                else:
-                    live(page)
-                    search(page, network)
-                    proof(page, network)
-                    stream(page)
-                    sensor(page, network)
-                    others(page, network)
-                    colours(page)
-                page.context.close()
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        if options.only != "busy" and not options.smooth:
+            quiet.check(pathlib.Path(options.weft), lambda base: screens(browser, base, options))
+        if options.only != "quiet":
+            busy(browser, options)
         browser.close()
     print(f"{Page.wrong} troubles in {time.monotonic() - began:.0f} s")
     return min(Page.wrong, 1)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Drives the explorer with a real browser, against a real network under load. First brings what this
+# Drives the explorer in a real browser, on a quiet and a busy network. First brings what this
 # machine lacks for that: Debian's chromium, and Playwright in an environment of its own.
 #
 #     sh tools/browser/run.sh            the checks, at 390 and 1440 pixels
@@ -37,4 +37,5 @@ weft=${WEFT:-$root/target/release/weft}
 if ! [ -x "$weft" ] || ! [ -x "${weft}-bench" ]; then
     (cd "$root" && cargo build --release --package weft --package weft-bench)
 fi
+export PYTHONPATH="$root/tools/compat"
 exec "$venv/bin/python" "$here/explorer.py" --weft "$weft" ${1:+--pictures "$1"}
