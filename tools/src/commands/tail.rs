@@ -5,14 +5,13 @@
 //! and are printed together.
 
 mod issuers;
-mod start;
 
 use std::{
     io::{self, IsTerminal as _},
     pin::pin,
 };
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::{
@@ -69,7 +68,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         after: args.from,
         ..EventFilter::default()
     };
-    let mut events = pin!(stream::once(start::subscribe(&node, &filter, output)).flatten());
+    let mut events = pin!(node.events(filter));
     let mut left = args.limit.unwrap_or(u64::MAX);
     while left > 0
         && let Some(followed) = events.next().await

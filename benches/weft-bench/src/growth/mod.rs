@@ -71,7 +71,12 @@ pub(crate) struct Args {
     #[command(flatten)]
     size: ReadingSize,
     /// Readings per transaction
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u16).range(1..=256))]
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 1,
+        value_parser = value_parser!(u16).range(1..=256),
+    )]
     batch: u16,
     /// Also export all readings at each size, after a restart, and check the rows
     #[arg(long)]

@@ -102,8 +102,8 @@ struct IssuerSummary {
 }
 
 impl Api {
-    /// Waits briefly until the newest submission to this node is final and indexed, so that a client
-    /// reads the reading that it has just posted.
+    /// Waits briefly until the newest submission to this node is final and indexed, so that a
+    /// client reads the reading that it has just posted.
     pub(super) async fn await_submissions(&self, stream: Option<StreamId>) -> ApiResult<()> {
         self.await_finality(stream).await?;
         let last = self.status.borrow().anchor.index;

@@ -125,8 +125,7 @@ fn unreachable_or_invalid_node_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let nobody = ["post", "s", "--data", "x", "--node", "http://127.0.0.1:1"];
     run(dir.path(), &nobody).fails(3, &["cannot reach", "weft dev", "--node"]);
-    run(dir.path(), &["tail", "s", "--node", "http://127.0.0.1:1"])
-        .fails(3, &["retrying", "cannot reach"]);
+    run(dir.path(), &["tail", "s", "--node", "http://127.0.0.1:1"]).fails(3, &["cannot reach"]);
     let json = run(dir.path(), &["--json", "status", "--node", "http://127.0.0.1:1"]);
     let error: Value = serde_json::from_str(&json.err).unwrap();
     assert_eq!(error["error"]["exit"], 3);

@@ -24,6 +24,7 @@ const PACKAGES: &[&str] = &[
     "deps",
     "docs",
     "explorer",
+    "formats",
     "gateway",
     "license",
     "market",
