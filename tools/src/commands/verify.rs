@@ -24,6 +24,7 @@ use weft_node::genesis_file;
 use self::batch_reading::BatchReading;
 use crate::{
     failure::{Exit, Failure},
+    labels::labelled,
     output::{Output, hex, text_or_hex},
     time::date,
 };
@@ -136,7 +137,7 @@ impl VerifiedProof<'_> {
              size         {} bytes: certificate {}, body {}, seal and key {}\n",
             proven.tx,
             proven.body,
-            proof.body.issuer.text(*kind),
+            labelled(&proof.body.issuer.text(*kind)),
             proof.body.sequence,
             proven.outcome,
             proven.commit,

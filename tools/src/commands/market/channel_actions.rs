@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     failure::{Exit, Failure},
+    labels::labelled,
     output::Output,
     time::{date, now_ms},
 };
@@ -119,7 +120,7 @@ pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure
     let closed = context.node.channel(args.channel).await?;
     output.show(&closed, || {
         let (id, paid_out, rest) = (closed.id, closed.paid_out, closed.rest);
-        format!("{id}  closed: {paid_out} paid out, {rest} refunded to {}", closed.payer)
+        format!("{id}  closed: {paid_out} paid out, {rest} refunded to {}", labelled(&closed.payer))
     })
 }
 
