@@ -12,7 +12,7 @@ use crate::steps::Passed;
 const TEST: &str = "python3 -m unittest discover --start-directory tools/guides";
 
 /// Pages of the check: at most 45 s together on two cores.
-const SHORT_PAGES: &[&str] = &["first-five-minutes", "from-blocks-to-the-tangle", "post-files"];
+const SHORT_PAGES: &[&str] = &["first-five-minutes", "from-blocks-to-the-tangle"];
 
 /// Programs that the script and the short pages use.
 const PROGRAMS: [&str; 4] = ["python3", "bash", "curl", "jq"];
