@@ -33,6 +33,12 @@ history --key net/demo0.key --limit 3
 history --received {payee} --from 0 --limit 2
 tail hall/table --from 0 --limit 2
 tail hall/temp --from 0 --limit 1 --issuer {own}
+streams hall/t*
+read hall/table --last 2
+read hall/nothing
+export hall/table --jsonl
+token list --dir net
+label list
 market list --stream hall/price
 market channels --key net/demo0.key
 market channels {payee}

@@ -22,6 +22,9 @@ GET /v1/transactions/{transfer_tx}?raw=1
 GET /v1/bodies/{data_body}
 GET /v1/streams/hall%2Ftable/readings?limit=2
 GET /v1/streams/hall%2Ftemp/readings?issuer={own}
+GET /v1/streams/hall/table/readings?order=desc&limit=1
+GET /v1/streams?pattern=hall/t*
+GET /v1/access
 GET /v1/accounts/{payer}
 GET /v1/accounts/{payer}/history?limit=2
 GET /v1/accounts/{payee}/received?limit=1
