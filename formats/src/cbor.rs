@@ -64,7 +64,7 @@ fn convert(decoder: &mut Decoder<'_>, depth: usize) -> Result<String, Error> {
             let (count, mut members) = (decoder.map()?, Vec::new());
             while has_more(decoder, count, members.len())? {
                 // At the depth limit, so that a key cannot contain further items.
-                let key = convert(decoder, DEPTH_MAX)?;
+                let key = convert(decoder, DEPTH_MAX.max(depth + 1))?;
                 let key = if key.starts_with('"') { key } else { quote(&key) };
                 members.push(format!("{key}:{}", convert(decoder, depth + 1)?));
             }

@@ -151,13 +151,13 @@ impl Decimal {
     }
 }
 
-/// Writes a JSON number. An exponent replaces more than 20 zeros.
+/// Writes a JSON number. An exponent replaces more than 18 zeros.
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { mantissa, exponent } = *self;
         let places = exponent.unsigned_abs() as usize;
         match exponent {
-            0..=20 => write!(f, "{mantissa}{:0<places$}", ""),
+            0..=18 => write!(f, "{mantissa}{:0<places$}", ""),
             -20..0 => {
                 let digits = format!("{:0width$}", mantissa.abs(), width = places + 1);
                 let (whole, fraction) = digits.split_at(digits.len() - places);

@@ -137,8 +137,8 @@ fn large_and_deep_content_gives_at_most_one_value() {
         assert_eq!((decoded.len(), decoded[0].values.len()), (1, 1));
         assert!(decoded[0].memory_bytes() < 3 * json.len());
     }
-    for byte in [0x81, 0xa1, 0xc1] {
-        assert_eq!(cbor::to_json(&[byte; 20_000]), None);
+    for unit in (0..=u8::MAX).flat_map(|byte| [[byte, byte], [byte, 0], [0xa1, byte]]) {
+        assert_eq!(cbor::to_json(&unit.repeat(10_000)), None, "{unit:x?}");
     }
 }
 
