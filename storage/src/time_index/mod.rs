@@ -17,7 +17,10 @@ mod write;
 
 use std::{fmt, fs, io, path::Path};
 
-use fjall::{Database, Keyspace, KeyspaceCreateOptions};
+use fjall::{
+    Database, Keyspace, KeyspaceCreateOptions,
+    config::{FilterPolicy, PartitioningPolicy},
+};
 use weft_core::{
     codec::{Decode, DecodeError},
     machine::{Archive, Reads},
@@ -83,7 +86,14 @@ impl TimeIndex {
     fn open_database(dir: &Path) -> fjall::Result<Self> {
         replace_missing_journal(dir)?;
         let database = Database::builder(dir).cache_size(CACHE_BYTES).worker_threads(1).open()?;
-        let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
+        // A table has a million rows. Its whole filter or block index would not stay in the cache,
+        // so each query would read megabytes. Range scans do not use filters.
+        let options = || {
+            KeyspaceCreateOptions::default()
+                .max_memtable_size(MEMTABLE_BYTES)
+                .filter_policy(FilterPolicy::disabled())
+                .index_block_partitioning_policy(PartitioningPolicy::all(true))
+        };
         Ok(Self { records: database.keyspace(KEYSPACE, options)?, database })
     }
 
