@@ -12,53 +12,21 @@
 //! Left out on purpose: checks that depend on the ledger, a clock or the state of a node. Every
 //! node reaches the same result at any time.
 
+mod rules;
+
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 
+pub use self::rules::Rules;
 use crate::{
     codec::{Decode, DecodeError, Encode as _},
     digest::{BodyId, KeyId, TxId},
-    genesis::Genesis,
     keys::{PublicKey, Scheme, SignatureError, Verify},
-    params::{Params, TRANSACTION_BYTES_MAX},
+    params::TRANSACTION_BYTES_MAX,
     pow,
     tx::{Attachment, Body, CommitRef, KeyRotate, NetworkId, Payload, Transaction},
 };
-
-/// Parameters of a network that admission needs.
-#[derive(Clone, Debug)]
-pub struct Rules {
-    network: NetworkId,
-    genesis_commit: CommitRef,
-    params: Params,
-}
-
-impl Rules {
-    /// Returns the rules of the network with this genesis.
-    pub fn new(genesis: &Genesis) -> Self {
-        Self {
-            network: genesis.network(),
-            genesis_commit: genesis.commit(),
-            params: genesis.params.clone(),
-        }
-    }
-
-    /// The network.
-    pub const fn network(&self) -> NetworkId {
-        self.network
-    }
-
-    /// Required proof of work of `tx`, in zero bits.
-    pub fn work_bits(&self, tx: &Transaction) -> u8 {
-        let body = &tx.body;
-        pow::required_bits(
-            self.params.work_bits,
-            body.payload.content_bytes(),
-            body.sequence.registers(),
-        )
-    }
-}
 
 /// Reason why bytes are rejected as a transaction. Always the fault of the sender.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -80,7 +48,7 @@ pub enum Refusal {
         /// The network of the body.
         actual: NetworkId,
     },
-    /// The genesis does not list the signature scheme.
+    /// The parameters do not list the signature scheme.
     #[error("signature scheme {actual} is not allowed on this network")]
     Scheme {
         /// The scheme of the signature, or of the next key in a rotation.
@@ -206,7 +174,7 @@ fn for_this_network(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
 /// Checks the scheme of the signature and of the next key in a rotation. An account with a key of
 /// an unlisted scheme could not sign any more.
 fn listed_scheme(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
-    let listed = |scheme| rules.params.schemes.contains(&scheme);
+    let listed = |scheme| rules.allows(scheme, &tx.body.issuer);
     let next = tx.new_key().map_or(tx.seal.scheme(), PublicKey::scheme);
     match [tx.seal.scheme(), next].into_iter().find(|scheme| !listed(*scheme)) {
         None => Ok(()),
@@ -321,7 +289,9 @@ mod tests {
     use super::*;
     use crate::{
         address::Address,
+        genesis::Genesis,
         keys::{DeviceKey, DeviceVerifier, Sign as _, Signature},
+        params::Params,
         time::Time,
         tx::{ContentType, Data, Seal, SealedBody, StreamName},
         units::Sequence,

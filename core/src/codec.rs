@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 #[cfg(feature = "alloc")]
 use bytes::Bytes;
 #[cfg(feature = "alloc")]
-pub use encode::{Encode, encode_blob, encode_list, encode_text};
+pub use encode::{Encode, encode_blob, encode_list, encode_option, encode_text};
 pub use sink::{NoRoom, Sink, SliceSink};
 
 /// A value that can be read from bytes.
@@ -150,6 +150,15 @@ impl<'a> Reader<'a> {
         self.array().map(u8::from_le_bytes)
     }
 
+    /// One byte that is 0 or 1.
+    pub fn flag(&mut self) -> Result<bool, DecodeError> {
+        match self.u8()? {
+            0 => Ok(false),
+            1 => Ok(true),
+            actual => Err(DecodeError::UnknownTag { field: "flag", actual: actual.into() }),
+        }
+    }
+
     /// A 16-bit integer.
     pub fn u16(&mut self) -> Result<u16, DecodeError> {
         self.array().map(u16::from_le_bytes)
@@ -203,6 +212,15 @@ impl<'a> Reader<'a> {
             return Err(DecodeError::TooLong { field, limit, actual });
         }
         (0..actual).map(|_| T::decode(self)).collect()
+    }
+
+    /// An optional value: the byte 0, or the byte 1 and the value.
+    pub fn option<T: Decode>(&mut self, field: &'static str) -> Result<Option<T>, DecodeError> {
+        match self.u8()? {
+            0 => Ok(None),
+            1 => T::decode(self).map(Some),
+            tag => Err(DecodeError::UnknownTag { field, actual: tag.into() }),
+        }
     }
 
     /// All unread bytes.

@@ -1,6 +1,6 @@
 //! Validator committee: the keys whose checkpoints finalize transactions.
 //!
-//! Version 1 has one committee, that of the genesis. Invariant: 1 to [`VALIDATORS_MAX`] validators,
+//! Each epoch has one committee (`epoch`). Invariant: 1 to [`VALIDATORS_MAX`] validators,
 //! each with a weight above zero and a key of its own, in an order that all nodes share.
 //!
 //! Thresholds for up to a third of Byzantine faults (Bracha 1987; CONSENSUS notation): of a total
@@ -134,6 +134,11 @@ impl Committee {
     /// The node of the validator at an index.
     pub fn node(&self, author: Author) -> Option<NodeId> {
         self.nodes.get(author.index()).copied()
+    }
+
+    /// The nodes of all validators, in order.
+    pub fn nodes(&self) -> &[NodeId] {
+        &self.nodes
     }
 
     /// The index of a node's validator.

@@ -107,7 +107,13 @@ pub struct Hasher(Blake2s256);
 impl Hasher {
     /// Starts a digest in `domain`.
     pub fn new(domain: Domain) -> Self {
-        Self(Blake2s256::new_customized(domain.personal()))
+        Self::personal(domain.personal())
+    }
+
+    /// Starts a digest in a domain of protocol 2 or later: `weft.cfg`, `weft.hov`. Programs can
+    /// match on all variants of [`Domain`], so that type gets no further ones.
+    pub(crate) fn personal(domain: &[u8; 8]) -> Self {
+        Self(Blake2s256::new_customized(domain))
     }
 
     /// Adds `bytes`.
@@ -206,6 +212,8 @@ identifiers! {
     CheckpointId;
     /// Identifies a commit record.
     CommitId;
+    /// Identifies a network config.
+    ConfigId;
     /// Identifies a stream in indexes: the digest of its name.
     StreamId;
     /// An element of a pay chain. Possession of the element at an index proves the payment of that

@@ -35,6 +35,8 @@ pub mod commit;
 #[cfg(feature = "alloc")]
 pub mod committee;
 pub mod digest;
+#[cfg(feature = "alloc")]
+pub mod epoch;
 #[doc(hidden)]
 #[cfg(feature = "alloc")]
 pub mod fuzz;

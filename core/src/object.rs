@@ -11,12 +11,14 @@ use crate::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader},
     digest::{BodyId, DIGEST_BYTES, Domain, Hasher},
+    epoch::{NetworkState, OpenProposal},
     market::objects::{Channel, Listing},
     units::Amount,
 };
 
 /// One object.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Object {
     /// An account, at its address.
     Account(Account),
@@ -26,6 +28,10 @@ pub enum Object {
     Listing(Listing),
     /// An open channel, at its id.
     Channel(Channel),
+    /// The governance state. There is at most one such object.
+    NetworkState(NetworkState),
+    /// A proposal that lacks approvals, at its id.
+    OpenProposal(OpenProposal),
 }
 
 impl Object {
@@ -33,12 +39,14 @@ impl Object {
     const SUPPLY: u8 = 17;
     const LISTING: u8 = 18;
     const CHANNEL: u8 = 19;
+    const NETWORK_STATE: u8 = 23;
+    const OPEN_PROPOSAL: u8 = 24;
 
     /// The part of the supply that the object holds: a balance, a bond, the rest of a deposit.
     pub fn value(&self) -> Amount {
         match self {
             Self::Account(account) => account.balance,
-            Self::Supply(_) => Amount::ZERO,
+            Self::Supply(_) | Self::NetworkState(_) | Self::OpenProposal(_) => Amount::ZERO,
             Self::Listing(listing) => listing.bond,
             Self::Channel(channel) => channel.rest(),
         }
@@ -70,6 +78,16 @@ impl ObjectKey {
         Self::of(Object::CHANNEL, id.as_bytes())
     }
 
+    /// The key of the governance state.
+    pub fn network_state() -> Self {
+        Self::of(Object::NETWORK_STATE, &[])
+    }
+
+    /// The key of a proposal.
+    pub fn proposal(id: &BodyId) -> Self {
+        Self::of(Object::OPEN_PROPOSAL, id.as_bytes())
+    }
+
     fn of(kind: u8, id: &[u8]) -> Self {
         Self(Hasher::new(Domain::State).chain(&[kind]).chain(id).finish())
     }
@@ -94,6 +112,14 @@ impl Encode for Object {
                 out.push(Self::CHANNEL);
                 channel.encode(out);
             }
+            Self::NetworkState(state) => {
+                out.push(Self::NETWORK_STATE);
+                state.encode(out);
+            }
+            Self::OpenProposal(proposal) => {
+                out.push(Self::OPEN_PROPOSAL);
+                proposal.encode(out);
+            }
         }
     }
 }
@@ -105,6 +131,8 @@ impl Decode for Object {
             Self::SUPPLY => Amount::decode(reader).map(Self::Supply),
             Self::LISTING => Listing::decode(reader).map(Self::Listing),
             Self::CHANNEL => Channel::decode(reader).map(Self::Channel),
+            Self::NETWORK_STATE => NetworkState::decode(reader).map(Self::NetworkState),
+            Self::OPEN_PROPOSAL => OpenProposal::decode(reader).map(Self::OpenProposal),
             kind => Err(DecodeError::UnknownTag { field: "object kind", actual: kind.into() }),
         }
     }

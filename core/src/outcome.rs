@@ -11,6 +11,7 @@ use crate::codec::{Decode, DecodeError, Encode, Reader};
 /// Execution outcome of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
+#[non_exhaustive]
 pub enum Outcome {
     /// The body took effect.
     Applied = 0,
@@ -43,10 +44,18 @@ pub enum Outcome {
     BadClaim = 13,
     /// The deposit is below the minimum balance of an account.
     SmallDeposit = 14,
+    /// The issuer is not a governor of the config in force.
+    NotGovernor = 21,
+    /// The proposal is not open: never made, applied, or expired.
+    NoProposal = 22,
+    /// The changes of the proposal give no valid config.
+    BadConfig = 23,
+    /// Too many proposals are open.
+    ProposalLimit = 24,
 }
 
 impl Outcome {
-    /// All outcomes, each at the index of its tag.
+    /// All outcomes of protocol 1, each at the index of its tag.
     pub const ALL: [Self; 15] = [
         Self::Applied,
         Self::BadAnchor,
@@ -65,6 +74,13 @@ impl Outcome {
         Self::SmallDeposit,
     ];
 
+    /// All outcomes, ascending by tag.
+    pub fn all() -> impl Iterator<Item = Self> {
+        let governance =
+            [Self::NotGovernor, Self::NoProposal, Self::BadConfig, Self::ProposalLimit];
+        Self::ALL.into_iter().chain(governance)
+    }
+
     /// The tag on the wire.
     pub const fn tag(self) -> u8 {
         self as u8
@@ -82,7 +98,11 @@ impl Outcome {
             | Self::NotYours
             | Self::BadExpiry
             | Self::BadClaim
-            | Self::SmallDeposit => true,
+            | Self::SmallDeposit
+            | Self::NotGovernor
+            | Self::NoProposal
+            | Self::BadConfig
+            | Self::ProposalLimit => true,
             Self::BadAnchor | Self::NoAccount | Self::BadKey | Self::Expired | Self::SeqUsed => {
                 false
             }
@@ -118,6 +138,10 @@ impl fmt::Display for Outcome {
             Self::BadExpiry => "the expiry is in the past or more than 366 days ahead",
             Self::BadClaim => "the claim does not belong to this channel's pay chain",
             Self::SmallDeposit => "the deposit is below the minimum balance of an account",
+            Self::NotGovernor => "the account is not a governor; `weft committee` lists them",
+            Self::NoProposal => "the proposal does not exist, was applied or has expired",
+            Self::BadConfig => "the resulting network config is invalid; propose allowed values",
+            Self::ProposalLimit => "16 proposals are open; approve one, or wait until one expires",
         })
     }
 }
@@ -131,7 +155,7 @@ impl Encode for Outcome {
 impl Decode for Outcome {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let tag = reader.u8()?;
-        let known = Self::ALL.get(usize::from(tag)).copied();
+        let known = Self::all().find(|outcome| outcome.tag() == tag);
         known.ok_or(DecodeError::UnknownTag { field: "outcome", actual: tag.into() })
     }
 }

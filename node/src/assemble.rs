@@ -29,7 +29,8 @@ use self::net_config::net_config;
 use crate::{
     api::{
         self, Api, access::Authenticator, body_locks::BodyLocks, listen::Listeners,
-        proof_of_work::WorkPool, purchases::Purchases, quota::Quota, serve::ConnectionLimits,
+        network::recovery::OperatorAuth, proof_of_work::WorkPool, purchases::Purchases,
+        quota::Quota, serve::ConnectionLimits,
     },
     clock::Clock,
     node::StartError,
@@ -136,6 +137,7 @@ impl Components {
             activity,
             disk: api.disk.clone(),
             group_max: limits.group_max,
+            unsupported: None,
         };
         let ingest = Ingest {
             checks,
@@ -242,6 +244,7 @@ impl Components {
         Ok(Arc::new(Api {
             own: self.id,
             genesis: self.genesis.clone(),
+            machine: self.config.machine.clone(),
             index,
             checks: shared.checks.clone(),
             feed: shared.feed.clone(),
@@ -261,6 +264,7 @@ impl Components {
             registrations: Recent::new(REGISTRATIONS_MAX),
             subscribers: Arc::new(Semaphore::new(config.subscribers_max)),
             authenticator: self.authenticator.clone(),
+            operator: OperatorAuth::new(self.key.public_key().clone(), secret()?),
             purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
             stopping: stopping.clone(),
             cause,
@@ -273,7 +277,8 @@ impl Components {
 fn first_status(machine: &mut Machine, feed: &Feed) -> Arc<Status> {
     let status = machine.status();
     let (committed, certified) = (status.anchor.index, status.certified);
-    feed.set_progress(FinalityProgress { committed, certified });
+    let epoch = status.epoch.current.number();
+    feed.set_progress(FinalityProgress { committed, certified, epoch });
     Arc::new(status)
 }
 
@@ -330,6 +335,8 @@ fn limits(config: &Config) -> Limits {
         if config.node.archive { History::All } else { History::For(config.node.retention.span()) };
     Limits {
         history,
+        protocol_max: config.machine.protocol_max,
+        recovery_after: config.machine.recovery_after.span(),
         live_bytes_max: config.machine.live_bytes,
         waiting_bytes_max: config.machine.waiting_bytes,
         waiting_bytes_per_peer: config.machine.waiting_bytes / 4,

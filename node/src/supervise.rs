@@ -22,7 +22,7 @@ use tokio::{
 };
 use weft_core::machine::Input;
 use weft_net::Net;
-use weft_storage::{Store, StoreError};
+use weft_storage::Store;
 
 use crate::{
     node::StartError,
@@ -39,12 +39,12 @@ pub(crate) type Ended = oneshot::Receiver<Result<(), StopCause>>;
 pub(crate) fn spawn(
     name: &'static str,
     store: Arc<dyn Store>,
-    work: impl FnOnce() -> Result<(), StoreError> + Send + 'static,
+    work: impl FnOnce() -> Result<(), StopCause> + Send + 'static,
 ) -> Result<Ended, StartError> {
     let (sender, ended) = oneshot::channel();
     let run = move || {
         let end = match catch_unwind(AssertUnwindSafe(work)) {
-            Ok(end) => end.map_err(StopCause::from),
+            Ok(end) => end,
             Err(panic) => Err(store.health().map_or_else(StopCause::from, |()| StopCause::Panic {
                 thread: name,
                 message: panic_message(&*panic),

@@ -38,6 +38,12 @@ pub(crate) enum BodyView {
     ChannelClose { channel: String, ticks: Option<u32> },
     /// The payer withdraws from a channel.
     ChannelWithdraw { channel: String },
+    /// A proposal to change the network config.
+    GovernanceProposal { changes: Vec<String>, deadline: u64 },
+    /// The approval of a proposal.
+    GovernanceApproval { proposal: String },
+    /// A payload without a view.
+    Other,
 }
 
 /// One reading of a batch.
@@ -84,6 +90,14 @@ impl BodyView {
             Payload::ChannelWithdraw(wish) => {
                 Self::ChannelWithdraw { channel: wish.channel.to_string() }
             }
+            Payload::GovernanceProposal(proposal) => Self::GovernanceProposal {
+                changes: proposal.changes.iter().map(|change| change.describe(kind)).collect(),
+                deadline: proposal.deadline.as_millis(),
+            },
+            Payload::GovernanceApproval(approval) => {
+                Self::GovernanceApproval { proposal: approval.proposal.to_string() }
+            }
+            _ => Self::Other,
         }
     }
 

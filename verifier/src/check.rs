@@ -1,10 +1,11 @@
-//! Proof verification against a trusted genesis, with the result as JSON for web pages.
+//! Proof verification against a trusted committee, with the result as JSON for web pages.
 //!
 //! Invariant: the displayed body comes from the proof itself, never from a statement of a node.
 
 use serde::Serialize;
 use weft_core::{
     codec::Decode as _,
+    epoch::{EpochProof, NetworkConfig, Trust, TrustFileError},
     genesis::Genesis,
     keys::DeviceVerifier,
     proof::{Proof, Proven},
@@ -33,6 +34,12 @@ struct ProofView {
     genesis: String,
     label: String,
     network: String,
+    /// Number, id and start of the trusted config.
+    trusted_epoch: u32,
+    trusted_config: String,
+    trusted_since: u64,
+    /// The epoch to which the handovers of the proof lead. `votes` refers to its committee.
+    committee_epoch: u32,
     id: String,
     body: String,
     issuer: String,
@@ -55,8 +62,8 @@ struct ProofView {
     bytes: usize,
 }
 
-/// Verifies a proof against a genesis, both in canonical encoding. Always returns a JSON object:
-/// `proven` with the statements, or `refused` with the reason.
+/// Verifies a proof against an encoded genesis or the text of a committee file. Always returns a
+/// JSON object: `proven` with the statements, or `refused` with the reason.
 pub fn check_proof(genesis: &[u8], proof: &[u8]) -> String {
     let verdict = match prove(genesis, proof) {
         Ok(view) => Verdict::Proven(Box::new(view)),
@@ -65,28 +72,46 @@ pub fn check_proof(genesis: &[u8], proof: &[u8]) -> String {
     serde_json::to_string(&verdict).expect("texts, numbers and flags are JSON")
 }
 
-fn prove(genesis: &[u8], bytes: &[u8]) -> Result<ProofView, String> {
-    let genesis =
-        Genesis::from_bytes(genesis).map_err(|error| format!("invalid genesis: {error}"))?;
-    let proof = Proof::from_bytes(bytes).map_err(|error| format!("invalid proof: {error}"))?;
-    let proven = proof
-        .verify(&genesis.committee, genesis.network(), &DeviceVerifier, None)
+fn prove(trusted: &[u8], bytes: &[u8]) -> Result<ProofView, String> {
+    let trust = read_trust(trusted)?;
+    let proof = EpochProof::from_bytes(bytes).map_err(|error| format!("invalid proof: {error}"))?;
+    let (proven, signed_under) = proof
+        .verify(&trust.config, trust.network(), &DeviceVerifier, None)
         .map_err(|error| error.to_string())?;
-    Ok(view(&genesis, &proof, &proven, bytes.len()))
+    Ok(view(&trust, signed_under, &proof.proof, &proven, bytes.len()))
 }
 
-fn view(genesis: &Genesis, proof: &Proof, proven: &Proven, bytes: usize) -> ProofView {
-    let committee = &genesis.committee;
+fn read_trust(bytes: &[u8]) -> Result<Trust, String> {
+    match str::from_utf8(bytes).map(str::parse) {
+        Err(_) | Ok(Err(TrustFileError::OtherFormat)) => Genesis::from_bytes(bytes)
+            .map(|genesis| Trust::from(&genesis))
+            .map_err(|error| format!("invalid genesis: {error}")),
+        Ok(file) => file.map_err(|error| error.to_string()),
+    }
+}
+
+fn view(
+    trust: &Trust,
+    signed_under: &NetworkConfig,
+    proof: &Proof,
+    proven: &Proven,
+    bytes: usize,
+) -> ProofView {
+    let committee = &signed_under.committee;
     ProofView {
-        genesis: genesis.id().to_string(),
-        label: genesis.label.clone(),
-        network: genesis.network().to_string(),
+        genesis: trust.genesis.to_string(),
+        label: trust.label.clone(),
+        network: trust.network().to_string(),
+        trusted_epoch: trust.config.number,
+        trusted_config: trust.config.id(trust.network()).to_string(),
+        trusted_since: trust.since.as_millis(),
+        committee_epoch: signed_under.number,
         id: proven.tx.to_string(),
         body: proven.body.to_string(),
-        issuer: proof.body.issuer.text(genesis.kind),
+        issuer: proof.body.issuer.text(trust.kind),
         sequence: proof.body.sequence.0,
         time: proof.body.time.as_millis(),
-        payload: BodyView::of(&proof.body.payload, genesis.kind),
+        payload: BodyView::of(&proof.body.payload, trust.kind),
         outcome: proven.outcome.to_string(),
         commit: proven.commit.0,
         not_before: proven.not_before.ok().map(weft_core::time::Time::as_millis),

@@ -4,7 +4,7 @@
 //! page passes two byte strings, the genesis and a proof, and gets JSON: the identity of the
 //! genesis, and the verified statements of the proof or the reason why it is invalid. Only the
 //! genesis is trusted; the result contains its id, which a person can compare with one from another
-//! source.
+//! source. A committee file can take the place of the genesis.
 //!
 //! Invariant: verification needs no external input. The module imports no functions, so it has no
 //! access to a clock, a network or storage.

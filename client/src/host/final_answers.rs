@@ -223,6 +223,9 @@ pub struct Finality {
     pub made_at: u64,
     /// Index of the last certified commit.
     pub certified: u64,
+    /// Number of the epoch in force.
+    #[serde(default)]
+    pub epoch: u32,
     /// Highest round with a quorum of checkpoints.
     pub round: u64,
     /// Number of transactions that are attached but not ordered.

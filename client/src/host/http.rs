@@ -12,6 +12,7 @@ mod failover;
 mod history;
 mod keys;
 mod market;
+mod network;
 mod streams;
 
 use std::{sync::Arc, time::Duration};
@@ -142,7 +143,8 @@ impl NodeClient {
     }
 
     /// Returns the encoded proof of a transaction or a body. Fails with status 404 until the commit
-    /// is certified.
+    /// is certified. After committee changes the proof can have version 2: see
+    /// [`Self::epoch_proof`].
     pub async fn proof(&self, id: TxId) -> Result<Bytes, ClientError> {
         self.fetch(|node| node.get(&["v1", "proofs", &id.to_string()], &[])).await
     }

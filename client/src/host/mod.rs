@@ -45,6 +45,7 @@ mod http;
 #[cfg(feature = "market")]
 pub mod market;
 mod market_answers;
+pub mod network;
 mod poster;
 mod sse;
 mod stream_answers;

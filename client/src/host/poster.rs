@@ -174,7 +174,8 @@ impl Poster {
     ) -> Result<Self, ClientError> {
         let tips = node.tips().await?;
         let scheme = key.public_key().scheme();
-        if !tips.schemes.contains(&scheme) {
+        // Governors may use every scheme.
+        if !tips.schemes.contains(&scheme) && !is_governor(&node, issuer).await {
             let admitted = tips.schemes.iter().map(|scheme| scheme.name());
             let admitted = admitted.collect::<Vec<_>>().join(", ");
             return Err(ClientError::Scheme { scheme: scheme.to_string(), admitted });
@@ -349,6 +350,11 @@ impl Poster {
         let sealed = spawn_blocking(move || draft.seal(&*key)).await;
         Ok(sealed.unwrap_or(Err(KeyError::Signing { scheme }.into()))?)
     }
+}
+
+async fn is_governor(node: &NodeClient, account: Address) -> bool {
+    let network = node.network().await;
+    network.is_ok_and(|network| network.config.decoded().approval_weight(&[account]) > 0)
 }
 
 fn posted(submitted: Submitted, sealed: &SealedBody) -> Posted {

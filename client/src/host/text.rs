@@ -40,3 +40,30 @@ pub(super) mod list {
         texts.iter().map(|text| text.parse().map_err(D::Error::custom)).collect()
     }
 }
+
+/// Values that JSON contains as their canonical bytes in hexadecimal.
+pub(super) mod encoded {
+    use data_encoding::HEXLOWER;
+    use serde::{Deserialize, Serialize};
+    use weft_core::codec::{Decode, Encode};
+
+    use super::*;
+
+    /// A decoded value.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub(in super::super) struct Encoded<T>(pub(in super::super) T);
+
+    impl<T: Encode> Serialize for Encoded<T> {
+        fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+            to.serialize_str(&HEXLOWER.encode(&self.0.to_bytes()))
+        }
+    }
+
+    impl<'de, T: Decode> Deserialize<'de> for Encoded<T> {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            let digits = String::deserialize(from)?;
+            let bytes = HEXLOWER.decode(digits.as_bytes()).map_err(D::Error::custom)?;
+            T::from_bytes(&bytes).map(Self).map_err(D::Error::custom)
+        }
+    }
+}

@@ -114,7 +114,7 @@ impl CheckpointCore {
     }
 }
 
-/// Epoch 0 and no flags: version 1 has one committee and no extensions.
+/// Reserved bytes, which verifiers of protocol 1 require to be zero. The round names the epoch.
 const EPOCH_AND_FLAGS: [u8; 6] = [0; 6];
 /// The digest of extensions: version 1 has none.
 const NO_EXTENSIONS: [u8; DIGEST_BYTES] = [0; DIGEST_BYTES];
@@ -168,12 +168,12 @@ impl Decode for CheckpointCore {
 pub struct Checkpoint {
     /// The signed core.
     pub core: CheckpointCore,
-    /// Earlier checkpoints, at most one per author, ascending by author. Empty in round 1, where
-    /// the genesis takes their place.
+    /// Earlier checkpoints, at most one per author, ascending by author. Empty in the first
+    /// round of an epoch.
     pub refs: Vec<CheckpointRef>,
     /// Cited transactions, ascending.
     pub tips: Vec<TxId>,
-    /// Executed commits, ascending by index.
+    /// Executed commits, then signals, ascending by index.
     pub votes: Vec<Vote>,
     /// The signature over the core.
     pub signature: Signature,

@@ -85,11 +85,21 @@ pub struct CheckpointCandidate {
 }
 
 impl CheckpointCandidate {
-    /// Runs all checks except that of the signature.
+    /// Runs all checks of a checkpoint of epoch 0 except that of the signature.
     pub fn parse(
         bytes: Bytes,
         network: NetworkId,
         committee: &Committee,
+    ) -> Result<Self, CheckpointRefusal> {
+        Self::parse_after(bytes, network, committee, Round::ZERO)
+    }
+
+    /// Runs the same checks for the epoch whose first round follows `start`.
+    pub fn parse_after(
+        bytes: Bytes,
+        network: NetworkId,
+        committee: &Committee,
+        start: Round,
     ) -> Result<Self, CheckpointRefusal> {
         if bytes.len() > CHECKPOINT_BYTES_MAX {
             return Err(CheckpointRefusal::TooLong { actual: bytes.len() });
@@ -100,7 +110,7 @@ impl CheckpointCandidate {
             return Err(CheckpointRefusal::Network { expected, actual });
         }
         let key = author_key(&checkpoint, committee)?;
-        check_references(&checkpoint, committee)?;
+        check_references(&checkpoint, committee, start)?;
         let id = checkpoint.id();
         Ok(Self { checkpoint, id, bytes, key })
     }
@@ -139,10 +149,11 @@ fn author_key(
 fn check_references(
     checkpoint: &Checkpoint,
     committee: &Committee,
+    start: Round,
 ) -> Result<(), CheckpointRefusal> {
     let broken = |rule| Err(CheckpointRefusal::References { rule });
     let (round, author) = (checkpoint.core.round, checkpoint.core.author);
-    if round == Round(1) {
+    if start.checked_add(1) == Some(round) {
         return match checkpoint.refs.as_slice() {
             [] => Ok(()),
             _ => broken("a checkpoint of round 1 has none"),
@@ -152,7 +163,7 @@ fn check_references(
         if committee.validator(reference.author).is_none() {
             return broken("authors are in the committee");
         }
-        if reference.round == Round::ZERO || reference.round >= round {
+        if reference.round <= start || reference.round >= round {
             return broken("rounds are earlier and start at 1");
         }
         let lag = round.0 - reference.round.0;

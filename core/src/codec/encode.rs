@@ -34,6 +34,12 @@ pub fn encode_list<T: Encode>(items: &[T], out: &mut Vec<u8>) {
     }
 }
 
+/// Appends an optional value as `Reader::option` reads it.
+pub fn encode_option<T: Encode>(value: Option<&T>, out: &mut Vec<u8>) {
+    out.push(value.is_some().into());
+    value.iter().for_each(|value| value.encode(out));
+}
+
 /// Appends a byte string as `Reader::blob` reads it.
 ///
 /// # Panics

@@ -153,6 +153,13 @@ impl Signer {
         self.check_signature(committee, verify)
     }
 
+    /// Adds the signer to `signers`, which ascend by author. Returns false if its author is there.
+    #[cfg(feature = "machine")]
+    pub(crate) fn join(&self, signers: &mut Vec<Self>) -> bool {
+        let place = signers.binary_search_by_key(&self.core.author, |one| one.core.author);
+        place.inspect_err(|at| signers.insert(*at, self.clone())).is_err()
+    }
+
     /// Checks that the parts are consistent and belong to this network.
     fn check(&self, network: NetworkId) -> Result<(), CertificateError> {
         let Self { core, votes, .. } = self;

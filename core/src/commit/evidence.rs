@@ -41,7 +41,8 @@ pub enum Offence {
 impl Evidence {
     /// Creates evidence from two statements, if they contradict each other.
     pub fn new(first: Signer, second: Signer) -> Option<Self> {
-        if first.core.author != second.core.author {
+        // A validator signs the reserved round again after a recovery that did not complete.
+        if first.core.author != second.core.author || first.core.round.count() == Round::COUNT_MAX {
             return None;
         }
         let is_twice = first.core.round == second.core.round && first.core != second.core;
@@ -52,6 +53,7 @@ impl Evidence {
             let excluded = first
                 .votes
                 .iter()
+                .filter(|vote| !vote.is_signal())
                 .find(|vote| other(vote.index).is_some_and(|other| other.id != vote.id));
             Offence::TwoVotes(excluded?.index)
         };
@@ -61,6 +63,11 @@ impl Evidence {
     /// The equivocating validator.
     pub const fn author(&self) -> Author {
         self.first.core.author
+    }
+
+    /// The epoch whose committee has the validator at [`Self::author`].
+    pub const fn epoch(&self) -> u32 {
+        self.first.core.round.epoch()
     }
 
     /// The kind of equivocation.

@@ -153,7 +153,7 @@ impl Decode for CommitRecord {
             previous: CommitId::decode(reader)?,
             leader: CheckpointRef::decode(reader)?,
             time: Time::from_millis(reader.u64()?),
-            last: flag(reader)?,
+            last: reader.flag()?,
             leaves: reader.u32()?,
             order_root: reader.array()?,
             history_root: reader.array()?,
@@ -181,16 +181,8 @@ impl CommitRecord {
     }
 }
 
-fn flag(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
-    match reader.u8()? {
-        0 => Ok(false),
-        1 => Ok(true),
-        actual => Err(DecodeError::UnknownTag { field: "flag", actual: actual.into() }),
-    }
-}
-
 fn optional(reader: &mut Reader<'_>) -> Result<Option<[u8; DIGEST_BYTES]>, DecodeError> {
-    flag(reader)?.then(|| reader.array()).transpose()
+    reader.flag()?.then(|| reader.array()).transpose()
 }
 
 #[cfg(test)]

@@ -12,17 +12,18 @@ use alloc::{boxed::Box, sync::Arc};
 
 use bytes::Bytes;
 
-use super::{Arrival, Held, HeldLimits, Memory, seen::Tag, seen::Tagger};
+use super::{Arrival, EpochRules, Held, HeldLimits, Memory, seen::Tag, seen::Tagger};
 use crate::{
     admit::{self, Candidate, Refusal, Rules},
-    checkpoint::{CheckpointCandidate, CheckpointRefusal},
+    checkpoint::{CheckpointCandidate, CheckpointCore, CheckpointRefusal},
+    codec::{Decode as _, DecodeError, Reader},
     committee::Committee,
     digest::{BodyId, KeyId, NodeId, TxId},
     keys::{PublicKey, Verify},
     machine::{Fault, Input, Reads, Source},
     message::Message,
     tx::Attachment,
-    units::Position,
+    units::{Position, Round},
 };
 
 /// State of a node that the checks read.
@@ -127,8 +128,7 @@ enum Content {
 /// The checks of one network.
 #[derive(Clone, Debug)]
 pub struct Checks {
-    rules: Rules,
-    committee: Committee,
+    genesis: Arc<EpochRules>,
     tagger: Tagger,
     secret: [u8; 32],
 }
@@ -136,12 +136,39 @@ pub struct Checks {
 impl Checks {
     /// Creates the checks. `secret` keys the digests of the filter and must be random.
     pub fn new(rules: Rules, committee: Committee, secret: [u8; 32]) -> Self {
-        Self { rules, committee, tagger: Tagger::new(&secret), secret }
+        let genesis = Arc::new(EpochRules { rules, committee, start: Round::ZERO });
+        Self { genesis, tagger: Tagger::new(&secret), secret }
     }
 
-    /// The rules of the network.
-    pub const fn rules(&self) -> &Rules {
-        &self.rules
+    /// The rules of epoch 0.
+    pub fn rules(&self) -> &Rules {
+        &self.genesis.rules
+    }
+
+    /// The rules of an epoch, if this node knows its config.
+    pub fn epoch(&self, epoch: u32, state: &impl NodeState) -> Option<Arc<EpochRules>> {
+        if epoch == 0 { Some(self.genesis.clone()) } else { self.genesis.later(epoch, state) }
+    }
+
+    /// Runs all checks that need no key, under the rules of the anchor's epoch.
+    pub fn parse(&self, bytes: Bytes, state: &impl NodeState) -> Result<Candidate, Refusal> {
+        // The rules of any epoch reject bytes without an attachment.
+        let attachment = Attachment::decode(&mut Reader::new(&bytes));
+        let Ok(Attachment { anchor, .. }) = attachment else {
+            return Candidate::parse(bytes, self.rules());
+        };
+        if let Some(epoch) = self.epoch(anchor.round.epoch(), state) {
+            return Candidate::parse(bytes, &epoch.rules);
+        }
+        match Candidate::parse(bytes, self.rules()) {
+            // A later epoch can have other parameters and further payload kinds.
+            Ok(_)
+            | Err(Refusal::Work { .. } | Refusal::Scheme { .. })
+            | Err(Refusal::Malformed(DecodeError::UnknownTag { field: "payload kind", .. })) => {
+                Err(Refusal::Anchor { actual: anchor })
+            }
+            Err(refusal) => Err(refusal),
+        }
     }
 
     /// Creates an empty filter of `seen_max` entries per generation, and an empty held pool.
@@ -215,8 +242,11 @@ impl Checks {
     }
 
     fn transaction(&self, source: Source, bytes: Bytes, tag: Tag, state: &impl NodeState) -> Class {
-        let candidate = match Candidate::parse(bytes, &self.rules) {
+        let candidate = match self.parse(bytes, state) {
             Ok(candidate) => Box::new(candidate),
+            Err(Refusal::Anchor { actual }) if actual.round.epoch() > 0 && actual.index.0 > 0 => {
+                return unknown_epoch(source, actual.round, false);
+            }
             Err(refusal) => return Class::Rejected { source, refusal },
         };
         // Read before the lookup: a transaction attached after it has a higher position.
@@ -235,7 +265,13 @@ impl Checks {
         if !is_answer(source) && state.memory(|memory| memory.seen.has_checkpoint(&tag)) {
             return Class::Ready(None);
         }
-        match CheckpointCandidate::parse(bytes, self.rules.network(), &self.committee) {
+        let core = CheckpointCore::decode(&mut Reader::new(&bytes));
+        let round = core.map_or(Round::ZERO, |core| core.round);
+        let Some(epoch) = self.epoch(round.epoch(), state) else {
+            return unknown_epoch(source, round, true);
+        };
+        let EpochRules { rules, committee, start } = &*epoch;
+        match CheckpointCandidate::parse_after(bytes, rules.network(), committee, *start) {
             Ok(candidate) => {
                 let content = Content::Checkpoint(Box::new(candidate));
                 Class::Verify(Unverified { source, tag: Some(tag), content })
@@ -259,7 +295,11 @@ impl Checks {
         let Some(sealed) = state.sealed_body(body) else {
             return Class::Ready(source.peer().map(|from| Input::BodyMissing { from, id }));
         };
-        match admit::reattached(attachment, &sealed, &self.rules) {
+        let round = attachment.anchor.round;
+        let Some(epoch) = self.epoch(round.epoch(), state) else {
+            return unknown_epoch(source, round, false);
+        };
+        match admit::reattached(attachment, &sealed, &epoch.rules) {
             Ok(tx) => {
                 let (tx, absent_below) = (Arc::new(tx), Position::ZERO);
                 Class::Ready(Some(Input::Admitted { source, tx, absent_below }))
@@ -316,6 +356,11 @@ fn repeated(source: Source, id: TxId) -> Option<Input> {
         Source::Gossip(from) => Some(Input::Repeated { from, id }),
         Source::Answer(_) | Source::Local => None,
     }
+}
+
+/// The sender can be ahead of this node, so data of an unknown epoch is no fault.
+const fn unknown_epoch(source: Source, round: Round, is_checkpoint: bool) -> Class {
+    Class::Ready(Some(Input::UnknownEpoch { source, epoch: round.epoch(), is_checkpoint }))
 }
 
 fn bad_checkpoint(source: Source, refusal: CheckpointRefusal) -> Option<Input> {

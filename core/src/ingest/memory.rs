@@ -1,6 +1,6 @@
 //! State that the checks of one arrival leave for later ones: the filter and the held pool.
 
-use super::{Checked, Held, HeldLimits, HeldPool, SeenFilter, seen::Tag};
+use super::{Checked, Held, HeldLimits, HeldPool, SeenFilter, epochs::EpochCache, seen::Tag};
 use crate::{
     admit::Refusal,
     digest::TxId,
@@ -14,6 +14,7 @@ pub struct Memory {
     pub seen: SeenFilter,
     /// Transactions that wait for their signing key.
     pub held: HeldPool,
+    pub(super) epochs: EpochCache,
 }
 
 /// Effects of one checked arrival.
@@ -28,7 +29,11 @@ pub struct Applied {
 
 impl Memory {
     pub(super) fn new(secret: [u8; 32], seen_max: usize, held: HeldLimits) -> Self {
-        Self { seen: SeenFilter::new(secret, seen_max), held: HeldPool::new(held) }
+        Self {
+            seen: SeenFilter::new(secret, seen_max),
+            held: HeldPool::new(held),
+            epochs: EpochCache::new(),
+        }
     }
 
     /// Records the result of the checks, in the order of the arrivals.

@@ -15,6 +15,7 @@
 mod arrival;
 mod checks;
 mod drain;
+mod epochs;
 mod held;
 mod limits;
 mod memory;
@@ -23,6 +24,7 @@ mod seen;
 pub use arrival::{Arrival, input_bytes};
 pub use checks::{Checked, Checks, Class, NodeState, Unverified};
 pub use drain::{OutboxHandler, drain};
+pub use epochs::EpochRules;
 pub use held::{Held, HeldPool};
 pub use limits::{HeldLimits, QueueLimits};
 pub use memory::{Applied, Memory};

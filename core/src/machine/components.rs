@@ -1,14 +1,14 @@
 //! Components of a node. Each owns its state and returns facts; only `step` composes them.
 //!
 //! ```text
-//! network -> mempool -> dag -> consensus -> execution
+//! network -> mempool -> dag -> consensus -> execution -> epochs
 //!                                 ^             |
 //!                                 +--- sync ----+   for a node that is far behind
 //! ```
 
 use super::{
-    consensus::Consensus, dag::Dag, execution::Execution, mempool::Mempool, network::Network,
-    sync::StateSync,
+    consensus::Consensus, dag::Dag, epochs::EpochChange, execution::Execution, mempool::Mempool,
+    network::Network, sync::StateSync,
 };
 
 /// The components of one node.
@@ -19,5 +19,6 @@ pub(super) struct Components {
     pub(super) dag: Dag,
     pub(super) consensus: Consensus,
     pub(super) execution: Execution,
+    pub(super) epochs: EpochChange,
     pub(super) sync: StateSync,
 }

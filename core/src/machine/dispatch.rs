@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::{
     components::Components,
-    interface::{Context, Input, TIMER_MIN, Timer},
+    interface::{Context, Input, RequestId, TIMER_MIN, Timer},
     network::RequestContext,
 };
 use crate::time::Time;
@@ -20,9 +20,16 @@ impl Components {
             Input::Repeated { from, id } => self.handle_repeated(from, id, cx),
             Input::KeyMissing { from, key } => self.handle_missing_key(from, key, cx),
             Input::BodyMissing { from, id } => self.handle_missing_body(from, id, cx),
+            Input::UnknownEpoch { source, epoch, is_checkpoint } => {
+                self.handle_unknown_epoch(source, epoch, is_checkpoint, cx);
+            }
+            Input::Recover(command) => self.recover(command, cx),
             Input::Misbehaved { from, fault } => self.network.report_fault(from, fault, cx),
             Input::Message { from, message } => self.handle_message(from, message, cx),
-            Input::Part { ticket, bytes, .. } => self.sync.add_bytes(ticket.into(), &bytes),
+            Input::Part { from, ticket, bytes } => match ticket.into() {
+                id @ RequestId::Report(_) => self.epochs.reports.add_bytes(&from, id, &bytes),
+                id => self.sync.add_bytes(id, &bytes),
+            },
             Input::Request { from, ticket, message } => {
                 self.handle_request(from, ticket, &message, cx);
             }
@@ -64,6 +71,7 @@ impl Components {
                 return self.consensus.request_missing(&is_connected, any, cx);
             }
             Timer::Sync => self.continue_sync(cx),
+            Timer::Epoch => return Some(self.watch_epoch(cx)),
             Timer::Turn => self.admit_queued(cx),
             Timer::Frontier => {
                 self.ask_validators(cx);

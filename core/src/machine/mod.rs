@@ -13,6 +13,7 @@
 //! | `dag` | attached transactions, tips, citations |
 //! | `consensus` | checkpoints, commit rule, signing |
 //! | `execution` | ledger, commit records, certificates, snapshots |
+//! | `epochs` | closing phase, handovers, reports of peers |
 //! | `sync` | state sync of a node that is far behind |
 //!
 //! Components do not call each other. `dispatch` and `step` compose them: read `step` first.
@@ -21,6 +22,7 @@ mod components;
 mod consensus;
 mod dag;
 mod dispatch;
+mod epochs;
 mod execution;
 mod fair_queue;
 mod interface;
@@ -38,18 +40,19 @@ use self::{
     components::Components,
     consensus::Validator,
     interface::{Context, Shared, Timers},
-    restore::Restored,
+    restore::{Restored, stored_epoch},
 };
 use crate::{time::Time, units::CommitIndex};
 
 pub(crate) use self::dag::{IdHasher, IdMap};
 
 pub use self::{
-    execution::{Archive, Place, Verdict, recount},
+    execution::{Archive, NoProof, Place, Verdict, recount},
     interface::{
-        Attached, Batch, By, DropReason, Event, Fault, History, Input, Limits, LogEntry, Outbox,
-        PeerStatus, Reads, Records, RoundLimits, ShareLimits, Signing, Source, Status,
-        SubmitRefusal, SyncStatus, Table, Ticket, ToNet, WaitsFor,
+        Attached, Batch, By, DropReason, Epoch, EpochStatus, Event, Fault, History, Input, Limits,
+        LogEntry, Outbox, PeerStatus, Phase, Reads, Records, Recovery, RecoveryRefusal, Report,
+        RoundLimits, ShareLimits, Signing, Source, Status, SubmitRefusal, SyncStatus, Table,
+        Ticket, ToNet, ValidatorStatus, WaitsFor,
     },
     restore::Setup,
 };
@@ -86,18 +89,35 @@ impl Machine {
     /// waits. Several inputs may share one `out`.
     pub fn handle(&mut self, now: Time, input: Input, reads: &dyn Reads, out: &mut Outbox) {
         self.now = now;
-        let Self { shared, components, timers, random, initial, .. } = self;
         if out.writes.attached.is_empty() {
-            components.dag.tangle.enforce_limits();
+            self.components.dag.tangle.enforce_limits();
         }
-        if let Some(initial) = initial.take() {
+        if let Some(initial) = self.initial.take() {
             out.writes.records.join(initial);
         }
-        let mut cx = Context { now, shared, reads, out, timers, random };
-        if components.sync.has_arrived() && cx.out.writes.is_empty() {
+        if self.components.sync.has_arrived() && out.writes.is_empty() {
+            self.shared.enter(stored_epoch(&self.shared.genesis, reads));
+            let (components, mut cx) = self.split(reads, out);
             components.finish_sync(&mut cx);
         }
+        let (components, mut cx) = self.split(reads, out);
         components.handle(input, &mut cx);
+        while let Some(handover) = self.components.due_handover(&self.shared) {
+            self.shared.enter(handover.as_ref().into());
+            let (components, mut cx) = self.split(reads, out);
+            components.switch(&handover, &mut cx);
+            components.handle(Input::Tick, &mut cx);
+        }
+    }
+
+    /// The components, and the context in which they handle an input.
+    fn split<'a>(
+        &'a mut self,
+        reads: &'a dyn Reads,
+        out: &'a mut Outbox,
+    ) -> (&'a mut Components, Context<'a>) {
+        let Self { shared, components, timers, random, now, .. } = self;
+        (components, Context { now: *now, shared, reads, out, timers, random })
     }
 
     /// Requests that the next commits prune the history below `commit`, whatever its age. Replaces
@@ -115,7 +135,8 @@ impl Machine {
     /// A summary for queries, with a new sample of tips.
     pub fn status(&mut self) -> Status {
         let Self { shared, components, random, now, .. } = self;
-        let Components { network, mempool, dag, consensus, execution, sync } = components;
+        let epoch = components.epoch_status(shared, *now);
+        let Components { network, mempool, dag, consensus, execution, sync, .. } = components;
         let (committee, validator) = (&shared.committee, consensus.validator.as_ref());
         let certified = execution.certifier.certified();
         let peer = |(id, address, fixed, blame)| PeerStatus {
@@ -126,6 +147,7 @@ impl Machine {
             blame,
         };
         Status {
+            epoch,
             next: dag.tangle.next(),
             tips: dag.tips.sample(execution.anchor.round, random),
             tip_count: dag.tips.count(),

@@ -4,6 +4,8 @@
 //! The rest is requested from peers again. The cost grows with the live and the unordered
 //! transactions, not with history.
 
+mod resume;
+
 use alloc::{sync::Arc, vec::Vec};
 
 use bytes::Bytes;
@@ -11,12 +13,13 @@ use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng as _};
 
 use super::{
     components::Components,
-    consensus::{Consensus, ConsensusState, Engine, Signed, Validator},
+    consensus::{Consensus, ConsensusState, Engine, Signed},
     dag::{Citable, CitationTracker, Dag, IdHasher, Order, Tangle, Tips},
+    epochs::EpochChange,
     execution::{Chain, Execution, Floor, Ledger, Snapshots},
     interface::{
-        Context, Limits, LogEntry, Outbox, Reads, Records, Shared, StateKey, Table, Tables, Timer,
-        Timers, scan,
+        Context, Epoch, Limits, LogEntry, Outbox, Reads, Records, Shared, StateKey, Table, Tables,
+        Timer, Timers, scan,
     },
     mempool::{Mempool, Scheduler, Solidifier},
     network::Network,
@@ -48,7 +51,7 @@ pub struct Setup<'a> {
     pub limits: Limits,
     /// Id of this node.
     pub own: NodeId,
-    /// The key that signs checkpoints, if the committee of the genesis has it.
+    /// The key that signs checkpoints in the epochs whose committee has it.
     pub key: Option<Arc<dyn Sign>>,
     /// Checks the signatures of committees.
     pub verify: Arc<dyn Verify>,
@@ -70,15 +73,21 @@ impl Restored {
     /// Reads the state of a store. An empty store gives the state of the genesis.
     pub(super) fn read(setup: Setup<'_>, now: Time, reads: &dyn Reads) -> Self {
         let Setup { genesis, limits, own, key, verify, seed } = setup;
-        let committee = Arc::new(genesis.committee.clone());
-        let (genesis, network) = (genesis.clone(), genesis.network());
-        let prune_below = CommitIndex::ZERO;
-        let shared = Shared { limits, genesis, network, verify, committee, prune_below };
+        let epoch = stored_epoch(genesis, reads);
+        let shared = Shared {
+            limits,
+            genesis: genesis.clone(),
+            network: genesis.network(),
+            verify,
+            own,
+            key,
+            committee: Arc::new(epoch.config.committee.clone()),
+            epoch,
+            prune_below: CommitIndex::ZERO,
+        };
         let mut initial = Records::default();
         let mut tables = Tables { pending: &mut initial, store: reads };
-        let validator = key.and_then(|key| Validator::find(&shared.committee, key, &tables));
-        let author = validator.as_ref().map(Validator::author);
-        let (engine, execution) = read_state(author, &shared, &mut tables);
+        let execution = read_execution(&shared, &mut tables);
         let is_lost = tables.state_bytes(StateKey::Syncing).is_some();
         let limits = &shared.limits;
         let mut components = Components {
@@ -87,17 +96,12 @@ impl Restored {
                 solidifier: Solidifier::new(limits),
                 scheduler: Scheduler::new(limits),
             },
-            dag: empty_dag(author, &shared, IdHasher::from_seed(seed), Position::ZERO),
-            consensus: Consensus::new(engine, validator, &shared.committee, reads),
+            dag: empty_dag(&shared, IdHasher::from_seed(seed)),
+            consensus: Consensus::new(read_engine(&shared, &tables), &shared, &tables),
             execution,
+            epochs: EpochChange::default(),
             sync: StateSync::new(is_lost),
         };
-        if components.consensus.validator.is_some() {
-            // A validator connects to all others.
-            let nodes = shared.committee.authors();
-            let nodes = nodes.filter_map(|author| shared.committee.node(author));
-            components.network.peers.set_targets(nodes);
-        }
         let (mut timers, mut random) = (Timers::default(), ChaCha8Rng::from_seed(seed));
         let mut out = Outbox::default();
         let mut cx = Context {
@@ -108,6 +112,7 @@ impl Restored {
             timers: &mut timers,
             random: &mut random,
         };
+        components.load_epoch(&mut cx);
         components.load_transactions(&mut cx);
         // Tips that had a child before the restart leave at once.
         components.dag.tips.expire(now + shared.limits.tip_linger);
@@ -120,18 +125,13 @@ impl Restored {
 }
 
 impl Components {
-    /// Loads the state of the store again, after state sync replaced it. Peers and the requests to
-    /// them stay.
-    pub(super) fn reload(&mut self, cx: &mut Context<'_>) {
-        let author = self.consensus.validator.as_ref().map(Validator::author);
-        let mut unused = Records::default();
-        let mut tables = Tables { pending: &mut unused, store: cx.reads };
-        let (engine, execution) = read_state(author, cx.shared, &mut tables);
-        self.consensus.restart(engine);
-        self.execution.restart(execution);
-        let hasher = self.dag.tangle.hasher();
-        self.dag = empty_dag(author, cx.shared, hasher, Position::ZERO);
-        self.load_transactions(cx);
+    /// Loads the state of the epoch change, after that of consensus and execution.
+    fn load_epoch(&mut self, cx: &mut Context<'_>) {
+        let (epoch, now) = (cx.shared.epoch.number(), cx.now);
+        self.epochs.enter(epoch, self.execution.chain.vote(), now, &cx.tables());
+        self.consensus.engine.accepted().for_each(|one| self.epochs.activity.note(one));
+        self.dial_validators(cx);
+        cx.timers.set(Timer::Epoch, now);
     }
 
     /// Fills the live DAG, and finds the transactions that are not ordered yet.
@@ -147,9 +147,9 @@ impl Components {
         let unordered_from = unordered_from.map_or(Position::ZERO, |bytes| {
             Position::from_bytes(&bytes).expect("a record is what was written")
         });
-        let oldest = self.consensus.engine.last_leader_round().0.saturating_sub(ORDER_LAG);
+        let last_leader = self.consensus.engine.last_leader_round();
         let is_open = |entry: &LogEntry| {
-            entry.attachment.anchor.round.0 >= oldest
+            !entry.attachment.anchor.round.is_older(ORDER_LAG, last_leader)
                 && reads.record(Table::Ordered, entry.id.as_bytes()).is_none()
         };
         self.dag.citations.enter_round(self.consensus.round());
@@ -183,31 +183,55 @@ impl Components {
     }
 }
 
-/// Consensus and execution as the store has them, or as the genesis defines them.
-fn read_state(
-    own: Option<Author>,
-    shared: &Shared,
-    tables: &mut Tables<'_>,
-) -> (Engine, Execution) {
-    let genesis = &shared.genesis;
-    let snapshots = Snapshots::restore(tables.store);
-    let ledger = ledger(genesis, snapshots.indexes().next_back(), tables);
-    let state = consensus_state(genesis, tables);
-    let checkpoints = checkpoints(state.gc_round(), tables.store);
-    let chain = Chain::restore(genesis, tables);
-    let (committee, pace) = (shared.committee.clone(), shared.limits.rounds);
-    let engine = Engine::restore(committee, own, shared.network, pace, state, checkpoints);
-    let next_vote = tables.read_state(StateKey::NextVote).unwrap_or(CommitIndex(1));
-    let execution = Execution::new(chain, ledger, snapshots, Floor::read(tables), next_vote);
-    (engine, execution)
+/// The epoch of the stored state of consensus.
+pub(super) fn stored_epoch(genesis: &Genesis, reads: &dyn Reads) -> Epoch {
+    let tables = Tables { pending: &mut Records::default(), store: reads };
+    let number = consensus_state(genesis, &tables).start.epoch();
+    tables.epoch(number, genesis).expect("a handover is stored before its epoch starts")
 }
 
-fn empty_dag(own: Option<Author>, shared: &Shared, hasher: IdHasher, next: Position) -> Dag {
-    let limits = &shared.limits;
+/// The consensus engine as the store has it, or as the genesis defines it.
+fn read_engine(shared: &Shared, tables: &Tables<'_>) -> Engine {
+    let state = consensus_state(&shared.genesis, tables);
+    let checkpoints = checkpoints(state.gc_round(), tables.store);
+    let (committee, rounds) = (shared.committee.clone(), shared.limits.rounds);
+    Engine::restore(committee, own_place(shared), shared.network, rounds, state, checkpoints)
+}
+
+/// Execution as the store has it, or as the genesis defines it.
+fn read_execution(shared: &Shared, tables: &mut Tables<'_>) -> Execution {
+    let genesis = &shared.genesis;
+    let snapshots = Snapshots::restore(tables.store);
+    let mut chain = Chain::restore(genesis, tables);
+    let epoch = tables.epoch(chain.last().round.epoch(), genesis);
+    let config = epoch.expect("a handover precedes its commits").config;
+    chain.set_snapshot_every(config.params.snapshot_every);
+    let ledger = if tables.bytes(Table::Object, &ObjectKey::supply().0).is_some() {
+        Ledger::restore(config, snapshots.indexes().next_back(), tables)
+    } else {
+        Chain::write_genesis(genesis, tables);
+        Ledger::genesis(config, &genesis.accounts, tables)
+    };
+    let next_vote = tables.read_state(StateKey::NextVote).unwrap_or(CommitIndex(1));
+    let mut execution = Execution::new(chain, ledger, snapshots, Floor::read(tables), next_vote);
+    execution.read_governance(shared.network, tables);
+    execution
+}
+
+fn own_place(shared: &Shared) -> Option<Author> {
+    shared.committee.author_of(&shared.key.as_ref()?.public_key().id().into())
+}
+
+/// The place for which this node tracks citations, and the number of places.
+fn citing_place(shared: &Shared) -> (Author, u16) {
     let validators = u16::try_from(shared.committee.len()).expect("at most 100");
-    let own = own.unwrap_or(Author(0));
+    (own_place(shared).unwrap_or_default(), validators)
+}
+
+fn empty_dag(shared: &Shared, hasher: IdHasher) -> Dag {
+    let (limits, (own, validators)) = (&shared.limits, citing_place(shared));
     Dag {
-        tangle: Tangle::new(limits, hasher, next),
+        tangle: Tangle::new(limits, hasher, Position::ZERO),
         citations: CitationTracker::new(own, validators, limits.unordered_max, hasher),
         tips: Tips::new(limits),
     }
@@ -219,29 +243,25 @@ fn citable(entry: &LogEntry, reads: &dyn Reads) -> Citable {
     Citable::new(entry, sealed.body.issuer)
 }
 
-fn ledger(genesis: &Genesis, snapshot: Option<CommitIndex>, tables: &mut Tables<'_>) -> Ledger {
-    let dust = genesis.params.dust;
-    if tables.bytes(Table::Object, &ObjectKey::supply().0).is_some() {
-        return Ledger::restore(dust, snapshot, tables);
-    }
-    Chain::write_genesis(genesis, tables);
-    Ledger::genesis(dust, &genesis.accounts, tables)
-}
-
-/// State of consensus at the last commit, with the checkpoint that was signed last.
+/// State of consensus at the last commit, with the checkpoint that was signed last in its epoch.
 fn consensus_state(genesis: &Genesis, tables: &Tables<'_>) -> ConsensusState {
     let state = tables.read_state(StateKey::Consensus);
     let mut state = state.unwrap_or_else(|| ConsensusState::genesis(genesis.created));
-    state.own_last = Signed::last(tables).map(|last| (last.reference, last.time));
+    let last =
+        Signed::last(tables).filter(|last| last.reference.round.epoch() == state.start.epoch());
+    state.own_last = last.map(|last| (last.reference, last.time));
     state
 }
 
-/// The accepted checkpoints above the gc round. They were verified before they were written.
+/// The accepted checkpoints of an epoch above its gc round, verified before they were written.
 fn checkpoints(gc_round: Round, reads: &dyn Reads) -> Vec<Arc<VerifiedCheckpoint>> {
     let from = (gc_round.0 + 1).to_be_bytes().to_vec();
     let verified = |(_, bytes): (Vec<u8>, Bytes)| {
         let checkpoint = Checkpoint::from_bytes(&bytes).expect("a record is what was written");
         Arc::new(VerifiedCheckpoint::own(checkpoint))
     };
-    scan(Table::Checkpoint, from, reads).map(verified).collect()
+    scan(Table::Checkpoint, from, reads)
+        .map(verified)
+        .take_while(|one| one.round().epoch() == gc_round.epoch())
+        .collect()
 }

@@ -9,23 +9,30 @@
 //! ```
 //!
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
-//! Calls go downwards alone: `dispatch`, this file, then `peers`, `sync_requests`, `sync_method`,
-//! `sync_apply`, `rounds`, `commit`, `attach`.
+//! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `recovery`,
+//! `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`, `commit`, `attach`,
+//! `epoch_status`, `handover`.
 
 mod attach;
 mod commit;
+mod epoch_status;
+mod handover;
 mod peers;
+mod recovery;
+mod reports;
 mod rounds;
 mod sync_apply;
 mod sync_method;
 mod sync_requests;
+mod sync_start;
 
 use alloc::{sync::Arc, vec::Vec};
+use core::cmp::Ordering;
 
 use super::{
     components::Components,
     consensus::CheckpointStatus,
-    interface::{Context, Event, Source, SubmitRefusal, Table, Timer},
+    interface::{Context, Source, SubmitRefusal, Timer},
     mempool::ReadyTx,
     network::Item,
 };
@@ -132,7 +139,7 @@ impl Components {
         mut admitted: Vec<ReadyTx>,
         cx: &mut Context<'_>,
     ) {
-        let was_awake = self.is_awake();
+        let was_awake = self.is_awake(cx);
         let mut accepted = Vec::new();
         loop {
             for ready in admitted.drain(..) {
@@ -164,7 +171,7 @@ impl Components {
             }
         }
         // Rounds depend on nothing else that can have changed.
-        if !accepted.is_empty() || self.is_awake() != was_awake {
+        if !accepted.is_empty() || self.is_awake(cx) != was_awake {
             self.accept_checkpoints(accepted, None, cx);
             self.advance_rounds(cx);
         }
@@ -178,6 +185,15 @@ impl Components {
         cx: &mut Context<'_>,
     ) {
         let (reference, peer) = (checkpoint.reference(), source.peer());
+        match reference.round.epoch().cmp(&cx.shared.epoch.number()) {
+            Ordering::Equal => {}
+            Ordering::Less if !self.sync.is_active() => {
+                return Self::add_late_vote(&checkpoint, cx);
+            }
+            Ordering::Less | Ordering::Greater => {
+                return self.sync.add_checkpoint(source, checkpoint);
+            }
+        }
         self.consensus.reached.note(reference);
         if let Some(author) = peer.and_then(|peer| cx.shared.committee.author_of(&peer)) {
             self.consensus.known.note(author, reference);
@@ -224,25 +240,5 @@ impl Components {
             self.apply_backpressure(cx);
         }
         missing
-    }
-
-    /// Ends state sync once everything is on disk: loads the new state, and adds the checkpoints
-    /// that arrived in the meantime. Peers do not send those again.
-    pub(super) fn finish_sync(&mut self, cx: &mut Context<'_>) {
-        let reads = cx.reads;
-        let is_ordered = |id: &TxId| reads.record(Table::Ordered, id.as_bytes()).is_some();
-        let mut stale = self.dag.citations.drop_stale(self.execution.chain.last().round);
-        stale.retain(|id| !is_ordered(id));
-        let held: Vec<_> = self.consensus.engine.pending().cloned().collect();
-        self.reload(cx);
-        if !stale.is_empty() {
-            cx.out.events.push(Event::Stale { ids: stale });
-        }
-        let held = held.into_iter().map(|checkpoint| (Source::Local, checkpoint));
-        for (source, checkpoint) in held.chain(self.sync.finish()) {
-            self.add_checkpoint(source, checkpoint, cx);
-        }
-        cx.timers.set(Timer::Catchup, cx.now);
-        cx.timers.set(Timer::Pace, cx.now);
     }
 }

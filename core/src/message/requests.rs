@@ -98,7 +98,7 @@ impl Decode for GetCheckpoints {
 /// Asks for a part of the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GetObjects {
-    /// The commit of the snapshot.
+    /// The commit of the snapshot. An index from 2^63 asks for a report instead (docs/EPOCHS.md).
     pub snapshot: CommitIndex,
     /// The first byte of the requested keys.
     pub part: u8,

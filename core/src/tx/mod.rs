@@ -34,8 +34,9 @@ pub use body::Body;
 pub use head::{Head, NetworkId};
 #[cfg(feature = "alloc")]
 pub use payload::{
-    ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Data, KeyRotate,
-    Offer, OfferEnd, Output, Payload, StreamName, Title, Transfer,
+    ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Data,
+    GovernanceApproval, GovernanceProposal, KeyRotate, Offer, OfferEnd, Output, Payload,
+    StreamName, Title, Transfer,
 };
 pub use reading::{ContentType, Reading};
 #[cfg(feature = "alloc")]

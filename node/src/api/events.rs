@@ -65,8 +65,8 @@ struct EventParams {
     stream: Option<String>,
     /// Address of the issuer.
     issuer: Option<String>,
-    /// Kinds of events, separated by commas: `attached`, `committed`, `certified`. Default
-    /// `attached`.
+    /// Kinds of events, separated by commas: `attached`, `committed`, `certified`, `epochs`.
+    /// Default `attached`.
     kinds: Option<String>,
     /// Id of the last received event; missing for new events only. The header `Last-Event-ID` takes
     /// precedence. `@COMMIT` continues the stream of another node after its last `certified` event:
@@ -116,13 +116,19 @@ enum EventData {
         /// Event id.
         resume: String,
     },
+    /// `epochs`: the node is in this epoch.
+    Epochs {
+        /// Number of the epoch.
+        epoch: u32,
+    },
 }
 
 /// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of
 /// any kind with its commit and outcome. `certified`, with `{"commit": N}`: a quorum signed commit
 /// N and thereby all earlier ones; some N are skipped. `lagged`, with `{"resume": ID}`: sent before
 /// a slow client is disconnected. A reader token restricts `attached` and `committed` to the
-/// readings of its streams.
+/// readings of its streams. `epochs`, with `{"epoch": N}`: the epoch in force, at the start of the
+/// stream and after each change.
 ///
 /// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
 /// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
@@ -186,6 +192,7 @@ async fn events(
         // A resuming client learns the current progress at once.
         certified: if after.is_some() { CommitIndex::ZERO } else { last.certified },
         phase: if replays { Phase::Replay } else { Phase::Live { has_received: true } },
+        epoch: None,
         stop: api.stopping.clone(),
         ready: VecDeque::new(),
         api,
@@ -209,6 +216,7 @@ struct Kinds {
     attached: bool,
     committed: bool,
     certified: bool,
+    epochs: bool,
 }
 
 impl Kinds {
@@ -219,9 +227,10 @@ impl Kinds {
                 "attached" => kinds.attached = true,
                 "committed" => kinds.committed = true,
                 "certified" => kinds.certified = true,
+                "epochs" => kinds.epochs = true,
                 _ => {
-                    let detail =
-                        "kinds must be attached, committed or certified, separated by commas";
+                    let detail = "kinds must be attached, committed, certified or epochs, \
+                                  separated by commas";
                     return Err(Problem::parameter(detail));
                 }
             }
@@ -230,7 +239,7 @@ impl Kinds {
     }
 
     const fn of_finality(self) -> bool {
-        self.committed || self.certified
+        self.committed || self.certified || self.epochs
     }
 
     /// The progress in commits that event ids contain.

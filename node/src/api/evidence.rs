@@ -27,6 +27,8 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
 #[derive(Serialize, ToSchema)]
 #[schema(as = EvidenceShown)]
 struct EvidenceView {
+    /// Epoch of the committee.
+    epoch: u32,
     /// Committee index of the validator.
     validator: u16,
     /// `two_checkpoints`: two checkpoints of one round; `two_votes`: votes for two commits of one
@@ -41,11 +43,11 @@ struct EvidenceView {
 impl EvidenceView {
     fn of(evidence: &Evidence) -> Self {
         let (offence, at) = match evidence.offence() {
-            Offence::TwoCheckpoints(round) => ("two_checkpoints", round.0),
+            Offence::TwoCheckpoints(round) => ("two_checkpoints", round.count()),
             Offence::TwoVotes(index) => ("two_votes", index.0),
         };
         let (validator, proof) = (evidence.author().0, HEXLOWER.encode(&evidence.to_bytes()));
-        Self { validator, offence, at, proof }
+        Self { epoch: evidence.epoch(), validator, offence, at, proof }
     }
 }
 

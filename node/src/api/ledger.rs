@@ -1,13 +1,6 @@
-//! Queries of the ledger: accounts, commits and proofs.
+//! Queries of the ledger: accounts and commits.
 
-use std::time::Duration;
-
-use axum::{
-    Extension, Json,
-    extract::State,
-    http::{HeaderValue, StatusCode, header},
-    response::{IntoResponse, Response},
-};
+use axum::{Extension, Json, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -15,18 +8,16 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::Address,
     codec::Encode as _,
-    digest::{BodyId, TxId},
     machine::{Archive, By, SubmitRefusal},
     units::CommitIndex,
 };
-use weft_storage::Store;
 
 use super::{
     Api, SharedApi,
     access::Reader,
     params::Segment,
     problem::{ApiResult, Problem},
-    tx_status::{AsOf, OutcomeView, consumer},
+    tx_status::{AsOf, OutcomeView},
 };
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
@@ -34,7 +25,6 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         .routes(routes!(account))
         .routes(routes!(latest_commit))
         .routes(routes!(commit))
-        .routes(routes!(proof))
 }
 
 /// Account in the last commit, and the next sequence at this node.
@@ -112,6 +102,8 @@ struct Commit {
     id: String,
     /// Id of the previous commit.
     previous: String,
+    /// Epoch whose committee made the commit.
+    epoch: u32,
     /// Round of the leader.
     round: u64,
     /// Committee index of the leader.
@@ -172,57 +164,6 @@ async fn commit(
     Segment(index): Segment<u64>,
 ) -> ApiResult<Json<Commit>> {
     api.commit(CommitIndex(index)).await
-}
-
-/// Returns the proof of a transaction and its outcome, or of the attachment that decided a body.
-/// `weft verify` checks the proof with the keys of the committee alone.
-#[utoipa::path(
-    get, path = "/v1/proofs/{id}", tag = "ledger", params(("id" = String,)),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, description = "Unknown, or not certified yet", body = Problem),
-    )
-)]
-async fn proof(State(api): State<SharedApi>, Segment(id): Segment<TxId>) -> ApiResult<Response> {
-    let newest = api.feed.certificate();
-    let certified = api.certified();
-    let found = api.read(move |store| {
-        let tx = if store.entry(&id).is_some() { id } else { decisive(store, &BodyId(id.0))? };
-        let archive = Archive::new(store);
-        if archive.is_below(&tx) {
-            return None;
-        }
-        let place = archive.place(&tx);
-        Some((place, archive.proof(&tx, newest.as_deref())))
-    });
-    let not_yet = |detail: String| {
-        Problem::new(StatusCode::NOT_FOUND, "not_final", detail).retry_after(Duration::from_secs(1))
-    };
-    match found.await? {
-        Some((_, Some(proof))) => {
-            let octets = HeaderValue::from_static("application/octet-stream");
-            Ok(([(header::CONTENT_TYPE, octets)], proof.to_bytes()).into_response())
-        }
-        None => Err(api.absent(&format!("transaction or body {id}"))),
-        Some((None, _)) => Err(not_yet(format!(
-            "{id} is attached but not ordered yet; retry in a second, or see /readyz"
-        ))),
-        Some((Some(place), None)) => Err(not_yet(format!(
-            "{id} is in commit {}, and only {certified} is certified yet; retry in a second",
-            place.index
-        ))),
-    }
-}
-
-/// Returns the attachment that consumed the sequence of a body, else an ordered one, else the
-/// first.
-fn decisive(store: &dyn Store, body: &BodyId) -> Option<TxId> {
-    let attachments = store.attachments(body);
-    let first = *attachments.first()?;
-    let archive = Archive::new(store);
-    let ordered = || attachments.iter().find(|id| archive.place(id).is_some()).copied();
-    consumer(archive, &attachments).or_else(ordered).or(Some(first))
 }
 
 impl Api {
@@ -291,7 +232,8 @@ impl Api {
                 index: index.0,
                 id: record.id().to_string(),
                 previous: record.previous.to_string(),
-                round: record.leader.round.0,
+                epoch: record.leader.round.epoch(),
+                round: record.leader.round.count(),
                 leader: record.leader.author.0,
                 time: record.time.as_millis(),
                 certified: index <= certified,

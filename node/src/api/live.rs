@@ -278,7 +278,9 @@ fn required(api: &SharedApi, listing: &Listing, cause: &str) -> Response {
         extra: Extra {
             offer: id.to_string(),
             unit: offer.unit.name(),
-            min_deposit: price.max(api.genesis.params.dust).to_string(),
+            min_deposit: price
+                .max(api.status.borrow().epoch.current.config.params.dust)
+                .to_string(),
             min_grace_ms: GRACE_MIN.as_millis(),
             protocol: "weft-market/1",
             endpoint: offer.endpoint.to_string(),

@@ -20,9 +20,12 @@ mod ledger;
 pub(crate) mod listen;
 mod live;
 mod market;
+pub(crate) mod network;
 pub(crate) mod params;
+mod probes;
 pub(crate) mod problem;
 pub(crate) mod proof_of_work;
+mod proofs;
 pub(crate) mod pruned;
 pub(crate) mod purchases;
 mod query;
@@ -73,7 +76,12 @@ use self::problem::{ApiResult, Problem};
 use crate::{
     api::{body_locks::BodyLocks, proof_of_work::WorkPool, purchases::Purchases, quota::Quota},
     clock::Clock,
-    ops::{config::ApiConfig, health::StopCause, metrics::Metrics, retention::DiskMonitor},
+    ops::{
+        config::{ApiConfig, MachineConfig},
+        health::StopCause,
+        metrics::Metrics,
+        retention::DiskMonitor,
+    },
     pipeline::{
         checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue, run::MachineActivity,
         submit::Submitter,
@@ -87,6 +95,7 @@ pub(crate) struct Api {
     pub(crate) own: NodeId,
     pub(crate) genesis: Genesis,
     pub(crate) config: ApiConfig,
+    pub(crate) machine: MachineConfig,
     pub(crate) index: IndexHandle,
     pub(crate) checks: Arc<Checks>,
     pub(crate) feed: Arc<Feed>,
@@ -102,6 +111,7 @@ pub(crate) struct Api {
     /// Synced transactions that the store had lost when it was opened.
     pub(crate) lost: u64,
     pub(crate) authenticator: access::Authenticator,
+    pub(crate) operator: network::recovery::OperatorAuth,
     pub(crate) quota: Quota,
     pub(crate) work_pool: WorkPool,
     pub(crate) body_locks: BodyLocks,
@@ -165,6 +175,8 @@ fn documented() -> (Router<SharedApi>, OpenApi) {
         .merge(query::routes())
         .merge(readings::routes())
         .merge(ledger::routes())
+        .merge(proofs::routes())
+        .merge(network::routes())
         .merge(history::routes())
         .merge(keys::routes())
         .merge(market::routes())
@@ -175,6 +187,7 @@ fn documented() -> (Router<SharedApi>, OpenApi) {
         .merge(dag::routes())
         .merge(genesis::routes())
         .merge(state::routes())
+        .merge(probes::routes())
         .merge(status_history::routes())
         .split_for_parts()
 }

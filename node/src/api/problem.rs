@@ -162,6 +162,7 @@ impl From<SubmitRefusal> for Problem {
             }
             SubmitRefusal::UnknownParent { .. }
             | SubmitRefusal::AnchorOrder
+            | SubmitRefusal::UpgradeNeeded
             | SubmitRefusal::EnoughAttachments { .. } => {
                 Self::new(StatusCode::CONFLICT, code, detail)
             }

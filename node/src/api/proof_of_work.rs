@@ -30,16 +30,15 @@ impl WorkPool {
         Self { cores: Semaphore::new(cores), slots: Semaphore::new(slots) }
     }
 
-    /// Waits for a core, then calls `prefix` and searches a nonce with `bits` zero bits. Calling
-    /// `prefix` late keeps the parents fresh. Returns the nonce and the first value of `prefix`.
+    /// Waits for a core, then searches a nonce for zero bits and prefix that `task` returns.
+    /// The late call keeps the anchor fresh. Returns the first value of `task` and the nonce.
     pub(crate) async fn find<T>(
         &self,
-        bits: u8,
-        prefix: impl FnOnce() -> (T, [u8; WORK_PREFIX_BYTES]),
+        task: impl FnOnce() -> (T, u8, [u8; WORK_PREFIX_BYTES]),
     ) -> Result<(T, u64), PoolFull> {
         let _slot = self.slots.try_acquire().map_err(|_| PoolFull)?;
         let _core = self.cores.acquire().await.map_err(|_| PoolFull)?;
-        let (beside, prefix) = prefix();
+        let (beside, bits, prefix) = task();
         let mut search = Search::new(&prefix, bits, random());
         loop {
             let (done, step) = oneshot::channel();
@@ -73,7 +72,7 @@ mod tests {
     async fn finds_what_it_looks_for() {
         let workers = WorkPool::new(10);
         let prefix = [3; WORK_PREFIX_BYTES];
-        let (beside, nonce) = workers.find(12, || ('x', prefix)).await.unwrap();
+        let (beside, nonce) = workers.find(|| ('x', 12, prefix)).await.unwrap();
         assert_eq!(beside, 'x');
         assert_eq!(Search::new(&prefix, 12, nonce).step(1), Some(nonce));
     }
@@ -83,7 +82,7 @@ mod tests {
         let workers = WorkPool::new(0);
         let all = u32::try_from(rayon::current_num_threads()).unwrap();
         let _all = workers.slots.acquire_many(all).await.unwrap();
-        let refused = workers.find(0, || ((), [0; WORK_PREFIX_BYTES])).await;
+        let refused = workers.find(|| ((), 0, [0; WORK_PREFIX_BYTES])).await;
         assert_eq!(refused, Err(PoolFull));
     }
 }

@@ -70,7 +70,7 @@ async fn tips(State(api): State<SharedApi>) -> ApiResult<Json<Tips>> {
         // The network would never order a transaction attached to outdated tips.
         return Err(SubmitRefusal::Behind.into());
     }
-    let params = &api.genesis.params;
+    let params = &status.epoch.anchor_config.params;
     Ok(Json(Tips {
         tips: status.tips.iter().map(ToString::to_string).collect(),
         anchor: HEXLOWER.encode(&status.anchor.to_bytes()),

@@ -9,12 +9,7 @@
 //! Left out on purpose: transactions that a snapshot replaced. Their clients must post them again.
 
 use tokio::sync::broadcast::error::RecvError;
-use weft_core::{
-    codec::Decode as _,
-    digest::TxId,
-    machine::Archive,
-    tx::{Attachment, SealedBody},
-};
+use weft_core::{codec::Decode as _, digest::TxId, machine::Archive, tx::SealedBody};
 
 use super::{Api, SharedApi, problem::ApiResult};
 use crate::pipeline::feed::Finality;
@@ -81,8 +76,6 @@ impl Api {
         if self.live_attachment(body).await?.is_some() {
             return Ok(());
         }
-        let unattached = Attachment::new([TxId::ZERO; 2], self.genesis.commit());
-        let bits = self.checks.rules().work_bits(&sealed.clone().attach(unattached));
-        self.attach_here(&sealed, bits).await.map(drop)
+        self.attach_here(&sealed).await.map(drop)
     }
 }

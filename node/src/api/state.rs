@@ -1,34 +1,24 @@
-//! State of the node: status, peers, health checks and metrics.
+//! State of the node: status and peers.
 
-use axum::{
-    Json,
-    extract::State,
-    http::{HeaderValue, StatusCode, header},
-    response::{IntoResponse, Response},
-};
+use axum::{Json, extract::State};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     machine::{By, Status, SyncStatus, WaitsFor},
     time::Time,
+    units::Round,
 };
 use weft_net::PeerInfo;
 
-use super::{Api, SharedApi, params::Cursor, problem::ApiResult, retention::RetentionStatus};
+use super::{SharedApi, params::Cursor, retention::RetentionStatus};
 use crate::ops::{
-    health::{HealthSnapshot, Readiness},
-    metrics::{Gauges, signing_kind},
+    metrics::signing_kind,
     throughput::{ThroughputView, millis},
 };
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(status))
-        .routes(routes!(peers))
-        .routes(routes!(healthz))
-        .routes(routes!(readyz))
-        .routes(routes!(metrics))
+    OpenApiRouter::new().routes(routes!(status)).routes(routes!(peers))
 }
 
 /// Number of items and their size.
@@ -116,6 +106,8 @@ struct FinalityStatus {
     made_at: u64,
     /// Index of the last certified commit.
     certified: u64,
+    /// Number of the epoch in force.
+    epoch: u32,
     /// Highest round with a quorum of checkpoints.
     round: u64,
     /// Round that at least one honest validator has reached, as seen since the start.
@@ -208,12 +200,13 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
             time: status.committed.1.as_millis(),
             made_at: api.activity.committed_at().as_millis(),
             certified: status.certified.0,
-            round: status.round.0,
-            heard: status.heard.map(|round| round.0),
+            epoch: status.epoch.current.number(),
+            round: status.round.count(),
+            heard: status.heard.map(Round::count),
             unordered: status.unordered,
             lowest: status.lowest.0,
             signing: signing_kind(status.signing),
-            signs_from: status.signs_from.map(|round| round.0),
+            signs_from: status.signs_from.map(Round::count),
         },
         pace: throughput.clone(),
         throughput,
@@ -296,98 +289,6 @@ impl Peer {
             udp_received_bytes: info.udp_received,
             waiting_bytes: info.waiting as u64,
             rtt_ms: info.rtt.as_secs_f64() * 1_000.0,
-        }
-    }
-}
-
-/// Liveness of the process.
-#[derive(Serialize, ToSchema)]
-struct Health {
-    /// Always `ok`.
-    status: &'static str,
-}
-
-/// Returns `ok` while the process responds.
-#[utoipa::path(get, path = "/healthz", tag = "node", responses((status = 200, body = Health)))]
-async fn healthz() -> Json<Health> {
-    Json(Health { status: "ok" })
-}
-
-/// Runs the health checks. Failed checks name the cause and the next step.
-#[utoipa::path(
-    get, path = "/readyz", tag = "node",
-    responses((status = 200, body = Readiness), (status = 503, body = Readiness))
-)]
-async fn readyz(State(api): State<SharedApi>) -> (StatusCode, Json<Readiness>) {
-    let readiness = api.readiness();
-    let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (status, Json(readiness))
-}
-
-/// Returns the metrics in the OpenMetrics format, for Prometheus.
-#[utoipa::path(
-    get, path = "/metrics", tag = "node",
-    responses((status = 200, body = String, content_type = "application/openmetrics-text"))
-)]
-async fn metrics(State(api): State<SharedApi>) -> ApiResult<Response> {
-    let text = api.metrics.encode(&api.gauges());
-    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    Ok(([(header::CONTENT_TYPE, HeaderValue::from_static(kind))], text).into_response())
-}
-
-impl Api {
-    fn readiness(&self) -> Readiness {
-        let store = &self.checks.store;
-        let health = store.health().map_err(|error| error.to_string());
-        HealthSnapshot {
-            stopped: self.cause.borrow().clone(),
-            store: health.map(|()| store.stats()),
-            busy_since: self.activity.busy_since(),
-            now: self.clock.now(),
-            status: &self.status.borrow(),
-            fixed_peers: self.net.fixed().len(),
-            own: self.own,
-            committee: &self.genesis.committee,
-            committed_at: self.activity.committed_at(),
-        }
-        .readiness()
-    }
-
-    fn gauges(&self) -> Gauges {
-        let status = self.status.borrow().clone();
-        let stats = self.checks.store.stats();
-        let (held_count, held_bytes) = self.checks.held_size();
-        Gauges {
-            peers: status.peers.len(),
-            known_addresses: status.known_addresses,
-            tips: status.tip_count,
-            position: status.next.0,
-            live_count: status.live_count,
-            live_bytes: status.live_bytes,
-            waiting_count: status.waiting_count,
-            waiting_bytes: status.waiting_bytes,
-            mempool_count: status.queued_count,
-            mempool_bytes: status.queued_bytes,
-            mempool_rejected: status.rejected_count,
-            held_count,
-            held_bytes,
-            missing: status.wanted,
-            seen_entries: self.checks.seen_entries(),
-            keys_cached: self.checks.keys.len(),
-            submissions: self.submitter.waiting(),
-            machine_queue: self.queue.len(),
-            subscribers: self.feed.subscribers(),
-            disk_bytes: stats.disk_bytes,
-            journals: stats.journals,
-            committed: status.anchor.index.0,
-            certified: status.certified.0,
-            round: status.round.0,
-            unordered: status.unordered,
-            lowest: status.lowest.0,
-            sync_target: status.sync.map_or(0, |sync| sync.to.0),
-            signing: signing_kind(status.signing),
-            disk: self.disk.usage(),
-            ready: self.readiness().ready,
         }
     }
 }

@@ -91,7 +91,9 @@ async fn post_transaction(
     Octets(bytes): Octets,
 ) -> Acknowledged {
     let finality = FinalityWait::begin(&api, wait);
-    let candidate = Candidate::parse(bytes, api.checks.rules())
+    let candidate = api
+        .checks
+        .parse(bytes)
         .inspect_err(|refusal| api.metrics.refusal("local", refusal.code()))?;
     let (id, body) = (candidate.id(), candidate.body_id());
     if let Some(entry) = api.read(move |store| store.entry(&id)).await?
@@ -181,7 +183,7 @@ impl Api {
             Attachable::Attached(candidate) => self.acknowledged(*candidate, true).await,
             Attachable::Due(bits) => {
                 self.charge(client, bits)?;
-                self.attach_here(sealed, bits).await
+                self.attach_here(sealed).await
             }
         }
     }
@@ -197,7 +199,7 @@ impl Api {
                 let submitted = Submitted::new(entry.id, body, entry.position);
                 return Ok(Attachable::OnDisk(entry.id, submitted));
             }
-            let candidate = Candidate::parse(bytes, self.checks.rules())?;
+            let candidate = self.checks.parse(bytes)?;
             return Ok(Attachable::Attached(candidate.into()));
         }
         self.refuse_pruned(sealed).await?;
@@ -232,13 +234,13 @@ impl Api {
     }
 
     /// Attaches a body on behalf of a client.
-    pub(super) async fn attach_here(&self, sealed: &SealedBody, bits: u8) -> Acknowledged {
-        let attached = self.acknowledged(self.attach(sealed, bits, None).await?, false).await;
+    pub(super) async fn attach_here(&self, sealed: &SealedBody) -> Acknowledged {
+        let attached = self.acknowledged(self.attach(sealed, None).await?, false).await;
         // The parents may leave the live DAG during the proof of work; then it is repeated with
         // others.
         match attached {
             Err(problem) if problem.code() == "unknown_parent" => {
-                self.acknowledged(self.attach(sealed, bits, None).await?, false).await
+                self.acknowledged(self.attach(sealed, None).await?, false).await
             }
             other => other,
         }
@@ -270,11 +272,11 @@ impl Api {
     /// the required zero bits.
     async fn check_body(&self, sealed: &SealedBody) -> ApiResult<u8> {
         let checks = self.checks.clone();
-        let unattached = Attachment::new([TxId::ZERO; 2], self.genesis.commit());
+        let unattached = Attachment::new([TxId::ZERO; 2], self.status.borrow().anchor);
         let tx = sealed.clone().attach(unattached);
         self.read(move |store| {
             // The proof of work is checked last, so "no work" means that all other checks passed.
-            match Candidate::parse(tx.to_bytes().into(), checks.rules()) {
+            match checks.parse(tx.to_bytes().into()) {
                 Ok(_) | Err(Refusal::Work { .. }) => {}
                 Err(refusal) => return Err(refusal.into()),
             }
@@ -283,7 +285,7 @@ impl Api {
             let key = own.or_else(|| checks.keys.find(&id, store));
             let key = key.ok_or(SubmitRefusal::UnknownKey { key: id })?;
             check_signatures(&tx, &tx.body_id(), &key, &HostVerifier)?;
-            Ok(checks.rules().work_bits(&tx))
+            Ok(checks.work_bits(&tx))
         })
         .await?
     }
@@ -323,28 +325,24 @@ impl Api {
     }
 
     /// Attaches a body to two tips and does the proof of work. `before` replaces one of the tips.
-    async fn attach(
-        &self,
-        sealed: &SealedBody,
-        bits: u8,
-        before: Option<TxId>,
-    ) -> ApiResult<Candidate> {
+    async fn attach(&self, sealed: &SealedBody, before: Option<TxId>) -> ApiResult<Candidate> {
         let body = sealed.body.id();
         let above = match before {
             Some(before) => Some(before),
             None => self.unordered_registration(sealed).await?,
         };
         let place = || {
-            let status = self.status.borrow();
+            let status = self.status.borrow().clone();
             let parents = choose_parents(&status.tips, [random(), random()]);
             let parents = above.map_or(parents, |id| below(id, parents));
-            let attachment = Attachment::new(parents, status.anchor);
-            (attachment, attachment.work_prefix(&body))
+            let tx = sealed.clone().attach(Attachment::new(parents, status.anchor));
+            let (bits, prefix) = (self.checks.work_bits(&tx), tx.attachment.work_prefix(&body));
+            (tx, bits, prefix)
         };
-        let found = self.work_pool.find(bits, place).await;
-        let (attachment, nonce) =
+        let found = self.work_pool.find(place).await;
+        let (mut tx, nonce) =
             found.map_err(|PoolFull| Problem::busy("proof-of-work queue full"))?;
-        let tx = sealed.clone().attach(Attachment { nonce, ..attachment });
-        Ok(Candidate::parse(tx.to_bytes().into(), self.checks.rules())?)
+        tx.attachment.nonce = nonce;
+        Ok(self.checks.parse(tx.to_bytes().into())?)
     }
 }

@@ -28,9 +28,9 @@ pub(crate) struct AsOf {
 impl AsOf {
     /// Whether the anchor is so old that no leader can order the transaction.
     fn is_stale(&self, store: &dyn Store, id: &TxId) -> bool {
-        store.entry(id).is_some_and(|entry| {
-            entry.attachment.anchor.round.0.saturating_add(ORDER_LAG) < self.round.0
-        })
+        store
+            .entry(id)
+            .is_some_and(|entry| entry.attachment.anchor.round.is_older(ORDER_LAG, self.round))
     }
 }
 
@@ -64,8 +64,8 @@ pub(crate) struct TxStatus {
 #[schema(as = OutcomeShown)]
 pub(crate) struct OutcomeView {
     /// `applied`, `bad_anchor`, `no_account`, `bad_key`, `expired`, `seq_used`, `insufficient`,
-    /// `dust`, `no_offer`, `offer_differs`, `no_channel`, `not_yours`, `bad_expiry`, `bad_claim` or
-    /// `small_deposit`.
+    /// `dust`, `no_offer`, `offer_differs`, `no_channel`, `not_yours`, `bad_expiry`, `bad_claim`,
+    /// `small_deposit`, `not_governor`, `no_proposal`, `bad_config` or `proposal_limit`.
     code: &'static str,
     /// Description of the code.
     detail: String,
@@ -94,6 +94,11 @@ pub(super) const fn outcome_code(outcome: Outcome) -> &'static str {
         Outcome::BadExpiry => "bad_expiry",
         Outcome::BadClaim => "bad_claim",
         Outcome::SmallDeposit => "small_deposit",
+        Outcome::NotGovernor => "not_governor",
+        Outcome::NoProposal => "no_proposal",
+        Outcome::BadConfig => "bad_config",
+        Outcome::ProposalLimit => "proposal_limit",
+        _ => "other",
     }
 }
 
@@ -182,4 +187,14 @@ pub(super) fn consumer(archive: Archive<'_>, attachments: &[TxId]) -> Option<TxI
 fn body_of(store: &dyn Store, id: &TxId) -> Option<Body> {
     let entry = store.entry(id)?;
     Some(SealedBody::from_bytes(&store.sealed_body(&entry.body)?).ok()?.body)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_outcome_has_a_code() {
+        assert_eq!(Outcome::all().find(|outcome| outcome_code(*outcome) == "other"), None);
+    }
 }

@@ -22,6 +22,7 @@ use super::{
         ChannelReference, ChannelTerms, ClaimPayload, ClosePayload, OfferPayload, OfferReference,
         TopUpPayload,
     },
+    network::payloads::{ApprovalPayload, ProposalPayload},
     params::Cursor,
     tx_status::TxStatus,
 };
@@ -80,6 +81,12 @@ pub(crate) enum PayloadView {
     ChannelWithdraw(ChannelReference),
     /// Payload that the client may not read.
     Withheld,
+    /// Proposal to change the network config.
+    GovernanceProposal(ProposalPayload),
+    /// Approval of a proposal.
+    GovernanceApproval(ApprovalPayload),
+    /// Payload without a JSON representation.
+    Other,
 }
 
 impl PayloadView {
@@ -98,6 +105,13 @@ impl PayloadView {
             Payload::ChannelClaim(claim) => Self::ChannelClaim(ClaimPayload::of(claim)),
             Payload::ChannelClose(close) => Self::ChannelClose(ClosePayload::of(close)),
             Payload::ChannelWithdraw(wish) => Self::ChannelWithdraw(ChannelReference::of(wish)),
+            Payload::GovernanceProposal(proposal) => {
+                Self::GovernanceProposal(ProposalPayload::of(proposal, kind))
+            }
+            Payload::GovernanceApproval(approval) => {
+                Self::GovernanceApproval(ApprovalPayload::of(approval))
+            }
+            _ => Self::Other,
         }
     }
 }

@@ -9,6 +9,7 @@ use weft_core::{
     digest::NodeId,
     machine::{By, Signing, Status, SyncStatus, WaitsFor},
     time::{Span, Time},
+    units::CommitIndex,
 };
 use weft_storage::{Stats, StoreError};
 
@@ -17,11 +18,15 @@ const GROUP_TIME_MAX: Span = Span::from_secs(10);
 
 /// Longest time without a commit while transactions are unordered. A working committee commits
 /// within a second, and within a few seconds after the loss of a validator.
-const COMMIT_PAUSE_MAX: Span = Span::from_secs(10);
+pub(crate) const COMMIT_PAUSE_MAX: Span = Span::from_secs(10);
 
 /// Rounds that the committee may be ahead of the last commit of this node: some seconds. Three or
 /// four are normal.
 const BEHIND_MAX: u64 = 32;
+
+/// Time after an epoch change in which a node may still wait for the new committee. Without this
+/// time, a load balancer would remove all nodes at once.
+const SWITCH_TIME_MAX: Span = Span::from_secs(10);
 
 /// Journals of the store above which the disk counts as too slow.
 const JOURNALS_MAX: u64 = 12;
@@ -37,6 +42,19 @@ pub enum StopCause {
     Store {
         /// The error of the store.
         cause: String,
+    },
+    /// The network uses a newer protocol. The node continues after its upgrade.
+    #[error(
+        "cannot execute commit {commit}: it uses protocol {protocol}, and this program supports \
+         protocol {supported} at most. All earlier data is kept."
+    )]
+    Unsupported {
+        /// The first commit under the newer protocol.
+        commit: CommitIndex,
+        /// The newer protocol version.
+        protocol: u16,
+        /// The value of `machine.protocol_max`.
+        supported: u16,
     },
     /// A bug ended a thread.
     #[error("a bug ended the {thread} thread: {message}; restart the node and report this")]
@@ -87,6 +105,10 @@ pub(crate) struct HealthSnapshot<'a> {
     pub(crate) committee: &'a Committee,
     /// Time of the last commit, or of the start.
     pub(crate) committed_at: Time,
+    /// Time of the last epoch change without state sync.
+    pub(crate) switched_at: Time,
+    /// Standstill from which a recovery is allowed.
+    pub(crate) recovery_after: Span,
 }
 
 impl HealthSnapshot<'_> {
@@ -165,16 +187,45 @@ impl HealthSnapshot<'_> {
 }
 
 impl HealthSnapshot<'_> {
+    fn is_starting_epoch(&self) -> bool {
+        self.now.since(self.switched_at) < SWITCH_TIME_MAX
+    }
+
+    /// The need for a recovery, with the command.
+    fn recovery(&self) -> Option<String> {
+        let Status { epoch, anchor, sync, .. } = self.status;
+        // A peer can invent a recovery file, so the statement counts only without new commits.
+        if epoch.standstill <= COMMIT_PAUSE_MAX.min(self.recovery_after) {
+            return None;
+        }
+        if let Some(next) = epoch.needs_recovery_file {
+            return Some(format!(
+                "a peer reports that epoch {next} began with a recovery file; get the file from \
+                 the other operators and run `weft committee recover FILE`"
+            ));
+        }
+        let is_stopped = epoch.standstill > self.recovery_after.max(COMMIT_PAUSE_MAX);
+        (is_stopped && sync.is_none() && anchor.index > CommitIndex::ZERO).then(|| {
+            format!(
+                "no commit for {} s; start the missing validators, and if finality stays stopped, \
+                 run `weft committee recover` on every validator",
+                epoch.standstill.as_millis() / 1_000
+            )
+        })
+    }
+
     /// Distance to the committee if it is too large, or the reason why it is unknown.
     fn behind(&self) -> Option<String> {
         let Status { heard, anchor, peers, .. } = self.status;
         let is_validator = |id: &NodeId| self.committee.author_of(id).is_some();
         match heard {
-            Some(heard) if heard.0 > anchor.round.0 + BEHIND_MAX => Some(format!(
-                "this node is at round {}, the committee at {heard}; wait, and check the network \
+            Some(heard) if anchor.round.is_older(BEHIND_MAX, *heard) => Some(format!(
+                "this node is at round {}, the committee at {}; wait, and check the network \
                  if the first number does not change",
-                anchor.round
+                anchor.round.count(),
+                heard.count()
             )),
+            None if self.is_starting_epoch() => None,
             // A validator asks the others at its start; the check `validator` reports the progress.
             None if !is_validator(&self.own) && peers.iter().any(|p| is_validator(&p.id)) => Some(
                 "too few validators seen since the start to compare this node with the committee; \
@@ -197,7 +248,10 @@ impl HealthSnapshot<'_> {
         let unit = if equal { "validators" } else { "votes of validators" };
         let seen = format!("{connected} of {all} {unit} connected, {needed} are needed");
         let meanwhile = "the node still accepts, relays and serves transactions";
-        if own.is_some() && connected < needed {
+        if let Some(recovery) = self.recovery() {
+            return Check::failed("finality", format!("{seen}; {recovery}; {meanwhile}"));
+        }
+        if own.is_some() && connected < needed && !self.is_starting_epoch() {
             return Check::failed("finality", format!("{seen}; {meanwhile}"));
         }
         let Status { unordered, anchor, certified, .. } = self.status;
@@ -221,6 +275,9 @@ impl HealthSnapshot<'_> {
                 "not a validator: this node's key is not in the committee",
             ),
             Signing::Active => Check::passed("validator", "signs checkpoints"),
+            Signing::Asking { .. } if self.is_starting_epoch() => {
+                Check::passed("validator", "starts a new epoch")
+            }
             Signing::Asking { answered, quorum } => {
                 let detail = format!(
                     "recovering its last signed round from the other validators: {answered} of \
@@ -237,9 +294,10 @@ impl HealthSnapshot<'_> {
                         .to_owned(),
                     Some(from) => format!(
                         "signing paused: the disk lacks checkpoints that this validator signed; \
-                         signing resumes at round {from}, the committee is at round {}; wait, and \
+                         signing resumes at round {}, the committee is at round {}; wait, and \
                          restart no other validator meanwhile",
-                        self.status.round
+                        from.count(),
+                        self.status.round.count()
                     ),
                 };
                 Check::failed("validator", detail)

@@ -286,6 +286,8 @@ const fn input_kind(input: &Input) -> &'static str {
         Input::PeerUp { .. } => "peer_up",
         Input::PeerDown { .. } => "peer_down",
         Input::DialFailed { .. } => "dial_failed",
+        Input::UnknownEpoch { .. } => "unknown_epoch",
+        Input::Recover(_) => "recover",
         Input::Tick => "tick",
     }
 }

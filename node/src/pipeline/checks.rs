@@ -8,13 +8,14 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use tokio::sync::Notify;
 use weft_core::{
-    admit::Rules,
+    admit::{Candidate, Refusal, Rules},
     committee::Committee,
     digest::{BodyId, KeyId, NodeId, TxId},
     ingest::{self, Applied, Arrival, Checked, Held, HeldLimits, Memory, NodeState},
     keys::{HostVerifier, PublicKey},
     machine::{Input, Reads, Source},
     message::Message,
+    tx::Transaction,
     units::Position,
 };
 use weft_storage::{Store, read_for_client};
@@ -54,9 +55,16 @@ impl Checks {
         Self { checks, store, keys, memory, released: Notify::new() }
     }
 
-    /// The rules of the network.
-    pub(crate) const fn rules(&self) -> &Rules {
-        self.checks.rules()
+    /// Runs all checks that need no key, under the rules of the anchor's epoch.
+    pub(crate) fn parse(&self, bytes: Bytes) -> Result<Candidate, Refusal> {
+        self.checks.parse(bytes, self)
+    }
+
+    /// Required proof of work under the rules of the anchor's epoch, in zero bits. No work makes a
+    /// transaction of an unknown epoch valid.
+    pub(crate) fn work_bits(&self, tx: &Transaction) -> u8 {
+        let epoch = self.checks.epoch(tx.attachment.anchor.round.epoch(), self);
+        epoch.map_or(0, |epoch| epoch.rules.work_bits(tx))
     }
 
     /// A message of a peer, to be checked.

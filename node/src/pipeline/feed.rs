@@ -8,7 +8,7 @@
 //! only after a sync.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
@@ -20,12 +20,21 @@ use weft_core::{
     admit::Verified,
     commit::{Certificate, CommitRecord, Leaf},
     digest::TxId,
-    machine::{Source, SubmitRefusal},
+    machine::{RecoveryRefusal, Source, SubmitRefusal},
     time::Time,
     units::{CommitIndex, Position},
 };
 
 use crate::lock::lock;
+
+/// Recent certificates that are kept: all to which the machine can add late votes, and one more.
+const CERTIFICATES_MAX: usize = 9;
+
+/// Recent certificates by commit.
+pub(crate) type Certificates = BTreeMap<CommitIndex, Arc<Certificate>>;
+
+/// Result of a recovery command.
+type RecoveryResult = Result<(), RecoveryRefusal>;
 
 /// Result of a submission.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,6 +81,8 @@ pub(crate) struct FinalityProgress {
     pub(crate) committed: CommitIndex,
     /// The last certified commit.
     pub(crate) certified: CommitIndex,
+    /// The epoch in force.
+    pub(crate) epoch: u32,
 }
 
 type Waiting = HashMap<TxId, Vec<(Receipt, oneshot::Sender<Outcome>)>>;
@@ -84,8 +95,9 @@ pub(crate) struct Feed {
     live: broadcast::Sender<Arc<Attachment>>,
     finality: broadcast::Sender<Finality>,
     reached: watch::Sender<FinalityProgress>,
-    /// The newest certificate.
-    certificate: watch::Sender<Option<Arc<Certificate>>>,
+    certificates: watch::Sender<Certificates>,
+    /// The waiter for the one recovery command in flight.
+    recovery: Mutex<Option<oneshot::Sender<RecoveryResult>>>,
 }
 
 impl Feed {
@@ -93,10 +105,10 @@ impl Feed {
     pub(crate) fn new(buffer: usize) -> Self {
         let (live, _) = broadcast::channel(buffer);
         let (finality, _) = broadcast::channel(buffer);
-        let (certificate, _) = watch::channel(None);
+        let (certificates, _) = watch::channel(Certificates::new());
         let (reached, _) = watch::channel(FinalityProgress::default());
         let (waiting, next) = (Mutex::default(), AtomicU64::new(0));
-        Self { waiting, next, live, finality, reached, certificate }
+        Self { waiting, next, live, finality, reached, certificates, recovery: Mutex::default() }
     }
 
     /// Sets the progress at the start of the node.
@@ -163,10 +175,15 @@ impl Feed {
         let _ = self.finality.send(Finality::Committed { record, leaves });
     }
 
-    /// Publishes a certificate.
+    /// Publishes a certificate, or replaces one by a version with more signers.
     pub(crate) fn certified(&self, certificate: Arc<Certificate>) {
         let index = certificate.vote.index;
-        self.certificate.send_replace(Some(certificate));
+        self.certificates.send_modify(|recent| {
+            recent.insert(index, certificate);
+            if recent.len() > CERTIFICATES_MAX {
+                recent.pop_first();
+            }
+        });
         // Set last: a client that sees the progress finds the certificate.
         self.reached.send_modify(|reached| reached.certified = reached.certified.max(index));
     }
@@ -181,14 +198,37 @@ impl Feed {
         self.finality.subscribe()
     }
 
-    /// The newest certificate since the start of the node.
-    pub(crate) fn certificate(&self) -> Option<Arc<Certificate>> {
-        self.certificate.borrow().clone()
+    /// The newest certificates since the start of the node.
+    pub(crate) fn certificates(&self) -> watch::Receiver<Certificates> {
+        self.certificates.subscribe()
+    }
+
+    /// Publishes the start of an epoch.
+    pub(crate) fn epoch_started(&self, epoch: u32) {
+        self.reached.send_modify(|reached| reached.epoch = epoch);
+    }
+
+    /// Registers the waiter for a recovery command. `None` while another command is in flight.
+    pub(crate) fn register_recovery(&self) -> Option<oneshot::Receiver<RecoveryResult>> {
+        let mut waiter = lock(&self.recovery);
+        waiter.is_none().then(|| {
+            let (sender, result) = oneshot::channel();
+            *waiter = Some(sender);
+            result
+        })
+    }
+
+    /// Reports the result of the recovery command in flight.
+    pub(crate) fn recovered(&self, result: RecoveryResult) {
+        if let Some(waiter) = lock(&self.recovery).take() {
+            let _ = waiter.send(result);
+        }
     }
 
     /// Ends all waits: no more results will come.
     pub(crate) fn close(&self) {
         lock(&self.waiting).clear();
+        *lock(&self.recovery) = None;
     }
 
     fn remove(&self, id: &TxId, receipt: Receipt) -> Option<oneshot::Sender<Outcome>> {

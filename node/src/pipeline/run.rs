@@ -22,7 +22,7 @@ use std::{
 use tokio::sync::watch;
 use weft_core::{
     ingest::{OutboxHandler, drain},
-    machine::{Batch, Event, Input, Machine, Outbox, Reads, Source, Status, Ticket, ToNet},
+    machine::{Batch, Epoch, Event, Input, Machine, Outbox, Reads, Source, Status, Ticket, ToNet},
     message::Message,
     time::Time,
     units::Position,
@@ -32,7 +32,7 @@ use weft_storage::{Store, StoreError, read_for_client};
 
 use crate::{
     clock::Clock,
-    ops::{metrics::Metrics, retention::DiskMonitor},
+    ops::{health::StopCause, metrics::Metrics, retention::DiskMonitor},
     pipeline::{
         checks::Checks,
         feed::{Attachment, Feed},
@@ -49,6 +49,7 @@ pub(crate) struct MachineActivity {
     busy_since_ms: AtomicU64,
     synced_below: AtomicU64,
     committed_at_ms: AtomicU64,
+    switched_at_ms: AtomicU64,
 }
 
 impl MachineActivity {
@@ -58,6 +59,7 @@ impl MachineActivity {
             busy_since_ms: AtomicU64::new(0),
             synced_below: AtomicU64::new(synced.0),
             committed_at_ms: AtomicU64::new(now.as_millis()),
+            switched_at_ms: AtomicU64::new(0),
         }
     }
 
@@ -68,6 +70,15 @@ impl MachineActivity {
 
     fn committed(&self, now: Time) {
         self.committed_at_ms.store(now.as_millis(), Ordering::Relaxed);
+    }
+
+    /// Time of the last epoch change without state sync; zero before the first one.
+    pub(crate) fn switched_at(&self) -> Time {
+        Time::from_millis(self.switched_at_ms.load(Ordering::Relaxed))
+    }
+
+    fn switched(&self, now: Time) {
+        self.switched_at_ms.store(now.as_millis(), Ordering::Relaxed);
     }
 
     /// Start of the current group, if one is being handled. Reveals a thread that hangs.
@@ -109,21 +120,25 @@ pub(crate) struct Runner {
     pub(crate) activity: Arc<MachineActivity>,
     pub(crate) disk: Arc<DiskMonitor>,
     pub(crate) group_max: usize,
+    /// Set once the network uses a newer protocol. Ends the thread.
+    pub(crate) unsupported: Option<StopCause>,
 }
 
 impl Runner {
     /// Runs until the queue is closed and empty, then syncs the store. An error is permanent.
-    pub(crate) fn run(mut self, queue: &Queue<Input>) -> Result<(), StoreError> {
+    pub(crate) fn run(mut self, queue: &Queue<Input>) -> Result<(), StopCause> {
         let mut out = Outbox::default();
-        loop {
+        while self.unsupported.is_none() {
             let now = self.clock.now();
             let wait = self.machine.deadline().map(|deadline| deadline.since(now).as_millis());
             match queue.take(self.group_max, wait.map(Duration::from_millis)) {
                 Ok(group) => self.step(group, &mut out)?,
-                Err(Closed) => return self.store.commit(&Batch::default(), true),
+                Err(Closed) => break,
             }
             self.activity.end();
         }
+        self.store.commit(&Batch::default(), true)?;
+        self.unsupported.map_or(Ok(()), Err)
     }
 
     /// Handles a group of inputs and carries out the outbox. An empty group means that a timer is
@@ -191,7 +206,12 @@ impl Runner {
     }
 
     /// `firsts` tells for each attached transaction, in order, whether its body is new.
-    fn report_event(&self, event: Event, durable: bool, firsts: &mut dyn Iterator<Item = bool>) {
+    fn report_event(
+        &mut self,
+        event: Event,
+        durable: bool,
+        firsts: &mut dyn Iterator<Item = bool>,
+    ) {
         match event {
             Event::Attached { position, at, source, again, tx } => {
                 let id = tx.id();
@@ -214,10 +234,24 @@ impl Runner {
                 self.metrics.committed(&leaves);
                 self.feed.committed(record, leaves);
             }
-            Event::Certified { certificate } => self.feed.certified(certificate),
+            Event::Certified { certificate } | Event::Cosigned { certificate } => {
+                self.feed.certified(certificate);
+            }
+            Event::EpochStarted(epoch) => self.handle_epoch_start(&epoch),
+            Event::Unsupported { commit, protocol, supported } => {
+                self.unsupported = Some(StopCause::Unsupported { commit, protocol, supported });
+            }
+            Event::Recovery(result) => {
+                match &result {
+                    Ok(()) => tracing::warn!("recovery command of the operator accepted"),
+                    Err(cause) => tracing::info!(%cause, "recovery command refused"),
+                }
+                self.feed.recovered(result);
+            }
             Event::Stale { ids } => self.feed.stale(ids),
             Event::Equivocated { author, round } => {
-                tracing::warn!(validator = author.0, %round, "validator equivocated");
+                let (epoch, round) = (round.epoch(), round.count());
+                tracing::warn!(validator = author.0, epoch, round, "validator equivocated");
             }
             Event::Alarm { cause } => {
                 tracing::error!(%cause, "consensus safety alarm: signing stopped; keep the data");
@@ -228,6 +262,14 @@ impl Runner {
                 tracing::warn!(peer.id = %peer, %fault, "peer misbehaved");
             }
         }
+    }
+
+    fn handle_epoch_start(&self, epoch: &Epoch) {
+        let Epoch { config, first_commit, .. } = epoch;
+        let (epoch, protocol, validators) =
+            (config.number, config.protocol, config.committee.len());
+        tracing::info!(epoch, protocol, validators, %first_commit, "epoch started");
+        self.feed.epoch_started(epoch);
     }
 }
 
@@ -256,8 +298,12 @@ impl OutboxHandler for Runner {
     }
 
     fn report(&mut self, events: Drain<'_, Event>, batch: &Batch, durable: bool) {
+        let (before, status) = (self.status.borrow().clone(), self.machine.status());
+        if before.sync.is_none() && before.epoch.current.number() != status.epoch.current.number() {
+            self.activity.switched(self.clock.now());
+        }
         // Before the events: a client that learns of its transaction finds it among the tips.
-        self.status.send_replace(Arc::new(self.machine.status()));
+        self.status.send_replace(Arc::new(status));
         let mut firsts = batch.attached.iter().map(|attached| attached.first_of_body);
         for event in events {
             self.report_event(event, durable, &mut firsts);

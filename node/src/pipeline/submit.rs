@@ -69,8 +69,7 @@ impl Submitter {
     /// Submits the bytes of a complete transaction; waits for room in the queue. Transactions are
     /// attached in the order of submission, so a child may follow its parent at once.
     pub async fn hand_in(&self, bytes: Bytes) -> Result<Pending, SubmitError> {
-        let candidate =
-            Candidate::parse(bytes, self.checks.rules()).map_err(SubmitRefusal::from)?;
+        let candidate = self.checks.parse(bytes).map_err(SubmitRefusal::from)?;
         let room = self.queue.reserve().await.map_err(|_| SubmitError::Stopping)?;
         let (pending, submission) = self.prepare(candidate);
         room.send(submission);

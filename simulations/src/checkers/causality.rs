@@ -26,7 +26,7 @@ pub fn parents_first(node: &Node) -> Result<(), Violation> {
         let entry = node.store().entry(id).ok_or_else(missing)?;
         for parent in entry.attachment.transactions() {
             let stale = |entry: weft_core::machine::LogEntry| {
-                entry.attachment.anchor.round.0 + ORDER_LAG < round.0
+                entry.attachment.anchor.round.count() + ORDER_LAG < round.count()
             };
             let first = leaders.get(&parent).is_some_and(|of_parent| of_parent <= round);
             let holds = first || node.store().entry(&parent).is_some_and(stale);

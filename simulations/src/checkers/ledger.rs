@@ -126,6 +126,8 @@ pub(super) fn replay(node: &Node, genesis: &Genesis, chain: &[Commit]) -> Result
     }
     let mut anchors: BTreeSet<CommitRef> = [genesis.commit()].into();
     for Commit { record, leaves, .. } in chain {
+        let epoch = node.epochs.epoch(record.leader.round.epoch());
+        reference.dust = epoch.map_or(dust, |epoch| epoch.config.params.dust.0);
         reference.execute_due(record.time);
         for leaf in &**leaves {
             let missing =

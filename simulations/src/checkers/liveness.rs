@@ -18,7 +18,8 @@ pub fn acknowledged_are_ordered<'a>(
     let last = node.events().commits.last().map_or(Round::ZERO, |last| last.record.leader.round);
     for id in all.flat_map(|other| &other.events().acknowledged) {
         let entry = node.store().entry(id);
-        let stale = entry.is_some_and(|e| e.attachment.anchor.round.0 + ORDER_LAG < last.0);
+        let stale =
+            entry.is_some_and(|e| e.attachment.anchor.round.count() + ORDER_LAG < last.count());
         let holds = archive.place(id).is_some() || stale || !is_whole(node);
         expect(Rule::C7Liveness, holds, || {
             let state = if entry.is_some() { "not ordered" } else { "not even attached" };

@@ -166,7 +166,7 @@ impl Market {
                 is(self.channel(&wish.channel, time)?.payer)?;
                 self.withdraw(wish.channel, time);
             }
-            Payload::Data(_) | Payload::Transfer(_) | Payload::KeyRotate(_) => {}
+            _ => {}
         }
         Ok(moves)
     }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use weft_core::{
-    committee::Author,
     digest::NodeId,
     machine::{Archive, DropReason, Signing},
 };
@@ -31,7 +30,7 @@ pub fn remembers_signatures(node: &Node) -> Result<(), Violation> {
 /// C12: only `equivocators` are convicted, with valid evidence, and no honest node raises an alarm.
 pub fn only_equivocators_convicted(
     node: &Node,
-    equivocators: &BTreeSet<Author>,
+    equivocators: &BTreeSet<NodeId>,
 ) -> Result<(), Violation> {
     let events = node.events();
     expect(Rule::C12Accountability, events.alarms.is_empty(), || {
@@ -42,9 +41,12 @@ pub fn only_equivocators_convicted(
         format!("{} convicted {wrong:?}", node.address())
     })?;
     for evidence in Archive::new(node.store()).evidence() {
-        let (network, committee) = (node.genesis.network(), &node.genesis.committee);
-        let verified = evidence.verify(committee, network, &node.verifier());
-        let holds = verified.is_ok() && equivocators.contains(&evidence.author());
+        let (network, epoch) = (node.genesis.network(), evidence.epoch());
+        let committee = node.epochs.committee(epoch);
+        let verified = committee.map(|one| evidence.verify(one, network, &node.verifier()));
+        let accused = node.epochs.validator(epoch, evidence.author());
+        let holds = matches!(verified, Some(Ok(_)))
+            && accused.is_some_and(|one| equivocators.contains(&one));
         expect(Rule::C12Accountability, holds, || {
             format!("invalid evidence {evidence:?}: {verified:?}")
         })?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_core::{committee::Author, digest::NodeId, machine::Status, time::Span};
+use weft_core::{digest::NodeId, machine::Status, time::Span};
 use weft_storage::Store as _;
 
 use super::{
@@ -123,12 +123,12 @@ impl World {
     }
 
     /// Validators that may sign two checkpoints of a round.
-    fn equivocators(&self) -> BTreeSet<Author> {
+    fn equivocators(&self) -> BTreeSet<NodeId> {
         let equivocators = self.parties.iter().filter_map(|party| match party {
             Party::Node(node)
                 if node.forgot || node.behaviour().is_some_and(Behaviour::equivocates) =>
             {
-                node.author()
+                Some(node.id())
             }
             _ => None,
         });

@@ -167,10 +167,10 @@ fn two_checkpoints_of_a_round_are_detected() {
     };
     assert_detected(&mut final_world(), Rule::C11SignedOnce, |node| {
         node.signed = SignedCheckpoints::default();
-        node.signed.record(Author(0), &signed_at(1));
-        node.signed.record(Author(0), &signed_at(1));
+        node.signed.record(node.id(), &node.epochs, &signed_at(1));
+        node.signed.record(node.id(), &node.epochs, &signed_at(1));
         assert_eq!(node.signed.twice, None);
-        node.signed.record(Author(0), &signed_at(2));
+        node.signed.record(node.id(), &node.epochs, &signed_at(2));
     });
 }
 
@@ -198,7 +198,7 @@ fn descending_commit_time_is_detected() {
 #[test]
 fn false_conviction_and_alarm_are_detected() {
     assert_detected(&mut final_world(), Rule::C12Accountability, |node| {
-        node.events.convicted.insert(Author(2));
+        node.events.convicted.insert(node.genesis.committee.node(Author(2)).unwrap());
     });
     assert_detected(&mut final_world(), Rule::C12Accountability, |node| {
         node.events.alarms.push("test".into())

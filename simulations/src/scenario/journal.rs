@@ -65,7 +65,7 @@ pub(super) fn of(world: &World, begin: Time) -> Vec<String> {
             let record = &commit.record;
             let event = Event::Committed {
                 index: record.index.0,
-                round: record.leader.round.0,
+                round: record.leader.round.count(),
                 bodies: bodies.collect(),
             };
             lines.push(Line { at_ms: ms(commit.at), event, node });

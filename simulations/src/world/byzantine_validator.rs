@@ -6,16 +6,16 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
-    checkpoint::{Checkpoint, Content},
+    checkpoint::{Checkpoint, CheckpointCore, Content},
     codec::{Decode as _, Encode as _},
-    committee::{Author, Committee},
     digest::NodeId,
     keys::Sign,
     machine::ToNet,
     message::Message,
     time::Span,
-    units::Round,
 };
+
+use super::{epochs::KnownEpochs, outgoing::parts};
 
 /// Behaviour of a Byzantine validator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -44,26 +44,26 @@ impl Behaviour {
 /// A Byzantine validator.
 pub(crate) struct ByzantineValidator<'a> {
     pub(crate) behaviour: Behaviour,
-    pub(crate) own: Author,
-    pub(crate) committee: &'a Committee,
+    pub(crate) own: NodeId,
+    pub(crate) epochs: &'a KnownEpochs,
     pub(crate) key: &'a dyn Sign,
 }
 
 /// Converts the messages of an honest machine to those that leave the validator, each with a delay.
 pub(crate) fn distort(validator: &ByzantineValidator<'_>, said: Vec<ToNet>) -> Vec<(Span, ToNet)> {
-    let ByzantineValidator { behaviour, own, committee, .. } = *validator;
+    let ByzantineValidator { behaviour, own, epochs, .. } = *validator;
     let mut left = Vec::new();
     for said in said {
-        let round = own_round(own, &said);
-        match (behaviour, said, round) {
+        let signed = parts(&said).iter().find_map(|part| epochs.signed_by(own, part));
+        match (behaviour, said, signed) {
             (Behaviour::Silent, ToNet::Answer { to, ticket, parts }, Some(_)) => {
-                let kept = |part: &Message| own_checkpoint(own, part).is_none();
+                let kept = |part: &Message| epochs.signed_by(own, part).is_none();
                 let parts = parts.into_iter().filter(kept).collect();
                 left.push((Span::default(), ToNet::Answer { to, ticket, parts }));
             }
             (Behaviour::Silent, _, Some(_)) => {}
-            (Behaviour::Withholding, ToNet::Send { to, message }, Some(round)) => {
-                if is_chosen(own, committee, &to, round) {
+            (Behaviour::Withholding, ToNet::Send { to, message }, Some(core)) => {
+                if is_chosen(&core, epochs, &to) {
                     left.push((Span::default(), ToNet::Send { to, message }));
                 }
             }
@@ -86,8 +86,9 @@ fn equivocate(
     message: &Message,
 ) -> Option<Message> {
     let Message::Checkpoint(bytes) = message else { return None };
-    let place = u64::from(validator.committee.author_of(to)?.0);
+
     let Checkpoint { core, refs, mut tips, votes, .. } = Checkpoint::from_bytes(bytes).ok()?;
+    let place = u64::from(validator.epochs.committee(core.round.epoch())?.author_of(to)?.0);
     if place % 2 == 1 {
         tips.clear();
     }
@@ -97,22 +98,12 @@ fn equivocate(
     Some(Message::Checkpoint(made.to_bytes().into()))
 }
 
-/// The round of an own checkpoint in a message.
-fn own_round(own: Author, said: &ToNet) -> Option<Round> {
-    crate::world::outgoing::parts(said).iter().find_map(|part| own_checkpoint(own, part))
-}
-
-/// The round of the checkpoint, if `own` signed it.
-pub(crate) fn own_checkpoint(own: Author, message: &Message) -> Option<Round> {
-    let Message::Checkpoint(bytes) = message else { return None };
-    let core = Checkpoint::from_bytes(bytes).ok()?.core;
-    (core.author == own).then_some(core.round)
-}
-
-fn is_chosen(own: Author, committee: &Committee, to: &NodeId, round: Round) -> bool {
+fn is_chosen(core: &CheckpointCore, epochs: &KnownEpochs, to: &NodeId) -> bool {
+    let (own, round) = (core.author, core.round);
+    let Some(committee) = epochs.committee(round.epoch()) else { return false };
     let Some(to) = committee.author_of(to) else { return false };
     let others = committee.len() as u64 - 1;
     let place =
-        (u64::from(to.0) + committee.len() as u64 - u64::from(own.0) - 1 + round.0) % others;
+        (u64::from(to.0) + committee.len() as u64 - u64::from(own.0) - 1 + round.count()) % others;
     place <= committee.faulty()
 }

@@ -311,12 +311,8 @@ impl World {
     }
 
     fn submit_body(&mut self, number: usize, at: usize, sealed: &SealedBody) {
-        let rules = self.rules.clone();
-        let seen = self.node_mut(at).and_then(|node| node.status());
-        let seen = seen.map(|status| (status.anchor, status.tips.clone()));
-        let (Some((anchor, tips)), Some(client)) = (seen, self.clients.get_mut(number)) else {
-            return;
-        };
+        let Some((tips, anchor, rules)) = self.attach_point(at) else { return };
+        let Some(client) = self.clients.get_mut(number) else { return };
         let tx = attach(sealed, &tips, anchor, &rules, &mut client.dice);
         client.record_attachment(&sealed.body.id(), tx.id());
         self.submit_as(Issuer::Client(number), at, &tx);

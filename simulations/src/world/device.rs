@@ -18,7 +18,7 @@ use weft_core::{
 
 use crate::{
     kernel::random::Dice,
-    world::{signer::Key, toy::ToyKey},
+    world::{Party, World, signer::Key, toy::ToyKey},
 };
 
 /// An account with its key and next sequence number.
@@ -111,6 +111,15 @@ impl Device {
 pub fn reading(content: Vec<u8>) -> Payload {
     let stream = StreamName::parse("reading").expect("a short name without control characters");
     Payload::Data(Data { stream, content_type: ContentType::RAW, bytes: content.into() })
+}
+
+impl World {
+    /// Tips and anchor of a running node, and the rules for attachments with that anchor.
+    pub(crate) fn attach_point(&self, at: usize) -> Option<(Vec<TxId>, CommitRef, Rules)> {
+        let Party::Node(node) = self.party(at) else { return None };
+        let status = node.status()?;
+        Some((status.tips.clone(), status.anchor, self.rules.under(&status.epoch.anchor_config)))
+    }
 }
 
 /// Attaches `sealed` to two random `tips`, with the work that `rules` require.

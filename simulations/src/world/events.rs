@@ -6,10 +6,9 @@ use std::{
 };
 
 use weft_core::{
-    commit::{CommitRecord, Leaf},
-    committee::Author,
+    commit::{Certificate, CommitRecord, Leaf},
     digest::{NodeId, TxId},
-    machine::{DropReason, Fault},
+    machine::{DropReason, Fault, RecoveryRefusal},
     time::Time,
 };
 
@@ -42,14 +41,28 @@ pub struct NodeEvents {
     /// Safety alarms.
     pub alarms: Vec<String>,
     /// Validators with evidence against them.
-    pub convicted: BTreeSet<Author>,
+    pub convicted: BTreeSet<NodeId>,
     /// Number of certified commits.
     pub certified: u64,
+    /// The certificate of the highest certified commit.
+    pub certificate: Option<Arc<Certificate>>,
+    /// Entered epochs, each with the world time.
+    pub epochs: Vec<(u32, Time)>,
+    /// The last protocol version that the node did not support.
+    pub unsupported: Option<u16>,
+    /// Results of recovery commands.
+    pub recoveries: Vec<Result<(), RecoveryRefusal>>,
     /// Number of failed reads, in steps or at starts.
     pub failed_reads: u64,
 }
 
 impl NodeEvents {
+    pub(crate) fn note_certificate(&mut self, new: Arc<Certificate>) {
+        if self.certificate.as_ref().is_none_or(|old| old.vote.index <= new.vote.index) {
+            self.certificate = Some(new);
+        }
+    }
+
     /// Whether all commits were reported: the node never started from a snapshot.
     pub(crate) fn is_whole(&self) -> bool {
         let last = self.commits.last().map_or(0, |last| last.record.index.0);

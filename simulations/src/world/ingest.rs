@@ -60,8 +60,12 @@ impl Ingest {
     }
 
     /// Parses a transaction that a client submits.
-    pub(crate) fn parse(&self, bytes: Bytes) -> Result<Candidate, SubmitRefusal> {
-        Ok(Candidate::parse(bytes, self.checks.rules())?)
+    pub(crate) fn parse(
+        &self,
+        bytes: Bytes,
+        reads: &dyn Reads,
+    ) -> Result<Candidate, SubmitRefusal> {
+        Ok(self.checks.parse(bytes, &State { memory: &self.memory, reads })?)
     }
 
     /// Cost of the checks of an arrival, in microseconds.
@@ -217,7 +221,8 @@ mod tests {
         let fault = matches!(input, Some(Input::Misbehaved { fault: Fault::Refused(_), .. }));
         assert!(fault, "{input:?}");
         assert_eq!(rejected.map(|(_, reason)| reason.code()), Some("seal"));
-        let submitted = Arrival::Submission(Box::new(fixture.ingest.parse(forged).unwrap()));
+        let submitted =
+            Arrival::Submission(Box::new(fixture.ingest.parse(forged, &fixture.store).unwrap()));
         let Applied { input, rejected } = fixture.ingest.check(submitted, &fixture.store);
         assert!(input.is_none(), "{input:?}");
         let rejected = rejected.map(|(source, reason)| (source, reason.code()));

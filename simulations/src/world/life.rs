@@ -97,6 +97,7 @@ impl Node {
         self.lives += 1;
         self.clock.start(now);
         self.disk.open();
+        self.epochs.update(self.disk.store());
         let read = self.disk.read(now);
         // A node that cannot read its store does not start.
         let restored = with_reliable_reads(&self.disk, || self.restore(now, &read));
@@ -174,9 +175,10 @@ impl Node {
 
     /// Receives a message from a peer.
     pub(crate) fn receive(&mut self, now: Time, from: NodeId, source: Source, message: Message) {
-        let newer =
-            |own| byzantine_validator::own_checkpoint(own, &message) >= Some(self.signed.last());
-        if self.behaviour.is_some_and(Behaviour::equivocates) && self.author().is_some_and(newer) {
+        if self.behaviour.is_some_and(Behaviour::equivocates)
+            && let Some(own) = self.epochs.signed_by(self.id, &message)
+            && own.round >= self.signed.last()
+        {
             return self.delayed.push((from, source, message));
         }
         let Some(live) = &mut self.live else { return };
@@ -197,7 +199,7 @@ impl Node {
         if !live.queues.takes_submissions() {
             return Err(Outcome::Busy);
         }
-        let candidate = live.ingest.parse(bytes).map_err(Outcome::Refused)?;
+        let candidate = live.ingest.parse(bytes, self.disk.store()).map_err(Outcome::Refused)?;
         live.queues.put(now, Arrival::Submission(Box::new(candidate)));
         Ok(())
     }
@@ -296,18 +298,14 @@ impl Node {
                 self.events.dropped.push((*peer, reason.clone()));
             }
         }
-        if let Some(own) = self.author() {
-            self.signed.record(own, &messages);
-        }
-        match (self.behaviour, self.author()) {
-            (Some(behaviour), Some(own)) => {
-                let (committee, key) = (&self.genesis.committee, &self.key);
-                byzantine_validator::distort(
-                    &ByzantineValidator { behaviour, own, committee, key },
-                    messages,
-                )
-            }
-            _ => messages.into_iter().map(|said| (Span::default(), said)).collect(),
+        let (own, epochs, key) = (self.id, &self.epochs, &self.key);
+        self.signed.record(own, epochs, &messages);
+        match self.behaviour {
+            Some(behaviour) => byzantine_validator::distort(
+                &ByzantineValidator { behaviour, own, epochs, key },
+                messages,
+            ),
+            None => messages.into_iter().map(|said| (Span::default(), said)).collect(),
         }
     }
 
@@ -343,8 +341,18 @@ impl Node {
                     self.events.commits.push(Commit { at, record, leaves });
                 }
                 Event::Alarm { cause } => self.events.alarms.push(cause),
-                Event::Equivocated { author, .. } => drop(self.events.convicted.insert(author)),
-                Event::Certified { .. } => self.events.certified += 1,
+                Event::Equivocated { author, round } => {
+                    let validator = self.epochs.validator(round.epoch(), author);
+                    self.events.convicted.insert(validator.expect("evidence names a validator"));
+                }
+                Event::Certified { certificate } => {
+                    self.events.certified += 1;
+                    self.events.note_certificate(certificate);
+                }
+                Event::Cosigned { certificate } => self.events.note_certificate(certificate),
+                Event::EpochStarted(epoch) => self.events.epochs.push((epoch.number(), at)),
+                Event::Unsupported { protocol, .. } => self.events.unsupported = Some(protocol),
+                Event::Recovery(result) => self.events.recoveries.push(result),
                 Event::Stale { ids } => self.events.stale.extend(ids),
                 Event::KeyKnown(key) => keys.push(key),
                 Event::Blamed { peer, fault } => {

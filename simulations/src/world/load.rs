@@ -107,14 +107,9 @@ impl World {
             }
         };
         self.put(now + next, WorldEvent::Issue { stream: number });
-        let seen = at.and_then(|at| {
-            let status = self.node_mut(at)?.status()?;
-            Some((at, status.anchor, status.tips.clone()))
-        });
-        let rules = self.rules.clone();
-        let (Some((at, anchor, tips)), Some(stream)) = (seen, self.streams.get_mut(number)) else {
-            return;
-        };
+        let Some(at) = at else { return };
+        let Some((tips, anchor, rules)) = self.attach_point(at) else { return };
+        let Some(stream) = self.streams.get_mut(number) else { return };
         let tx = attach(&sealed, &tips, anchor, &rules, &mut stream.dice);
         self.submit_as(Issuer::Stream(number), at, &tx);
     }

@@ -10,6 +10,7 @@ pub mod clock;
 pub mod costs;
 pub mod device;
 pub mod disk;
+mod epochs;
 pub mod events;
 pub mod faults;
 mod ingest;
@@ -217,7 +218,7 @@ impl World {
         &self.genesis
     }
 
-    /// Validity rules of transactions.
+    /// Validity rules of transactions in epoch 0.
     pub const fn rules(&self) -> &Rules {
         &self.rules
     }

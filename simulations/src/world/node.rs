@@ -5,7 +5,6 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use weft_core::{
-    committee::Author,
     digest::NodeId,
     genesis::Genesis,
     ingest::QueueLimits,
@@ -25,6 +24,7 @@ use crate::{
         clock::Clock,
         costs::{Costs, Worker},
         disk::{Boundary, Disk},
+        epochs::KnownEpochs,
         events::{Commit, NodeEvents},
         ingest::Ingest,
         ingest_queues::{IngestQueues, QueueLengths},
@@ -40,6 +40,7 @@ pub struct Node {
     pub(super) id: NodeId,
     address: SocketAddr,
     pub(crate) genesis: Genesis,
+    pub(crate) epochs: KnownEpochs,
     /// Key that signs checkpoints, if the node is a validator.
     pub(super) key: Key,
     scheme: Scheme,
@@ -108,6 +109,7 @@ impl Node {
             id: key.public_key().id().into(),
             address: address_of(number),
             genesis: genesis.clone(),
+            epochs: KnownEpochs::new(genesis),
             key,
             scheme: settings.scheme,
             limits: settings.limits.clone(),
@@ -228,11 +230,6 @@ impl Node {
     /// Byzantine behaviour, if any.
     pub const fn behaviour(&self) -> Option<Behaviour> {
         self.behaviour
-    }
-
-    /// Index in the committee.
-    pub fn author(&self) -> Option<Author> {
-        self.genesis.committee.author_of(&self.id)
     }
 
     pub(crate) const fn corrupt(&mut self, behaviour: Behaviour) {

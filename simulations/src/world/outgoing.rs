@@ -6,14 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use weft_core::{
     checkpoint::Checkpoint,
     codec::Decode as _,
-    committee::Author,
-    digest::{CheckpointId, TxId},
+    digest::{CheckpointId, NodeId, TxId},
     machine::{Reads as _, ToNet},
     message::Message,
     tx::Transaction,
     units::Round,
 };
 use weft_storage::MemoryStore;
+
+use super::epochs::KnownEpochs;
 
 /// Own checkpoints that left a validator.
 #[derive(Clone, Debug, Default)]
@@ -34,12 +35,12 @@ impl SignedCheckpoints {
         self.rounds.len()
     }
 
-    pub(crate) fn record(&mut self, own: Author, messages: &[ToNet]) {
+    pub(crate) fn record(&mut self, own: NodeId, epochs: &KnownEpochs, messages: &[ToNet]) {
         for message in messages.iter().flat_map(parts) {
             let Message::Checkpoint(bytes) = message else { continue };
             let made =
                 Checkpoint::from_bytes(bytes).expect("a node sends valid messages only").core;
-            if made.author == own
+            if epochs.validator(made.round.epoch(), made.author) == Some(own)
                 && *self.rounds.entry(made.round).or_insert(made.id()) != made.id()
             {
                 self.twice.get_or_insert(made.round);

@@ -123,15 +123,8 @@ impl World {
     }
 
     fn submit_waiting(&mut self, number: usize, at: usize) {
-        let rules = self.rules.clone();
-        let anchor_and_tips = self.node_mut(at).and_then(|node| {
-            let status = node.status()?;
-            Some((status.anchor, status.tips.clone()))
-        });
-        let (Some((anchor, tips)), Some(poster)) = (anchor_and_tips, self.posters.get_mut(number))
-        else {
-            return;
-        };
+        let Some((tips, anchor, rules)) = self.attach_point(at) else { return };
+        let Some(poster) = self.posters.get_mut(number) else { return };
         let Some(waiting) = &poster.waiting else { return };
         let tx = attach(&waiting.sealed, &tips, anchor, &rules, &mut poster.dice);
         self.submit_as(Issuer::Poster(number), at, &tx);
@@ -162,7 +155,9 @@ impl World {
                     waiting.again = now;
                 }
             }
-            Outcome::Refused(SubmitRefusal::Refused(refusal)) => {
+            Outcome::Refused(
+                refusal @ (SubmitRefusal::Refused(_) | SubmitRefusal::UpgradeNeeded),
+            ) => {
                 panic!("a valid body was refused: {refusal}")
             }
         }

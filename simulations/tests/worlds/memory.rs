@@ -49,7 +49,7 @@ fn signs_again(world: &mut World, node: usize, patience: Span) {
 /// Checks that no honest validator equivocated or was convicted.
 fn check_signing(world: &World) {
     for node in world.nodes() {
-        let (twice, author) = (node.signed().twice, node.author().unwrap());
+        let (twice, author) = (node.signed().twice, node.id());
         assert_eq!(twice, None, "{author:?}");
         assert!(
             world.nodes().all(|other| !other.events().convicted.contains(&author)),

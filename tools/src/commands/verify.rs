@@ -188,6 +188,7 @@ fn describe_payload(payload: &Payload, kind: NetworkKind) -> String {
         }
         Payload::ChannelClose(close) => format!("the end of channel {}", close.channel),
         Payload::ChannelWithdraw(wish) => format!("a wish to end channel {}", wish.channel),
+        _ => "unknown".to_owned(),
     }
 }
 

@@ -11,6 +11,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
     digest::BodyId,
+    epoch::Trust,
     genesis::Genesis,
     market::objects::Listing,
     time::Time,
@@ -21,7 +22,7 @@ use weft_market::{
     ledger::OpenChannel,
 };
 
-use super::{convert, prove::proven_batch};
+use super::{convert, prove::BatchProver};
 use crate::host::{ClientError, FinalOutcome, NodeClient, Poster, machine_time};
 
 /// Timeout for a final outcome.
@@ -37,22 +38,28 @@ pub struct HttpLedger {
     node: NodeClient,
     poster: Arc<Poster>,
     kind: NetworkKind,
-    /// Genesis whose committee must certify batches; `None` to trust the node.
-    genesis: Option<Arc<Genesis>>,
+    /// Committee that must certify batches; `None` to trust the node.
+    prover: Option<Arc<BatchProver>>,
 }
 
 impl HttpLedger {
     /// Reads from `node` and posts through `poster`.
     pub async fn open(node: NodeClient, poster: Arc<Poster>) -> Result<Self, ClientError> {
         let kind = node.tips().await?.kind;
-        Ok(Self { node, poster, kind, genesis: None })
+        Ok(Self { node, poster, kind, prover: None })
     }
 
     /// Requires a proof by the committee of `genesis` for each batch, instead of trusting the node.
     /// One proof is fetched and verified per batch.
     #[must_use]
     pub fn proving(self, genesis: Genesis) -> Self {
-        Self { genesis: Some(Arc::new(genesis)), ..self }
+        self.trusting(Trust::from(&genesis))
+    }
+
+    /// Requires a proof for each batch, by a trusted committee or by its verified successors.
+    #[must_use]
+    pub fn trusting(self, trust: Trust) -> Self {
+        Self { prover: Some(Arc::new(BatchProver::new(trust))), ..self }
     }
 
     /// Returns the poster.
@@ -78,8 +85,8 @@ impl HttpLedger {
     }
 
     async fn find_batch(&self, id: BodyId) -> Result<Option<(Address, Data)>, LedgerError> {
-        if let Some(genesis) = &self.genesis {
-            return proven_batch(&self.node, genesis, id).await;
+        if let Some(prover) = &self.prover {
+            return prover.proven_batch(&self.node, id).await;
         }
         let Some(known) = found_or_none(self.node.settled(id).await)? else { return Ok(None) };
         if !known.fate.outcome.as_ref().is_some_and(crate::host::TxOutcome::is_applied) {
@@ -161,7 +168,7 @@ impl Ledger for HttpLedger {
     }
 
     fn is_proving(&self) -> bool {
-        self.genesis.is_some()
+        self.prover.is_some()
     }
 
     fn committed(&self, last: Time) -> LedgerFuture<'_, Time> {

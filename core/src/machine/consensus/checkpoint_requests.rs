@@ -34,6 +34,8 @@ pub(crate) struct CheckpointRequests {
     open: Option<(RequestId, NodeId)>,
     due: Option<Time>,
     count: u64,
+    /// Whether the next request covers all rounds above the last leader.
+    wants_undecided: bool,
 }
 
 impl CheckpointRequests {
@@ -45,6 +47,17 @@ impl CheckpointRequests {
             self.sources.truncate(SOURCES_MAX);
         }
         *self.due.get_or_insert(now + DELAY)
+    }
+
+    /// Plans a request to `source` for all checkpoints above the last leader. Returns when it is due.
+    pub(crate) fn request_undecided(&mut self, now: Time, source: NodeId) -> Time {
+        self.wants_undecided = true;
+        self.handle_missing(now, Some(source))
+    }
+
+    /// Whether [`Self::request_undecided`] was called since the last request.
+    pub(crate) const fn wants_undecided(&self) -> bool {
+        self.wants_undecided
     }
 
     /// Sends a request if one is due and none is open. `request` returns the missing range,
@@ -73,6 +86,7 @@ impl CheckpointRequests {
         };
         let ticket = RequestId::Checkpoints(self.count);
         self.count += 1;
+        self.wants_undecided = false;
         self.open = Some((ticket, to));
         out.ask(to, ticket, Message::GetCheckpoints(request));
         None

@@ -1,7 +1,7 @@
 //! Evidence: proof that a validator signed two contradicting statements.
 //!
-//! Invariant: the store keeps the first proof of each kind per validator, so a faulty validator
-//! cannot fill the disk.
+//! Invariant: the store keeps the first proof of each kind per validator and epoch, so a faulty
+//! validator cannot fill the disk.
 //!
 //! Left out on purpose: references. The engine leaves convicted authors out if a quorum remains.
 
@@ -46,9 +46,13 @@ impl Consensus {
         };
         self.convicted.insert(evidence.author());
         let [high, low] = evidence.author().0.to_be_bytes();
+        let mut key = Vec::from([high, low, kind]);
+        if evidence.epoch() > 0 {
+            key.extend(evidence.epoch().to_be_bytes());
+        }
         let mut tables = cx.tables();
-        if tables.bytes(Table::Evidence, &[high, low, kind]).is_none() {
-            tables.write(Table::Evidence, &[high, low, kind], &evidence);
+        if tables.bytes(Table::Evidence, &key).is_none() {
+            tables.write(Table::Evidence, &key, &evidence);
         }
     }
 }
@@ -60,7 +64,7 @@ pub(crate) fn stored_evidence(reads: &dyn Reads) -> Vec<Evidence> {
     all.map(|record| decode(record).expect("a stored evidence record decodes")).collect()
 }
 
-/// Validators against which the store has evidence.
-pub(super) fn convicted(reads: &dyn Reads) -> BTreeSet<Author> {
-    stored_evidence(reads).iter().map(Evidence::author).collect()
+/// Validators of `epoch` against which the store has evidence.
+pub(super) fn convicted(epoch: u32, reads: &dyn Reads) -> BTreeSet<Author> {
+    stored_evidence(reads).iter().filter(|one| one.epoch() == epoch).map(Evidence::author).collect()
 }

@@ -107,6 +107,15 @@ impl Consensus {
         }
     }
 
+    /// Ignores the open answers of `peer` for the resume rule.
+    pub(crate) fn discard_answer(&mut self, peer: &NodeId, cx: &Context<'_>) {
+        if let Some((validator, other)) =
+            self.validator.as_mut().zip(cx.shared.committee.author_of(peer))
+        {
+            validator.cancel_requests(other);
+        }
+    }
+
     /// Handles the end of a request for the newest checkpoint of a validator. Returns false for one
     /// that is not open.
     pub(crate) fn end_newest(&mut self, id: RequestId, is_whole: bool, now: Time) -> bool {
@@ -123,8 +132,17 @@ impl Consensus {
         cx: &mut Context<'_>,
     ) -> Option<Time> {
         let Self { engine, requests, .. } = self;
+        let wants_undecided = requests.wants_undecided();
         let request = || {
             let missing = engine.missing();
+            if missing.is_empty() && wants_undecided {
+                let last = engine.last_leader_round();
+                let above = cx.shared.committee.authors().map(|_| last).collect();
+                return Some(GetCheckpoints {
+                    above,
+                    to: Round::new(last.epoch(), Round::COUNT_MAX),
+                });
+            }
             let to = missing.iter().map(|reference| reference.round).max()?;
             Some(GetCheckpoints {
                 above: lowest_rounds(engine, &missing, &cx.shared.committee),

@@ -24,10 +24,10 @@ pub(crate) use self::{
 use self::validator::ResumeInput;
 use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
-    committee::{Author, Committee},
+    committee::Author,
     digest::TxId,
     keys::Sign,
-    machine::interface::{Context, Reads, TIMER_MIN, Timer},
+    machine::interface::{Context, Shared, StateKey, TIMER_MIN, Tables, Timer},
     time::{Span, Time},
     units::Round,
 };
@@ -53,28 +53,50 @@ pub(crate) struct Consensus {
 }
 
 impl Consensus {
-    pub(crate) fn new(
-        engine: Engine,
-        validator: Option<Validator>,
-        committee: &Committee,
-        reads: &dyn Reads,
-    ) -> Self {
+    /// Consensus in the current epoch.
+    pub(crate) fn new(engine: Engine, shared: &Shared, tables: &Tables<'_>) -> Self {
+        let (committee, epoch) = (&shared.committee, shared.epoch.number());
+        let key = shared.key.clone();
         Self {
             engine,
-            validator,
+            validator: key.and_then(|key| Validator::find(committee, epoch, key, tables)),
             reached: ReachedRounds::new(committee.len()),
             known: KnownCheckpoints::default(),
             requests: CheckpointRequests::default(),
             requested_at: Round::ZERO,
-            convicted: evidence::convicted(reads),
+            convicted: evidence::convicted(epoch, tables.store),
         }
     }
 
-    /// Continues with the state that the store has after state sync.
-    pub(crate) fn restart(&mut self, engine: Engine) {
-        self.engine = engine;
-        self.known = KnownCheckpoints::default();
-        self.requested_at = Round::ZERO;
+    /// Continues with `engine` after state sync or a handover. Returns whether the epoch changed:
+    /// then all state is renewed that names validators by their places.
+    pub(crate) fn restart(&mut self, engine: Engine, cx: &mut Context<'_>) -> bool {
+        let shared = cx.shared;
+        if self.engine.gc_round().epoch() == shared.epoch.number() {
+            self.engine = engine;
+            self.known = KnownCheckpoints::default();
+            self.requested_at = Round::ZERO;
+            return false;
+        }
+        let before = core::mem::replace(self, Self::new(engine, shared, &cx.tables()));
+        self.requests = before.requests;
+        if let Some((validator, before)) = self.validator.as_mut().zip(before.validator) {
+            validator.succeed(&before);
+        }
+        true
+    }
+
+    /// Writes the state from which consensus continues after state sync or a handover.
+    pub(crate) fn write_start(&self, mut state: ConsensusState, tables: &mut Tables<'_>) {
+        let before = self.engine.state();
+        if before.start == state.start {
+            state.convicted = before.convicted;
+        } else {
+            // The resume rule runs again in each epoch.
+            tables.remove_state(StateKey::SigningLoss);
+        }
+        tables.remove_state(StateKey::Closing);
+        tables.write_state(StateKey::Consensus, &state);
     }
 
     /// The round of this node: its own, or a higher one that a quorum has reached.

@@ -22,6 +22,11 @@ impl ReachedRounds {
         Self { newest: vec![Round::ZERO; validators] }
     }
 
+    /// Notes that all validators have reached the start of an epoch.
+    pub(crate) fn start_at(&mut self, start: Round) {
+        self.newest.fill(start);
+    }
+
     /// Notes a verified checkpoint.
     pub(crate) fn note(&mut self, reference: CheckpointRef) {
         if let Some(newest) = self.newest.get_mut(reference.author.index()) {

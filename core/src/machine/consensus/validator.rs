@@ -77,6 +77,8 @@ pub(crate) struct Validator {
     /// Open requests: two to each validator.
     asked: BTreeMap<RequestId, Author>,
     tickets: u64,
+    /// Time for which the start waits for answers beyond a quorum.
+    grace: Span,
     answers: BTreeMap<Author, Answer>,
     /// The round that the committee has reached, and since when.
     reached: (Option<Round>, Time),
@@ -91,14 +93,15 @@ impl fmt::Debug for Validator {
 }
 
 impl Validator {
-    /// The validator whose key this is, if the committee has it.
+    /// The validator whose key this is, if the committee of `epoch` has it.
     pub(crate) fn find(
         committee: &Committee,
+        epoch: u32,
         key: Arc<dyn Sign>,
         tables: &Tables<'_>,
     ) -> Option<Self> {
         let author = committee.author_of(&NodeId::from(key.public_key().id()))?;
-        let memory = Memory::read(author, tables);
+        let memory = Memory::read(author, epoch, tables);
         let state = if tables.state_bytes(StateKey::Alarm).is_some() {
             SigningState::Alarmed
         } else if committee.len() == 1 && memory.loss().is_none() {
@@ -112,10 +115,25 @@ impl Validator {
             state,
             memory,
             asked: BTreeMap::new(),
-            tickets: 0,
+            // Answers to requests of an earlier epoch must not count.
+            tickets: u64::from(epoch) << 32,
+            grace: GRACE,
             answers: BTreeMap::new(),
             reached: (None, Time::ZERO),
         })
+    }
+
+    /// Continues after `before`, the same key in an earlier epoch. A validator that has signed
+    /// until now has its signing memory, so it waits for no answers beyond a quorum.
+    pub(crate) fn succeed(&mut self, before: &Self) {
+        if before.state == SigningState::Active {
+            self.grace = Span::default();
+        }
+    }
+
+    /// The key for a recovery vote, which needs no signing memory.
+    pub(crate) fn recovery_key(&self) -> Option<Arc<dyn Sign>> {
+        (self.state != SigningState::Alarmed).then(|| self.key.clone())
     }
 
     pub(crate) const fn author(&self) -> Author {
@@ -131,7 +149,7 @@ impl Validator {
     pub(crate) fn ask(&mut self, other: Author) -> [RequestId; 2] {
         let tickets = [self.tickets, self.tickets + 1].map(RequestId::Newest);
         self.tickets += 2;
-        self.asked.retain(|_, asked| *asked != other);
+        self.cancel_requests(other);
         self.asked.extend(tickets.map(|ticket| (ticket, other)));
         tickets
     }
@@ -146,12 +164,17 @@ impl Validator {
     ) -> bool {
         let Some(other) = self.asked.remove(&ticket) else { return false };
         if !is_whole {
-            self.asked.retain(|_, asked| *asked != other);
+            self.cancel_requests(other);
         } else if !self.is_asked(other) {
             let first = Answer { newest: reached.newest(other), at: now };
             self.answers.entry(other).or_insert(first).at = now;
         }
         true
+    }
+
+    /// Ignores the answers to the open requests to `other`.
+    pub(crate) fn cancel_requests(&mut self, other: Author) {
+        self.asked.retain(|_, asked| *asked != other);
     }
 
     fn is_asked(&self, other: Author) -> bool {
@@ -218,7 +241,7 @@ impl Validator {
             self.memory.write(records);
         }
         let since = enough_at.unwrap_or(now);
-        let is_early = self.answers.len() + 1 < committee.len() && now.since(since) < GRACE;
+        let is_early = self.answers.len() + 1 < committee.len() && now.since(since) < self.grace;
         match self.memory.loss() {
             _ if is_early && !is_open => SigningState::Asking(Some(since)),
             Some(Loss::UpTo(end)) => SigningState::Resuming(end),
@@ -245,7 +268,7 @@ impl Validator {
     /// When to call [`Self::advance`] again without other input.
     pub(crate) fn deadline(&self) -> Option<Time> {
         let SigningState::Asking(enough_at) = self.state else { return None };
-        enough_at.map(|since| since + GRACE)
+        enough_at.map(|since| since + self.grace)
     }
 
     /// Handles an own checkpoint that a peer sent. Returns whether the disk lacks it. Then all

@@ -30,6 +30,7 @@
 //! (`mempool::scheduler`).
 
 mod citable;
+mod epochs;
 mod uncited;
 
 use alloc::{collections::BTreeSet, vec::Vec};
@@ -195,6 +196,7 @@ impl CitationTracker {
     /// Adds an attached transaction, after its parents.
     pub(crate) fn add(&mut self, citable: Citable) {
         let Citable { id, parents, anchor, issuer, bytes } = citable;
+        let anchor = self.in_own_epoch(anchor);
         let since = self.round.max(anchor);
         let entry = Entry {
             issuer,
@@ -286,7 +288,7 @@ impl CitationTracker {
     /// Drops and returns the transactions that no leader after the one of `round` can order. Their
     /// issuers must attach them again.
     pub(crate) fn drop_stale(&mut self, round: Round) -> Vec<TxId> {
-        let oldest = Round(round.0.saturating_sub(ORDER_LAG));
+        let oldest = Round::new(self.round.epoch(), round.count().saturating_sub(ORDER_LAG));
         let stale = self.by_anchor.range(..(oldest, TxId::ZERO));
         let stale: Vec<TxId> = stale.map(|(_, id)| *id).collect();
         stale.iter().for_each(|id| self.remove(id));

@@ -126,10 +126,10 @@ impl Dag {
     /// order is ordered, or too old for every later leader.
     fn has_fitting_anchor(&self, tx: &Verified, reads: &dyn Reads) -> bool {
         let attachment = tx.transaction().attachment;
-        let own = attachment.anchor.round.0;
+        let own = attachment.anchor.round;
         attachment.transactions().all(|parent| {
             let anchor = self.tangle.anchor_of(&parent, reads);
-            anchor.is_some_and(|anchor| anchor.0 <= own && own - anchor.0 <= ANCHOR_LAG)
+            anchor.is_some_and(|anchor| anchor.is_within(ANCHOR_LAG, own))
         })
     }
 

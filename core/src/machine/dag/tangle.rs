@@ -296,7 +296,7 @@ impl Tangle {
     /// them any more. An archive node has many of these.
     pub(crate) fn prune_frontier(&mut self, oldest: Round, reads: &dyn Reads) {
         while let Some((position, id)) = self.childless.first_key_value().map(|(p, id)| (*p, *id))
-            && self.anchor_of(&id, reads).is_none_or(|anchor| anchor < oldest)
+            && self.anchor_of(&id, reads).is_none_or(|anchor| anchor.is_older(0, oldest))
         {
             self.childless.remove(&position);
             self.evicted_childless.remove(&id);

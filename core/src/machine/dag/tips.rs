@@ -99,7 +99,7 @@ impl Tips {
 
     /// A uniform sample, in random order, of the tips that may be approved at `round`.
     pub(crate) fn sample(&mut self, round: Round, random: &mut ChaCha8Rng) -> Vec<TxId> {
-        let fits = |tip: &Tip| tip.round <= round && round.0 - tip.round.0 <= ANCHOR_LAG;
+        let fits = |tip: &Tip| tip.round.is_within(ANCHOR_LAG, round);
         let Self { tips, permutation, sample_max, .. } = self;
         if permutation.len() > tips.len() {
             permutation.clear();

@@ -5,10 +5,12 @@
 //!
 //! Left out on purpose: uncommitted transactions (events), and writing (`chain`, `ledger`).
 
+mod epochs;
 mod market;
 
 use alloc::vec::Vec;
 
+pub use self::epochs::NoProof;
 use super::{
     chain::{Leaves, Node, Place, Verdict},
     ledger::{Ledger, consumed_key, received::received},
@@ -122,16 +124,20 @@ impl<'a> Archive<'a> {
     /// seal, the key and the record of the beacon if they are stored. `newest` is the newest
     /// certificate, which may not be stored. `None` while no certificate covers the commit.
     pub fn proof(&self, id: &TxId, newest: Option<&Certificate>) -> Option<Proof> {
+        let index = self.place(id)?.index;
+        let newest = newest.filter(|certificate| certificate.vote.index >= index).cloned();
+        self.certificate(index).into_iter().chain(newest).find_map(|one| self.proof_under(id, one))
+    }
+
+    /// The proof with a certificate at or after the commit of the transaction.
+    fn proof_under(&self, id: &TxId, certificate: Certificate) -> Option<Proof> {
         let Verdict { place: Place { index, number }, outcome } = self.verdict(id)?;
         let (record, leaves) = (self.record(index)?, self.leaves(index)?);
         let number_here = usize::try_from(number).ok()?;
-        let newest = newest.filter(|certificate| certificate.vote.index >= index);
-        let (certificate, certified) =
-            [self.certificate(index), newest.cloned()].into_iter().flatten().find_map(|found| {
-                // A certificate may be ahead of the commits that this node executed.
-                let record = self.record(found.vote.index)?;
-                (record.vote() == found.vote).then_some((found, record))
-            })?;
+        // A certificate may be ahead of the commits that this node executed.
+        let certified = self
+            .record(certificate.vote.index)
+            .filter(|record| record.vote() == certificate.vote)?;
         let path = |from| self.path(from, certified.index);
         let entry = self.0.entry(id)?;
         let SealedBody { body, seal } =

@@ -92,6 +92,11 @@ impl Certifier {
         self.certified
     }
 
+    /// Drops the votes that have led to no certificate.
+    pub(crate) fn drop_votes(&mut self) {
+        self.ballots.clear();
+    }
+
     /// Notes a commit that this node executed, or installed from a snapshot.
     pub(crate) fn note_executed(&mut self, own: Vote) -> Option<Divergence> {
         self.last = self.last.max(own.index);

@@ -8,6 +8,8 @@
 mod archive;
 mod certify;
 mod chain;
+mod cosign;
+mod governance;
 mod ledger;
 mod ordered;
 mod prune;
@@ -16,7 +18,7 @@ mod snapshot;
 use alloc::{sync::Arc, vec::Vec};
 
 pub use self::{
-    archive::Archive,
+    archive::{Archive, NoProof},
     chain::{Place, Verdict},
     ledger::recount,
 };
@@ -37,10 +39,9 @@ use crate::{
     digest::{DIGEST_BYTES, TxId},
     machine::{
         consensus::ConsensusState,
-        interface::{Context, Event, ShareLimits, StateKey, Table, Tables},
+        interface::{Context, Event, ShareLimits, StateKey, Table, Tables, Timer},
     },
     outcome::Outcome,
-    params::VOTES_MAX,
     time::Time,
     tx::CommitRef,
     units::{CommitIndex, Position},
@@ -52,6 +53,10 @@ pub(crate) use self::{ledger::tests as ledger_tests, snapshot::tests as snapshot
 /// Number of commits per stored certificate. Proofs of the other commits lead to the next
 /// certificate.
 const CERTIFICATE_EVERY: u64 = 16;
+
+/// Number of certified commits that a validator still votes for after the first epoch, so that
+/// certificates get all signers.
+const LATE_VOTES: u64 = 3;
 
 /// Execution of committed transactions.
 #[derive(Debug)]
@@ -69,6 +74,9 @@ pub(crate) struct Execution {
     last_filled: CommitIndex,
     /// Last commit with a stored certificate.
     stored_certificate: CommitIndex,
+    cosigner: cosign::Cosigner,
+    /// `None` before the first proposal.
+    governance: Option<governance::Governance>,
 }
 
 /// Fields of a commit record that the committee decides.
@@ -105,7 +113,7 @@ impl Execution {
     ) -> Self {
         Self {
             anchor: chain.last(),
-            certifier: Certifier::new(Vote { index: chain.last().index, id: chain.id() }),
+            certifier: Certifier::new(chain.vote()),
             chain,
             ledger,
             snapshots,
@@ -113,6 +121,8 @@ impl Execution {
             next_vote,
             last_filled: CommitIndex::ZERO,
             stored_certificate: CommitIndex::ZERO,
+            cosigner: cosign::Cosigner::default(),
+            governance: None,
         }
     }
 
@@ -120,6 +130,14 @@ impl Execution {
     pub(crate) fn restart(&mut self, stored: Self) {
         let (last_filled, stored_certificate) = (self.last_filled, self.stored_certificate);
         *self = Self { last_filled, stored_certificate, ..stored };
+    }
+
+    /// Drops the votes of the last committee. The next one votes from the last commit on.
+    pub(crate) fn enter_epoch(&mut self, tables: &mut Tables<'_>) {
+        self.certifier.drop_votes();
+        self.cosigner = cosign::Cosigner::default();
+        self.next_vote = self.chain.last().index;
+        tables.write_state(StateKey::NextVote, &self.next_vote);
     }
 
     /// Whether a commit with transactions waits for the vote of this validator.
@@ -132,11 +150,12 @@ impl Execution {
         shares.weight(ledger::balance(issuer, tables))
     }
 
-    /// Votes for the next own checkpoint.
-    pub(crate) fn votes(&self, cx: &mut Context<'_>) -> Vec<Vote> {
+    /// At most `max` votes for the next own checkpoint.
+    pub(crate) fn votes(&self, max: usize, cx: &mut Context<'_>) -> Vec<Vote> {
         let certified = self.certifier.certified().map_or(0, |vote| vote.index.0);
-        let from = CommitIndex(self.next_vote.0.max(certified + 1));
-        self.chain.votes(from, VOTES_MAX, &cx.tables())
+        let late = if cx.shared.epoch.number() > 0 { LATE_VOTES } else { 0 };
+        let from = CommitIndex(self.next_vote.0.max(certified.saturating_sub(late) + 1));
+        self.chain.votes(from, max, &cx.tables())
     }
 
     /// Notes that the votes up to `last` are signed.
@@ -151,13 +170,20 @@ impl Execution {
         checkpoint: &Checkpoint,
         cx: &mut Context<'_>,
     ) -> VoteFaults {
-        if checkpoint.votes.is_empty() {
+        if checkpoint.votes.iter().all(Vote::is_signal) {
             return VoteFaults { double_votes: Vec::new(), divergence: None };
         }
-        let counted = self.certifier.vote(Signer::from(checkpoint), &cx.shared.committee);
+        let signer = Signer::from(checkpoint);
+        self.cosigner.count(&signer, cx);
+        let counted = self.certifier.vote(signer, &cx.shared.committee);
         for certificate in counted.certificates {
             let index = certificate.vote.index;
-            if index.0 / CERTIFICATE_EVERY > self.stored_certificate.0 / CERTIFICATE_EVERY {
+            let is_stored =
+                index.0 / CERTIFICATE_EVERY > self.stored_certificate.0 / CERTIFICATE_EVERY;
+            if *cx.shared.committee != cx.shared.genesis.committee {
+                self.cosigner.add(certificate.clone(), is_stored);
+            }
+            if is_stored {
                 self.stored_certificate = index;
                 let bytes = certificate.to_bytes().into();
                 let records = &mut cx.out.writes.records;
@@ -176,6 +202,7 @@ impl Execution {
         transactions: &[OrderedTx],
         cx: &mut Context<'_>,
     ) -> Recorded {
+        self.select_rules(header.leader.round.epoch(), cx);
         let mut tables = cx.tables();
         let time = self.chain.next_time(header.time);
         let at = ledger::Moment { index: self.chain.next(), time };
@@ -199,11 +226,18 @@ impl Execution {
         received::insert_all(at.index, &leaves, bodies, &mut tables);
         self.ledger.assert_supply();
         let CommitHeader { leader, time, last, window_root } = *header;
-        let is_due = last && self.chain.is_state_root_due();
+        let is_due = last && (self.chain.is_state_root_due() || window_root.is_some());
         let state_root = is_due.then(|| Ledger::state_root(&mut tables));
         let executed =
             chain::RecordContent { leader, time, leaves: &leaves, last, state_root, window_root };
         let record = Arc::new(self.chain.append(&executed, &mut tables));
+        let is_governance = |(tx, leaf): (&OrderedTx, &Leaf)| {
+            tx.body().payload.is_governance() && leaf.outcome == Outcome::Applied
+        };
+        if transactions.iter().zip(&leaves).any(is_governance) {
+            self.read_governance(record.network, &tables);
+            cx.timers.set(Timer::Epoch, cx.now);
+        }
         if !leaves.is_empty() {
             self.last_filled = record.index;
         }

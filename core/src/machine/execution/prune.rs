@@ -112,8 +112,8 @@ impl Archive<'_> {
 
     /// Whether a stored transaction can only have been ordered by a deleted commit.
     pub fn is_below(&self, id: &TxId) -> bool {
-        let floor = self.floor().round.0;
-        let is_old = |anchor: Round| anchor.0.saturating_add(ORDER_LAG) < floor;
+        let floor = self.floor().round;
+        let is_old = |anchor: Round| anchor.is_older(ORDER_LAG, floor);
         let entry = self.reads().entry(id);
         entry.is_some_and(|entry| is_old(entry.attachment.anchor.round)) && self.place(id).is_none()
     }
@@ -297,7 +297,7 @@ fn prune_objects(floor: &mut Floor, oldest: CommitIndex, tables: &mut Tables<'_>
 /// it was ordered below the floor, or can never be ordered.
 fn prune_log(floor: &mut Floor, reads: &dyn Reads) {
     let first = reads.log(floor.position, 1);
-    let is_old = |anchor: Round| anchor.0.saturating_add(ORDER_LAG) < floor.round.0;
+    let is_old = |anchor: Round| anchor.is_older(ORDER_LAG, floor.round);
     if !first.first().is_some_and(|entry| is_old(entry.attachment.anchor.round)) {
         return;
     }

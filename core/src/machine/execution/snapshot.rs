@@ -168,8 +168,8 @@ fn window(
     CommitIndex(low)
 }
 
-fn is_before_window(round: Round, last: Round) -> bool {
-    round.0.saturating_add(KEEP_ROUNDS) < last.0
+const fn is_before_window(round: Round, last: Round) -> bool {
+    round.is_older(KEEP_ROUNDS, last)
 }
 
 /// Offer of a snapshot to another node.
@@ -205,6 +205,7 @@ impl Offer {
         let parts: Vec<_> = state.parts.iter().map(|part| part.0).collect();
         certified
             && record.network == network
+            && record.leader.round.epoch() <= certificate.epoch()
             && parts.len() == PARTS
             && record.state_root == Some(trie::join(&parts))
             && state.consensus == state.consensus.shared()

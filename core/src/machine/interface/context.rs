@@ -5,14 +5,15 @@ use alloc::{string::String, sync::Arc};
 use rand_chacha::ChaCha8Rng;
 
 use super::{
-    Attached, Event, Limits, Outbox, Reads, Source, StateKey, SubmitRefusal, Tables, Timers, View,
+    Attached, Epoch, Event, Limits, Outbox, Reads, Source, StateKey, SubmitRefusal, Tables, Timers,
+    View,
 };
 use crate::{
     admit::Verified,
     committee::Committee,
-    digest::TxId,
+    digest::{NodeId, TxId},
     genesis::Genesis,
-    keys::Verify,
+    keys::{Sign, Verify},
     time::{Span, Time},
     tx::NetworkId,
     units::{CommitIndex, Position},
@@ -21,16 +22,31 @@ use crate::{
 /// The shortest delay of a timer. A timer that is due again at once would never end.
 pub(crate) const TIMER_MIN: Span = Span::from_millis(1);
 
-/// Configuration of a machine. No input changes it.
+/// Configuration of a machine. No component changes it.
 pub(crate) struct Shared {
     pub(crate) limits: Limits,
     pub(crate) genesis: Genesis,
     pub(crate) network: NetworkId,
     /// Checks the signatures of certificates.
     pub(crate) verify: Arc<dyn Verify>,
+    /// Id of this node.
+    pub(crate) own: NodeId,
+    /// The key that signs checkpoints in the epochs whose committee has it.
+    pub(crate) key: Option<Arc<dyn Sign>>,
+    /// The current epoch.
+    pub(crate) epoch: Epoch,
+    /// The committee of the current epoch.
     pub(crate) committee: Arc<Committee>,
     /// Commits below this one are pruned whatever their age, because the disk is short of space.
     pub(crate) prune_below: CommitIndex,
+}
+
+impl Shared {
+    /// Makes `epoch` the current one.
+    pub(crate) fn enter(&mut self, epoch: Epoch) {
+        self.committee = Arc::new(epoch.config.committee.clone());
+        self.epoch = epoch;
+    }
 }
 
 /// Everything that a component may use beside its own state.

@@ -7,6 +7,7 @@ use core::net::SocketAddr;
 
 use bytes::Bytes;
 
+use super::Recovery;
 use crate::{
     admit::{Refusal, Verified},
     checkpoint::{CheckpointRefusal, VerifiedCheckpoint},
@@ -58,6 +59,17 @@ pub enum Input {
         /// The transaction.
         id: TxId,
     },
+    /// A peer sent data of an epoch whose config is unknown. The data was dropped unchecked.
+    UnknownEpoch {
+        /// The origin.
+        source: Source,
+        /// The epoch.
+        epoch: u32,
+        /// Whether the data was a checkpoint, not a transaction.
+        is_checkpoint: bool,
+    },
+    /// The operator gave a recovery command. [`Event::Recovery`](super::Event::Recovery) answers.
+    Recover(Recovery),
     /// A peer did something that an honest node never does.
     Misbehaved {
         /// The peer.

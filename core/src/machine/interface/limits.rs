@@ -2,13 +2,19 @@
 //!
 //! Invariant: every queue of the machine has its limit here.
 
-use crate::{time::Span, units::Amount};
+use crate::{epoch::PROTOCOL_RELEASED, time::Span, units::Amount};
 
 /// Limits and intervals of a machine. Each states what happens when it is reached.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// Pauses and timeouts of rounds. Default: those of a local network.
     pub rounds: RoundLimits,
+    /// Newest protocol version that this node signals and executes. The node stops at an epoch with
+    /// a newer one. Default: the newest released version.
+    pub protocol_max: u16,
+    /// Time without a commit before which a recovery is refused. Default 60 s, far above the
+    /// longest leader timeout.
+    pub recovery_after: Span,
 
     /// Retention of final data. Default 30 days.
     pub history: History,
@@ -129,6 +135,8 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             rounds: RoundLimits::default(),
+            protocol_max: PROTOCOL_RELEASED,
+            recovery_after: Span::from_secs(60),
             history: History::For(Span::from_secs(30 * 24 * 3_600)),
             live_bytes_max: 1 << 30,
             live_count_max: 32_768,

@@ -3,11 +3,14 @@
 //! Architecture invariant: this folder knows no component of the machine.
 
 mod context;
+mod epoch;
+mod epoch_status;
 mod input;
 mod limits;
 mod outbox;
 mod reads;
 mod records;
+mod recovery;
 mod request_id;
 mod state_key;
 mod status;
@@ -22,10 +25,13 @@ pub(crate) use self::{
     timers::{Timer, Timers},
 };
 pub use self::{
+    epoch::Epoch,
+    epoch_status::{EpochStatus, Phase, Report, ValidatorStatus},
     input::{Fault, Input, Source, Ticket},
     limits::{History, Limits, RoundLimits, ShareLimits},
     outbox::{Attached, Batch, DropReason, Event, Outbox, SubmitRefusal, ToNet},
     reads::{LogEntry, Reads},
     records::{Records, Table},
+    recovery::{Recovery, RecoveryRefusal},
     status::{By, PeerStatus, Signing, Status, SyncStatus, WaitsFor},
 };

@@ -6,7 +6,7 @@
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
-use super::{Fault, Records, RequestId, Source, Ticket};
+use super::{Epoch, Fault, Records, RecoveryRefusal, RequestId, Source, Ticket};
 use crate::{
     admit::Verified,
     commit::{Certificate, CommitRecord, Leaf},
@@ -16,7 +16,7 @@ use crate::{
     message::{Message, PeerAddress},
     params::ANCHOR_LAG,
     time::{Span, Time},
-    units::{Position, Round},
+    units::{CommitIndex, Position, Round},
 };
 
 /// Work that the machine hands to its caller.
@@ -190,6 +190,24 @@ pub enum Event {
         /// The certificate.
         certificate: Arc<Certificate>,
     },
+    /// A recent certificate got a further signer. Only after a change of the committee.
+    Cosigned {
+        /// The certificate with all its signers.
+        certificate: Arc<Certificate>,
+    },
+    /// This node entered an epoch. State sync can skip epochs.
+    EpochStarted(Epoch),
+    /// The network uses a protocol version that this node does not support. The node must stop.
+    Unsupported {
+        /// The first commit under that version.
+        commit: CommitIndex,
+        /// The version.
+        protocol: u16,
+        /// The newest version that this node supports.
+        supported: u16,
+    },
+    /// The result of a recovery command.
+    Recovery(Result<(), RecoveryRefusal>),
     /// Attachments that no leader can order any more. Their bodies must be attached again.
     Stale {
         /// The transactions.
@@ -253,6 +271,9 @@ pub enum SubmitRefusal {
         /// The limit.
         limit: usize,
     },
+    /// A proposal or approval would disconnect validators that run a program of protocol 1.
+    #[error("not all active validators support protocol 2; upgrade their programs and retry")]
+    UpgradeNeeded,
     /// The admission queue is full, and the issuer exceeds its share of it.
     #[error("node overloaded: this account sends more than its share; retry in {} ms",
         .retry_after.as_millis())]
@@ -272,6 +293,7 @@ impl SubmitRefusal {
             Self::Behind => "behind",
             Self::AnchorOrder => "anchor_order",
             Self::EnoughAttachments { .. } => "enough_attachments",
+            Self::UpgradeNeeded => "upgrade_needed",
             Self::Crowded { .. } => "crowded",
         }
     }

@@ -43,7 +43,8 @@ pub enum Table {
     Mountain = 10,
     /// Certificates: index 8 (big-endian) -> certificate.
     Certificate = 11,
-    /// Evidence against validators: author 2 (big-endian), kind 1 -> the contradicting signatures.
+    /// Evidence against validators: author 2 (big-endian), kind 1, after epoch 0 the epoch 4
+    /// (big-endian) -> the contradicting signatures.
     Evidence = 12,
     /// Snapshots that are offered to peers: index 8 (big-endian) -> their description.
     Snapshot = 13,
@@ -63,6 +64,8 @@ pub enum Table {
     Settling = 19,
     /// Transfers by receiver: address 32, commit 8, leaf 4 (big-endian) -> `TxId`.
     Received = 20,
+    /// Network configs with their certificates: epoch 4 (big-endian) -> handover.
+    Handover = 21,
 }
 
 /// Pending writes. `None` deletes a record.

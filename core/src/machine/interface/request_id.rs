@@ -7,6 +7,7 @@ use super::Ticket;
 const CHECKPOINTS: u64 = 1 << 63;
 const NEWEST: u64 = 1 << 62;
 const SYNC: u64 = 1 << 61;
+const REPORT: u64 = NEWEST | SYNC;
 
 /// An own request to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +20,8 @@ pub(crate) enum RequestId {
     Newest(u64),
     /// A part of a snapshot, commits or their bodies.
     Sync(u64),
+    /// The report of a peer, with handovers.
+    Report(u64),
 }
 
 impl From<RequestId> for Ticket {
@@ -28,6 +31,7 @@ impl From<RequestId> for Ticket {
             RequestId::Checkpoints(number) => number | CHECKPOINTS,
             RequestId::Newest(number) => number | NEWEST,
             RequestId::Sync(number) => number | SYNC,
+            RequestId::Report(number) => number | REPORT,
         })
     }
 }
@@ -39,6 +43,7 @@ impl From<Ticket> for RequestId {
             CHECKPOINTS => Self::Checkpoints(number),
             NEWEST => Self::Newest(number),
             SYNC => Self::Sync(number),
+            REPORT => Self::Report(number),
             _ => Self::Items(ticket),
         }
     }

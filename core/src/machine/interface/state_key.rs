@@ -19,6 +19,8 @@ pub(crate) enum StateKey {
     Alarm,
     /// State of consensus after the last commit.
     Consensus,
+    /// The handover that this node votes for, in the closing phase of an epoch.
+    Closing,
     /// Head of the chain of commits.
     ChainHead,
     /// Own checkpoints that the disk lacks, until the validator signs again.
@@ -45,6 +47,7 @@ impl StateKey {
         let letter = match self {
             Self::Alarm => b'a',
             Self::Consensus => b'c',
+            Self::Closing => b'e',
             Self::ChainHead => b'h',
             Self::SigningLoss => b'l',
             Self::NewestCheckpoint(author) => {

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
+use super::EpochStatus;
 use crate::{
     committee::Author,
     digest::{CommitId, NodeId, TxId},
@@ -14,6 +15,8 @@ use crate::{
 /// Summary of a machine.
 #[derive(Clone, Debug)]
 pub struct Status {
+    /// The current epoch.
+    pub epoch: EpochStatus,
     /// The position of the next transaction: the number of attached ones.
     pub next: Position,
     /// Tips for new transactions: a uniform sample in random order.

@@ -31,10 +31,12 @@ pub(crate) enum Timer {
     Sync,
     /// The admission window has room for queued transactions.
     Turn,
+    /// Reports of peers are due, or the commits before a handover.
+    Epoch,
 }
 
 impl Timer {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 13] = [
         Self::Tips,
         Self::Waiting,
         Self::Ask,
@@ -47,6 +49,7 @@ impl Timer {
         Self::Catchup,
         Self::Sync,
         Self::Turn,
+        Self::Epoch,
     ];
 }
 

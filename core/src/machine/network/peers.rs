@@ -89,9 +89,10 @@ impl Peers {
     }
 
     /// Sets the nodes to which this node always connects once their address is known. They are
-    /// never refused for lack of capacity.
-    pub(crate) fn set_targets(&mut self, nodes: impl Iterator<Item = NodeId>) {
-        self.targets = nodes.filter(|node| *node != self.own).collect();
+    /// never refused for lack of capacity. Returns whether the set changed.
+    pub(crate) fn set_targets(&mut self, nodes: impl Iterator<Item = NodeId>) -> bool {
+        let targets = nodes.filter(|node| *node != self.own).collect();
+        core::mem::replace(&mut self.targets, targets) != self.targets
     }
 
     pub(crate) fn is_connected(&self, peer: &NodeId) -> bool {

@@ -19,6 +19,7 @@ impl Components {
     /// Attaches a transaction whose parents are attached or expired, and broadcasts it. Returns
     /// false if it was rejected.
     pub(super) fn attach(&mut self, ready: ReadyTx, cx: &mut Context<'_>) -> bool {
+        let allowed = self.check_epoch(&ready, cx);
         let ReadyTx { tx, source, since, is_offered, was_queued, absent_below } = ready;
         if self.is_expired(source, &tx) {
             self.attach_closed(source, tx, cx);
@@ -26,7 +27,7 @@ impl Components {
         }
         let id = tx.id();
         let flags = (source == Source::Local, is_offered, self.is_awaited(&id));
-        let attached = match self.dag.attach(&tx, flags, absent_below, cx) {
+        let attached = match allowed.and_then(|()| self.dag.attach(&tx, flags, absent_below, cx)) {
             Ok(attached) => attached,
             Err(reason) => {
                 cx.refuse(id, source, reason);
@@ -44,6 +45,24 @@ impl Components {
         self.network.broadcast((source, since), &tx, attached.first_of_body, cx);
         cx.write_attached(attached, source);
         true
+    }
+
+    /// Rejects an early governance payload, and an anchor that names a later round of an ended
+    /// epoch to get its parameters. Nodes judge both at different times, so each has an exception
+    /// for transactions that others depend on.
+    fn check_epoch(&self, ready: &ReadyTx, cx: &Context<'_>) -> Result<(), SubmitRefusal> {
+        let (tx, start) = (ready.tx.transaction(), cx.shared.epoch.start);
+        if tx.body.payload.is_governance()
+            && !self.accepts_proposals(ready.source == Source::Local, cx.shared)
+            && !self.is_urgent(ready)
+        {
+            return Err(SubmitRefusal::UpgradeNeeded);
+        }
+        let anchor = tx.attachment.anchor.round;
+        if anchor < start && anchor.count() > start.count() && !self.is_awaited(&ready.tx.id()) {
+            return Err(SubmitRefusal::AnchorOrder);
+        }
+        Ok(())
     }
 
     /// Attaches a transaction that a certified commit ordered, or that no commit can order. Its
@@ -129,7 +148,7 @@ impl Components {
     /// where a newer transaction depends on them. A local submission is refused as stale instead.
     fn is_expired(&self, source: Source, tx: &Verified) -> bool {
         let anchor = tx.transaction().attachment.anchor.round;
-        source != Source::Local && anchor < self.consensus.engine.lowest_useful_round()
+        source != Source::Local && anchor.is_older(0, self.consensus.engine.lowest_useful_round())
     }
 
     /// Whether a transaction is expired and nothing depends on it.

@@ -8,6 +8,7 @@ use super::super::{
     components::Components,
     consensus::Ordered,
     dag::Orderable,
+    epochs::Closing,
     execution::{CommitHeader, OrderedTx, Recorded, fill_positions},
     interface::{Context, Event, Table, Timer},
 };
@@ -25,6 +26,8 @@ impl Components {
     ) -> Vec<Arc<VerifiedCheckpoint>> {
         let leader_ref = leader.reference();
         let Ordered { time, transactions, accepted, .. } = self.order(leader, cx);
+        let mut next_config = self.config_after_leader(cx);
+        self.epochs.progress_at = cx.now;
         let transactions = transactions.iter().map(|id| self.load(id, cx)).collect();
         let transactions =
             fill_positions(transactions, |tx: &OrderedTx| (tx.body().issuer, tx.body().sequence));
@@ -35,12 +38,17 @@ impl Components {
         let (count, state) = (parts.len(), self.consensus.engine.state());
         for (number, part) in parts.into_iter().enumerate() {
             let last = number + 1 == count;
-            let has_snapshot = last && self.execution.chain.is_window_root_due();
+            // A node that started from a snapshot of the last leader would commit further ones.
+            let has_snapshot =
+                last && next_config.is_none() && self.execution.chain.is_window_root_due();
             let window_root = has_snapshot.then(|| state.window_root());
             let header = CommitHeader { leader: leader_ref, time, last, window_root };
             let record = self.record(&header, part, cx);
             if has_snapshot {
                 self.execution.keep_snapshot(&record, &state, cx);
+            }
+            if let Some(config) = next_config.take_if(|_| last) {
+                self.epochs.close(Closing::new(config, Arc::unwrap_or_clone(record)), cx);
             }
         }
         let ids = || transactions.iter().map(|tx| tx.id);

@@ -9,6 +9,7 @@ use rand_chacha::rand_core::Rng as _;
 
 use super::super::{
     components::Components,
+    epochs::{ReportAnswer, Reports},
     execution::Archive,
     interface::{Context, Fault, RequestId, Ticket, Timer},
     network::{Item, Server},
@@ -142,7 +143,8 @@ impl Components {
         message: &Message,
         cx: &mut Context<'_>,
     ) {
-        let Self { network, dag, execution, .. } = self;
+        let report = self.report(cx.shared);
+        let Self { network, dag, execution, epochs, .. } = self;
         let (now, reads, snapshots) = (cx.now, cx.reads, &execution.snapshots);
         let server = Server { tangle: &dag.tangle, view: cx.view(), limits: &cx.shared.limits };
         let mut spend = |bytes: u64| network.peers.spend_budget(now, &from, bytes);
@@ -154,6 +156,10 @@ impl Components {
             Message::GetNewest(author) => server.newest_checkpoint(*author),
             Message::GetSnapshot => {
                 server.value(snapshots.offer(execution.floor.commit, reads), &mut spend)
+            }
+            Message::GetObjects(request) if let Some(epoch) = Reports::requested_epoch(request) => {
+                let recovery = epochs.closing.as_ref().and_then(|closing| closing.recovery.clone());
+                server.value(Some(ReportAnswer::new(report, recovery, epoch, reads)), &mut spend)
             }
             Message::GetObjects(GetObjects { snapshot, part }) => {
                 let part = snapshots.part(*snapshot, *part, reads);
@@ -180,6 +186,7 @@ impl Components {
         let id = RequestId::from(ticket);
         match id {
             RequestId::Sync(_) if self.sync.is_open(id) => self.end_sync_request(id, end, cx),
+            RequestId::Report(_) => self.end_report(from, (id, end.is_some()), cx),
             RequestId::Checkpoints(_) => {
                 let has_advanced = self.consensus.end_request(id, cx);
                 if !has_advanced {
@@ -229,6 +236,7 @@ impl Components {
     /// Removes a connection. Open requests to the peer go to others.
     pub(in crate::machine) fn remove_peer(&mut self, peer: &NodeId, cx: &mut Context<'_>) {
         self.network.gossip.handle_disconnect(peer);
+        self.epochs.reports.handle_disconnect(peer);
         self.network.peers.remove_connection(cx.now, peer);
         if self.sync.handle_disconnect(peer) {
             cx.timers.set(Timer::Sync, cx.now);
@@ -242,12 +250,6 @@ impl Components {
         cx.timers.set(Timer::Ask, cx.now);
         cx.timers.set(Timer::Addresses, cx.now + cx.shared.limits.addresses_delay);
         cx.timers.set(Timer::Dial, cx.now);
-    }
-
-    /// Asks all connected validators whose answers the resume rule needs.
-    pub(in crate::machine) fn ask_validators(&mut self, cx: &mut Context<'_>) {
-        let peers = &self.network.peers;
-        self.consensus.ask_validators(&|peer| peers.is_connected(peer), cx);
     }
 
     /// Sends the frontier to all peers but `from`, which brought a long history. That history was

@@ -17,7 +17,7 @@ use crate::{
     checkpoint::{Checkpoint, Content, VerifiedCheckpoint},
     digest::{NodeId, TxId},
     keys::Sign,
-    params::TIPS_MAX,
+    params::{TIPS_MAX, VOTES_MAX},
     units::Round,
 };
 
@@ -34,6 +34,7 @@ impl Components {
             let (reference, content) = (checkpoint.reference(), checkpoint.checkpoint());
             self.execution.floor.write_checkpoint(&checkpoint, &mut cx.tables());
             self.consensus.known.note_accepted(reference, content);
+            self.epochs.activity.note(&checkpoint);
             self.dag.citations.enter_round(self.consensus.round());
             self.dag.citations.add_citations(reference.round, &content.tips);
             let VoteFaults { double_votes, divergence } = self.execution.count_votes(content, cx);
@@ -55,19 +56,20 @@ impl Components {
         self.commit_leaders(cx);
         self.consensus.resume_signing(cx);
         while let Some(key) = self.signing_key() {
-            let is_awake = self.is_awake();
+            let is_awake = self.is_awake(cx);
             let Some(create) = self.consensus.engine.create_due(cx.now, is_awake) else { break };
             self.sign_checkpoint(create.round, &*key, cx);
             self.commit_leaders(cx);
         }
         if self.signing_key().is_some() {
-            self.consensus.schedule_round(self.is_awake(), cx);
+            self.consensus.schedule_round(self.is_awake(cx), cx);
         }
     }
 
-    /// Commits all leaders that are decided, in order.
+    /// Commits the decided leaders in order, up to the last one of the epoch.
     fn commit_leaders(&mut self, cx: &mut Context<'_>) {
-        loop {
+        self.epochs.abandon_outdated_recovery(self.execution.certifier.certified(), cx);
+        while !self.sync.is_active() && self.epochs.may_commit(self.execution.chain.last().index) {
             let leader = match self.consensus.engine.next_leader() {
                 Ok(Some(leader)) => leader,
                 Ok(None) => return,
@@ -76,11 +78,18 @@ impl Components {
             let accepted = self.commit(&leader, cx);
             self.accept_checkpoints(accepted, None, cx);
         }
+        self.certify_handover(cx);
+    }
+
+    /// Asks all connected validators whose answers the resume rule needs.
+    pub(in crate::machine) fn ask_validators(&mut self, cx: &mut Context<'_>) {
+        let peers = &self.network.peers;
+        self.consensus.ask_validators(&|peer| peers.is_connected(peer), cx);
     }
 
     /// Handles the timer of the pacemaker.
     pub(in crate::machine) fn handle_round_timeout(&mut self, cx: &mut Context<'_>) {
-        let is_awake = self.is_awake();
+        let is_awake = self.is_awake(cx);
         if self.signing_key().is_some() && self.consensus.engine.is_stuck(cx.now, is_awake) {
             self.consensus.resend_last(self.network.peers.connected(), cx);
         }
@@ -88,21 +97,25 @@ impl Components {
     }
 
     /// Whether rounds follow each other without the idle pause.
-    pub(super) fn is_awake(&self) -> bool {
-        self.dag.citations.has_citable_tips() || self.execution.has_vote_due()
+    pub(super) fn is_awake(&self, cx: &Context<'_>) -> bool {
+        self.dag.citations.has_citable_tips()
+            || self.execution.has_vote_due()
+            || self.is_changing_epoch(cx)
     }
 
     /// The key of this validator, if it may sign. State sync pauses signing.
     fn signing_key(&self) -> Option<Arc<dyn Sign>> {
-        if self.sync.is_active() { None } else { self.consensus.signing_key() }
+        self.consensus.signing_key().filter(|_| !self.sync.is_active() && self.epochs.may_sign())
     }
 
     /// Signs the checkpoint of `round`, and sends it.
     fn sign_checkpoint(&mut self, round: Round, key: &dyn Sign, cx: &mut Context<'_>) {
         let Some(author) = self.consensus.validator.as_ref().map(Validator::author) else { return };
         self.dag.citations.enter_round(round);
-        let votes = self.execution.votes(cx);
+        let signals = self.signals(round, cx);
+        let mut votes = self.execution.votes(VOTES_MAX - signals.len(), cx);
         let last_vote = votes.last().copied();
+        votes.extend(signals);
         let time = self.consensus.next_time(cx.now);
         let content = Content {
             refs: self.consensus.engine.references(round),
@@ -130,8 +143,11 @@ impl Components {
         self.consensus.send_own(&own, self.network.peers.connected(), cx);
     }
 
-    /// Transactions that the checkpoint of `round` cites.
+    /// Transactions that the checkpoint of `round` cites. The closing phase orders none.
     fn tips_to_cite(&self, round: Round, cx: &mut Context<'_>) -> Vec<TxId> {
+        if self.epochs.closing.is_some() {
+            return Vec::new();
+        }
         let is_leader = self.consensus.engine.leads(round);
         let shares = cx.shared.limits.shares;
         let tables = cx.tables();

@@ -24,13 +24,15 @@ impl Components {
             let next = if fetch.has_jumped {
                 CommitIndex(self.execution.chain.last().index.0 + 1)
             } else {
-                fetch.offer.state.window
+                fetch.from
             };
             let by = fetch.by;
             let Some(PendingCommit { commit, bodies, .. }) = fetch.ready(next) else { return };
-            if !fetch.has_jumped {
+            if !fetch.has_jumped
+                && let Some(offer) = &fetch.target.offer
+            {
                 fetch.has_jumped = true;
-                let mountain = fetch.offer.mountain.clone();
+                let mountain = offer.mountain.clone();
                 self.execution.chain.jump(&commit.record, mountain, &mut cx.tables());
             }
             // A commit is reported once it is on disk.
@@ -98,6 +100,7 @@ impl Components {
     /// Writes a commit whose effects are in the ledger that state sync fetches.
     fn adopt(&mut self, commit: Commit, transactions: &[OrderedTx], cx: &mut Context<'_>) {
         let Commit { record, leaves } = commit;
+        self.execution.select_rules(record.leader.round.epoch(), cx);
         // A commit that was written before a crash was reported then.
         let is_new = Archive::new(cx.reads).record(record.index).is_none();
         let mut tables = cx.tables();
@@ -116,8 +119,8 @@ impl Components {
         }
     }
 
-    /// Writes the state of consensus if everything that the offer names is here. Returns whether it
-    /// is.
+    /// Writes the state of consensus if everything that the target names is here. Returns whether
+    /// it is.
     pub(super) fn install_if_complete(&mut self, cx: &mut Context<'_>) -> bool {
         let at = self.execution.chain.last().index;
         let Stage::Fetching(fetch) = &mut self.sync.stage else { return false };
@@ -125,28 +128,27 @@ impl Components {
             return false;
         }
         let mut tables = cx.tables();
-        let offer = &fetch.offer;
-        let index = offer.record.index;
+        let index = fetch.target.record.index;
         let (by, from, since) = (fetch.by, fetch.from, fetch.since);
         let waits_for = WaitsFor::Disk;
         let status = SyncStatus { by, from, at: index, to: index, parts: 0, since, waits_for };
-        let root = Some(Ledger::state_root(&mut tables));
-        assert_eq!(root, offer.record.state_root, "every part was checked");
-        let mut state = offer.state.consensus.clone();
-        state.convicted = self.consensus.engine.state().convicted;
-        tables.write_state(StateKey::Consensus, &state);
+        self.consensus.write_start(fetch.target.consensus.clone(), &mut tables);
         tables.write_state(StateKey::NextVote, &CommitIndex(index.0 + 1));
-        let certified = offer.certificate.vote.index.0.to_be_bytes();
-        tables.write(Table::Certificate, &certified, &offer.certificate);
         tables.remove_state(StateKey::Syncing);
-        let floor = &self.execution.floor;
-        if by == By::Snapshot {
-            floor.raised_to(offer.state.window).write(&mut tables);
+        if let Some(offer) = &fetch.target.offer {
+            let root = Some(Ledger::state_root(&mut tables));
+            assert_eq!(root, offer.record.state_root, "every part was checked");
+            let certified = offer.certificate.vote.index.0.to_be_bytes();
+            tables.write(Table::Certificate, &certified, &offer.certificate);
+            let floor = &self.execution.floor;
+            if by == By::Snapshot {
+                floor.raised_to(offer.state.window).write(&mut tables);
+            }
+            for checkpoint in fetch.causal_history() {
+                floor.write_checkpoint(&checkpoint, &mut tables);
+            }
+            self.execution.snapshots.keep(index, offer.state.clone(), &mut tables);
         }
-        for checkpoint in fetch.causal_history() {
-            floor.write_checkpoint(&checkpoint, &mut tables);
-        }
-        self.execution.snapshots.keep(index, offer.state.clone(), &mut tables);
         cx.out.durable = true;
         self.sync.stage = Stage::Arrived(status);
         cx.timers.set(Timer::Sync, cx.now + TIMER_MIN);

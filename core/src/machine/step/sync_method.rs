@@ -36,7 +36,8 @@ impl Components {
     /// continue the replay, so that their peers are asked again.
     pub(super) fn watch_replay(&mut self, cx: &Context<'_>) {
         let replays_gap = matches!(&self.sync.stage, Stage::Fetching(fetch)
-            if fetch.by == By::Commits && self.has_gap_before(&fetch.offer));
+            if fetch.by == By::Commits && fetch.target.offer.as_ref()
+                .is_some_and(|offer| self.has_gap_before(offer)));
         if !replays_gap || !self.preserves_history(cx) {
             self.sync.replayed = None;
             return;
@@ -54,7 +55,7 @@ impl Components {
     }
 
     /// Whether commits are missing between the last executed one and the window of `offer`.
-    fn has_gap_before(&self, offer: &Offer) -> bool {
+    pub(super) fn has_gap_before(&self, offer: &Offer) -> bool {
         self.execution.chain.next() < offer.state.window
     }
 }

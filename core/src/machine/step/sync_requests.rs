@@ -2,22 +2,19 @@
 //!
 //! Invariant: while something is missing and a peer has it, a request is open or due.
 
-use alloc::{boxed::Box, vec::Vec};
+use alloc::vec::Vec;
 
 use super::super::{
     components::Components,
-    execution::{Ledger, Offer, part_root},
-    interface::{By, Context, Fault, RequestId, StateKey, Timer},
-    mempool::Solidifier,
-    network::RequestManager,
-    sync::{Fetch, Objects, Page, Stage, SyncRequest, SyncServer},
+    execution::{Ledger, part_root},
+    interface::{Context, Fault, RequestId, Timer},
+    sync::{Objects, Page, Stage, SyncRequest, Target},
 };
 use crate::{
     codec::Decode as _,
     digest::NodeId,
     message::{End, GetCommits, GetObjects, Message},
-    params::GC_DEPTH,
-    time::{Span, Time},
+    time::Span,
     trie::EMPTY,
     units::Round,
 };
@@ -37,7 +34,7 @@ const OFFERS_EVERY: Span = Span::from_secs(2);
 impl Components {
     /// Asks peers for their offers if a checkpoint of `round` shows that this node is far behind.
     pub(super) fn find_out_if_behind(&mut self, round: Round, cx: &mut Context<'_>) {
-        let every = u64::from(cx.shared.genesis.params.snapshot_every);
+        let every = u64::from(cx.shared.epoch.config.params.snapshot_every);
         if round.0 > self.consensus.engine.quorum_round().0 + every {
             self.request_offers(cx);
         }
@@ -93,67 +90,17 @@ impl Components {
             // It deleted what it offered, or is overloaded: its next offer tells.
             self.sync.servers.remove(&peer);
         }
+        if is_offer && end.is_some() && (has_brought || bytes.is_empty()) {
+            self.replay_to_handover(peer, cx);
+        }
         self.continue_sync(cx);
-    }
-
-    /// Handles an offer. A node that is behind starts with the first one that leads on. Returns
-    /// whether the offer is valid.
-    fn handle_offer(&mut self, peer: NodeId, bytes: &[u8], cx: &mut Context<'_>) -> bool {
-        let offer = Offer::from_bytes(bytes).ok();
-        let (committee, verify) = (&cx.shared.committee, &*cx.shared.verify);
-        let is_valid = |offer: &Offer| offer.is_certified(committee, cx.shared.network, verify);
-        let Some(offer) = offer.filter(is_valid) else {
-            self.network.report_fault(peer, Fault::BadAnswer, cx);
-            return false;
-        };
-        let (snapshot, lowest) = (offer.record.index, offer.lowest);
-        let server = SyncServer { snapshot, lowest, paused_until: Time::ZERO };
-        self.sync.servers.insert(peer, server);
-        let leads_on = match &self.sync.stage {
-            Stage::Live => {
-                let here = self.consensus.engine.last_leader_round();
-                offer.record.leader.round.0 > here.0 + GC_DEPTH
-            }
-            Stage::PartialState => true,
-            // No peer has the snapshot any more that this node began with.
-            Stage::Fetching(fetch) => {
-                let target = fetch.offer.record.index;
-                offer.record.index > target
-                    && self.sync.servers.values().all(|server| server.snapshot != target)
-            }
-            Stage::Arrived(_) | Stage::Broken => false,
-        };
-        if leads_on || self.abandons_replay(&offer, cx) {
-            self.begin_sync(offer, cx);
-        }
-        true
-    }
-
-    fn begin_sync(&mut self, offer: Offer, cx: &mut Context<'_>) {
-        let executes = self.prefers_replay(&offer, cx);
-        let mut tables = cx.tables();
-        let at = self.execution.chain.last().index;
-        let is_mixed = tables.state_bytes(StateKey::Syncing).is_some_and(|mark| mark[..] == [1]);
-        let by = if executes && !is_mixed { By::Commits } else { By::Snapshot };
-        let mark = [u8::from(by == By::Snapshot)];
-        tables.pending.set_state(StateKey::Syncing, Some(mark.to_vec().into()));
-        self.execution.snapshots.clear(&mut tables);
-        // Open requests belong to another offer, or are useless during state sync.
-        self.sync.abandon_requests();
-        self.network.requests = RequestManager::new(&cx.shared.limits);
-        // Commits bring parents without notice, so transactions that wait for one would stay.
-        self.mempool.solidifier = Solidifier::new(&cx.shared.limits);
-        let mut fetch = Fetch::new(by, offer, at, cx.now);
-        if let Stage::Fetching(before) = core::mem::take(&mut self.sync.stage) {
-            fetch.inherit(before.checkpoints);
-        }
-        self.sync.stage = Stage::Fetching(Box::new(fetch));
     }
 
     /// Handles a part of the ledger. Returns whether it is valid.
     fn handle_part(&mut self, peer: NodeId, part: u8, bytes: &[u8], cx: &mut Context<'_>) -> bool {
         let Stage::Fetching(fetch) = &self.sync.stage else { return false };
-        let expected = fetch.offer.state.part_root(part);
+        let Some(offer) = &fetch.target.offer else { return false };
+        let expected = offer.state.part_root(part);
         let objects = Objects::from_bytes(bytes).ok();
         let Some(objects) = objects.filter(|objects| part_root(&objects.0) == expected) else {
             self.network.report_fault(peer, Fault::BadAnswer, cx);
@@ -175,7 +122,7 @@ impl Components {
     ) -> bool {
         let Stage::Fetching(fetch) = &mut self.sync.stage else { return false };
         let page = Page::from_bytes(bytes).ok();
-        let under = &fetch.offer.record;
+        let under = &fetch.target.record;
         let page = page.filter(|page| page.answers(request, under) && fetch.may_begin_with(page));
         let Some(page) = page else {
             self.network.report_fault(peer, Fault::BadAnswer, cx);
@@ -227,13 +174,13 @@ impl Components {
                 let message = match &ask {
                     SyncRequest::Offer => Message::GetSnapshot,
                     SyncRequest::Part(part) => Message::GetObjects(GetObjects {
-                        snapshot: fetch.offer.record.index,
+                        snapshot: fetch.target.record.index,
                         part: *part,
                     }),
                     SyncRequest::Commits(request) => Message::GetCommits(*request),
                     SyncRequest::Bodies(ids) => Message::GetTransactions(ids.clone()),
                     SyncRequest::Checkpoints { .. } => Message::GetCheckpoints(
-                        fetch.checkpoints_request(cx.shared.committee.len()),
+                        fetch.checkpoints_request(validators_of(&fetch.target, cx)),
                     ),
                 };
                 let id = self.sync.open(*peer, ask);
@@ -247,8 +194,10 @@ impl Components {
         let Stage::Fetching(fetch) = &mut self.sync.stage else { return };
         let reads = cx.reads;
         let mut tables = cx.tables();
-        while let Some(part) = fetch.parts.last().copied() {
-            let expected = fetch.offer.state.part_root(part);
+        while let Some(part) = fetch.parts.last().copied()
+            && let Some(offer) = &fetch.target.offer
+        {
+            let expected = offer.state.part_root(part);
             let here = Ledger::part(part, [].into_iter(), reads);
             if part_root(&here) != expected {
                 if expected != EMPTY {
@@ -260,4 +209,11 @@ impl Components {
             fetch.parts.pop();
         }
     }
+}
+
+/// Number of validators in the epoch of `target`.
+fn validators_of(target: &Target, cx: &mut Context<'_>) -> usize {
+    let genesis = &cx.shared.genesis;
+    let epoch = cx.tables().epoch(target.consensus.start.epoch(), genesis);
+    epoch.map_or(0, |epoch| epoch.config.committee.len())
 }

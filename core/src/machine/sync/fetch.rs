@@ -11,17 +11,14 @@ use alloc::{
 };
 
 use super::{
-    SyncServer,
+    SyncServer, Target,
     page::{COMMITS_MAX, Commit, Page},
 };
 use crate::{
     admit::Verified,
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     digest::TxId,
-    machine::{
-        execution::Offer,
-        interface::{By, Source},
-    },
+    machine::interface::{By, Source},
     message::{GetCheckpoints, GetCommits},
     time::Time,
     units::{CommitIndex, Round},
@@ -53,7 +50,7 @@ pub(crate) enum SyncRequest {
 #[derive(Debug)]
 pub(crate) struct Fetch {
     pub(crate) by: By,
-    pub(crate) offer: Offer,
+    pub(crate) target: Target,
     /// Parts of the ledger that are neither received nor in flight.
     pub(crate) parts: Vec<u8>,
     pub(crate) parts_open: usize,
@@ -87,9 +84,10 @@ pub(crate) struct PendingCommit {
 }
 
 impl Fetch {
-    pub(crate) fn new(by: By, offer: Offer, at: CommitIndex, since: Time) -> Self {
-        let to = offer.record.index;
-        let first = if by == By::Commits { CommitIndex(at.0 + 1) } else { offer.state.window };
+    pub(crate) fn new(by: By, target: Target, at: CommitIndex, since: Time) -> Self {
+        let to = target.record.index;
+        let snapshot = target.offer.as_ref().filter(|_| by == By::Snapshot);
+        let first = snapshot.map_or(CommitIndex(at.0 + 1), |offer| offer.state.window);
         let parts = if by == By::Commits { Vec::new() } else { (0..=u8::MAX).rev().collect() };
         let starts = (first.0..=to.0).step_by(COMMITS_MAX);
         let ranges = starts
@@ -97,7 +95,7 @@ impl Fetch {
             .collect();
         Self {
             by,
-            offer,
+            target,
             parts,
             parts_open: 0,
             ranges,
@@ -120,14 +118,14 @@ impl Fetch {
         &mut self,
         checkpoints: BTreeMap<CheckpointRef, Arc<VerifiedCheckpoint>>,
     ) {
-        let above = self.offer.state.consensus.gc_round();
+        let above = self.target.consensus.gc_round();
         self.checkpoints
             .extend(checkpoints.into_iter().filter(|(reference, _)| reference.round > above));
     }
 
     /// The next request to `server`. Checkpoints are requested last, when everything else is here.
     pub(crate) fn next(&mut self, server: &SyncServer, at: CommitIndex) -> Option<SyncRequest> {
-        let target = self.offer.record.index;
+        let target = self.target.record.index;
         if server.snapshot == target
             && let Some(part) = self.parts.pop()
         {
@@ -196,9 +194,10 @@ impl Fetch {
 
     /// Whether the page respects the begin of the window: its first commit must fit the offer.
     pub(crate) fn may_begin_with(&self, page: &Page) -> bool {
+        let Some(offer) = &self.target.offer else { return true };
         let first = page.commits.first().map(|commit| &commit.record);
-        let window = first.filter(|first| first.index == self.offer.state.window);
-        self.by == By::Commits || window.is_none_or(|first| self.offer.begins_at(first))
+        let window = first.filter(|first| first.index == offer.state.window);
+        self.by == By::Commits || window.is_none_or(|first| offer.begins_at(first))
     }
 
     /// Adds a page of commits. `is_here` tells whether a transaction is attached.
@@ -230,7 +229,7 @@ impl Fetch {
     /// is the last applied commit.
     pub(crate) fn is_ledger_here(&self, at: CommitIndex) -> bool {
         self.has_jumped
-            && at == self.offer.record.index
+            && at == self.target.record.index
             && self.parts.is_empty()
             && self.parts_open == 0
     }
@@ -253,10 +252,10 @@ impl Fetch {
     /// Causal history of the offer's leaders above the gc round, down to missing checkpoints. All
     /// leaders are included, because a leader need not be an ancestor of the next one.
     pub(crate) fn walk_history(&self) -> BTreeSet<CheckpointRef> {
-        let consensus = &self.offer.state.consensus;
+        let consensus = &self.target.consensus;
         let gc_round = consensus.gc_round();
         let mut open = consensus.leaders.to_vec();
-        open.push(self.offer.record.leader);
+        open.push(self.target.record.leader);
         let mut seen = BTreeSet::new();
         while let Some(reference) = open.pop() {
             if reference.round > gc_round && seen.insert(reference) {
@@ -269,7 +268,7 @@ impl Fetch {
 
     /// Requests, per author, the rounds above the highest received one, and all missing ones below.
     pub(crate) fn checkpoints_request(&self, validators: usize) -> GetCheckpoints {
-        let gc_round = self.offer.state.consensus.gc_round();
+        let gc_round = self.target.consensus.gc_round();
         let mut above = vec![gc_round; validators];
         for reference in self.checkpoints.keys() {
             if let Some(round) = above.get_mut(reference.author.index()) {
@@ -281,7 +280,7 @@ impl Fetch {
                 *round = (*round).min(Round(reference.round.0 - 1));
             }
         }
-        GetCheckpoints { above, to: self.offer.record.leader.round }
+        GetCheckpoints { above, to: self.target.record.leader.round }
     }
 }
 
@@ -298,7 +297,7 @@ mod tests {
     #[test]
     fn next_commit_is_requested_without_room() {
         let (_, offer, _) = offer();
-        let mut fetch = Fetch::new(By::Commits, offer, CommitIndex(0), Time::ZERO);
+        let mut fetch = Fetch::new(By::Commits, offer.into(), CommitIndex(0), Time::ZERO);
         let asked = fetch.next(&SERVER, CommitIndex(0));
         let Some(SyncRequest::Commits(request)) = asked else { panic!("{asked:?}") };
         assert_eq!((request.from, request.to), (CommitIndex(1), CommitIndex(4)));
@@ -321,7 +320,7 @@ mod tests {
     #[test]
     fn unanswered_requests_are_repeated() {
         let (_, offer, _) = offer();
-        let mut fetch = Fetch::new(By::Snapshot, offer, CommitIndex(0), Time::ZERO);
+        let mut fetch = Fetch::new(By::Snapshot, offer.into(), CommitIndex(0), Time::ZERO);
         let mut asked = Vec::new();
         while let Some(ask) = fetch.next(&SERVER, CommitIndex(0)) {
             asked.push(ask);

@@ -8,7 +8,8 @@
 //!
 //! From a snapshot, the node fetches the ledger at its commit and the commits of the keep window.
 //! By replaying, it fetches all commits after its last one and executes each. Both end at the
-//! commit of the offer, with the consensus state that its record certifies.
+//! commit of the offer, with the consensus state that its record certifies. A replay can also end
+//! at the start of an epoch, which its handover certifies.
 //!
 //! Invariant: all data is verified under the certified record before it is used, and bodies pass
 //! admission like any others. Memory holds at most three times the leaves of one commit, with their
@@ -20,6 +21,7 @@
 mod fetch;
 mod page;
 mod part;
+mod target;
 
 use alloc::{
     boxed::Box,
@@ -32,6 +34,7 @@ pub(crate) use self::{
     fetch::{Fetch, PendingCommit, SyncRequest},
     page::{Commit, Page},
     part::Objects,
+    target::Target,
 };
 
 use crate::{
@@ -83,7 +86,7 @@ pub(crate) enum Stage {
 }
 
 /// Offer of a peer.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SyncServer {
     pub(crate) snapshot: CommitIndex,
     /// Lowest commit that it keeps.
@@ -163,12 +166,12 @@ impl StateSync {
         waiting.missing == 0
     }
 
-    /// Adds a checkpoint while consensus is paused.
+    /// Adds a checkpoint while consensus is paused, or is in an earlier epoch.
     pub(crate) fn add_checkpoint(&mut self, source: Source, checkpoint: Arc<VerifiedCheckpoint>) {
         let reference = checkpoint.reference();
         if let Stage::Fetching(fetch) = &mut self.stage
-            && reference.round > fetch.offer.state.consensus.gc_round()
-            && reference.round <= fetch.offer.record.leader.round
+            && reference.round > fetch.target.consensus.gc_round()
+            && reference.round <= fetch.target.record.leader.round
             && (fetch.checkpoints.len() as u64) < CHECKPOINTS_MAX
         {
             fetch.checkpoints.insert(reference, checkpoint);
@@ -246,7 +249,7 @@ impl StateSync {
                 by: fetch.by,
                 from: fetch.from,
                 at: if fetch.by == By::Commits || fetch.has_jumped { at } else { fetch.from },
-                to: fetch.offer.record.index,
+                to: fetch.target.record.index,
                 parts: fetch.parts.len() + fetch.parts_open,
                 since: fetch.since,
                 waits_for: self.waits_for(fetch),
@@ -255,7 +258,7 @@ impl StateSync {
     }
 
     fn waits_for(&self, fetch: &Fetch) -> WaitsFor {
-        let target = fetch.offer.record.index;
+        let target = fetch.target.record.index;
         let next = fetch.ranges.first_key_value().map(|(from, _)| *from);
         if !self.open.is_empty() {
             WaitsFor::Answers
@@ -286,7 +289,7 @@ mod tests {
             lowest: CommitIndex(1),
             paused_until: Time::ZERO,
         };
-        let mut fetch = Fetch::new(By::Commits, offer, CommitIndex(0), Time::ZERO);
+        let mut fetch = Fetch::new(By::Commits, offer.into(), CommitIndex(0), Time::ZERO);
         let ask = fetch.next(&server, CommitIndex(0)).unwrap();
         let mut sync =
             StateSync { stage: Stage::Fetching(Box::new(fetch)), ..StateSync::default() };

@@ -10,8 +10,8 @@ use crate::{
     object::{Object, ObjectKey},
 };
 
-/// Length limit of an object, in bytes: an account with the maximum number of gaps.
-const OBJECT_BYTES_MAX: usize = 8 * 1024;
+/// Length limit of an object, in bytes: a pending config with 100 keys of the longest scheme.
+const OBJECT_BYTES_MAX: usize = 256 * 1024;
 
 /// Objects of a ledger part.
 pub(crate) struct Objects(pub(crate) Part);

@@ -1,4 +1,4 @@
-//! Payloads: data, transfers, key rotations and market operations.
+//! Payloads: data, transfers, key rotations, market operations and governance.
 //!
 //! Encoding: kind 1 byte, length 4, content. Unknown kinds are rejected, since a node must not
 //! admit a body that it cannot execute. Invariant: a decoded payload is structurally valid, so the
@@ -8,6 +8,7 @@
 
 mod channel;
 mod data;
+mod governance;
 mod offer;
 mod rotation;
 mod transfer;
@@ -22,12 +23,14 @@ use crate::{
 
 pub use channel::{ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim};
 pub use data::{Data, StreamName};
+pub use governance::{GovernanceApproval, GovernanceProposal};
 pub use offer::{Offer, OfferEnd, Title};
 pub use rotation::KeyRotate;
 pub use transfer::{Output, Transfer};
 
 /// The content of a body.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Payload {
     /// A reading (kind 0).
     Data(Data),
@@ -49,6 +52,10 @@ pub enum Payload {
     ChannelClose(ChannelClose),
     /// The payer withdraws from a channel (kind 9).
     ChannelWithdraw(ChannelWithdraw),
+    /// A proposal to change the network config (kind 10).
+    GovernanceProposal(GovernanceProposal),
+    /// The approval of a proposal (kind 11).
+    GovernanceApproval(GovernanceApproval),
 }
 
 impl Payload {
@@ -62,6 +69,13 @@ impl Payload {
     const CHANNEL_CLAIM: u8 = 7;
     const CHANNEL_CLOSE: u8 = 8;
     const CHANNEL_WITHDRAW: u8 = 9;
+    const PROPOSAL: u8 = 10;
+    const APPROVAL: u8 = 11;
+
+    /// Whether the payload is a proposal or an approval. Programs of protocol 1 reject both.
+    pub const fn is_governance(&self) -> bool {
+        matches!(self, Self::GovernanceProposal(_) | Self::GovernanceApproval(_))
+    }
 
     /// The reading, if the payload is one.
     pub const fn reading(&self) -> Option<&Data> {
@@ -78,7 +92,7 @@ impl Payload {
             Self::Data(data) => data.reading().content_bytes(),
             Self::Transfer(transfer) => transfer.encoded_bytes(),
             Self::KeyRotate(_) => 0,
-            market => market.content().1.len(),
+            other => other.content().1.len(),
         }
     }
 
@@ -95,6 +109,8 @@ impl Payload {
             Self::ChannelClaim(claim) => (Self::CHANNEL_CLAIM, claim.to_bytes()),
             Self::ChannelClose(close) => (Self::CHANNEL_CLOSE, close.to_bytes()),
             Self::ChannelWithdraw(wish) => (Self::CHANNEL_WITHDRAW, wish.to_bytes()),
+            Self::GovernanceProposal(proposal) => (Self::PROPOSAL, proposal.to_bytes()),
+            Self::GovernanceApproval(approval) => (Self::APPROVAL, approval.to_bytes()),
         }
     }
 }
@@ -126,6 +142,12 @@ impl Decode for Payload {
             Self::CHANNEL_CLOSE => ChannelClose::from_reader(content).map(Self::ChannelClose),
             Self::CHANNEL_WITHDRAW => {
                 ChannelWithdraw::from_reader(content).map(Self::ChannelWithdraw)
+            }
+            Self::PROPOSAL => {
+                GovernanceProposal::from_reader(content).map(Self::GovernanceProposal)
+            }
+            Self::APPROVAL => {
+                GovernanceApproval::from_reader(content).map(Self::GovernanceApproval)
             }
             kind => Err(DecodeError::UnknownTag { field: "payload kind", actual: kind.into() }),
         }

@@ -37,7 +37,8 @@ impl RouteClass {
                 route,
                 "/v1/transactions" | "/v1/transactions/batch" | "/v1/bodies" | "/v1/bodies/batch"
             );
-            return submits.then_some(Self::Public);
+            // The handler of a recovery requires a signature of the node key.
+            return (submits || route == "/v1/network/recovery").then_some(Self::Public);
         }
         Some(match route {
             "/"
@@ -49,6 +50,7 @@ impl RouteClass {
             | "/v1/status/history"
             | "/v1/peers"
             | "/v1/genesis"
+            | "/v1/network/configs/{epoch}"
             | "/v1/tips"
             | "/v1/keys/{id}"
             | "/v1/accounts/{address}"
@@ -58,7 +60,9 @@ impl RouteClass {
             | "/v1/market/offers/{id}" => Self::Public,
             _ if route.starts_with("/explorer/") => Self::Public,
             "/v1/market/streams/{id}/live" => Self::Paid,
-            "/v1/bodies/{id}" | "/v1/transactions/{id}" | "/v1/commits/latest" => Self::Redacted,
+            "/v1/bodies/{id}" | "/v1/transactions/{id}" | "/v1/commits/latest" | "/v1/network" => {
+                Self::Redacted
+            }
             "/v1/access"
             | "/v1/events"
             | "/v1/readings"

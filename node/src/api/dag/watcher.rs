@@ -212,7 +212,7 @@ impl Picture {
 fn checkpoint(record: &CommitRecord, at: Time) -> CheckpointView {
     CheckpointView {
         commit: record.index.0,
-        round: record.leader.round.0,
+        round: record.leader.round.count(),
         leader: record.leader.author.0,
         at: at.as_millis(),
         ordered: record.leaves.into(),
@@ -232,5 +232,8 @@ const fn kind(payload: &Payload) -> &'static str {
         Payload::ChannelClaim(_) => "channel_claim",
         Payload::ChannelClose(_) => "channel_close",
         Payload::ChannelWithdraw(_) => "channel_withdraw",
+        Payload::GovernanceProposal(_) => "governance_proposal",
+        Payload::GovernanceApproval(_) => "governance_approval",
+        _ => "other",
     }
 }

@@ -57,6 +57,8 @@ pub(super) struct Subscriber {
     pub(super) shown: CommitProgress,
     /// The last commit that was reported as certified.
     pub(super) certified: CommitIndex,
+    /// The last epoch that was reported.
+    pub(super) epoch: Option<u32>,
     pub(super) phase: Phase,
     pub(super) ready: VecDeque<Event>,
     pub(super) stop: StopSignal,
@@ -157,6 +159,11 @@ impl Subscriber {
             self.certified = reached.certified;
             let event = Event::default().event("certified").id(self.resume().to_string());
             self.ready.push_back(event.data(format!("{{\"commit\":{}}}", self.certified)));
+            return Some(());
+        }
+        if self.kinds.epochs && self.epoch.replace(reached.epoch) != Some(reached.epoch) {
+            let event = Event::default().event("epochs").id(self.resume().to_string());
+            self.ready.push_back(event.data(format!("{{\"epoch\":{}}}", reached.epoch)));
             return Some(());
         }
         let Self { live, reached, kinds, stop, .. } = self;

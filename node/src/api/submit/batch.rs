@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use utoipa::ToSchema;
 use weft_core::{
-    admit::{Candidate, Refusal},
+    admit::Refusal,
     codec::{Decode, Encode as _, Reader},
     digest::{BodyId, TxId},
     tx::{SealedBody, Transaction},
@@ -112,7 +112,9 @@ pub(super) async fn post_transactions(
     let mut queued = Vec::with_capacity(transactions.len());
     let result = transactions.iter().try_for_each(|tx| {
         // A copy, because a slice would keep the whole request in memory.
-        let candidate = Candidate::parse(tx.to_bytes().into(), api.checks.rules())
+        let candidate = api
+            .checks
+            .parse(tx.to_bytes().into())
             .inspect_err(|refusal| api.metrics.refusal("local", refusal.code()))?;
         queued.push(Queued::Pending(candidate.body_id(), api.queue(candidate)?));
         Ok(())
@@ -182,7 +184,7 @@ impl Api {
             Attachable::Attached(candidate) => *candidate,
             Attachable::Due(bits) => {
                 self.charge(client, bits)?;
-                self.attach(sealed, bits, before).await?
+                self.attach(sealed, before).await?
             }
         };
         let id = candidate.id();

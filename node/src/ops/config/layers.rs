@@ -14,6 +14,7 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 use toml::{Table, Value};
+use weft_core::epoch::PROTOCOL_NEWEST;
 
 use super::{Config, hint};
 
@@ -203,6 +204,8 @@ impl Config {
         within("machine.waiting_bytes", self.machine.waiting_bytes, 1 << 20, 1 << 40, CACHE_RULE)?;
         let taken = self.machine.take_bytes_per_s;
         within("machine.take_bytes_per_s", taken, 1 << 16, 1 << 40, TAKE_RULE)?;
+        let (protocol, newest) = (self.machine.protocol_max.into(), PROTOCOL_NEWEST.into());
+        within("machine.protocol_max", protocol, 1, newest, PROTOCOL_RULE)?;
         within("ingest.held_bytes", held.held_bytes, 1 << 16, 1 << 40, HELD_RULE)?;
         let per_peer = held.held_bytes_per_peer;
         within("ingest.held_bytes_per_peer", per_peer, 1 << 16, held.held_bytes, HELD_RULE)
@@ -226,6 +229,8 @@ const SUBMIT_RULE: &str = "it must be at least 1 and not above api.request_timeo
 const TIMEOUT_RULE: &str = "it must be between 1 and 3,600,000 (an hour)";
 const BURST_RULE: &str = "it must be between 2^16 and 2^48: one body must fit into it";
 const CACHE_RULE: &str = "it must be between 1 MiB and 1 TiB";
+const PROTOCOL_RULE: &str = "it must be 1 or 2, the protocol versions of this program";
+const _: () = assert!(PROTOCOL_NEWEST == 2, "PROTOCOL_RULE lists the versions");
 const TAKE_RULE: &str = "it must be between 64 KiB and 1 TiB";
 const QUEUE_RULE: &str = "it must be between 64 KiB and 4 GiB";
 const HELD_RULE: &str = "a transaction must fit, and one peer cannot have more than all";

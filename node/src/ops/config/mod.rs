@@ -14,18 +14,21 @@ mod layers;
 mod market;
 mod origin;
 mod peer;
+mod period;
 mod retention;
 mod tls;
 
 use std::{net::SocketAddr, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
+use weft_core::epoch::PROTOCOL_RELEASED;
 
 pub use byte_size::{ByteSize, ParseByteSizeError};
 pub use layers::{ConfigError, Effective, InForce, Setting, load};
 pub use market::MarketConfig;
 pub use origin::{ParseOriginError, WebOrigin};
 pub use peer::{FixedPeer, ParsePeerError};
+pub use period::{ParsePeriodError, Period};
 pub use retention::{ParseRetentionError, Retention};
 pub use tls::TlsConfig;
 pub(crate) use tls::unusable;
@@ -239,6 +242,12 @@ pub struct MachineConfig {
     /// Inputs handled per commit to the store. More inputs share one sync, and each waits longer.
     /// Default 256.
     pub group_max: usize,
+    /// Newest protocol version that this node signals and executes. The node stops when the network
+    /// switches to a newer one. Default 2, the newest released version.
+    pub protocol_max: u16,
+    /// Time without a commit before which this validator refuses `weft committee recover`: a number
+    /// with the unit s, m, h or d. Default `1m`, far above the longest leader timeout.
+    pub recovery_after: Period,
 }
 
 impl Default for MachineConfig {
@@ -249,6 +258,8 @@ impl Default for MachineConfig {
             take_bytes_per_s: 32 << 20,
             queue: 256,
             group_max: 256,
+            protocol_max: PROTOCOL_RELEASED,
+            recovery_after: Period { seconds: 60 },
         }
     }
 }

@@ -5,6 +5,8 @@ use std::{fmt, str::FromStr};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use weft_core::time::Span;
 
+use super::Period;
+
 /// Retention time in ledger time, at least ten seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
@@ -12,10 +14,6 @@ pub struct Retention {
 }
 
 const SECONDS_MIN: u64 = 10;
-const SECONDS_MAX: u64 = 100 * 365 * 24 * 3_600;
-
-/// Units, largest first: a time is shown in the largest unit without a remainder.
-const UNITS: [(char, u64); 4] = [('d', 24 * 3_600), ('h', 3_600), ('m', 60), ('s', 1)];
 
 /// A text that is not a retention time.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,14 +46,9 @@ impl FromStr for Retention {
         if text == "unlimited" {
             return Ok(Self::UNLIMITED);
         }
-        let wrong = || ParseRetentionError(text.to_owned());
-        let unit = text.chars().last().ok_or_else(wrong)?;
-        let (_, seconds) = UNITS.into_iter().find(|(sign, _)| *sign == unit).ok_or_else(wrong)?;
-        let count: u64 =
-            text.strip_suffix(unit).unwrap_or_default().parse().map_err(|_| wrong())?;
-        let seconds = count.checked_mul(seconds).ok_or_else(wrong)?;
-        let fits = (SECONDS_MIN..=SECONDS_MAX).contains(&seconds);
-        if fits { Ok(Self { seconds }) } else { Err(wrong()) }
+        let period = text.parse::<Period>().ok().filter(|period| period.seconds >= SECONDS_MIN);
+        let Period { seconds } = period.ok_or_else(|| ParseRetentionError(text.to_owned()))?;
+        Ok(Self { seconds })
     }
 }
 
@@ -64,9 +57,7 @@ impl fmt::Display for Retention {
         if *self == Self::UNLIMITED {
             return f.write_str("unlimited");
         }
-        let fits = |(_, unit): &(char, u64)| self.seconds.is_multiple_of(*unit);
-        let (sign, unit) = UNITS.into_iter().find(fits).unwrap_or(('s', 1));
-        write!(f, "{}{sign}", self.seconds / unit)
+        Period { seconds: self.seconds }.fmt(f)
     }
 }
 

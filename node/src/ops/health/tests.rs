@@ -2,16 +2,30 @@
 
 use weft_core::{
     digest::CommitId,
+    genesis::Genesis,
     keys::{HostKey, Scheme, Sign as _},
-    machine::PeerStatus,
+    machine::{Epoch, EpochStatus, PeerStatus, Phase},
+    params::Params,
     tx::CommitRef,
-    units::{CommitIndex, Position, Round},
+    units::{Position, Round},
 };
 
 use super::*;
 
 fn status() -> Status {
+    let current = Epoch::from(&Genesis::without_finality("health", Params::dev()));
     Status {
+        epoch: EpochStatus {
+            anchor_config: current.config.clone(),
+            current,
+            pending: None,
+            phase: Phase::Open,
+            validators: Vec::new(),
+            accepts_proposals: true,
+            next_number: 1,
+            standstill: Span::from_secs(0),
+            needs_recovery_file: None,
+        },
         next: Position::ZERO,
         tips: Vec::new(),
         tip_count: 0,
@@ -57,6 +71,8 @@ fn snapshot<'a>(status: &'a Status, committee: &'a Committee) -> HealthSnapshot<
         own: NodeId([9; 32]),
         committee,
         committed_at: now,
+        switched_at: Time::ZERO,
+        recovery_after: Span::from_secs(60),
     }
 }
 
@@ -173,4 +189,34 @@ fn evidence_names_the_validator_and_does_not_fail_the_node() {
     let node = committee.node(Author(2)).unwrap();
     assert!(check.ok && check.detail.starts_with(&format!("validator 2 (node {node}) signed two")));
     assert!(failing(&snapshot(&status, &committee)).is_empty());
+}
+
+#[test]
+fn a_node_stays_ready_while_an_epoch_starts() {
+    let (mut status, committee) = (status(), committee());
+    let own = committee.nodes()[0];
+    status.signing = Signing::Asking { answered: 1, quorum: 3 };
+    (status.anchor.round, status.heard) = (Round(100), Some(Round::new(1, 101)));
+    let switched = |ms| {
+        let switched_at = Time::from_millis(ms);
+        failing(&HealthSnapshot { own, switched_at, ..snapshot(&status, &committee) })
+    };
+    assert!(switched(99_000).is_empty());
+    assert_eq!(switched(90_000), ["finality", "validator"]);
+}
+
+#[test]
+fn stopped_finality_names_the_recovery_command() {
+    let (mut status, committee) = (status(), committee());
+    status.anchor.index = CommitIndex(7);
+    let mut failure = |seconds, file| {
+        status.epoch.standstill = Span::from_secs(seconds);
+        status.epoch.needs_recovery_file = file;
+        let check = snapshot(&status, &committee).finality();
+        (!check.ok).then_some(check.detail)
+    };
+    assert_eq!(failure(60, None), None);
+    assert!(failure(61, None).unwrap().contains("`weft committee recover` on every validator"));
+    assert_eq!(failure(1, Some(3)), None, "a peer cannot fail a node that commits");
+    assert!(failure(11, Some(3)).unwrap().contains("`weft committee recover FILE`"));
 }

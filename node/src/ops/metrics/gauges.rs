@@ -38,6 +38,11 @@ pub(crate) struct Gauges {
     pub(crate) journals: u64,
     pub(crate) committed: u64,
     pub(crate) certified: u64,
+    pub(crate) epoch: u32,
+    pub(crate) pending_epoch: u32,
+    pub(crate) protocol: u16,
+    pub(crate) pending_protocol: u16,
+    pub(crate) newest_protocol: u16,
     pub(crate) round: u64,
     pub(crate) unordered: usize,
     pub(crate) lowest: u64,
@@ -103,6 +108,20 @@ const COUNTS: &[Definition] = &[
         "certified_index",
         |g| g.certified,
     ),
+    ("epoch", "Number of the epoch in force", "epoch", |g| g.epoch.into()),
+    ("pending_epoch", "Number of the pending config; 0 without one", "pending_epoch", |g| {
+        g.pending_epoch.into()
+    }),
+    ("protocol", "Protocol version in force", "protocol", |g| g.protocol.into()),
+    (
+        "pending_protocol",
+        "Protocol of the pending config; 0 without one",
+        "pending_protocol",
+        |g| g.pending_protocol.into(),
+    ),
+    ("newest_protocol", "Newest protocol that this node supports", "newest_protocol", |g| {
+        g.newest_protocol.into()
+    }),
     ("consensus_round", "Highest round with a quorum of checkpoints", "round", |g| g.round),
     (
         "unordered_transactions",

@@ -36,7 +36,7 @@ pub(super) struct Scanned {
 pub(crate) fn confirmation_time(store: &dyn Store, record: &CommitRecord) -> Option<Time> {
     let archive = Archive::new(store);
     let mut later = (record.index.0 + 1..).map_while(|index| archive.record(CommitIndex(index)));
-    later.find(|later| later.leader.round.0 >= record.leader.round.0 + 2).map(|later| later.time)
+    later.find(|later| record.leader.round.is_older(1, later.leader.round)).map(|later| later.time)
 }
 
 /// Reads a limited part of the ledger from `from` up to commit `last`. Returns `None` if the store

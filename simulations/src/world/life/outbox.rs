@@ -37,6 +37,7 @@ impl OutboxHandler for Handler<'_> {
         let mut cost = node.costs.handle_us * self.inputs.max(1) as u64;
         if durable || !batch.is_empty() {
             cost += node.disk.commit(self.now, batch, durable).map_err(Down::Store)?;
+            node.epochs.update(node.disk.store());
         }
         if let Some(live) = &mut node.live {
             let began = Instant::now();

@@ -10,7 +10,7 @@ use super::{Finding, Repo};
 const LAYERS: &[&[&str]] = &[
     &["interface", "fair_queue"],
     &["dag"],
-    &["mempool", "network", "consensus"],
+    &["mempool", "network", "consensus", "epochs"],
     &["execution"],
     &["sync"],
     &["components"],

@@ -5,7 +5,7 @@
 //! (docs/PROTOCOL.md section 10).
 //!
 //! Invariant: a checkpoint is accepted after its ancestors. A slot has one accepted version, and
-//! others only if a needed checkpoint references them.
+//! others only if a needed checkpoint references them, or during a standstill.
 //!
 //! Left out on purpose: rules on the bytes of one checkpoint (`CheckpointCandidate`).
 
@@ -130,8 +130,16 @@ impl Engine {
     /// Whether no checkpoint needs this further version of a slot. Without this check an
     /// equivocator could fill memory with versions.
     fn is_redundant(&self, reference: &CheckpointRef) -> bool {
-        let is_taken = self.dag.first(reference.round, reference.author).is_some();
-        is_taken && !self.pending.needs(reference)
+        let versions = self.dag.slot(reference.round, reference.author).count();
+        versions >= self.versions_max && !self.pending.needs(reference)
+    }
+
+    /// Accepts as many versions of a slot as there are validators, until the next commit. Each
+    /// validator can have decided with another version. Returns the checkpoints that count now.
+    pub(crate) fn accept_further_versions(&mut self) -> Vec<Arc<VerifiedCheckpoint>> {
+        self.versions_max = self.dag.committee().len();
+        let complete = self.pending.release_redundant();
+        self.accept(complete)
     }
 
     /// Accepts complete checkpoints, and all pending ones that become complete.
@@ -176,5 +184,5 @@ impl Engine {
 /// Whether a checkpoint of `round` may cite a transaction with an anchor of round `anchor`
 /// (docs/PROTOCOL.md section 10).
 const fn is_fitting(anchor: Round, round: Round) -> bool {
-    anchor.0 <= round.0 && round.0 - anchor.0 <= ORDER_LAG
+    anchor.is_within(ORDER_LAG, round)
 }

@@ -49,6 +49,8 @@ pub(super) struct Dag {
     own: Option<Author>,
     nodes: BTreeMap<CheckpointRef, Node>,
     weights: BTreeMap<Round, u64>,
+    /// The round before the first round of the epoch.
+    start: Round,
     quorum_round: Round,
     gc_round: Round,
     own_last: Option<(CheckpointRef, Time)>,
@@ -61,6 +63,7 @@ impl Dag {
         committee: Arc<Committee>,
         own: Option<Author>,
         own_last: Option<(CheckpointRef, Time)>,
+        start: Round,
         gc_round: Round,
     ) -> Self {
         Self {
@@ -68,7 +71,8 @@ impl Dag {
             own,
             nodes: BTreeMap::new(),
             weights: BTreeMap::new(),
-            quorum_round: Round::ZERO,
+            start,
+            quorum_round: start,
             gc_round,
             own_last,
             newest_ancestors: BTreeMap::new(),
@@ -77,6 +81,15 @@ impl Dag {
 
     pub(super) fn committee(&self) -> &Committee {
         &self.committee
+    }
+
+    pub(super) const fn start(&self) -> Round {
+        self.start
+    }
+
+    /// The round of the last own checkpoint, or else the start of the epoch.
+    pub(super) fn own_round(&self) -> Round {
+        self.own_last.map_or(self.start, |(last, _)| last.round)
     }
 
     pub(super) const fn own(&self) -> Option<Author> {

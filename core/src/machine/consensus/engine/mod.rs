@@ -86,6 +86,8 @@ pub(crate) struct Engine {
     state: ConsensusState,
     /// Accepted checkpoints with tips that are not sequenced. While there is one, rounds are short.
     unsequenced: BTreeSet<CheckpointRef>,
+    /// Number of versions of a slot that are accepted although no checkpoint needs them.
+    versions_max: usize,
 }
 
 impl Engine {
@@ -101,7 +103,7 @@ impl Engine {
     ) -> Self {
         let gc_round = state.gc_round();
         let schedule = Schedule::new(network, committee.clone(), state.rotation.clone());
-        let mut dag = Dag::new(committee, own, state.own_last, gc_round);
+        let mut dag = Dag::new(committee, own, state.own_last, state.start, gc_round);
         checkpoints.sort_unstable_by_key(|checkpoint| checkpoint.reference());
         for checkpoint in checkpoints.into_iter().filter(|one| one.round() > gc_round) {
             dag.accept(checkpoint, &schedule);
@@ -114,9 +116,19 @@ impl Engine {
         let with_tips = dag.iter().filter(has_tips).map(|one| one.reference());
         let unsequenced = with_tips.filter(|one| !linearizer.contains(one)).collect();
         let decider = Decider::new(state.decided);
-        let pacemaker = Pacemaker::new(pacemaker, dag.own_last().map(|(last, _)| last.round));
+        let pacemaker = Pacemaker::new(pacemaker, &dag);
         let pending = Pending::default();
-        Self { dag, pending, schedule, decider, linearizer, pacemaker, state, unsequenced }
+        Self {
+            dag,
+            pending,
+            schedule,
+            decider,
+            linearizer,
+            pacemaker,
+            state,
+            unsequenced,
+            versions_max: 1,
+        }
     }
 
     /// The state that [`Self::restore`] needs besides the accepted checkpoints above the gc round.
@@ -141,7 +153,8 @@ impl Engine {
 
     /// Lowest anchor round of transactions that can still affect the order.
     pub(crate) fn lowest_useful_round(&self) -> Round {
-        Round(self.last_leader_round().0.saturating_sub(KEEP_ROUNDS))
+        let last = self.last_leader_round();
+        Round::new(last.epoch(), last.count().saturating_sub(KEEP_ROUNDS))
     }
 
     /// Highest round whose slot is decided and processed.
@@ -191,6 +204,11 @@ impl Engine {
     /// All accepted checkpoints above the gc round, lower rounds first.
     pub(crate) fn accepted(&self) -> impl Iterator<Item = &Arc<VerifiedCheckpoint>> {
         self.dag.iter()
+    }
+
+    /// The ordered checkpoints above the gc round: the same on all nodes after the same leader.
+    pub(crate) fn ordered(&self) -> impl Iterator<Item = &Arc<VerifiedCheckpoint>> {
+        self.accepted().filter(|one| self.linearizer.contains(&one.reference()))
     }
 
     /// The last own checkpoint and its time. The next one needs a later time.
@@ -261,6 +279,7 @@ impl Engine {
         self.decider.take();
         self.state.time = time;
         self.state.count += 1;
+        self.versions_max = 1;
         self.state.leaders.push(reference);
         if self.state.count.is_multiple_of(SCHEDULE_LEADERS) {
             self.schedule.change(round);

@@ -95,7 +95,7 @@ pub(super) fn transactions(
                 continue;
             }
             let Some(vertex) = lookup(&id).filter(|vertex| !vertex.ordered) else { continue };
-            let is_stale = vertex.anchor_round.0.saturating_add(ORDER_LAG) < leader_round.0;
+            let is_stale = vertex.anchor_round.is_older(ORDER_LAG, leader_round);
             if is_stale || !seen.insert(id) {
                 continue;
             }
@@ -109,7 +109,7 @@ pub(super) fn transactions(
 
 /// Commit time: the lower median, by weight, of the references of `leader` to the round before. At
 /// most f of a quorum are faulty, so the median lies between honest clocks. The leader's own time
-/// does not count. `None` in round 1, which has no references.
+/// does not count. `None` in the first round of an epoch, which has no references.
 pub(super) fn median_time(dag: &Dag, leader: &VerifiedCheckpoint) -> Option<Time> {
     let before = |to: &&CheckpointRef| to.round.0 + 1 == leader.round().0;
     let mut times: Vec<(Time, u64)> = Vec::new();

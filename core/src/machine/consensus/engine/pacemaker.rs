@@ -86,8 +86,8 @@ pub(super) struct Pacemaker {
 }
 
 impl Pacemaker {
-    pub(super) fn new(limits: RoundLimits, own_last: Option<Round>) -> Self {
-        let round = own_last.unwrap_or(Round(1));
+    pub(super) fn new(limits: RoundLimits, dag: &Dag) -> Self {
+        let round = dag.own_round().max(Round(dag.start().0 + 1));
         Self { limits, round, entered: None, quiet_since: None, requested: Round::ZERO }
     }
 
@@ -110,7 +110,7 @@ impl Pacemaker {
 
     fn advance(&mut self, now: Time, dag: &Dag) {
         let before = self.round;
-        let own_last = dag.own_last().map_or(Round::ZERO, |(last, _)| last.round);
+        let own_last = dag.own_round();
         // After a loss of signing memory, peers may have returned a higher own checkpoint.
         self.round = self.round.max(own_last);
         while own_last >= self.round && dag.has_quorum(self.round) {
@@ -127,7 +127,7 @@ impl Pacemaker {
 
     /// Earliest time for the own checkpoint of this round, as far as known now.
     fn due(&self, input: &PacemakerInput<'_>) -> Option<(Time, Reason)> {
-        let own_last = input.dag.own_last().map_or(Round::ZERO, |(last, _)| last.round);
+        let own_last = input.dag.own_round();
         let is_done = own_last >= self.round || self.requested >= self.round;
         if is_done || !select::has_quorum(input.dag, self.round, self.left_out(input)) {
             return None;

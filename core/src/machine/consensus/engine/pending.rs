@@ -251,6 +251,16 @@ impl Pending {
             entry.blockers.blocked_until =
                 entry.blockers.blocked_until.filter(|until| *until > gc_round);
         }
+        self.take_all_complete()
+    }
+
+    /// Removes the mark of redundancy from all checkpoints. Returns those that become complete.
+    pub(super) fn release_redundant(&mut self) -> Vec<Arc<VerifiedCheckpoint>> {
+        self.checkpoints.values_mut().for_each(|entry| entry.blockers.is_redundant = false);
+        self.take_all_complete()
+    }
+
+    fn take_all_complete(&mut self) -> Vec<Arc<VerifiedCheckpoint>> {
         let all: Vec<CheckpointRef> = self.checkpoints.keys().copied().collect();
         all.iter().filter_map(|reference| self.take_complete(reference)).collect()
     }

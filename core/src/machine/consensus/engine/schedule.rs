@@ -72,6 +72,14 @@ pub(crate) struct Rotation {
     records: Vec<Record>,
 }
 
+impl Rotation {
+    /// The first rotation of the epoch whose rounds follow `start`.
+    pub(super) fn after(start: Round) -> Self {
+        // The number seeds the order of leaders, which then differs between epochs.
+        Self { number: start.0, start, ..Self::default() }
+    }
+}
+
 impl Encode for Rotation {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.number.to_le_bytes());

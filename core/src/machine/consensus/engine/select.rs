@@ -39,7 +39,7 @@ pub(super) fn is_referable(node: &Node, left_out: &BTreeSet<Author>) -> bool {
 pub(super) fn has_quorum(dag: &Dag, round: Round, left_out: &BTreeSet<Author>) -> bool {
     let before = Round(round.0.saturating_sub(1));
     let weight = dag.weight_where(before, |node| is_referable(node, left_out));
-    before == Round::ZERO || weight >= dag.committee().quorum()
+    before == dag.start() || weight >= dag.committee().quorum()
 }
 
 /// The references of an own checkpoint of `round`.
@@ -49,7 +49,7 @@ pub(super) fn references(
     convicted: &BTreeSet<Author>,
 ) -> Vec<CheckpointRef> {
     let own_last = dag.own_last().map(|(last, _)| last).filter(|last| last.round < round);
-    if round <= Round(1) {
+    if round.0 <= dag.start().0 + 1 {
         return Vec::new();
     }
     let left_out = left_out(dag, round, convicted);

@@ -14,6 +14,7 @@ use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     committee::{Author, VALIDATORS_MAX},
     digest::{DIGEST_BYTES, Domain, digest},
+    epoch::Handover,
     params::GC_DEPTH,
     time::Time,
     units::Round,
@@ -22,12 +23,14 @@ use crate::{
 /// State of consensus after a commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ConsensusState {
+    /// The round before the first round of the epoch. Not encoded in epoch 0.
+    pub(crate) start: Round,
     /// Slots up to this round are decided.
     pub(crate) decided: Round,
     /// Committed leaders above the gc round, ascending by round. The last one determines the gc
     /// round.
     pub(crate) leaders: Vec<CheckpointRef>,
-    /// Number of leaders committed since genesis.
+    /// Number of leaders committed in this epoch.
     pub(crate) count: u64,
     /// Time of the last commit, initially the time of the genesis.
     pub(crate) time: Time,
@@ -57,12 +60,21 @@ impl ConsensusState {
 
     /// The round of the last committed leader.
     pub(crate) fn last_leader_round(&self) -> Round {
-        self.leaders.last().map_or(Round::ZERO, |leader| leader.round)
+        self.leaders.last().map_or(self.start, |leader| leader.round)
     }
 
     /// Highest round of garbage-collected checkpoints.
     pub(crate) fn gc_round(&self) -> Round {
-        Round(self.last_leader_round().0.saturating_sub(GC_DEPTH))
+        Round(self.last_leader_round().0.saturating_sub(GC_DEPTH)).max(self.start)
+    }
+}
+
+/// The state before the first round of an epoch.
+impl From<&Handover> for ConsensusState {
+    fn from(handover: &Handover) -> Self {
+        let start = handover.start();
+        let rotation = Rotation::after(start);
+        Self { start, decided: start, time: handover.last.time, rotation, ..Self::default() }
     }
 }
 
@@ -73,6 +85,9 @@ fn encode_time(time: Time, out: &mut Vec<u8>) {
 impl Encode for ConsensusState {
     fn encode(&self, out: &mut Vec<u8>) {
         self.decided.encode(out);
+        if self.decided.epoch() > 0 {
+            self.start.encode(out);
+        }
         encode_list(&self.leaders, out);
         out.extend_from_slice(&self.count.to_le_bytes());
         encode_time(self.time, out);
@@ -90,6 +105,7 @@ impl Decode for ConsensusState {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let invalid = |rule| DecodeError::NotCanonical { field: "consensus state", rule };
         let decided = Round::decode(reader)?;
+        let start = if decided.epoch() > 0 { Round::decode(reader)? } else { Round::ZERO };
         let leaders_max = usize::try_from(GC_DEPTH).unwrap_or(usize::MAX);
         let leaders: Vec<CheckpointRef> = reader.list("leaders", leaders_max)?;
         let count = reader.u64()?;
@@ -109,6 +125,6 @@ impl Decode for ConsensusState {
             return Err(invalid("lists ascend"));
         }
         let convicted = convicted.into_iter().collect();
-        Ok(Self { decided, leaders, count, time, rotation, convicted, own_last })
+        Ok(Self { start, decided, leaders, count, time, rotation, convicted, own_last })
     }
 }

@@ -35,12 +35,13 @@ pub(super) struct Memory {
 impl Memory {
     /// The memory of `author` as its store has it. An accepted own checkpoint above the last signed
     /// one came from a peer: the disk was lost or restored from a backup.
-    pub(super) fn read(author: Author, tables: &Tables<'_>) -> Self {
+    pub(super) fn read(author: Author, epoch: u32, tables: &Tables<'_>) -> Self {
         let last = Signed::last(tables).map(|signed| signed.reference);
         let loss = tables.read_state(StateKey::SigningLoss);
         let mut memory = Self { last, loss, found: Round::ZERO };
         let newest = tables.read_state::<CheckpointRef>(StateKey::NewestCheckpoint(author));
-        if newest.is_some_and(|newest| memory.recall(&newest)) {
+        // In another epoch the place can belong to another key.
+        if newest.is_some_and(|newest| newest.round.epoch() == epoch && memory.recall(&newest)) {
             memory.open();
         }
         memory

@@ -27,7 +27,7 @@ struct TestNode {
 impl TestNode {
     fn new(count: u8) -> Self {
         let (committee, mut store) = (committee(count), TestStore::default());
-        let validator = Validator::find(&committee, first_key(), &store.tables()).unwrap();
+        let validator = Validator::find(&committee, 0, first_key(), &store.tables()).unwrap();
         let (engine, reached) = (fresh(&committee, Some(OWN)), ReachedRounds::new(committee.len()));
         let (now, before) = (Time::from_millis(1_000), Vec::new());
         Self { validator, committee, engine, reached, store, now, before }
@@ -37,7 +37,7 @@ impl TestNode {
     fn restart(&mut self) {
         self.store.flush();
         let tables = self.store.tables();
-        self.validator = Validator::find(&self.committee, first_key(), &tables).unwrap();
+        self.validator = Validator::find(&self.committee, 0, first_key(), &tables).unwrap();
         self.reached = ReachedRounds::new(self.committee.len());
     }
 

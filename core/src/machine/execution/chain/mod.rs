@@ -78,7 +78,7 @@ impl Chain {
         let mut index = chain.head.last.index;
         while let Some(record) = chain.record(index, tables) {
             chain.anchors.insert(index, record.reference());
-            if record.leader.round.0 + ANCHOR_ROUNDS < chain.head.last.round.0 {
+            if record.leader.round.is_older(ANCHOR_ROUNDS, chain.head.last.round) {
                 break;
             }
             index = CommitIndex(index.0 - 1);
@@ -110,6 +110,16 @@ impl Chain {
     /// The id of the last commit.
     pub(crate) const fn id(&self) -> CommitId {
         self.head.id
+    }
+
+    /// Index and id of the last commit.
+    pub(crate) const fn vote(&self) -> Vote {
+        Vote { index: self.head.last.index, id: self.head.id }
+    }
+
+    /// Sets the interval of snapshots for the next records.
+    pub(crate) fn set_snapshot_every(&mut self, commits: u32) {
+        self.snapshot_every = commits.into();
     }
 
     /// Whether `anchor` names a recent commit of this chain.
@@ -171,14 +181,19 @@ impl Chain {
         }
         if record.window_root.is_some() {
             self.head.window_root_from = after(self.snapshot_every);
+        } else if record.leader.round.epoch() != self.head.last.round.epoch() {
+            // A shorter interval applies at once.
+            self.head.window_root_from = self.head.window_root_from.min(after(self.snapshot_every));
         }
         self.head.last = record.reference();
         self.head.id = record.id();
         self.head.time = record.time;
         self.write(record, leaves, tables);
         self.anchors.insert(record.index, self.head.last);
-        let oldest = self.head.last.round.0.saturating_sub(ANCHOR_ROUNDS);
-        while let Some(first) = self.anchors.first_entry().filter(|a| a.get().round.0 < oldest) {
+        let oldest = self.head.last.round.count().saturating_sub(ANCHOR_ROUNDS);
+        while let Some(first) =
+            self.anchors.first_entry().filter(|a| a.get().round.count() < oldest)
+        {
             first.remove();
         }
     }

@@ -31,7 +31,8 @@ impl Ledger {
     /// Applies a change that is due without a body.
     pub(super) fn apply_due(&mut self, due: MarketEffect, tables: &mut Tables<'_>) {
         let MarketEffect { pays, object, settled, .. } = due;
-        self.write(Effect { accounts: paid(pays, tables), object, settled }, tables);
+        let objects = object.into_iter().collect();
+        self.write(Effect { accounts: paid(pays, tables), objects, settled }, tables);
     }
 
     fn write(&mut self, effect: Effect, tables: &mut Tables<'_>) {
@@ -42,7 +43,7 @@ impl Ledger {
             let (key, object) = (ObjectKey::account(&address), Object::Account(change.after));
             put(&key, &object, self.snapshot, tables);
         }
-        if let Some(change) = effect.object {
+        for change in effect.objects {
             match &change.after {
                 Some(object) => put(&change.key, object, self.snapshot, tables),
                 None => remove(&change.key, self.snapshot, tables),
@@ -60,7 +61,7 @@ impl Effect {
     fn sums(&self) -> (u128, u128) {
         let of = |object: &Option<Object>| object.as_ref().map_or(Amount::ZERO, Object::value);
         let accounts = self.accounts.values().map(|one| (one.before, one.after.balance));
-        let objects = self.object.iter().map(|change| (of(&change.before), of(&change.after)));
+        let objects = self.objects.iter().map(|change| (of(&change.before), of(&change.after)));
         accounts.chain(objects).fold((0, 0), |(debits, credits), (before, after)| {
             (debits + u128::from(before.0), credits + u128::from(after.0))
         })

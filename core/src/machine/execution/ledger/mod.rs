@@ -15,6 +15,7 @@
 //! Left out on purpose: validity of anchors, the order of bodies, and commit records.
 
 mod apply;
+pub(super) mod governance;
 pub(crate) mod market;
 mod plan;
 pub(crate) mod received;
@@ -23,7 +24,7 @@ mod snapshots;
 pub(crate) mod tests;
 mod trie;
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 pub(crate) use self::snapshots::{PARTS, Part, part_root};
 
@@ -31,6 +32,7 @@ use crate::{
     account::Account,
     address::Address,
     digest::{BodyId, TxId},
+    epoch::NetworkConfig,
     machine::interface::{Reads, Records, Table, Tables},
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -66,8 +68,8 @@ pub(crate) struct Moment {
 /// Ledger of a node. The tables hold the objects.
 #[derive(Debug)]
 pub(crate) struct Ledger {
-    /// Minimum amount that opens an account.
-    dust: Amount,
+    /// The config of the epoch of the last commit.
+    pub(crate) config: Arc<NetworkConfig>,
     /// Sum of all value, fixed by the genesis.
     supply: Amount,
     /// Sum of all value after the changes since the start of the process.
@@ -82,7 +84,7 @@ impl Ledger {
     /// Writes the initial objects. `accounts` are those of a checked genesis: each address is
     /// unique, and the balances sum up to a valid amount.
     pub(crate) fn genesis(
-        dust: Amount,
+        config: Arc<NetworkConfig>,
         accounts: &[(Address, Amount)],
         tables: &mut Tables<'_>,
     ) -> Self {
@@ -96,7 +98,7 @@ impl Ledger {
         }
         put(&ObjectKey::supply(), &Object::Supply(supply), None, tables);
         let total = supply.0.into();
-        Self { dust, supply, total, snapshot: None, due_from: Time::ZERO }
+        Self { config, supply, total, snapshot: None, due_from: Time::ZERO }
     }
 
     /// Restores the ledger from the store.
@@ -104,14 +106,14 @@ impl Ledger {
     /// # Panics
     /// If the store has no supply, which [`Self::genesis`] writes.
     pub(crate) fn restore(
-        dust: Amount,
+        config: Arc<NetworkConfig>,
         snapshot: Option<CommitIndex>,
         tables: &Tables<'_>,
     ) -> Self {
         match object(&ObjectKey::supply(), tables) {
             Some(Object::Supply(supply)) => {
                 let total = supply.0.into();
-                Self { dust, supply, total, snapshot, due_from: Time::ZERO }
+                Self { config, supply, total, snapshot, due_from: Time::ZERO }
             }
             other => panic!("the stored ledger has no supply, but {other:?}"),
         }
@@ -124,7 +126,7 @@ impl Ledger {
         tx: Executed<'_>,
         tables: &mut Tables<'_>,
     ) -> Outcome {
-        match plan::plan(at, self.dust, tx, tables) {
+        match plan::plan(at, &self.config, tx, tables) {
             Ok(plan) => self.apply(tx, plan, tables),
             Err(outcome) => outcome,
         }

@@ -9,12 +9,13 @@ use alloc::{
 };
 
 use super::{
-    Executed, Moment, account,
+    Executed, Moment, account, governance,
     market::{self, MarketContext, MarketEffect, ObjectChange},
 };
 use crate::{
     account::Account,
     address::Address,
+    epoch::NetworkConfig,
     machine::interface::Tables,
     market::objects::Settlement,
     outcome::Outcome,
@@ -36,8 +37,8 @@ pub(super) struct Plan {
 #[derive(Debug, Default)]
 pub(super) struct Effect {
     pub(super) accounts: Changes,
-    /// The offer or channel that changes.
-    pub(super) object: Option<ObjectChange>,
+    /// Changed objects other than accounts.
+    pub(super) objects: Vec<ObjectChange>,
     /// Settlement of a channel that ends.
     pub(super) settled: Option<Settlement>,
 }
@@ -63,7 +64,7 @@ impl Change {
 /// Plans the effect of a body. `Err` uses no sequence.
 pub(super) fn plan(
     at: Moment,
-    dust: Amount,
+    config: &NetworkConfig,
     tx: Executed<'_>,
     tables: &Tables<'_>,
 ) -> Result<Plan, Outcome> {
@@ -74,11 +75,12 @@ pub(super) fn plan(
     not_expired(body, at.time)?;
     fresh(body, &issuer.after)?;
     issuer.after.consume(body.sequence);
-    let context = MarketContext { at, id: tx.body_id, by: &body.issuer, dust };
-    let (outcome, mut effect) = match effect(context, &body.payload, &mut issuer.after, tables) {
-        Ok(others) => (Outcome::Applied, others),
-        Err(outcome) => (outcome, Effect::default()),
-    };
+    let context = MarketContext { at, id: tx.body_id, by: &body.issuer, dust: config.params.dust };
+    let (outcome, mut effect) =
+        match effect(context, &body.payload, config, &mut issuer.after, tables) {
+            Ok(others) => (Outcome::Applied, others),
+            Err(outcome) => (outcome, Effect::default()),
+        };
     effect.accounts.insert(body.issuer, issuer);
     Ok(Plan { outcome, effect })
 }
@@ -113,6 +115,7 @@ fn fresh(body: &Body, issuer: &Account) -> Result<(), Outcome> {
 fn effect(
     context: MarketContext<'_>,
     payload: &Payload,
+    config: &NetworkConfig,
     issuer: &mut Account,
     tables: &Tables<'_>,
 ) -> Result<Effect, Outcome> {
@@ -124,6 +127,14 @@ fn effect(
         Payload::KeyRotate(rotation) => {
             issuer.rotate(context.by, rotation.key.id());
             Ok(Effect::default())
+        }
+        Payload::GovernanceProposal(proposal) => {
+            let objects = governance::propose(context, proposal, config, tables)?;
+            Ok(Effect { objects, ..Effect::default() })
+        }
+        Payload::GovernanceApproval(approval) => {
+            let objects = governance::approve(context, approval, config, tables)?;
+            Ok(Effect { objects, ..Effect::default() })
         }
         other => trade(market::effect(context, other, tables)?, context.by, issuer, tables),
     }
@@ -143,7 +154,7 @@ fn trade(
     for (_, amount) in own {
         issuer.balance = credited(issuer.balance, amount);
     }
-    Ok(Effect { accounts: paid(others, tables), object, settled })
+    Ok(Effect { accounts: paid(others, tables), objects: object.into_iter().collect(), settled })
 }
 
 /// Accounts that the market pays, with their new balances.

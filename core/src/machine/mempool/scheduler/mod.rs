@@ -177,6 +177,11 @@ impl Scheduler {
         self.window.handle_commit(now, ids);
     }
 
+    /// Removes the limit of the window until the next recorded commit.
+    pub(crate) fn reset_window(&mut self) {
+        self.window = AdmissionWindow::default();
+    }
+
     /// Admits a transaction directly if the queue is empty and the window has room, with
     /// `in_flight` transactions attached and not ordered. Returns whether it was admitted, and
     /// charges for it.

@@ -42,7 +42,10 @@ pub(in crate::machine::execution::ledger) fn update(
 
 fn entries(object: &Object) -> Vec<(Table, Vec<u8>, Bytes)> {
     match object {
-        Object::Account(_) | Object::Supply(_) => Vec::new(),
+        Object::Account(_)
+        | Object::Supply(_)
+        | Object::NetworkState(_)
+        | Object::OpenProposal(_) => Vec::new(),
         Object::Listing(Listing { id, offer, .. }) => Vec::from([
             due(offer.expiry, id, &ObjectKey::listing(id)),
             (Table::Offers, offer_key(&offer.stream.id(), id), Bytes::new()),

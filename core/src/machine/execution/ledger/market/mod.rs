@@ -60,7 +60,7 @@ pub(super) struct MarketEffect {
     pub(super) settled: Option<Settlement>,
 }
 
-/// Change of an offer or a channel.
+/// Change of an object other than an account.
 #[derive(Debug)]
 pub(super) struct ObjectChange {
     pub(super) key: ObjectKey,
@@ -87,9 +87,11 @@ pub(super) fn effect(
     tables: &Tables<'_>,
 ) -> Result<MarketEffect, Outcome> {
     match payload {
-        Payload::Data(_) | Payload::Transfer(_) | Payload::KeyRotate(_) => {
-            Ok(MarketEffect::default())
-        }
+        Payload::Data(_)
+        | Payload::Transfer(_)
+        | Payload::KeyRotate(_)
+        | Payload::GovernanceProposal(_)
+        | Payload::GovernanceApproval(_) => Ok(MarketEffect::default()),
         Payload::Offer(offer) => offers::list(context, offer),
         Payload::OfferEnd(end) => offers::end(context, end, tables),
         Payload::ChannelOpen(open) => channels::open(context, open, tables),

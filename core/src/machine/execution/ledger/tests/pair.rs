@@ -10,8 +10,11 @@ use super::{
 use crate::{
     address::Address,
     digest::TxId,
+    epoch::NetworkConfig,
+    genesis::Genesis,
     keys::{PublicKey, Scheme, Signature},
     outcome::Outcome,
+    params::Params,
     time::Time,
     tx::{Body, CommitRef, ContentType, Data, KeyRotate, NetworkId, Output, Payload},
     tx::{StreamName, Transfer},
@@ -74,7 +77,9 @@ impl Pair {
         let numbered = || (0_u8..).map(address).zip(balances.iter().copied());
         let accounts: Vec<_> = numbered().map(|(to, amount)| (to, Amount(amount))).collect();
         let mut store = TestStore::default();
-        let ledger = Ledger::genesis(DUST, &accounts, &mut store.tables());
+        let genesis = Genesis::without_finality("", Params { dust: DUST, ..Params::dev() });
+        let config = NetworkConfig::genesis(&genesis).into();
+        let ledger = Ledger::genesis(config, &accounts, &mut store.tables());
         let naive = Naive { dust: DUST.0, balances: numbered().collect(), ..Naive::default() };
         Self { store, ledger, naive, done: 0 }
     }
@@ -142,7 +147,7 @@ impl Pair {
         }
         self.store.flush();
         assert_eq!(recount(&self.store.written), self.ledger.supply);
-        let again = Ledger::restore(DUST, None, &self.store.tables());
-        assert_eq!((again.supply, again.dust), (self.ledger.supply, DUST));
+        let again = Ledger::restore(self.ledger.config.clone(), None, &self.store.tables());
+        assert_eq!((again.supply, again.config.params.dust), (self.ledger.supply, DUST));
     }
 }

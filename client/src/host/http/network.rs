@@ -1,0 +1,77 @@
+//! Epochs, proofs across epochs, and recovery.
+
+use data_encoding::HEXLOWER;
+use serde::de::IgnoredAny;
+use weft_core::{
+    codec::{Decode as _, Encode as _},
+    digest::TxId,
+    epoch::EpochProof,
+    keys::{HostVerifier, Sign},
+};
+
+use super::NodeClient;
+use crate::{
+    DraftError,
+    host::{
+        ClientError,
+        network::{EpochInfo, NetworkInfo, RecoveryCommand, Trust, TrustError},
+    },
+};
+
+impl NodeClient {
+    /// Returns the current epoch. A node of protocol 1 answers with status 404.
+    pub async fn network(&self) -> Result<NetworkInfo, ClientError> {
+        self.json(&["v1", "network"], &[]).await
+    }
+
+    /// Returns an epoch with its config. Fails with status 404 if the node does not know the epoch.
+    pub async fn network_config(&self, epoch: u32) -> Result<EpochInfo, ClientError> {
+        self.json(&["v1", "network", "configs", &epoch.to_string()], &[]).await
+    }
+
+    /// Returns the proof of a transaction or a body, for a verifier that trusts the committee of
+    /// the epoch `trust`. Fails with status 404 until the commit is certified.
+    pub async fn epoch_proof(&self, id: TxId, trust: u32) -> Result<EpochProof, ClientError> {
+        let (path, query) = (["v1", "proofs", &id.to_string()], [("trust", trust.to_string())]);
+        let bytes = self.fetch(|node| node.get(&path, &query)).await?;
+        EpochProof::from_bytes(&bytes).map_err(|error| self.invalid(format!("proof: {error}")))
+    }
+
+    /// Advances `trust` to the newest epoch of the node, and verifies each handover on the way.
+    /// After an error, `trust` is at the last verified epoch.
+    pub async fn advance_trust(&self, trust: &mut Trust) -> Result<(), TrustError> {
+        let mut epoch = self.network_config(trust.config.number).await?;
+        if epoch.config.id != trust.config.id(trust.network()) {
+            return Err(TrustError::OtherConfig(trust.config.number));
+        }
+        while let Some(next) = epoch.next {
+            epoch = self.network_config(next).await?;
+            let handover = epoch.handover().filter(|one| one.config.number > trust.config.number);
+            let handover = handover.ok_or_else(|| self.invalid(format!("epoch {next}")))?;
+            if handover.signers.is_empty() {
+                return Err(TrustError::Unsigned(next));
+            }
+            trust.advance(handover, &HostVerifier)?;
+        }
+        Ok(())
+    }
+
+    /// Gives a recovery command to the node whose node key is `key`. Returns once the node has
+    /// stored the effect. Repeating a command is safe.
+    pub async fn recover(
+        &self,
+        key: &dyn Sign,
+        command: &RecoveryCommand,
+    ) -> Result<(), ClientError> {
+        let challenge = HEXLOWER.decode(self.network().await?.challenge.as_bytes()).ok();
+        let challenge = challenge.and_then(|bytes| <[u8; 32]>::try_from(bytes).ok());
+        let challenge = challenge.ok_or_else(|| self.invalid("challenge"))?;
+        let signature = key.sign(&command.message(&challenge)).map_err(DraftError::from)?;
+        let request = [challenge.as_slice(), &command.to_bytes(), signature.as_bytes()].concat();
+        self.submit::<IgnoredAny>(&["v1", "network", "recovery"], request).await.map(drop)
+    }
+
+    fn invalid(&self, what: impl std::fmt::Display) -> ClientError {
+        ClientError::NotANode { url: self.url().to_owned(), reason: format!("invalid {what}") }
+    }
+}

@@ -1,0 +1,248 @@
+//! Node API responses on epochs: configs, validators and proposals.
+//!
+//! Invariant: encoded configs, proposals and handovers are decoded on arrival, and not verified.
+
+use serde::{Deserialize, Serialize};
+use weft_core::{
+    commit::CommitRecord,
+    digest::{BodyId, CommitId, ConfigId, NodeId},
+    epoch::{Handover, NetworkConfig},
+    tx::GovernanceProposal,
+};
+
+use crate::host::text::{self, encoded::Encoded};
+
+/// The current epoch, as one node sees it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NetworkInfo {
+    /// The config in force.
+    pub config: ConfigInfo,
+    /// Number of the epoch in force.
+    pub epoch: u32,
+    /// Index of the first commit of the epoch.
+    pub first_commit: u64,
+    /// State of the validators, by place.
+    pub validators: Vec<ValidatorInfo>,
+    /// The approved config that is not in force yet.
+    pub pending: Option<PendingInfo>,
+    /// Open proposals, oldest first.
+    pub proposals: Vec<ProposalInfo>,
+    /// `open` (leaders commit), `closing` (handover votes are missing), `recovering` (recovery
+    /// votes are missing) or `switching` (commits before the handover are missing).
+    pub phase: String,
+    /// Weight of the recovery votes so far; only in the phase `recovering`.
+    pub recovery_weight: Option<u64>,
+    /// Whether the node takes proposals and approvals; false until all active validators support
+    /// protocol 2.
+    pub accepts_proposals: bool,
+    /// The lowest number that no config has used.
+    pub next_number: u32,
+    /// Time since the last commit, or since the start of the node or epoch, in ms.
+    pub standstill_ms: u64,
+    /// Standstill from which the node signs a recovery, in ms.
+    pub recovery_after_ms: u64,
+    /// An epoch that began with a recovery file which the node lacks, according to a peer.
+    pub needs_recovery_file: Option<u32>,
+    /// The last commit of the node.
+    pub last_commit: LastCommit,
+    /// Index of the last certified commit.
+    pub certified: u64,
+    /// Id of the answering node.
+    #[serde(with = "text")]
+    pub node: NodeId,
+    /// Newest protocol version that the answering node supports.
+    pub newest_protocol: u16,
+    /// Random bytes that the next recovery command signs, in hexadecimal.
+    pub challenge: String,
+}
+
+/// State of a validator.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ValidatorInfo {
+    /// Index in the committee.
+    pub place: u16,
+    /// Node id.
+    #[serde(with = "text")]
+    pub node: NodeId,
+    /// Weight of its votes.
+    pub weight: u64,
+    /// `signing`, `syncing`, `no_signing_memory`, `waiting` (answers and does not sign) or
+    /// `silent`.
+    pub state: String,
+    /// Newest protocol version that the validator supports, if known.
+    pub newest_protocol: Option<u16>,
+    /// Whether the validator signals readiness for the pending config.
+    pub ready: bool,
+    /// The last commit of the validator, if the validator sent a recent report.
+    pub commit: Option<CommitInfo>,
+    /// Estimated time until a validator without signing memory signs again, in seconds.
+    pub signs_in_seconds: Option<u64>,
+}
+
+/// Index and id of a commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CommitInfo {
+    /// Index of the commit.
+    pub index: u64,
+    /// Commit id.
+    #[serde(with = "text")]
+    pub id: CommitId,
+}
+
+/// The last commit of a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LastCommit {
+    /// Index of the commit; 0 is the genesis.
+    pub index: u64,
+    /// Commit id.
+    #[serde(with = "text")]
+    pub id: CommitId,
+    /// Ledger time, in ms since the Unix epoch.
+    pub time: u64,
+    record: Option<Encoded<CommitRecord>>,
+}
+
+impl LastCommit {
+    /// The commit record. Clients without access to all content get the record only once the
+    /// standstill allows a recovery.
+    pub fn record(&self) -> Option<&CommitRecord> {
+        self.record.as_ref().map(|record| &record.0)
+    }
+}
+
+/// An approved config that is not in force yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PendingInfo {
+    /// The config.
+    pub config: ConfigInfo,
+    /// Ledger time from which the readiness of a quorum is enough, in ms since the Unix epoch.
+    pub deadline: u64,
+}
+
+/// A proposal that lacks approvals.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ProposalInfo {
+    /// Id of the body that made the proposal.
+    #[serde(with = "text")]
+    pub id: BodyId,
+    /// The changes, one line each, for people.
+    pub changes: Vec<String>,
+    /// Ledger time from which the readiness of a quorum is enough, in ms since the Unix epoch.
+    pub deadline: u64,
+    /// Addresses that approved, the proposer first.
+    pub approvals: Vec<String>,
+    /// Weight of the approvals.
+    pub weight: u64,
+    /// Ledger time at which the proposal expires, in ms since the Unix epoch.
+    pub expiry: u64,
+    bytes: Encoded<GovernanceProposal>,
+}
+
+impl ProposalInfo {
+    /// The proposal.
+    pub const fn decoded(&self) -> &GovernanceProposal {
+        &self.bytes.0
+    }
+}
+
+/// An epoch in the chain of epochs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EpochInfo {
+    /// The config of the epoch.
+    pub config: ConfigInfo,
+    /// Ledger time of the start, in ms since the Unix epoch.
+    pub since: u64,
+    /// Index of the first commit.
+    pub first_commit: u64,
+    /// Number of the epoch before; missing in epoch 0.
+    pub previous: Option<u32>,
+    /// Number of the next epoch, if the node knows one.
+    pub next: Option<u32>,
+    /// Whether the epoch began with a recovery file, without signatures.
+    pub from_recovery_file: bool,
+    handover: Option<Encoded<Handover>>,
+}
+
+impl EpochInfo {
+    /// The handover that started the epoch; missing in epoch 0.
+    pub fn handover(&self) -> Option<&Handover> {
+        self.handover.as_ref().map(|handover| &handover.0)
+    }
+}
+
+/// A network config.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ConfigInfo {
+    /// Number of the config and of its epoch.
+    pub epoch: u32,
+    /// Config id.
+    #[serde(with = "text")]
+    pub id: ConfigId,
+    /// Protocol version.
+    pub protocol: u16,
+    /// Network parameters.
+    pub params: ParamsInfo,
+    /// The validators, by place.
+    pub committee: Vec<MemberInfo>,
+    /// Weight of validators that decides.
+    pub quorum: u64,
+    /// Weight of validators that may fail.
+    pub faulty: u64,
+    /// `validators` or `accounts`.
+    pub governed_by: String,
+    /// The accounts that approve proposals.
+    pub governors: Vec<GovernorInfo>,
+    /// Weight of approvals that a proposal needs.
+    pub required_weight: u64,
+    bytes: Encoded<NetworkConfig>,
+}
+
+impl ConfigInfo {
+    /// The config.
+    pub const fn decoded(&self) -> &NetworkConfig {
+        &self.bytes.0
+    }
+}
+
+/// Network parameters.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ParamsInfo {
+    /// Proof of work for a small transaction, in zero bits.
+    pub work_bits: u8,
+    /// Accepted signature schemes.
+    pub schemes: Vec<String>,
+    /// Minimum balance of an account in base units, as a decimal string.
+    pub dust: String,
+    /// Interval of snapshots, in commits.
+    pub snapshot_every: u32,
+}
+
+/// A validator in a config.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MemberInfo {
+    /// Node id.
+    #[serde(with = "text")]
+    pub node: NodeId,
+    /// Weight of its votes.
+    pub weight: u64,
+}
+
+/// An account that approves proposals.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GovernorInfo {
+    /// Address.
+    pub address: String,
+    /// Weight of its approval.
+    pub weight: u64,
+}

@@ -1,0 +1,43 @@
+//! Epochs: periods with one network config, and the handovers between them.
+//!
+//! ```text
+//! proposal -> approvals -> pending config -> readiness signals -> last leader
+//!          -> handover votes -> handover certificate -> next epoch
+//! ```
+//!
+//! The genesis defines config 0. The number of an epoch is the number of its config, and the upper
+//! bits of each of its rounds. docs/EPOCHS.md has the rules and their reasons.
+//!
+//! Left out on purpose: when a node signals, closes and switches (`machine/step/handover.rs`).
+
+mod change;
+mod config;
+mod describe;
+mod handover;
+mod objects;
+mod proof;
+mod signal;
+#[cfg(test)]
+pub(crate) mod tests;
+mod trust;
+
+pub use self::{
+    change::{ConfigChange, ConfigError},
+    config::{GOVERNORS_MAX, Governors, NetworkConfig},
+    handover::Handover,
+    objects::{NetworkState, OpenProposal, PROPOSAL_LIFETIME, PROPOSALS_MAX, PendingConfig},
+    proof::{EpochProof, EpochProofError},
+    signal::Signal,
+    trust::{Trust, TrustFileError},
+};
+
+/// Protocol version of every genesis.
+pub const PROTOCOL_GENESIS: u16 = 1;
+/// Protocol version that introduces epochs. Each config after the genesis has at least this one.
+pub const PROTOCOL_EPOCHS: u16 = 2;
+/// Newest protocol version whose rules this program contains.
+pub const PROTOCOL_NEWEST: u16 = 2;
+/// Newest protocol version for which validators signal support by default.
+pub const PROTOCOL_RELEASED: u16 = 2;
+
+const _: () = assert!(PROTOCOL_RELEASED <= PROTOCOL_NEWEST);

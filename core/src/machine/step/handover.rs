@@ -1,0 +1,146 @@
+//! Handover: signals of this validator, the choice of the last leader, and the handover certificate.
+//!
+//! Invariant: the last leader is a function of the committed sequence, so all correct nodes choose
+//! the same one. A validator signs the handover vote only after it executed that leader.
+
+use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
+
+use super::super::{
+    components::Components,
+    interface::{Context, Shared},
+};
+use crate::{
+    checkpoint::{VerifiedCheckpoint, Vote},
+    commit::Signer,
+    committee::Author,
+    digest::NodeId,
+    epoch::{Handover, NetworkConfig, PROTOCOL_EPOCHS, PendingConfig, Signal},
+    params::GC_DEPTH,
+    units::Round,
+};
+
+/// Rounds without the idle pause after the first own readiness signal. A stopped validator leaves
+/// the window of ordered checkpoints within these rounds. A config can be pending for days.
+const AWAKE_ROUNDS: u64 = GC_DEPTH + 16;
+/// Commits by which a new validator may lag and still count as up to date.
+const JOIN_LAG: u64 = GC_DEPTH;
+
+impl Components {
+    /// Signals for the own checkpoint of `round`.
+    pub(super) fn signals(&mut self, round: Round, cx: &Context<'_>) -> Vec<Vote> {
+        let newest = cx.shared.limits.protocol_max;
+        let supports = newest > cx.shared.epoch.config.protocol;
+        let mut signals = Vec::from_iter(supports.then(|| Signal::Supports(newest).vote()));
+        if let Some(closing) = &self.epochs.closing {
+            signals.push(closing.vote);
+        } else if let Some((pending, signal)) = self.execution.pending(cx.shared)
+            && self.is_ready_for(&pending.config, cx)
+        {
+            signals.push(*signal);
+            let number = pending.config.number;
+            let first = self.epochs.signalled.filter(|(signalled, _)| *signalled == number);
+            self.epochs.signalled = first.or(Some((number, round)));
+        }
+        signals
+    }
+
+    /// Whether this node supports `config`, and is connected to a quorum of its committee. A new
+    /// validator counts only if it is up to date.
+    fn is_ready_for(&self, config: &NetworkConfig, cx: &Context<'_>) -> bool {
+        let (committee, last) = (&config.committee, self.execution.chain.last().index);
+        let is_up_to_date = |node: &NodeId| {
+            self.epochs.reports.recent(node, cx.now).is_some_and(|report| {
+                !report.is_syncing
+                    && report.protocol >= config.protocol
+                    && report.commit.index.0.saturating_add(JOIN_LAG) >= last.0
+            })
+        };
+        let is_here = |node: NodeId| match cx.shared.committee.author_of(&node) {
+            Some(_) => node == cx.shared.own || self.network.peers.is_connected(&node),
+            None => is_up_to_date(&node),
+        };
+        let here = committee.authors().filter(|one| committee.node(*one).is_some_and(is_here));
+        config.protocol <= cx.shared.limits.protocol_max
+            && committee.weigh(here) >= committee.quorum()
+    }
+
+    /// Whether an epoch change is in progress, so that rounds follow without the idle pause.
+    pub(super) fn is_changing_epoch(&self, cx: &Context<'_>) -> bool {
+        let (epoch, certified) = (&cx.shared.epoch, self.execution.certifier.certified());
+        let is_signalling = |(pending, _): &(Arc<PendingConfig>, Vote)| match self.epochs.signalled
+        {
+            Some((number, first)) if number == pending.config.number => {
+                first.is_within(AWAKE_ROUNDS, self.consensus.round())
+            }
+            _ => self.consensus.validator.is_some() && self.is_ready_for(&pending.config, cx),
+        };
+        self.epochs.closing.is_some()
+            || (epoch.number() > 0 && certified.is_none_or(|vote| vote.index < epoch.first_commit))
+            || self.execution.pending(cx.shared).is_some_and(is_signalling)
+    }
+
+    /// The next config, if the leader that was just ordered is the last of the epoch. The caller
+    /// asks before it executes the leader.
+    pub(super) fn config_after_leader(&self, cx: &Context<'_>) -> Option<NetworkConfig> {
+        let (pending, signal) = self.execution.pending(cx.shared)?;
+        let (mut active, mut ready) = (BTreeSet::new(), BTreeSet::new());
+        for checkpoint in self.consensus.engine.ordered() {
+            active.insert(checkpoint.author());
+            if checkpoint.checkpoint().votes.contains(signal) {
+                ready.insert(checkpoint.author());
+            }
+        }
+        let committee = &cx.shared.committee;
+        let is_due = ready == active || self.execution.chain.time() >= pending.deadline;
+        (is_due && committee.weigh(ready) >= committee.quorum()).then(|| pending.config.clone())
+    }
+
+    /// Counts the handover votes, and stores the handover once they weigh a quorum.
+    pub(super) fn certify_handover(&mut self, cx: &mut Context<'_>) {
+        let (Some(closing), None) = (&mut self.epochs.closing, &self.epochs.next) else { return };
+        let engine = &self.consensus.engine;
+        for checkpoint in engine.accepted().chain(engine.pending()).map(|one| one.checkpoint()) {
+            if checkpoint.votes.contains(&closing.vote) {
+                closing.count(&Signer::from(checkpoint));
+            }
+        }
+        if closing.weight(&cx.shared.committee) >= cx.shared.committee.quorum() {
+            let handover = closing.handover.clone();
+            self.epochs.add_handover(handover, cx);
+        }
+    }
+
+    /// Adds a late handover vote to the stored handover. With more signers, proofs can skip epochs.
+    pub(super) fn add_late_vote(checkpoint: &VerifiedCheckpoint, cx: &mut Context<'_>) {
+        let mut tables = cx.tables();
+        let votes = &checkpoint.checkpoint().votes;
+        if votes.iter().any(Vote::is_signal)
+            && let Some(mut handover) = tables.handover_after(checkpoint.round().epoch())
+            && !handover.signers.is_empty()
+            && votes.contains(&handover.vote())
+            && Signer::from(checkpoint.checkpoint()).join(&mut handover.signers)
+        {
+            tables.write_handover(&handover);
+        }
+    }
+
+    /// The handover with which this node switches now, because it has executed the last commit.
+    pub(in crate::machine) fn due_handover(&self, shared: &Shared) -> Option<Arc<Handover>> {
+        let next = self.epochs.next.as_ref().filter(|_| !self.sync.is_active())?;
+        let is_supported = next.config.protocol <= shared.limits.protocol_max;
+        (is_supported && next.last.id() == self.execution.chain.id()).then(|| next.clone())
+    }
+
+    /// Whether proposals and approvals may be attached. Programs of protocol 1 reject them and ban
+    /// the sender. A local submission also needs known support by a quorum.
+    pub(in crate::machine) fn accepts_proposals(&self, is_local: bool, shared: &Shared) -> bool {
+        let (committee, in_force) = (&shared.committee, shared.epoch.config.protocol);
+        if in_force >= PROTOCOL_EPOCHS || self.execution.has_governance_state() {
+            return true;
+        }
+        let (activity, gc_round) = (&self.epochs.activity, self.consensus.engine.gc_round());
+        let active = || committee.authors().filter(|one| activity.round(*one) > Some(gc_round));
+        let supports = |one: Author| activity.protocol(one, in_force) >= Some(PROTOCOL_EPOCHS);
+        active().all(supports) && (!is_local || committee.weigh(active()) >= committee.quorum())
+    }
+}

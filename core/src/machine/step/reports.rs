@@ -1,0 +1,186 @@
+//! Reports between peers: how a late node learns handovers, and how a standstill becomes visible.
+//!
+//! Invariant: a node stores a reported handover only if the committee before signed it. A node that
+//! lacks commits before a stored handover fetches them by state sync.
+
+use alloc::{format, vec::Vec};
+
+use super::super::{
+    components::Components,
+    epochs::{GRACE, ReportAnswer, follows},
+    interface::{Context, Event, Fault, RequestId, Source, Timer},
+    sync::Stage,
+};
+use crate::{
+    codec::{Decode as _, Reader},
+    digest::NodeId,
+    epoch::Handover,
+    time::{Span, Time},
+    units::CommitIndex,
+};
+
+/// Interval of requests for reports outside an epoch change.
+const POLL_EVERY: Span = Span::from_secs(1);
+
+impl Components {
+    /// Requests the reports that are due, and pursues a known handover. Returns when to repeat this.
+    pub(in crate::machine) fn watch_epoch(&mut self, cx: &mut Context<'_>) -> Time {
+        self.dial_validators(cx);
+        let peers = self.network.peers.connected().filter(|peer| self.needs_report(peer, cx));
+        for peer in peers.collect::<Vec<_>>() {
+            self.request_report(peer, cx);
+        }
+        self.pursue_handover(cx);
+        let is_changing = self.epochs.closing.is_some() || self.epochs.next.is_some();
+        cx.now + if is_changing { GRACE } else { POLL_EVERY }
+    }
+
+    /// Connects the validators of the current and of the pending committee with each other.
+    pub(in crate::machine) fn dial_validators(&mut self, cx: &mut Context<'_>) {
+        let pending =
+            self.execution.pending(cx.shared).map(|(one, _)| one.config.committee.nodes());
+        let nodes = || cx.shared.committee.nodes().iter().chain(pending.unwrap_or_default());
+        let is_member = cx.shared.key.is_some() && nodes().any(|node| *node == cx.shared.own);
+        if self.network.peers.set_targets(nodes().copied().filter(|_| is_member)) {
+            cx.timers.set(Timer::Dial, cx.now);
+        }
+    }
+
+    fn needs_report(&self, peer: &NodeId, cx: &Context<'_>) -> bool {
+        let is_waiting = self.epochs.closing.is_some() || self.is_at_standstill(cx);
+        if let Some(author) = cx.shared.committee.author_of(peer) {
+            let round = self.consensus.engine.quorum_round();
+            return is_waiting || !self.epochs.activity.is_signing(author, round);
+        }
+        let pending = self.execution.pending(cx.shared);
+        pending.is_some_and(|(one, _)| one.config.committee.author_of(peer).is_some())
+            || (is_waiting && self.execution.chain.last().index > CommitIndex::ZERO)
+    }
+
+    /// Whether no leader has committed for longer than an idle network needs.
+    fn is_at_standstill(&self, cx: &Context<'_>) -> bool {
+        let idle = cx.shared.limits.rounds.idle;
+        cx.now >= self.epochs.progress_at + idle + idle + POLL_EVERY
+    }
+
+    fn pursue_handover(&mut self, cx: &mut Context<'_>) {
+        let (Some(next), Some(newest)) = (&self.epochs.next, &self.epochs.newest) else { return };
+        let (protocol, supported) = (newest.config.protocol, cx.shared.limits.protocol_max);
+        let (own, last) = (self.execution.chain.vote(), next.last.vote());
+        match self.sync.stage {
+            Stage::Broken => {}
+            _ if protocol > supported => {
+                let commit = newest.first_commit();
+                cx.out.events.push(Event::Unsupported { commit, protocol, supported });
+                self.sync.stage = Stage::Broken;
+            }
+            Stage::Live if own.index < last.index => self.request_offers(cx),
+            Stage::Live if own != last => {
+                let cause = format!(
+                    "epoch {} follows commit {} ({}), but this node executed commit {} ({}); keep \
+                     a copy of the data folder, and start the node with an empty one",
+                    next.config.number, last.index, last.id, own.index, own.id
+                );
+                self.consensus.alarm(cause, cx);
+                self.sync.stage = Stage::Broken;
+            }
+            _ => {}
+        }
+    }
+
+    /// Handles data that the checks dropped because they did not know its epoch.
+    pub(in crate::machine) fn handle_unknown_epoch(
+        &mut self,
+        source: Source,
+        epoch: u32,
+        is_checkpoint: bool,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(peer) = source.peer() else { return };
+        if source == Source::Answer(peer) && is_checkpoint {
+            // The checkpoint can be an own one, so the answer says nothing about signing memory.
+            self.consensus.discard_answer(&peer, cx);
+        } else if source == Source::Answer(peer) {
+            self.network.requests.record_progress(cx.now, peer, false);
+        }
+        if epoch == cx.shared.epoch.number() {
+            self.ask_validators(cx);
+        } else {
+            self.request_report(peer, cx);
+        }
+    }
+
+    /// Handles the end of a request for a report.
+    pub(super) fn end_report(
+        &mut self,
+        peer: NodeId,
+        (id, is_whole): (RequestId, bool),
+        cx: &mut Context<'_>,
+    ) {
+        let bytes = self.epochs.reports.close(&peer, id);
+        let Some(bytes) = bytes.filter(|bytes| is_whole && !bytes.is_empty()) else { return };
+        let Ok(ReportAnswer { report, recovery, handovers }) = ReportAnswer::from_bytes(&bytes)
+        else {
+            return self.network.report_fault(peer, Fault::BadAnswer, cx);
+        };
+        self.epochs.reports.note(peer, report, cx.now);
+        match self.add_handovers(&handovers, cx) {
+            Ok(false) => {}
+            Ok(true) => {
+                self.sync.offers_due = cx.now;
+                self.request_report(peer, cx);
+            }
+            Err(fault) => return self.network.report_fault(peer, fault, cx),
+        }
+        if let Some(vote) = recovery {
+            self.count_recovery_vote(&vote, cx);
+        }
+        let is_ahead = report.commit.index > self.execution.chain.last().index;
+        if is_ahead && report.epoch == cx.shared.epoch.number() && self.is_at_standstill(cx) {
+            self.catch_up_with(peer, cx);
+        }
+        self.advance_rounds(cx);
+    }
+
+    /// Verifies and stores consecutive handovers. Returns whether one was new.
+    fn add_handovers(&mut self, bytes: &[u8], cx: &mut Context<'_>) -> Result<bool, Fault> {
+        let (mut reader, mut has_news) = (Reader::new(bytes), false);
+        while reader.remaining() > 0 {
+            let before = self.epochs.newest_epoch(&cx.shared.epoch);
+            if before.config.protocol > cx.shared.limits.protocol_max {
+                break;
+            }
+            let handover = Handover::decode(&mut reader)?;
+            if handover.config.number <= before.number() {
+                continue;
+            }
+            if handover.signers.is_empty() {
+                self.epochs.unsigned = Some(handover.config.number);
+                break;
+            }
+            let (committee, verify) = (&before.config.committee, &*cx.shared.verify);
+            // Validators that stay also sign later handovers, so the epoch of the votes matters.
+            let is_valid = follows(&handover, &before)
+                && handover.signers.iter().all(|one| one.core.round.epoch() == before.number())
+                && handover.verify(committee, cx.shared.network, verify).is_ok();
+            if !is_valid {
+                return Err(Fault::BadAnswer);
+            }
+            self.epochs.add_handover(handover, cx);
+            has_news = true;
+        }
+        Ok(has_news)
+    }
+
+    /// Fetches all checkpoints with which `peer` committed further leaders before a standstill. No
+    /// later checkpoint references them, and some can be further versions of an equivocator.
+    fn catch_up_with(&mut self, peer: NodeId, cx: &mut Context<'_>) {
+        if self.sync.is_active() {
+            return;
+        }
+        let accepted = self.consensus.engine.accept_further_versions();
+        self.accept_checkpoints(accepted, None, cx);
+        let due = self.consensus.requests.request_undecided(cx.now, peer);
+        cx.timers.set(Timer::Catchup, due);
+    }
+}

@@ -1,0 +1,137 @@
+//! State sync, start: offers of peers, and the choice between a snapshot and a handover as target.
+
+use alloc::{boxed::Box, sync::Arc};
+
+use super::super::{
+    components::Components,
+    execution::Offer,
+    interface::{By, Context, Fault, StateKey},
+    mempool::Solidifier,
+    network::RequestManager,
+    sync::{Fetch, Stage, SyncServer, Target},
+};
+use crate::{codec::Decode as _, digest::NodeId, epoch::Handover, params::GC_DEPTH, time::Time};
+
+impl Components {
+    /// Handles an offer. A node that is behind starts with the first one that leads on. Returns
+    /// whether the offer is valid.
+    pub(super) fn handle_offer(
+        &mut self,
+        peer: NodeId,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let Some(offer) = self.verified_offer(peer, bytes, cx) else { return false };
+        let (snapshot, lowest) = (offer.record.index, offer.lowest);
+        self.sync.servers.insert(peer, SyncServer { snapshot, lowest, paused_until: Time::ZERO });
+        if self.leads_on(&offer, cx) || self.abandons_replay(&offer, cx) {
+            let executes = self.prefers_replay(&offer, cx) && !is_ledger_mixed(cx);
+            self.execution.snapshots.clear(&mut cx.tables());
+            self.begin_sync(if executes { By::Commits } else { By::Snapshot }, offer.into(), cx);
+        }
+        true
+    }
+
+    fn verified_offer(
+        &mut self,
+        peer: NodeId,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Option<Offer> {
+        let shared = cx.shared;
+        if let Ok(offer) = Offer::from_bytes(bytes) {
+            let Some(epoch) = cx.tables().epoch(offer.certificate.epoch(), &shared.genesis) else {
+                self.request_report(peer, cx);
+                return None;
+            };
+            let end = cx.tables().handover_after(offer.record.leader.round.epoch());
+            if end.is_some_and(|end| offer.record.index > end.last.index)
+                || epoch.config.protocol > shared.limits.protocol_max
+            {
+                return None;
+            }
+            if offer.is_certified(&epoch.config.committee, shared.network, &*shared.verify) {
+                return Some(offer);
+            }
+        }
+        self.network.report_fault(peer, Fault::BadAnswer, cx);
+        None
+    }
+
+    /// Requests the report of a peer, with the handovers that this node lacks.
+    pub(super) fn request_report(&mut self, peer: NodeId, cx: &mut Context<'_>) {
+        let newest = self.epochs.newest.as_ref().map(|newest| newest.config.number);
+        if self.network.peers.is_connected(&peer) {
+            self.epochs.reports.request(peer, newest.unwrap_or(cx.shared.epoch.number()), cx);
+        }
+    }
+
+    fn leads_on(&self, offer: &Offer, cx: &mut Context<'_>) -> bool {
+        // Peers can have deleted the commits before the window.
+        let beats = |handover_at| offer.record.index > handover_at || self.has_gap_before(offer);
+        match (&self.sync.stage, self.handover_ahead(cx)) {
+            (Stage::Live | Stage::PartialState, Some(handover)) => beats(handover.last.index),
+            (Stage::Live, None) => self
+                .consensus
+                .engine
+                .last_leader_round()
+                .is_older(GC_DEPTH, offer.record.leader.round),
+            (Stage::PartialState, None) => true,
+            (Stage::Fetching(fetch), _) if fetch.target.offer.is_none() => {
+                beats(fetch.target.record.index)
+            }
+            // No peer has the snapshot any more that this node began with.
+            (Stage::Fetching(fetch), _) => {
+                let target = fetch.target.record.index;
+                offer.record.index > target
+                    && self.sync.servers.values().all(|server| server.snapshot != target)
+            }
+            (Stage::Arrived(_) | Stage::Broken, _) => false,
+        }
+    }
+
+    /// The newest handover, if executing commits leads to it.
+    fn handover_ahead(&self, cx: &mut Context<'_>) -> Option<Arc<Handover>> {
+        let (newest, own) = (self.epochs.newest.as_ref()?, self.execution.chain.vote());
+        let is_ahead = own.index < newest.last.index || own == newest.last.vote();
+        let is_supported = newest.config.protocol <= cx.shared.limits.protocol_max;
+        (is_ahead && is_supported && !is_ledger_mixed(cx)).then(|| newest.clone())
+    }
+
+    /// Replays the commits up to the newest handover, unless a snapshot is the target. `peer` has
+    /// answered a request for its offer, and can have the commits even without a snapshot.
+    pub(super) fn replay_to_handover(&mut self, peer: NodeId, cx: &mut Context<'_>) {
+        let lacks_target = match &self.sync.stage {
+            Stage::Live | Stage::PartialState => true,
+            // A replay before a crash can have passed the offered snapshot.
+            Stage::Fetching(fetch) => fetch.target.record.index < self.execution.chain.last().index,
+            Stage::Arrived(_) | Stage::Broken => false,
+        };
+        if lacks_target && let Some(handover) = self.handover_ahead(cx) {
+            self.begin_sync(By::Commits, handover.as_ref().into(), cx);
+            self.sync.offers_due = cx.now;
+        }
+        if matches!(&self.sync.stage, Stage::Fetching(fetch) if fetch.target.offer.is_none()) {
+            self.sync.servers.entry(peer).or_default();
+        }
+    }
+
+    fn begin_sync(&mut self, by: By, target: Target, cx: &mut Context<'_>) {
+        cx.tables().write_state(StateKey::Syncing, &[u8::from(by == By::Snapshot)]);
+        // Open requests belong to another target, or are useless during state sync.
+        self.sync.abandon_requests();
+        self.network.requests = RequestManager::new(&cx.shared.limits);
+        // Commits bring parents without notice, so transactions that wait for one would stay.
+        self.mempool.solidifier = Solidifier::new(&cx.shared.limits);
+        let mut fetch = Fetch::new(by, target, self.execution.chain.last().index, cx.now);
+        if let Stage::Fetching(before) = core::mem::take(&mut self.sync.stage) {
+            fetch.inherit(before.checkpoints);
+        }
+        self.sync.stage = Stage::Fetching(Box::new(fetch));
+    }
+}
+
+/// Whether the stored ledger contains parts of a snapshot, so that no commit can be executed on it.
+fn is_ledger_mixed(cx: &mut Context<'_>) -> bool {
+    cx.tables().state_bytes(StateKey::Syncing).is_some_and(|mark| mark[..] == [1])
+}

@@ -1,0 +1,88 @@
+//! State of the validators, from their checkpoints and reports.
+
+use serde::Serialize;
+use utoipa::ToSchema;
+use weft_core::{
+    committee::Author,
+    digest::NodeId,
+    machine::{RoundLimits, Status, ValidatorStatus},
+    time::Span,
+    units::Round,
+};
+
+use crate::ops::health::COMMIT_PAUSE_MAX;
+
+/// State of a validator.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ValidatorInfo {
+    /// Index in the committee.
+    place: u16,
+    /// Node id.
+    node: String,
+    /// Weight of its votes.
+    weight: u64,
+    /// `signing`, `syncing`, `no_signing_memory`, `waiting` (answers and does not sign) or
+    /// `silent`.
+    state: &'static str,
+    /// Newest protocol version that the validator supports, if known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    newest_protocol: Option<u16>,
+    /// Whether the validator signals readiness for the pending config.
+    ready: bool,
+    /// The last commit of the validator, if the validator sent a recent report.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commit: Option<CommitInfo>,
+    /// Estimated time until a validator without signing memory signs again, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signs_in_seconds: Option<u64>,
+}
+
+/// Index and id of a commit.
+#[derive(Serialize, ToSchema)]
+struct CommitInfo {
+    /// Index of the commit.
+    index: u64,
+    /// Commit id.
+    id: String,
+}
+
+impl ValidatorInfo {
+    pub(super) fn all(status: &Status, recovery_after: Span) -> Vec<Self> {
+        let committee = &status.epoch.current.config.committee;
+        // Without new rounds, the last checkpoint of a stopped validator stays recent.
+        let is_stopped = status.epoch.standstill >= recovery_after.min(COMMIT_PAUSE_MAX);
+        let info = |((author, node), validator): ((Author, &NodeId), &ValidatorStatus)| {
+            let report = validator.report;
+            let state = match report {
+                Some(report) if report.is_syncing => "syncing",
+                Some(report) if report.lacks_memory => "no_signing_memory",
+                None if is_stopped && status.peers.iter().all(|peer| peer.id != *node) => "silent",
+                _ if validator.is_signing => "signing",
+                Some(_) => "waiting",
+                None => "silent",
+            };
+            let signs_from = report.and_then(|report| report.signs_from).filter(|_| !is_stopped);
+            Self {
+                place: author.0,
+                node: node.to_string(),
+                weight: committee.weight(author),
+                state,
+                newest_protocol: report.map(|report| report.protocol).or(validator.protocol),
+                ready: validator.is_ready,
+                commit: report.map(|report| CommitInfo {
+                    index: report.commit.index.0,
+                    id: report.commit.id.to_string(),
+                }),
+                signs_in_seconds: signs_from.map(|round| seconds_until(round, status)),
+            }
+        };
+        committee.authors().zip(committee.nodes()).zip(&status.epoch.validators).map(info).collect()
+    }
+}
+
+/// Estimates the time until the committee reaches `round`, if the load does not change.
+fn seconds_until(round: Round, status: &Status) -> u64 {
+    let limits = RoundLimits::default();
+    let pause = if status.unordered > 0 { limits.min } else { limits.idle };
+    round.since(status.round).unwrap_or(0).saturating_mul(pause.as_millis()).div_ceil(1_000)
+}
