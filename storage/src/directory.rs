@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      held by the process that has the store open
-//! format    the line `weft-store 4`
+//! format    the line `weft-store 4`, or `weft-store 5` once the store has data of protocol 2
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -15,12 +15,18 @@ use std::{
     fs::{self, File, TryLockError},
     io::{self, Write as _},
     path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
 };
+
+use weft_core::machine::Batch;
 
 use crate::StoreError;
 
-/// The format that this program reads and writes. Any change of a record needs a new one.
+/// The format of a new store. Any change of a record needs a new one.
 const FORMAT: &str = "weft-store 4";
+/// The same records, and further ones that programs of protocol 1 cannot read. A store gets this
+/// format as late as possible, so that an operator can return to such a program until then.
+const FORMAT_EPOCHS: &str = "weft-store 5";
 
 const LOCK: &str = "lock";
 const FORMAT_FILE: &str = "format";
@@ -31,11 +37,12 @@ const FORMAT_NEW: &str = "format.new";
 #[derive(Debug)]
 pub(crate) struct Directory {
     path: PathBuf,
+    has_epochs: AtomicBool,
     _lock: File,
 }
 
 impl Directory {
-    /// Creates `path` if it is missing, locks it, and checks that it is empty or a store of this
+    /// Creates `path` if it is missing, locks it, and checks that it is empty or a store of a known
     /// format.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
         let failed = |path: &Path| {
@@ -44,15 +51,27 @@ impl Directory {
         };
         fs::create_dir_all(path).map_err(failed(path))?;
         let lock = lock(path)?;
-        match fs::read(path.join(FORMAT_FILE)) {
-            Ok(found) => same_format(path, &found)?,
+        let format = match fs::read(path.join(FORMAT_FILE)) {
+            Ok(found) => known_format(path, &found)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 empty(path)?;
-                write_format(path).map_err(failed(&path.join(FORMAT_FILE)))?;
+                write_format(path, FORMAT).map_err(failed(&path.join(FORMAT_FILE)))?;
+                FORMAT
             }
             Err(error) => return Err(failed(&path.join(FORMAT_FILE))(error)),
+        };
+        let has_epochs = AtomicBool::new(format == FORMAT_EPOCHS);
+        Ok(Self { path: path.to_path_buf(), has_epochs, _lock: lock })
+    }
+
+    /// Raises the format durably if `batch` needs that. The single writer calls this first.
+    pub(crate) fn raise_format_for(&self, batch: &Batch) -> io::Result<()> {
+        if !self.has_epochs.load(Ordering::Relaxed) && batch.needs_epochs() {
+            write_format(&self.path, FORMAT_EPOCHS)?;
+            self.has_epochs.store(true, Ordering::Relaxed);
+            tracing::info!(format = FORMAT_EPOCHS, "the store now needs a program of protocol 2");
         }
-        Ok(Self { path: path.to_path_buf(), _lock: lock })
+        Ok(())
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -79,15 +98,15 @@ fn lock(dir: &Path) -> Result<File, StoreError> {
     }
 }
 
-fn same_format(dir: &Path, found: &[u8]) -> Result<(), StoreError> {
+fn known_format(dir: &Path, found: &[u8]) -> Result<&'static str, StoreError> {
     let actual = String::from_utf8_lossy(found);
     let actual = actual.lines().next().unwrap_or_default();
-    if actual == FORMAT {
-        return Ok(());
+    if let Some(known) = [FORMAT, FORMAT_EPOCHS].into_iter().find(|known| *known == actual) {
+        return Ok(known);
     }
     Err(StoreError::Format {
         dir: dir.to_path_buf(),
-        expected: FORMAT.to_owned(),
+        expected: FORMAT_EPOCHS.to_owned(),
         // Truncated, so that the message stays readable.
         actual: actual.chars().take(2 * FORMAT.len()).collect(),
     })
@@ -105,10 +124,10 @@ fn empty(dir: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-fn write_format(dir: &Path) -> io::Result<()> {
+fn write_format(dir: &Path, format: &str) -> io::Result<()> {
     let new = dir.join(FORMAT_NEW);
     let mut file = File::create(&new)?;
-    writeln!(file, "{FORMAT}")?;
+    writeln!(file, "{format}")?;
     file.sync_all()?;
     fs::rename(new, dir.join(FORMAT_FILE))?;
     sync_directory(dir)
@@ -158,7 +177,7 @@ mod tests {
 
     #[test]
     fn rejects_another_format_without_changes() {
-        let others = ["weft-store 3\n", "weft-store 5\n", "weft-store 44", "", "something else"];
+        let others = ["weft-store 3\n", "weft-store 6\n", "weft-store 44", "", "something else"];
         for found in others {
             let temp = tempfile::tempdir().unwrap();
             fs::write(temp.path().join("format"), found).unwrap();

@@ -32,7 +32,7 @@ pub enum StoreError {
     Format {
         /// The directory.
         dir: PathBuf,
-        /// The format this program reads and writes.
+        /// The newest format this program reads and writes.
         expected: String,
         /// The format found.
         actual: String,

@@ -140,6 +140,8 @@ impl Disk {
     fn write(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         let mut witness = lock(&self.witness);
         self.stopped()?;
+        let raised = self.directory.raise_format_for(batch);
+        raised.map_err(|error| self.stop_writing("the format file was not written", &error))?;
         let mut extent = *lock(&self.extent);
         let mut records = self.database.batch();
         let drops = batch.drop_below.filter(|below| *below > extent.floor());

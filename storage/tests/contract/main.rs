@@ -8,6 +8,7 @@
 )]
 
 mod damage;
+mod format;
 mod kill;
 mod loss;
 mod model;

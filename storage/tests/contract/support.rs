@@ -65,6 +65,10 @@ pub(crate) fn reading(issuer: usize, sequence: u64, stream: &str, content: Vec<u
             bytes: Bytes::from(content),
         }),
     };
+    seal(issuer, body)
+}
+
+pub(crate) fn seal(issuer: usize, body: Body) -> SealedBody {
     let seal = Seal::new(&body, &KEYS[issuer]).unwrap();
     SealedBody { body, seal }
 }

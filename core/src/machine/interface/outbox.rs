@@ -6,7 +6,7 @@
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
-use super::{Epoch, Fault, Records, RecoveryRefusal, RequestId, Source, Ticket};
+use super::{Epoch, Fault, Records, RecoveryRefusal, RequestId, Source, StateKey, Table, Ticket};
 use crate::{
     admit::Verified,
     commit::{Certificate, CommitRecord, Leaf},
@@ -14,6 +14,7 @@ use crate::{
     digest::{KeyId, NodeId, TxId},
     keys::PublicKey,
     message::{Message, PeerAddress},
+    object::Object,
     params::ANCHOR_LAG,
     time::{Span, Time},
     units::{CommitIndex, Position, Round},
@@ -69,6 +70,18 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// Whether the batch writes data that a program of protocol 1 would reject or ignore: a
+    /// governance payload or object, a handover, or the vote for a handover.
+    pub fn needs_epochs(&self) -> bool {
+        self.attached.iter().any(|one| one.tx.transaction().body.payload.is_governance())
+            || self.records.iter().any(|write| match write {
+                (Table::Handover, _, Some(_)) => true,
+                (Table::Object, _, Some(object)) => Object::is_governance(object),
+                (Table::State, key, Some(_)) => key == StateKey::Closing.to_bytes(),
+                _ => false,
+            })
+    }
+
     /// Whether there is nothing to write.
     pub fn is_empty(&self) -> bool {
         self.attached.is_empty()

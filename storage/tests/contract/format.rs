@@ -1,0 +1,72 @@
+//! The format mark: raised before the first data of protocol 2, and not earlier.
+
+use std::{fs, path::Path};
+
+use weft_core::{
+    codec::Encode,
+    digest::{BodyId, TxId},
+    epoch::NetworkState,
+    machine::{Batch, Reads as _, Table},
+    object::Object,
+    tx::{Body, GovernanceApproval, Payload},
+    units::Amount,
+};
+use weft_storage::Store as _;
+
+use super::{
+    opening::open,
+    support::{Model, attach, reading, seal, small_world},
+};
+
+fn format(dir: &Path) -> String {
+    fs::read_to_string(dir.join("format")).unwrap()
+}
+
+fn record(table: Table, key: &[u8], value: &impl Encode) -> Batch {
+    let mut batch = Batch::default();
+    batch.records.set(table, key, Some(value.to_bytes().into()));
+    batch
+}
+
+#[test]
+fn data_of_protocol_1_keeps_the_released_format() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut batch = record(Table::Object, b"k", &Object::Supply(Amount(23)));
+    batch.records.set(Table::State, b"e", None);
+    batch.attached = Model::default().batch(&small_world()[..5]).attached;
+    open(dir.path()).unwrap().store.commit(&batch, true).unwrap();
+    assert_eq!(format(dir.path()), "weft-store 4\n");
+}
+
+#[test]
+fn each_kind_of_governance_data_raises_the_format() {
+    let payload = Payload::GovernanceApproval(GovernanceApproval { proposal: BodyId([1; 32]) });
+    let approval = seal(0, Body { payload, ..reading(0, 1, "hot", vec![1]).body });
+    for batch in [
+        Model::default().batch(&[attach(approval, [TxId::ZERO; 2], 0)]),
+        record(Table::Object, b"k", &Object::NetworkState(NetworkState::default())),
+        record(Table::Handover, b"k", b"handover"),
+        record(Table::State, b"e", b"recovery vote"),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        open(dir.path()).unwrap().store.commit(&batch, true).unwrap();
+        let opened = open(dir.path()).unwrap();
+        assert_eq!((format(dir.path()).as_str(), opened.lost), ("weft-store 5\n", None));
+        assert_eq!(opened.store.next_position().0, batch.attached.len() as u64);
+        for (table, key, value) in batch.records.iter() {
+            assert_eq!(opened.store.record(table, key).as_ref(), value);
+        }
+    }
+}
+
+#[test]
+fn a_batch_is_not_written_without_its_format() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(dir.path()).unwrap().store;
+    fs::create_dir(dir.path().join("format.new")).unwrap();
+    let error = store.commit(&record(Table::Handover, b"k", b"handover"), true).unwrap_err();
+    assert!(error.to_string().contains("the format file was not written"), "{error}");
+    drop(store);
+    assert_eq!(open(dir.path()).unwrap().store.record(Table::Handover, b"k"), None);
+    assert_eq!(format(dir.path()), "weft-store 4\n");
+}
