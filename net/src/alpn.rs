@@ -9,7 +9,7 @@
 
 use std::{fmt, sync::Arc};
 
-use quinn::{Connection, crypto::rustls::HandshakeData};
+use quinn::Connection;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use weft_core::digest::NodeId;
 
@@ -79,9 +79,7 @@ impl AlpnQueue {
 
     /// Whether `connection` negotiated the queue's protocol.
     pub(crate) fn accepts(&self, connection: &Connection) -> bool {
-        let data = connection.handshake_data();
-        let data = data.and_then(|data| data.downcast::<HandshakeData>().ok());
-        data.and_then(|data| data.protocol).is_some_and(|protocol| protocol == self.alpn)
+        endpoint::negotiated(connection, self.alpn)
     }
 
     /// Queues a connection, or closes it if a limit is reached.

@@ -65,7 +65,8 @@ impl AlpnEndpoint {
     /// Opens a connection to the holder of the key of `target`. Any other node is rejected.
     pub async fn dial(&self, target: PeerAddress) -> Result<Connection, HandshakeError> {
         let limit = self.config.handshake_time;
-        let dialled = connect(&self.endpoint, &self.tls, &self.config, self.alpn, target);
+        let protocols = [self.alpn];
+        let dialled = connect(&self.endpoint, &self.tls, &self.config, &protocols, target);
         timeout(limit, dialled).await.map_err(|_| HandshakeError::Late { limit })?
     }
 

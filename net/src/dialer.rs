@@ -23,7 +23,7 @@ use crate::{
     events::FromNet,
     handshake::{self, HandshakeError},
     shared::Shared,
-    tls::{ALPN, SERVER_NAME, Tls},
+    tls::{PEER_ALPNS, SERVER_NAME, Tls},
 };
 
 /// Maximum number of dials at once. Further ones fail immediately.
@@ -159,7 +159,7 @@ async fn open(shared: &Arc<Shared>, target: PeerAddress) -> Result<(), Handshake
     let limit = shared.config.handshake_time;
     let deadline = Instant::now() + limit;
     let late = |_| HandshakeError::Late { limit };
-    let dialled = connect(&shared.endpoint, &shared.tls, &shared.config, ALPN, target);
+    let dialled = connect(&shared.endpoint, &shared.tls, &shared.config, PEER_ALPNS, target);
     let connection = timeout_at(deadline, dialled).await.map_err(late)??;
     let registered = async {
         let exchanged = timeout_at(deadline, handshake::dial(&connection, &shared.hello)).await;
@@ -173,11 +173,11 @@ pub(crate) async fn connect(
     endpoint: &Endpoint,
     tls: &Tls,
     settings: &NetConfig,
-    protocol: &[u8],
+    protocols: &[&[u8]],
     target: PeerAddress,
 ) -> Result<Connection, HandshakeError> {
     let address = target.address;
-    let (crypto, presented) = tls.client_for(target.id, protocol)?;
+    let (crypto, presented) = tls.client_offering(target.id, protocols)?;
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
     config.transport_config(Arc::new(endpoint::transport(settings)));
     let connecting = endpoint.connect_with(config, address, SERVER_NAME);

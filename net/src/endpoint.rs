@@ -4,7 +4,8 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use quinn::{
     Connection, Endpoint, EndpointConfig, IdleTimeout, Incoming, ServerConfig, TokioRuntime,
-    TransportConfig, VarInt, crypto::rustls::QuicServerConfig,
+    TransportConfig, VarInt,
+    crypto::rustls::{HandshakeData, QuicServerConfig},
 };
 use quinn_proto::HashedConnectionIdGenerator;
 use rustls::pki_types::CertificateDer;
@@ -153,4 +154,11 @@ pub(crate) fn certificate(connection: &Connection) -> Option<CertificateDer<'sta
 pub(crate) fn remote(connection: &Connection) -> SocketAddr {
     let remote = connection.remote_address();
     SocketAddr::new(remote.ip().to_canonical(), remote.port())
+}
+
+/// Whether `connection` negotiated the protocol `alpn`.
+pub(crate) fn negotiated(connection: &Connection, alpn: &[u8]) -> bool {
+    let data = connection.handshake_data();
+    let data = data.and_then(|data| data.downcast::<HandshakeData>().ok());
+    data.and_then(|data| data.protocol).is_some_and(|protocol| protocol == alpn)
 }

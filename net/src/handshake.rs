@@ -63,6 +63,12 @@ pub enum HandshakeError {
         /// The peer's version.
         actual: u64,
     },
+    /// The network has left epoch 0, and the program of the peer supports protocol 1 only.
+    #[error("the network needs protocol 2, and node {node} supports only 1; upgrade weft there")]
+    Outdated {
+        /// The peer.
+        node: NodeId,
+    },
     /// The peer belongs to another network.
     #[error(
         "expected genesis {expected}, the peer has {actual}; \
@@ -128,7 +134,7 @@ impl HandshakeError {
     /// The close frame for the peer.
     pub(crate) fn close_frame(&self) -> CloseFrame {
         let code = match self {
-            Self::WrongVersion { .. } => CloseCode::WrongVersion,
+            Self::WrongVersion { .. } | Self::Outdated { .. } => CloseCode::WrongVersion,
             Self::WrongGenesis { .. } => CloseCode::WrongNetwork,
             Self::WrongParameters { .. } => CloseCode::WrongParameters,
             Self::Duplicate => CloseCode::Duplicate,

@@ -31,7 +31,7 @@ use crate::{
     registry::Registry,
     shared::Shared,
     status::{FixedPeer, PeerInfo},
-    tls::{ALPN, Tls},
+    tls::{PEER_ALPNS, Tls},
 };
 
 /// Time limit for sending the last packets on close.
@@ -115,6 +115,12 @@ impl Net {
         }
     }
 
+    /// Disconnects and from now on refuses peers that offer `weft/1` only. Their programs ban the
+    /// sender of a checkpoint after epoch 0.
+    pub fn require_epochs(&self) {
+        self.shared.registry.require_epochs();
+    }
+
     /// Connected peers, for the API and metrics. Unordered.
     pub fn peers(&self) -> Vec<PeerInfo> {
         let up = |peer: &Arc<Peer>| peer.up.load(Ordering::Relaxed) && !peer.is_closing();
@@ -137,7 +143,7 @@ impl Net {
     /// once per network.
     pub fn accept_alpn(&self, alpn: &'static [u8]) -> Result<AlpnListener, NetError> {
         let shared = &self.shared;
-        let server = shared.tls.server_for(&[ALPN, alpn])?;
+        let server = shared.tls.server_for(&[PEER_ALPNS, &[alpn]].concat())?;
         let (alpn_queue, guests) = AlpnQueue::new(alpn);
         shared.alpn_queue.set(alpn_queue).map_err(|_| NetError::AlpnInUse)?;
         let server = endpoint::server_config(&shared.config, server);

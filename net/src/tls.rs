@@ -42,6 +42,12 @@ use crate::identity::{Identity, node_id_of};
 /// The ALPN identifier of the peer protocol.
 pub const ALPN: &[u8] = b"weft/1";
 
+/// The same messages, between programs that can follow an epoch change.
+pub const ALPN_EPOCHS: &[u8] = b"weft/2";
+
+/// The identifiers that a node offers to peers, the preferred one first.
+pub(crate) const PEER_ALPNS: &[&[u8]] = &[ALPN_EPOCHS, ALPN];
+
 /// A placeholder server name: QUIC requires one, but SNI is disabled.
 pub const SERVER_NAME: &str = "weft.invalid";
 
@@ -74,7 +80,7 @@ impl Tls {
 
     /// Server configuration for the peer protocol.
     pub fn server(&self) -> Result<QuicServerConfig, Error> {
-        self.server_for(&[ALPN])
+        self.server_for(PEER_ALPNS)
     }
 
     /// Server configuration for connections that negotiate one of `protocols`.
@@ -97,7 +103,7 @@ impl Tls {
         &self,
         expected: NodeId,
     ) -> Result<(QuicClientConfig, Arc<OnceLock<NodeId>>), Error> {
-        self.client_for(expected, ALPN)
+        self.client_offering(expected, PEER_ALPNS)
     }
 
     /// The same for another `protocol`.
@@ -106,6 +112,15 @@ impl Tls {
         expected: NodeId,
         protocol: &[u8],
     ) -> Result<(QuicClientConfig, Arc<OnceLock<NodeId>>), Error> {
+        self.client_offering(expected, &[protocol])
+    }
+
+    /// The same for several `protocols`, the preferred one first.
+    pub(crate) fn client_offering(
+        &self,
+        expected: NodeId,
+        protocols: &[&[u8]],
+    ) -> Result<(QuicClientConfig, Arc<OnceLock<NodeId>>), Error> {
         let verifier = self.verifier(Some(expected));
         let presented = verifier.presented.clone();
         let mut config = rustls::ClientConfig::builder_with_provider(self.provider.clone())
@@ -113,7 +128,7 @@ impl Tls {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier))
             .with_client_cert_resolver(self.certified.clone());
-        config.alpn_protocols = vec![protocol.to_vec()];
+        config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
         let config = QuicClientConfig::with_initial(config.into(), initial_suite());

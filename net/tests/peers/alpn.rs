@@ -1,8 +1,11 @@
 //! A second application protocol, on the node's socket and on a separate endpoint.
 
 use crate::world::*;
-use weft_core::message::PeerAddress;
-use weft_net::{AlpnConnection, AlpnEndpoint, CloseCode, HandshakeError, NetError};
+use weft_core::{
+    machine::ToNet,
+    message::{Message, PeerAddress},
+};
+use weft_net::{AlpnConnection, AlpnEndpoint, CloseCode, HandshakeError, NetError, tls::ALPN};
 
 const OTHER: &[u8] = b"test-alpn/1";
 
@@ -76,4 +79,40 @@ async fn connections_are_closed_once_the_listener_is_dropped() {
     };
     assert_eq!(CloseCode::of(close.error_code.into_inner()), CloseCode::Full);
     assert!(String::from_utf8_lossy(&close.reason).contains("no service accepts"));
+}
+
+/// Dials `node` and sends Hello. The control stream lives as long as the second value.
+async fn greet(from: &AlpnEndpoint, node: &Node) -> (quinn::Connection, impl Sized + use<>) {
+    let connection = from.dial(node.address()).await.unwrap();
+    let mut control = connection.open_bi().await.unwrap();
+    control.0.write_all(&frame(&Message::Hello(hello()))).await.unwrap();
+    (connection, control)
+}
+
+#[tokio::test]
+async fn programs_of_protocol_1_are_peers_until_epochs_are_required() {
+    let (mut node, current) = pair().await;
+    let _market = node.net.accept_alpn(OTHER).unwrap();
+    let (old, mut old_listener) = endpoint(3, ALPN).await;
+    let (connection, _control) = greet(&old, &node).await;
+    node.until_up(old.id()).await;
+
+    node.net.require_epochs();
+    let reason = HandshakeError::Outdated { node: old.id() }.to_string();
+    let refusal = (u64::from(CloseCode::WrongVersion.number()), reason);
+    assert_eq!(closed(&connection).await, refusal, "an open connection");
+    node.until_down(old.id()).await;
+    let (connection, _control) = greet(&old, &node).await;
+    assert_eq!(closed(&connection).await, refusal, "a new inbound connection");
+
+    node.net.send(ToNet::Dial(PeerAddress { id: old.id(), address: old.local_addr().unwrap() }));
+    let dialled = soon("a connection", old_listener.accept()).await.unwrap();
+    let mut control = soon("a stream", dialled.connection.accept_bi()).await.unwrap();
+    control.0.write_all(&frame(&Message::Hello(hello()))).await.unwrap();
+    assert_eq!(closed(&dialled.connection).await, refusal, "a new outbound connection");
+
+    let joining = Node::open(4).await;
+    joining.dial(&node);
+    node.until_up(joining.id).await;
+    assert!(node.up(current.id).is_some());
 }

@@ -127,6 +127,9 @@ pub(crate) struct Runner {
 impl Runner {
     /// Runs until the queue is closed and empty, then syncs the store. An error is permanent.
     pub(crate) fn run(mut self, queue: &Queue<Input>) -> Result<(), StopCause> {
+        if self.status.borrow().epoch.current.number() > 0 {
+            self.net.require_epochs();
+        }
         let mut out = Outbox::default();
         while self.unsupported.is_none() {
             let now = self.clock.now();
@@ -269,6 +272,7 @@ impl Runner {
         let (epoch, protocol, validators) =
             (config.number, config.protocol, config.committee.len());
         tracing::info!(epoch, protocol, validators, %first_commit, "epoch started");
+        self.net.require_epochs();
         self.feed.epoch_started(epoch);
     }
 }
