@@ -73,7 +73,7 @@ impl Sender {
         let pipeline = Arc::new(self.open().await);
         let mut tasks = JoinSet::new();
         tasks.spawn(pipeline.outcomes().follow(pipeline.node()));
-        tasks.spawn(pipeline.clone().watch_clock());
+        tasks.spawn(pipeline.clone().watch_network());
         if let Err(error) = pipeline.resume(&mut tasks).await {
             tracing::error!(%error, "cannot read the bodies in flight; nothing is sent");
             return std::future::pending().await;

@@ -9,7 +9,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     sync::{
         Arc, MutexGuard,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -67,7 +67,8 @@ pub(super) struct DeliveryPipeline {
     sender: Sender,
     poster: Poster,
     builder: Builder,
-    work_bits: u8,
+    /// Work of a small transaction, for the quotas of devices. A new epoch can change the value.
+    work_bits: AtomicU8,
     next: AtomicU64,
     /// Cleared when the node turns out to be of a version without batch submission.
     has_batch_route: AtomicBool,
@@ -97,7 +98,7 @@ impl DeliveryPipeline {
         Self {
             builder: Builder::new(poster.network(), issuer),
             poster,
-            work_bits,
+            work_bits: AtomicU8::new(work_bits),
             next,
             has_batch_route: AtomicBool::new(true),
             outgoing: Arc::new(Semaphore::new(OUTGOING_MAX)),
@@ -159,11 +160,14 @@ impl DeliveryPipeline {
         posted
     }
 
-    /// Compares the clocks periodically, until the future is dropped.
-    pub(super) async fn watch_clock(self: Arc<Self>) {
+    /// Compares the clocks and reads the required work periodically, until the future is dropped.
+    pub(super) async fn watch_network(self: Arc<Self>) {
         loop {
             sleep(CLOCK_PERIOD).await;
             self.sender.compare_clocks().await;
+            if let Ok(tips) = self.sender.node.tips().await {
+                self.work_bits.store(tips.work_bits, Ordering::Relaxed);
+            }
         }
     }
 

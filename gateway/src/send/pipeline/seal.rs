@@ -107,10 +107,11 @@ impl DeliveryPipeline {
         writes: &mut WriteBatch<'_>,
     ) -> Result<(), StoreError> {
         let day = self.now().as_millis() / DAY_MS;
+        let work_bits = self.work_bits.load(Ordering::Relaxed);
         let tries =
             bodies.iter().map(|InFlightBody { sealed: SealedBody { body, .. }, .. }| {
                 let content = body.payload.content_bytes();
-                let bits = required_bits(self.work_bits, content, body.sequence.registers());
+                let bits = required_bits(work_bits, content, body.sequence.registers());
                 1_u64.checked_shl(bits.into()).unwrap_or(u64::MAX)
             });
         let done = self.sender.store.work(device, day)?;
