@@ -302,8 +302,9 @@ impl Poster {
                     let (id, body, position) = (known.id, known.body, known.position);
                     return Ok(posted(Submitted { id, body, position }, sealed));
                 }
-                // The node pruned or never had the parent, so the body needs another attachment.
-                "unknown_parent" => {
+                // The node lacks the parent, or after a failover the epoch of the anchor. The body
+                // needs another attachment.
+                "unknown_parent" | "anchor" => {
                     attached = None;
                     self.forget_tips();
                 }
