@@ -81,3 +81,15 @@ groups:
         expr: weft_signing{kind=~"observer|alarmed"} == 1
         annotations:
           summary: "validator {{ $labels.instance }} does not sign: its /readyz names the cause"
+
+      - alert: WeftUpgradeNeeded
+        expr: weft_pending_protocol > weft_newest_protocol
+        annotations:
+          summary: "{{ $labels.instance }} stops at the next epoch: install a newer weft"
+
+      - alert: WeftEpochChangeWaits
+        # A protocol upgrade waits up to 7 days on purpose.
+        expr: weft_pending_epoch > 0 unless weft_pending_protocol > (weft_protocol > 1)
+        for: 10m
+        annotations:
+          summary: "an approved config waits at {{ $labels.instance }}: see weft committee"

@@ -89,6 +89,14 @@ tests:
       - {series: 'weft_faults_total{kind="late", instance="a"}', values: "0+5x40"}
       - {series: 'weft_faults_total{kind="refused", instance="a"}', values: "0+5x40"}
       - {series: 'weft_signing{kind="alarmed", instance="a"}', values: "1x40"}
+      - {series: 'weft_pending_epoch{instance="a"}', values: "1x40"}
+      - {series: 'weft_protocol{instance="a"}', values: "1x40"}
+      - {series: 'weft_pending_protocol{instance="a"}', values: "2x40"}
+      - {series: 'weft_newest_protocol{instance="a"}', values: "2x40"}
+      - {series: 'weft_pending_epoch{instance="old"}', values: "4x40"}
+      - {series: 'weft_protocol{instance="old"}', values: "2x40"}
+      - {series: 'weft_pending_protocol{instance="old"}', values: "3x40"}
+      - {series: 'weft_newest_protocol{instance="old"}', values: "2x40"}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -99,3 +107,5 @@ tests:
           - {labels: '{alertname="WeftSlowDisk", instance="a"}', value: 1}
           - {labels: '{alertname="WeftBlamesPeers", instance="a"}', value: 1}
           - {labels: '{alertname="WeftValidatorSilent", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftEpochChangeWaits", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftUpgradeNeeded", instance="old"}', value: 1}
