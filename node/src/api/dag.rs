@@ -93,7 +93,8 @@ struct Vertex {
     /// Address of the issuer.
     issuer: String,
     /// `data`, `transfer`, `key_rotate`, `offer`, `offer_end`, `channel_open`, `channel_top_up`,
-    /// `channel_claim`, `channel_close` or `channel_withdraw`.
+    /// `channel_claim`, `channel_close`, `channel_withdraw`, `governance_proposal` or
+    /// `governance_approval`.
     kind: &'static str,
     /// Stream name, if the transaction is a reading.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -8,6 +8,7 @@
 
 mod access;
 mod cors;
+mod epochs;
 mod events;
 mod explorer;
 mod failover;
@@ -19,6 +20,7 @@ mod market;
 mod peers;
 mod pruned;
 mod reattach;
+mod recovery;
 mod refusals;
 mod state;
 mod submissions;

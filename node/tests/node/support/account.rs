@@ -25,7 +25,10 @@ pub(crate) struct Account {
 
 impl Account {
     pub(crate) fn new(genesis: &Genesis, seed: u8) -> Self {
-        let key = HostKey::from_seed(Scheme::MlDsa44, &[seed; 32]).unwrap();
+        Self::with_key(genesis, HostKey::from_seed(Scheme::MlDsa44, &[seed; 32]).unwrap())
+    }
+
+    pub(crate) fn with_key(genesis: &Genesis, key: HostKey) -> Self {
         let network = genesis.network();
         Self { key, network, genesis: genesis.clone(), next: AtomicU64::new(0) }
     }

@@ -1,6 +1,7 @@
 //! Nodes in this process with a store on disk, and a client for their API.
 
 pub(crate) mod account;
+pub(crate) mod governance;
 pub(crate) mod http;
 pub(crate) mod peer;
 
