@@ -6,9 +6,9 @@ use clap::{Parser, Subcommand};
 
 use crate::{
     commands::{
-        address, balance, bench, completions, config, dev, device, doctor, export, faucet, gateway,
-        get, history, init, key, label, market, node, post, proof, read, rotate, send, status,
-        streams, tail, token, verify,
+        address, balance, bench, committee, completions, config, dev, device, doctor, export,
+        faucet, gateway, get, history, init, key, label, market, network, node, post, proof, read,
+        rotate, send, status, streams, tail, token, verify,
     },
     failure::EXIT_CODES,
 };
@@ -32,6 +32,8 @@ Terms:
   commit       numbered group of transactions that the committee made final together
   final        ordered by the committee; the outcome does not change any more
   genesis      file that defines a network: committee, parameters, first balances
+  epoch        period with one committee and one set of parameters
+  governor     account that approves changes of the network; at first the validators
   account      created with its key; the address of an account never changes
   base unit    smallest amount of the network's own currency; all amounts are base units";
 
@@ -63,6 +65,10 @@ pub(crate) enum Command {
     Node(node::Args),
     /// Check or print the settings of a node
     Config(config::Args),
+    /// Show, change or recover the committee of validators
+    Committee(committee::Args),
+    /// Show or change protocol version, parameters and governors of the network
+    Network(network::Args),
     /// Run a gateway that accepts readings from devices over MQTT, HTTP and CoAP
     Gateway(gateway::Args),
     /// Manage the devices that may send to a gateway

@@ -1,10 +1,15 @@
-//! One-line descriptions of readings and market operations, for people.
+//! One-line descriptions of readings, market operations and proposals, for people.
 
 use weft_client::host::{
-    BodyView, ReadingView,
+    BodyView, NodeClient, ReadingView,
     content::{Decoded, NamedValue},
 };
-use weft_core::tx::ContentType;
+use weft_core::{
+    address::NetworkKind,
+    codec::Decode as _,
+    digest::TxId,
+    tx::{ContentType, Payload, Transaction},
+};
 
 use crate::labels::labelled;
 
@@ -69,6 +74,32 @@ pub(crate) fn market_operation(payload: &BodyView) -> String {
         | BodyView::KeyRotate { .. }
         | BodyView::Other => "something that this version does not know".to_owned(),
     }
+}
+
+/// Describes a proposal or an approval. `None` for other payloads.
+pub(crate) fn governance_operation(payload: &Payload, kind: NetworkKind) -> Option<String> {
+    match payload {
+        Payload::GovernanceProposal(proposal) => {
+            let changes: Vec<_> = proposal.changes.iter().map(|one| one.describe(kind)).collect();
+            Some(format!("a proposal: {}", changes.join("; ")))
+        }
+        Payload::GovernanceApproval(one) => {
+            Some(format!("an approval of proposal {}", one.proposal))
+        }
+        _ => None,
+    }
+}
+
+/// Describes a proposal or an approval from its bytes, because [`BodyView`] has no variants for
+/// these payloads. `None` for other content, and if the node does not supply the transaction.
+pub(crate) async fn fetch_governance_operation(
+    node: &NodeClient,
+    id: TxId,
+    content: &BodyView,
+) -> Option<String> {
+    let BodyView::Other = content else { return None };
+    let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.ok()?).ok()?;
+    governance_operation(&tx.body.payload, node.tips().await.ok()?.kind)
 }
 
 #[cfg(test)]

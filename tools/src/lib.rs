@@ -12,8 +12,10 @@
 pub mod account;
 mod cli;
 mod commands;
+mod committee_file;
 mod describe;
 pub mod failure;
+mod governance;
 mod labels;
 mod logs;
 pub mod network;
@@ -21,10 +23,12 @@ pub mod output;
 pub mod ports;
 mod private_file;
 pub mod program;
+mod public_key_file;
 mod query;
 mod retention;
 pub mod signals;
 pub mod target;
+mod text_file;
 pub mod time;
 mod variables;
 
@@ -32,9 +36,9 @@ use std::process::ExitCode;
 
 use cli::{Cli, Command};
 use commands::{
-    address, balance, bench, completions, config, dev, device, doctor, export, faucet, gateway,
-    get, history, init, key, label, market, node, post, proof, read, rotate, send, status, streams,
-    tail, token, verify,
+    address, balance, bench, committee, completions, config, dev, device, doctor, export, faucet,
+    gateway, get, history, init, key, label, market, node, post, proof, read, rotate, send, status,
+    streams, tail, token, verify,
 };
 use failure::Failure;
 use output::Output;
@@ -55,6 +59,8 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Init(args) => init::run(args, output).await,
         Command::Node(args) => node::run(args, output).await,
         Command::Config(args) => config::run(&args, output),
+        Command::Committee(args) => committee::run(args, output).await,
+        Command::Network(args) => commands::network::run(args, output).await,
         Command::Gateway(args) => gateway::run(args, output).await,
         Command::Device(args) => device::run(args, output).await,
         Command::Token(args) => token::run(&args, output),

@@ -3,7 +3,7 @@
 //! ```text
 //! DIR/genesis.toml                   committee, parameters and initial balances
 //! DIR/node0.toml                     configuration: `weft node --config DIR/node0.toml`
-//! DIR/node0/                         key (node.key) and store of node 0
+//! DIR/node0/                         keys (node.key, node.pub) and store of node 0
 //! DIR/faucet.key, DIR/demo0.key ..   keys of accounts that the genesis funds
 //! ```
 //! The nodes that exist when the genesis is created are its validators.
@@ -33,7 +33,7 @@ use weft_node::{
     key_file::Seed,
 };
 
-use crate::{account::is_taken, failure::Failure, ports::Ports};
+use crate::{account::is_taken, failure::Failure, ports::Ports, public_key_file};
 
 /// A network with its genesis and keys in a folder.
 pub struct Network {
@@ -62,7 +62,12 @@ impl Network {
         let file = dir.join("genesis.toml");
         let mut keys = Vec::new();
         for index in 0..ports.len() {
-            keys.push(open_or_make_key(&key_file(&dir, index))?);
+            let secret = key_file(&dir, index);
+            let (key, public) = (open_or_make_key(&secret)?, secret.with_extension("pub"));
+            if !is_taken(&public) {
+                public_key_file::store(&key, &public)?;
+            }
+            keys.push(key);
         }
         let ids: Vec<NodeId> = keys.iter().map(|key| key.id().into()).collect();
         let genesis = if is_taken(&file) {

@@ -62,6 +62,13 @@ impl Output {
             writeln!(io::stderr(), "{text}")
         };
     }
+
+    /// Asks a question. The end of standard input counts as "no".
+    pub(crate) fn confirm(self, question: &str) -> bool {
+        self.note(&format!("{question} [y/N]"));
+        let answer = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+        matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+    }
 }
 
 /// Splits the content of a reading into the JSON fields `text` (valid UTF-8) and `data`

@@ -1,8 +1,9 @@
 //! Node that a command connects to.
 
-use std::{fmt, path::PathBuf};
+use std::{fmt, net::Ipv4Addr, path::PathBuf};
 
 use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
+use weft_node::Config;
 
 use crate::failure::Failure;
 
@@ -14,12 +15,13 @@ pub(crate) const API_PORT: u16 = 14_265;
 pub struct Target {
     /// API address of the node; several addresses, separated by commas, are tried in order
     #[arg(long, value_name = "URL", env = "WEFT_NODE", default_value = DEFAULT_NODES)]
+    #[arg(global = true)]
     node: String,
     /// PEM file with additional trusted certificate authorities
-    #[arg(long, value_name = "FILE", env = "WEFT_CA_FILE")]
+    #[arg(long, global = true, value_name = "FILE", env = "WEFT_CA_FILE")]
     ca: Option<PathBuf>,
     /// Reader token, if the node requires one; prefer the variable, which other users cannot see
-    #[arg(long, value_name = "TOKEN", env = "WEFT_TOKEN", hide_env_values = true)]
+    #[arg(long, global = true, value_name = "TOKEN", env = "WEFT_TOKEN", hide_env_values = true)]
     token: Option<String>,
 }
 
@@ -49,6 +51,15 @@ impl Target {
     }
 }
 
+/// A client for the node that runs on this machine with `config`.
+pub(crate) fn local_client(config: &Config) -> Result<NodeClient, Failure> {
+    let mut address = config.api.listen;
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    Ok(NodeClient::new(&format!("http://{address}"))?)
+}
+
 /// Omits the token.
 impl fmt::Debug for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -73,7 +84,7 @@ mod tests {
         let target = Command::parse_from(["x", "--node", "http://a:1"]).target;
         assert_eq!(target.client().unwrap().url(), "http://a:1");
         assert!(DEFAULT_NODES.starts_with(&format!("http://127.0.0.1:{API_PORT},")));
-        assert!(DEFAULT_NODES.ends_with(&weft_node::Config::default().api.listen.to_string()));
+        assert!(DEFAULT_NODES.ends_with(&Config::default().api.listen.to_string()));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use weft_core::{
 };
 
 use crate::{
-    describe::{self, market_operation},
+    describe::{self, fetch_governance_operation, market_operation},
     failure::{Exit, Failure},
     labels::labelled,
     output::Output,
@@ -38,6 +38,9 @@ struct DecodedTx<'a> {
     tx: &'a TxDetails,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     decoded: &'a [Decoded],
+    /// Description of a proposal or an approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    governance: Option<String>,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -53,8 +56,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             BodyView::Data(content) => content.decoded(described.time),
             _ => Vec::new(),
         };
-        let shown = DecodedTx { tx: &described, decoded: &decoded };
-        return output.show(&shown, || text(&described, &decoded));
+        let governance = fetch_governance_operation(&node, described.id, &described.content).await;
+        let shown = DecodedTx { tx: &described, decoded: &decoded, governance };
+        return output.show(&shown, || text(&shown));
     };
     let bytes = node.transaction_bytes(described.id).await?;
     if file.as_os_str() == "-" {
@@ -90,13 +94,16 @@ async fn find(node: &NodeClient, id: TxId) -> Result<TxDetails, Failure> {
     }
 }
 
-fn text(tx: &TxDetails, decoded: &[Decoded]) -> String {
+fn text(DecodedTx { tx, decoded, governance }: &DecodedTx<'_>) -> String {
     let TxDetails { id, body, issuer, sequence, scheme, key, anchor, size, position, .. } = tx;
     let list = |ids: &[TxId]| match ids {
         [] => "none".to_owned(),
         ids => ids.iter().map(TxId::to_string).collect::<Vec<_>>().join("\n             "),
     };
-    let (about, text) = describe_payload(&tx.content, decoded);
+    let (about, text) = match governance {
+        Some(operation) => (format!("operation    {operation}\n"), String::new()),
+        None => describe_payload(&tx.content, decoded),
+    };
     let attachments = match tx.attachments.as_slice() {
         [] => String::new(),
         ids => format!("attachments  {}\n", list(ids)),

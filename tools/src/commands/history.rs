@@ -5,11 +5,13 @@
 mod newest;
 
 use serde::Serialize;
-use weft_client::host::{BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, Page};
+use weft_client::host::{
+    BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page,
+};
 
 use crate::{
     account::AccountArgs,
-    describe::{market_operation, summary},
+    describe::{fetch_governance_operation, market_operation, summary},
     failure::Failure,
     labels::labelled,
     output::Output,
@@ -43,9 +45,30 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let fetch = async |after, size| node.received(&address, after, size).await;
         list(&args, fetch, received_line, output).await
     } else {
-        let fetch = async |after, size| node.history(&address, after, size).await;
+        let fetch = async |after, size| {
+            Ok(describe(&node, node.history(&address, after, size).await?).await)
+        };
         list(&args, fetch, line, output).await
     }
+}
+
+/// A transaction of the account, as the command prints it in JSON.
+#[derive(Serialize)]
+struct DescribedEntry {
+    #[serde(flatten)]
+    done: HistoryEntry,
+    /// Description of a proposal or an approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    governance: Option<String>,
+}
+
+async fn describe(node: &NodeClient, page: Page<HistoryEntry>) -> Page<DescribedEntry> {
+    let mut items = Vec::new();
+    for done in page.items {
+        let governance = fetch_governance_operation(node, done.id, &done.content).await;
+        items.push(DescribedEntry { done, governance });
+    }
+    Page { items, next: page.next }
 }
 
 async fn list<T: Serialize>(
@@ -85,7 +108,7 @@ fn when(done: &HistoryEntry) -> String {
     if done.time > 0 { date(done.time) } else { "no time".to_owned() }
 }
 
-fn line(done: &HistoryEntry) -> String {
+fn line(DescribedEntry { done, governance }: &DescribedEntry) -> String {
     let what = match &done.content {
         BodyView::Data(content) => {
             format!("posted to {:?}: {}", content.stream, summary(content, done.time))
@@ -99,7 +122,7 @@ fn line(done: &HistoryEntry) -> String {
             reference.map_or(paid.clone(), |text| format!("{paid} ({text:?})"))
         }
         BodyView::KeyRotate { key, .. } => format!("changed to key {key}"),
-        market => market_operation(market),
+        other => governance.clone().unwrap_or_else(|| market_operation(other)),
     };
     let when = when(done);
     let outcome = done.fate.outcome.as_ref().map_or("", |outcome| outcome.code.as_str());

@@ -71,6 +71,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 "config": network.config_file(index), "id": member.id.to_string(),
                 "api": format!("http://{}", member.ports.api_address()),
                 "p2p": member.ports.p2p_address().to_string(),
+                "public_key_file": network.key_file(index).with_extension("pub"),
             })
         })
         .collect();

@@ -15,6 +15,7 @@ use crate::{
     account::{address_of, default_key_file},
     failure::Failure,
     output::Output,
+    public_key_file,
 };
 
 #[derive(Debug, clap::Args)]
@@ -43,6 +44,14 @@ enum Action {
         #[arg(env = "WEFT_KEY")]
         file: Option<PathBuf>,
     },
+    /// Write the public key of a node to a file, for `weft committee add`
+    Public {
+        /// Key file of the node
+        file: PathBuf,
+        /// New file for the public key [default: the key file with the extension .pub]
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+    },
 }
 
 pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -58,6 +67,14 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Show { secret, file } => {
             let file = file.map_or_else(default_key_file, Ok)?;
             show(&Seed::load(&file)?, &file, secret, output)
+        }
+        Action::Public { file, out } => {
+            let key = Seed::load(&file)?.key()?;
+            let out = out.unwrap_or_else(|| file.with_extension("pub"));
+            public_key_file::store(key.public_key(), &out)?;
+            let (out, node) = (out.display().to_string(), key.public_key().id().to_string());
+            let value = json!({ "file": out, "node": node });
+            output.show(&value, || format!("file      {out}\nnode      {node}"))
         }
     }
 }

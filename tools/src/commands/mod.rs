@@ -3,6 +3,7 @@
 pub(crate) mod address;
 pub(crate) mod balance;
 pub(crate) mod bench;
+pub(crate) mod committee;
 pub(crate) mod completions;
 pub(crate) mod config;
 pub(crate) mod dev;
@@ -17,6 +18,7 @@ pub(crate) mod init;
 pub(crate) mod key;
 pub(crate) mod label;
 pub(crate) mod market;
+pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod post;
 pub(crate) mod proof;

@@ -6,6 +6,7 @@
 use std::{env, path::PathBuf, pin::pin};
 
 use serde_json::json;
+use weft_core::epoch::PROTOCOL_NEWEST;
 use weft_node::{Config, Node, Setting, StartError, StopCause};
 
 use crate::{failure::Failure, logs, output::Output, signals::shutdown_signal};
@@ -144,6 +145,14 @@ pub(crate) fn not_started(error: &StartError) -> Failure {
     }
 }
 
+/// Maps the end of a node to an exit code. A restart does not help a node that is too old.
 fn gone(cause: &StopCause) -> Failure {
+    if let StopCause::Unsupported { protocol, .. } = cause {
+        return Failure::usage(cause).next(if *protocol > PROTOCOL_NEWEST {
+            "install a newer weft and start the node again".to_owned()
+        } else {
+            format!("set machine.protocol_max to {protocol} and start the node again")
+        });
+    }
     Failure::failed(format!("the node stopped: {cause}"))
 }

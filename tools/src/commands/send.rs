@@ -135,7 +135,7 @@ impl Payment<'_> {
 
 /// Waits until a posted transaction took effect and adds its outcome to `value`. Returns the index
 /// of the commit.
-pub(super) async fn settle(
+pub(crate) async fn settle(
     poster: &Poster,
     posted: &Posted,
     value: &mut Value,

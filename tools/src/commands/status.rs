@@ -7,6 +7,11 @@ use crate::{
     failure::Failure, output::Output, retention::RetentionStatus, target::Target, time::now_ms,
 };
 
+/// Age of the last commit from which finality counts as stopped, in seconds.
+const STOPPED_AFTER_S: u64 = 60;
+const STOPPED: &str =
+    "stopped    start the missing validators, or else run `weft committee recover` on the others\n";
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -60,13 +65,16 @@ fn finality(status: &Status) -> String {
     let finality = &status.finality;
     let ago = now_ms().saturating_sub(finality.made_at) / 1_000;
     let when = if finality.committed == 0 { "none yet".to_owned() } else { format!("{ago} s ago") };
+    let is_stopped = finality.committed > 0 && ago >= STOPPED_AFTER_S && !status.syncing;
+    let stopped = if is_stopped { STOPPED } else { "" };
     format!(
         "finality   commit {} ({when}), certified {}, round {}, {} transactions not final\n\
-         validator  {}\n",
+         {stopped}epoch      {}\nvalidator  {}\n",
         finality.committed,
         finality.certified,
         finality.round,
         finality.unordered,
+        finality.epoch,
         finality.signing,
     )
 }

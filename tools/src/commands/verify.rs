@@ -14,27 +14,29 @@ use serde_json::json;
 use weft_core::{
     address::NetworkKind,
     codec::{Decode as _, Encode as _},
+    epoch::{EpochProof, NetworkConfig, Trust},
     keys::HostVerifier,
     proof::{Proof, Proven},
     time::Time,
     tx::{Data, Payload},
 };
-use weft_node::genesis_file;
 
 use self::batch_reading::BatchReading;
 use crate::{
+    committee_file,
+    describe::governance_operation,
     failure::{Exit, Failure},
     labels::labelled,
     output::{Output, hex, text_or_hex},
-    time::date,
+    time::{date, now_ms, span},
 };
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Proof file, created by `weft proof`
     file: PathBuf,
-    /// Genesis file of the network; it contains the keys of the trusted committee
-    #[arg(long, value_name = "GENESIS_FILE")]
+    /// Trusted committee: the genesis file of the network, or a file of `weft committee save`
+    #[arg(long, value_name = "FILE")]
     committee: PathBuf,
     /// Show one reading of a batch, by its index from 0
     #[arg(long, value_name = "INDEX")]
@@ -43,25 +45,26 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let name = args.file.display();
-    let genesis = genesis_file::load(&args.committee)?;
+    let trust = committee_file::load(&args.committee)?;
     let bytes = fs::read(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-    let proof = Proof::from_bytes(&bytes)
+    let linked = EpochProof::from_bytes(&bytes)
         .map_err(|error| Failure::usage(format!("{name} is not a proof: {error}")))?;
-    let proven = proof.verify(&genesis.committee, genesis.network(), &HostVerifier, None);
-    let proven = proven.map_err(|error| {
+    let verdict = linked.verify(&trust.config, trust.network(), &HostVerifier, None);
+    let (proven, signers) = verdict.map_err(|error| {
         Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(
-            "download the proof again from a node of this network; the file was changed, or \
-             belongs to another network",
+            "download the proof again from a node of this network, with the same --committee; the \
+             file was changed, or belongs to another network or committee",
         )
     })?;
-    let sizes = Sizes::of(&proof, bytes.len());
+    let (proof, proven, trust) = (&linked.proof, &proven, &trust);
+    let sizes = &Sizes::of(proof, bytes.len());
     let reading =
         args.reading.map(|place| BatchReading::of(&proof.body.payload, place)).transpose()?;
-    let (proof, proven, sizes) = (&proof, &proven, &sizes);
-    let shown =
-        VerifiedProof { proof, proven, sizes, kind: genesis.kind, reading: reading.as_ref() };
-    output.show(&shown.value(), || shown.text(genesis.committee.quorum()))
+    let later = linked.handovers.iter().filter(|one| one.config.number > trust.config.number);
+    let (handovers, reading) = (later.count(), reading.as_ref());
+    let shown = VerifiedProof { proof, proven, sizes, trust, handovers, reading };
+    output.show(&shown.value(), || shown.text(signers.committee.quorum()) + &shown.trusted(signers))
 }
 
 /// Sizes of the parts of a proof, in bytes.
@@ -87,14 +90,17 @@ struct VerifiedProof<'a> {
     proof: &'a Proof,
     proven: &'a Proven,
     sizes: &'a Sizes,
-    kind: NetworkKind,
+    trust: &'a Trust,
+    /// Number of verified handovers.
+    handovers: usize,
     /// The reading that `--reading` selects.
     reading: Option<&'a BatchReading>,
 }
 
 impl VerifiedProof<'_> {
     fn value(&self) -> serde_json::Value {
-        let Self { proof, proven, sizes, kind, reading } = self;
+        let Self { proof, proven, sizes, trust, handovers, reading } = self;
+        let kind = &trust.kind;
         let not_before = proven.not_before;
         json!({
             "ok": true, "id": proven.tx.to_string(), "body": proven.body.to_string(),
@@ -109,12 +115,27 @@ impl VerifiedProof<'_> {
             "certified": proven.certified.index.0, "weight": proven.weight,
             "bytes": { "all": sizes.whole, "certificate": sizes.certificate, "body": sizes.body,
                 "seal": sizes.seal },
-            "reading": reading,
+            "reading": reading, "handovers": handovers,
+            "trusted": { "epoch": trust.config.number, "since": trust.since.as_millis() },
         })
     }
 
+    /// Age of the trusted committee, and the handovers from there to the config of the `signers`.
+    fn trusted(&self, signers: &NetworkConfig) -> String {
+        let Trust { config, since, .. } = self.trust;
+        let age = span(now_ms().saturating_sub(since.as_millis()));
+        let mut text = format!("trusted      committee of epoch {}, {age} old\n", config.number);
+        if self.handovers > 0 {
+            text += &format!(
+                "handovers    {} to epoch {}; `weft committee save` stores a newer committee\n",
+                self.handovers, signers.number
+            );
+        }
+        text
+    }
+
     fn text(&self, quorum: u64) -> String {
-        let Self { proof, proven, sizes, kind, reading } = self;
+        let Self { proof, proven, sizes, trust: Trust { kind, .. }, reading, .. } = self;
         let one = reading.map(BatchReading::line).unwrap_or_default();
         let content = describe_payload(&proof.body.payload, *kind);
         let not_before = match proven.not_before {
@@ -188,7 +209,7 @@ fn describe_payload(payload: &Payload, kind: NetworkKind) -> String {
         }
         Payload::ChannelClose(close) => format!("the end of channel {}", close.channel),
         Payload::ChannelWithdraw(wish) => format!("a wish to end channel {}", wish.channel),
-        _ => "unknown".to_owned(),
+        other => governance_operation(other, kind).unwrap_or_else(|| "unknown".to_owned()),
     }
 }
 

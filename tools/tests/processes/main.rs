@@ -6,6 +6,7 @@
 //! conflicts  double spends, sent to two nodes at once
 //! delivery   an MQTT client whose gateway is killed
 //! dev        `weft dev` from its banner to its summary
+//! epochs     changes of committee, parameters and protocol; recovery
 //! examples   the examples of `weft-client`
 //! folders    the folder of `weft init`: validated and moved
 //! join       a further node of a running network
@@ -31,6 +32,7 @@ mod clock;
 mod conflicts;
 mod delivery;
 mod dev;
+mod epochs;
 mod examples;
 mod folders;
 mod gateway;

@@ -12,6 +12,7 @@ mod gateway;
 mod seller;
 pub(in crate::commands) mod sensor;
 mod show;
+mod upgrade;
 
 use std::{path::PathBuf, pin::pin, time::Duration};
 
@@ -25,6 +26,7 @@ use tokio::{
     time::{Instant, interval, sleep, sleep_until, timeout},
 };
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
+use weft_core::epoch::PROTOCOL_NEWEST;
 use weft_node::{Config, Node, Setting, StopCause, config::LogConfig};
 
 use crate::{
@@ -96,6 +98,14 @@ pub(crate) struct Args {
     /// Print no line per reading, so that addresses and example commands stay visible
     #[arg(long)]
     quiet: bool,
+    /// Run this protocol version: the nodes support no newer one, and upgrade the network at the
+    /// start [default: no upgrade; a new network has version 1]
+    #[arg(
+        long,
+        value_name = "VERSION",
+        value_parser = value_parser!(u16).range(1..=i64::from(PROTOCOL_NEWEST)),
+    )]
+    protocol: Option<u16>,
     /// Setting of all nodes for this run, such as api.readers=tokens
     #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = parse_setting)]
     set: Vec<Setting>,
@@ -109,7 +119,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     check_settings(&args)?;
     let _folder = Folder::open(&args.dir, args.nodes, args.reset)?;
     let network = open_network(&args, output)?;
-    let configs = configure(&network, &args.set)?;
+    let configs = configure(&network, &args)?;
     let nodes = tokio::select! {
         asked = &mut asked => return asked,
         nodes = start(configs) => nodes?,
@@ -144,9 +154,10 @@ fn check_settings(args: &Args) -> Result<(), Failure> {
 }
 
 /// Writes the configurations, for commands that take `--config`, and returns them.
-fn configure(network: &Network, set: &[Setting]) -> Result<Vec<Config>, Failure> {
+fn configure(network: &Network, args: &Args) -> Result<Vec<Config>, Failure> {
     let shared = SHARED_MEMORY.map(|(key, bytes)| Setting::new(key, bytes.to_string()));
-    let set = [&shared, set].concat();
+    let protocol = args.protocol.map(|max| Setting::new("machine.protocol_max", max.to_string()));
+    let set = [&shared, protocol.as_slice(), &args.set].concat();
     (0..network.members.len()).map(|index| network.write_config_with(index, &set)).collect()
 }
 
@@ -186,6 +197,7 @@ async fn run_sensor(
         Ok::<_, Failure>(client.with_token(node.reader_token()))
     };
     let (first, last) = (client(nodes.first())?, client(nodes.last())?);
+    upgrade::run(args.protocol, network, &first, output).await?;
     // Subscribes before the sensor starts, so no reading is missed.
     let kinds = EventKinds { certified: false, ..EventKinds::ALL };
     let after = Some(last.status().await?.position);

@@ -14,7 +14,9 @@ use weft_core::genesis::Genesis;
 use weft_node::{Config, Seed, genesis_file};
 
 use super::{Finding, peers, ports, running};
-use crate::{commands::node::environment, failure::Failure};
+use crate::{
+    commands::node::environment, failure::Failure, governance::prefix::short, target::local_client,
+};
 
 /// Minimum free disk space for a node, in bytes.
 const DISK_BYTES_MIN: u64 = 1 << 30;
@@ -55,7 +57,7 @@ fn key(file: &Path, findings: &mut Vec<Finding>) -> Option<String> {
     match Seed::load(file).and_then(|seed| seed.node_id()) {
         Ok(id) => {
             let id = id.to_string();
-            let detail = format!("{name}, node {}", running::short(&id));
+            let detail = format!("{name}, node {}", short(&id));
             findings.push(Finding::fine("key", detail));
             Some(id)
         }
@@ -153,11 +155,7 @@ fn space(dir: &Path) -> Finding {
 
 /// The running node with this configuration, if there is one.
 async fn running_node(config: &Config, own: Option<&str>) -> Option<NodeClient> {
-    let mut address = config.api.listen;
-    if address.ip().is_unspecified() {
-        address.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
-    }
-    let node = NodeClient::new(&format!("http://{address}")).ok()?;
+    let node = local_client(config).ok()?;
     // Another program at this address may accept the connection and never answer.
     let status = timeout(ANSWER_TIME, node.status()).await.ok()?.ok()?;
     (Some(status.node.as_str()) == own).then_some(node)

@@ -6,8 +6,8 @@ use tokio::task::spawn_blocking;
 use weft_client::host::NodeClient;
 use weft_node::config::FixedPeer;
 
-use super::{Finding, running::short};
-use crate::failure::Failure;
+use super::Finding;
+use crate::{failure::Failure, governance::prefix::short};
 
 /// Checks the configured peers of a stopped node.
 pub(super) async fn named(peers: &[FixedPeer], own: Option<&str>) -> Vec<Finding> {

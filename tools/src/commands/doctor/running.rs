@@ -5,7 +5,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use weft_client::host::{Finality, NodeClient};
 
 use super::Finding;
-use crate::{failure::Failure, retention::RetentionStatus};
+use crate::{
+    failure::Failure,
+    governance::{effect::tolerance, obstacles, prefix::short},
+    retention::RetentionStatus,
+    time::span,
+};
 
 /// Tolerated difference between two clocks, in ms.
 const CLOCK_APART_MS: u64 = 2_000;
@@ -20,6 +25,7 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let detail = format!("{id} at {}, version {version}, {label:?}, up {seconds} s", node.url());
     let mut findings = vec![Finding::fine("node", detail), version_of(version)];
     findings.extend(readiness(node).await);
+    findings.extend(epoch(node).await);
     let (lost, damage) = (lost(&status.more), damage(&status.more));
     findings.extend(Some(lost).filter(|lost| !lost.ok || damage.is_empty()));
     findings.extend(damage);
@@ -27,11 +33,6 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     findings.push(clock(node).await);
     findings.extend(committee_clock(&status.finality));
     findings
-}
-
-/// The first digits of an id, enough to tell nodes apart.
-pub(super) fn short(id: &str) -> &str {
-    id.get(..8).unwrap_or(id)
 }
 
 fn version_of(theirs: &str) -> Finding {
@@ -72,6 +73,22 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
         }
     });
     findings.collect()
+}
+
+/// Reports the epoch and a change in progress. `None` for a node of protocol 1.
+async fn epoch(node: &NodeClient) -> Option<Finding> {
+    let info = node.network().await.ok()?;
+    let (config, supported) = (info.config.decoded(), info.newest_protocol);
+    if let Some(pending) = info.pending.as_ref().filter(|one| one.config.protocol > supported) {
+        let needed = pending.config.protocol;
+        let detail = format!("protocol {needed} is approved, and the node has {supported} at most");
+        let next = "install a newer weft or raise machine.protocol_max, and restart the node";
+        return Some(Finding::wrong("epoch", detail, next));
+    }
+    let change = obstacles::phase(&info).map(|phase| format!("; change in progress: {phase}"));
+    let (committee, change) = (tolerance(&config.committee), change.unwrap_or_default());
+    let detail = format!("{}, protocol {}, {committee}{change}", info.epoch, config.protocol);
+    Some(Finding::fine("epoch", detail))
 }
 
 /// A failed check as the node describes it: cause, semicolon, next step.
@@ -151,18 +168,6 @@ fn committee_clock(Finality { committed, time, made_at, .. }: &Finality) -> Opti
         return Some(Finding::wrong("committee", detail, next));
     }
     Some(Finding::fine("committee", "the ledger's time is not ahead of the node's clock"))
-}
-
-/// A duration in the largest unit that gives at least 2.
-fn span(ms: u64) -> String {
-    let seconds = ms / 1_000;
-    let (unit, name) = match seconds {
-        0..120 => (1, "s"),
-        120..7_200 => (60, "minutes"),
-        7_200..172_800 => (3_600, "hours"),
-        _ => (86_400, "days"),
-    };
-    format!("{} {name}", (seconds + unit / 2) / unit)
 }
 
 #[cfg(test)]

@@ -1,13 +1,10 @@
 //! `weft init --join`: creates key and configuration of a further node of an existing network.
 //!
-//! The node follows the ledger and serves clients. The committee does not change.
+//! The node follows the ledger and serves clients. `weft committee add` gives the node a vote.
 //!
 //! Invariant: no file is created before all input is validated and the genesis is confirmed.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use weft_client::host::{Authorities, NodeClient};
@@ -23,6 +20,7 @@ use crate::{
     failure::Failure,
     network::{make_folder, store_config},
     output::Output,
+    public_key_file,
 };
 
 #[derive(Debug, clap::Args)]
@@ -64,7 +62,8 @@ pub(super) async fn run(
     let mut config = Config::load(None, [], &args.set)?;
     let genesis = load_genesis(args, source, output).await?;
     let seed = Seed::generate(genesis.params.schemes.first().copied().unwrap_or(Scheme::MlDsa44))?;
-    let id = NodeId::from(seed.key()?.public_key().id());
+    let key = seed.key()?.public_key().clone();
+    let id = NodeId::from(key.id());
 
     let dir = make_folder(out)?;
     if !is_set("node.data_dir") {
@@ -74,21 +73,27 @@ pub(super) async fn run(
     config.node.genesis_file = dir.join("genesis.toml");
     config.p2p.peers.extend(args.peer.iter().cloned());
     seed.store(&config.node.key_file)?;
+    let public = dir.join("node.pub");
+    public_key_file::store(&key, &public)?;
     genesis_file::store(&genesis, &config.node.genesis_file)?;
     let file = dir.join("node.toml");
     store_config(&file, &format!("Node of network {:?}", genesis.label), &config)?;
 
     let (api, p2p) = (format!("http://{}", config.api.listen), config.p2p.listen);
-    let node = json!({ "config": file, "id": id.to_string(), "api": api, "p2p": p2p });
+    let node = json!({
+        "config": file, "id": id.to_string(), "api": api, "p2p": p2p, "public_key_file": public,
+    });
     let value = json!({ "dir": dir, "genesis": genesis.id().to_string(), "nodes": [node] });
     output.show(&value, || {
         format!(
-            "{}\ncreated    node.key, node.toml and genesis.toml in {}\nnode       {id}\n\
+            "{}\ncreated    node.key, node.pub, node.toml and genesis.toml in {}\nnode       {id}\n\
              role       follows the network and serves clients at {api}; has no vote\n\
-             next:      weft node --config {}",
+             next:      weft node --config {}\n\
+             to vote:   weft committee add {} --key GOVERNOR_KEY",
             describe(&genesis),
             out.display(),
             out.join("node.toml").display(),
+            out.join("node.pub").display(),
         )
     })
 }
@@ -115,13 +120,12 @@ async fn load_genesis(args: &JoinArgs, source: &str, output: Output) -> Result<G
 
 /// Asks the user, because the node at the URL could name another network.
 fn confirm(genesis: &Genesis, output: Output) -> Result<(), Failure> {
-    output.note(&format!(
+    let question = format!(
         "{}\nCompare the genesis with `weft status --json` on a node that you trust.\n\
-         Join this network? [y/N]",
+         Join this network?",
         describe(genesis)
-    ));
-    let answer = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-    if matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
+    );
+    if output.confirm(&question) {
         return Ok(());
     }
     Err(Failure::usage("the genesis was not confirmed; nothing was created")

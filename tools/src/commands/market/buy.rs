@@ -29,7 +29,10 @@ use super::{
     errors::from_end,
     trust::TrustArgs,
 };
-use crate::{failure::Failure, output::Output, signals::shutdown_signal};
+use crate::{
+    failure::Failure, governance::progress::params_in_force, output::Output,
+    signals::shutdown_signal,
+};
 
 /// Timeout for the keys of paid chunks after an interrupt.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -86,9 +89,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut context = args.context.open(output).await?;
     let (key, dir) = (context.key(), args.context.buyer_dir(args.offer));
     let genesis_file = args.context.genesis_file(args.offer);
-    let genesis = args.trust.genesis(&context.node, &genesis_file).await?;
-    let ledger = match genesis {
-        Some(genesis) => Arc::new(HttpLedger::clone(&context.ledger).proving(genesis)),
+    let trust = args.trust.load(&context.node, &genesis_file).await?;
+    let ledger = match trust {
+        Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
         None => context.ledger.clone(),
     };
     let purchase = StreamPurchase::open(args.offer, budget, &dir, key, ledger).await;
@@ -160,11 +163,11 @@ async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Failur
             if code == "small_deposit"
     );
     let failure = Failure::from(error);
-    match node.genesis().await {
-        Ok(genesis) if is_small => failure.next(format!(
+    match params_in_force(node).await {
+        Ok(params) if is_small => failure.next(format!(
             "raise --max to at least {}, the minimum deposit of a channel, plus the amount already \
              spent on this offer",
-            genesis.params.dust
+            params.dust
         )),
         _ => failure,
     }

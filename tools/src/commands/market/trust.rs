@@ -1,22 +1,22 @@
-//! Trust in batches: selects the genesis whose committee must certify each batch of a purchase.
+//! Trust in batches: selects the committee that must certify each batch of a purchase.
 //!
-//! Invariant: a purchase keeps its first committee. Without `--committee`, the command stores the
-//! genesis that the node reports at the first run. Another node cannot replace it later.
+//! Invariant: a purchase trusts only its first committee and verified successors. Without
+//! `--committee`, the command stores the genesis that the node reports at the first run.
 
 use std::path::{Path, PathBuf};
 
 use weft_client::host::NodeClient;
-use weft_core::genesis::Genesis;
+use weft_core::epoch::Trust;
 use weft_node::genesis_file;
 
-use crate::failure::Failure;
+use crate::{committee_file, failure::Failure};
 
 /// Arguments for the trusted committee.
 #[derive(Debug, clap::Args)]
 pub(super) struct TrustArgs {
-    /// Genesis file whose committee must certify each batch before its payment [default: the
-    /// genesis that the node reported at the first run]
-    #[arg(long, value_name = "GENESIS_FILE", conflicts_with = "trust_node")]
+    /// Genesis or committee file; that committee or a successor must certify each batch before its
+    /// payment [default: the genesis that the node reported at the first run]
+    #[arg(long, value_name = "FILE", conflicts_with = "trust_node")]
     committee: Option<PathBuf>,
     /// Trust the node: do not verify the proofs of batches
     #[arg(long)]
@@ -24,22 +24,22 @@ pub(super) struct TrustArgs {
 }
 
 impl TrustArgs {
-    /// Loads the genesis of the trusted committee. `None` with `--trust-node`. The file `stored`
+    /// Loads the trusted committee. `None` with `--trust-node`. The file `stored`
     /// contains the genesis of the first run.
-    pub(super) async fn genesis(
+    pub(super) async fn load(
         &self,
         node: &NodeClient,
         stored: &Path,
-    ) -> Result<Option<Genesis>, Failure> {
+    ) -> Result<Option<Trust>, Failure> {
         if self.trust_node {
             return Ok(None);
         }
         if let Some(file) = &self.committee {
-            return Ok(Some(genesis_file::load(file)?));
+            return Ok(Some(committee_file::load(file)?));
         }
         if !stored.exists() {
             genesis_file::store(&node.genesis().await?, stored)?;
         }
-        Ok(Some(genesis_file::load(stored)?))
+        Ok(Some(committee_file::load(stored)?))
     }
 }

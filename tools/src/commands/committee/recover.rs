@@ -1,0 +1,236 @@
+//! `weft committee recover`: signs a recovery, or creates or applies a recovery file.
+//!
+//! Invariant: a node receives exactly the commit or the file whose id the operator confirmed.
+
+use std::path::{Path, PathBuf};
+
+use clap::ArgGroup;
+use serde_json::json;
+use weft_client::host::{
+    NodeClient,
+    network::{NetworkInfo, RecoveryCommand},
+};
+use weft_core::{
+    address::NetworkKind,
+    checkpoint::Vote,
+    committee::Validator,
+    digest::NodeId,
+    epoch::{Handover, NetworkConfig},
+    keys::{HostKey, PublicKey, Sign as _},
+    units::CommitIndex,
+};
+use weft_node::{Config, Seed};
+
+use super::{recovery_file, standstill};
+use crate::{
+    commands::node::environment,
+    failure::{Exit, Failure},
+    governance::{
+        DialogArgs,
+        effect::{differences, rows},
+        obstacles,
+        prefix::{find_validator, parse_prefix, short},
+        progress::{describe_epoch, fetch, wait_for_epoch, watch},
+    },
+    output::Output,
+    public_key_file,
+    target::local_client,
+};
+
+const AFTER_HELP: &str = "\
+After the loss of disks, on every running validator:
+  weft committee recover --config node.toml [--without NODE]
+After the loss of so many keys that no quorum remains, once and then on every node:
+  weft committee recover --committee A.pub B.pub C.pub D.pub --out FILE
+  weft committee recover FILE --config node.toml";
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = AFTER_HELP, group = ArgGroup::new("mode"))]
+pub(super) struct Args {
+    /// Recovery file to apply
+    #[arg(group = "mode")]
+    file: Option<PathBuf>,
+    /// Configuration of the node on this machine; selects its key, and its API instead of --node
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Key file of the node [default: from the configuration]
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// Ignore a validator that cannot start; commits that only this validator has are lost
+    #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = parse_prefix)]
+    #[arg(group = "mode")]
+    without: Vec<String>,
+    /// Create a recovery file for the validators with these public keys
+    #[arg(long, value_name = "FILE", num_args = 1.., requires = "out", group = "mode")]
+    committee: Vec<PathBuf>,
+    /// New recovery file
+    #[arg(long, value_name = "FILE", requires = "committee")]
+    #[arg(conflicts_with_all = ["file", "without"])]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    dialog: DialogArgs,
+}
+
+pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result<(), Failure> {
+    let config = args.config.as_deref().map(|file| Config::load(Some(file), environment(), &[]));
+    let config = config.transpose()?;
+    let node = config.as_ref().map_or(Ok(node), local_client)?;
+    if let Some(out) = &args.out {
+        return create_file(args, out, &node, output).await;
+    }
+    let key = node_key(args.key.clone().or(config.map(|one| one.node.key_file)), &node).await?;
+    let (command, number) = match &args.file {
+        Some(file) => confirm_file(args, file, &node, output).await?,
+        None => confirm_commit(args, &node, output).await?,
+    };
+    node.recover(&key, &command).await?;
+    let info = if args.dialog.no_wait {
+        fetch(&node).await?
+    } else {
+        output.note("waiting    for the other validators; an interruption undoes nothing");
+        wait_for_epoch(&node, number, args.dialog.patience()).await?.0
+    };
+    if info.epoch < number {
+        let value = json!({ "state": "pending", "epoch": null, "signed": info.recovery_weight });
+        let waiting = rows("waiting", obstacles::phase(&info));
+        return output.show(&value, || format!("accepted   by {}\n{waiting}", short(info.node)));
+    }
+    let value =
+        json!({ "state": "in_force", "epoch": info.epoch, "first_commit": info.first_commit });
+    output.show(&value, || describe_epoch(&info))
+}
+
+/// Loads the key, which must be that of `node`.
+async fn node_key(file: Option<PathBuf>, node: &NodeClient) -> Result<HostKey, Failure> {
+    let next = "select the node with --config FILE or --node URL, and its node.key with --key FILE";
+    let file =
+        file.ok_or_else(|| Failure::usage("recovery needs the key of the node").next(next))?;
+    let key = Seed::load(&file).map_err(|error| Failure::from(error).next(next))?.key()?;
+    let info = fetch(node).await.map_err(|failure| match failure.exit() {
+        Exit::Unreachable => failure.next("start the node; a recovery needs running nodes"),
+        _ => failure,
+    })?;
+    if info.node != key.public_key().id().into() {
+        let (file, id, url) = (file.display(), short(info.node), node.url());
+        return Err(
+            Failure::usage(format!("{file} is not the key of node {id} at {url}")).next(next)
+        );
+    }
+    Ok(key)
+}
+
+/// Returns the command to sign for the newest commit, and the lowest number of the next epoch.
+async fn confirm_commit(
+    args: &Args,
+    node: &NodeClient,
+    output: Output,
+) -> Result<(RecoveryCommand, u32), Failure> {
+    // A node with an empty disk learns the committee only during the wait.
+    let is_excluded = |id: &NodeId| args.without.iter().any(|one| id.to_string().starts_with(one));
+    let info = standstill::wait(node, is_excluded, args.dialog.patience(), output).await?;
+    let committee = &info.config.decoded().committee;
+    let without = args.without.iter().map(|prefix| find_validator(prefix, committee));
+    let without = without.collect::<Result<Vec<_>, _>>()?;
+    let preview = standstill::describe(&info) + &describe_signing(&info, &without);
+    args.dialog.confirm(&preview, "Compare the id with the other operators. Sign?", output)?;
+    let commit = Vote { index: CommitIndex(info.last_commit.index), id: info.last_commit.id };
+    Ok((RecoveryCommand::Sign { commit, without }, info.epoch.saturating_add(1)))
+}
+
+fn describe_signing(info: &NetworkInfo, without: &[NodeId]) -> String {
+    let same =
+        format!("epoch {} starts after this commit with the same committee", info.next_number);
+    let effects = match info.pending.as_ref().map(|pending| pending.config.epoch) {
+        Some(number) if info.phase == "closing" => {
+            vec![format!("epoch {number} starts after this commit with the pending config")]
+        }
+        Some(number) => vec![same, format!("the pending config {number} needs a new proposal")],
+        None => vec![same],
+    };
+    let all = info.validators.iter();
+    let lost = all.filter(|one| one.state == "no_signing_memory" || without.contains(&one.node));
+    let data = if lost.map(|one| one.weight).sum::<u64>() < info.config.quorum {
+        "effect     every certified transaction is kept"
+    } else {
+        "risk       lost and excluded disks weigh a quorum; a commit that only they had is lost"
+    };
+    rows("effect", effects) + data
+}
+
+/// Returns the command to trust a recovery file, and the number of its epoch.
+async fn confirm_file(
+    args: &Args,
+    file: &Path,
+    node: &NodeClient,
+    output: Output,
+) -> Result<(RecoveryCommand, u32), Failure> {
+    let genesis = node.genesis().await?;
+    let handover = recovery_file::load(file, genesis.network())?;
+    // A new node must first learn the handovers before that of the file.
+    let (before, number) = (handover.last.leader.round.epoch(), handover.config.number);
+    let knows = |info: &NetworkInfo| info.epoch >= before || info.needs_recovery_file.is_some();
+    let info = watch(node, args.dialog.patience(), knows).await?;
+    let preview = describe_file(file, &handover, &info, genesis.kind);
+    let question = "No validator signed this file. Compare its id with the other operators. Apply?";
+    args.dialog.confirm(&preview, question, output)?;
+    Ok((RecoveryCommand::Trust { handover: Box::new(handover) }, number))
+}
+
+async fn create_file(
+    args: &Args,
+    out: &Path,
+    node: &NodeClient,
+    output: Output,
+) -> Result<(), Failure> {
+    let keys = args.committee.iter().map(|file| public_key_file::load(file));
+    let keys = keys.collect::<Result<Vec<_>, _>>()?;
+    let is_excluded = |id: &NodeId| keys.iter().all(|key| *id != key.id().into());
+    let info = standstill::wait(node, is_excluded, args.dialog.patience(), output).await?;
+    let last = info.last_commit.record().cloned().ok_or_else(|| {
+        Failure::new(Exit::Refused, format!("the node at {} has no commit", node.url()))
+            .next("select a node with data, or restore a backup")
+    })?;
+    let handover = Handover { config: next_config(&info, keys)?, last, signers: Vec::new() };
+    let described = describe_file(out, &handover, &info, node.genesis().await?.kind);
+    recovery_file::store(&handover, out)?;
+    let file = out.display().to_string();
+    let value = json!({
+        "file": file, "id": recovery_file::id(&handover), "epoch": handover.config.number,
+        "commit": handover.last.index.0,
+    });
+    let next = format!("next:      weft committee recover {file} --config FILE, on every node");
+    output.show(&value, || standstill::describe(&info) + &described + &next)
+}
+
+/// The config in force with the committee of `keys`. Validators that stay keep their weights.
+fn next_config(info: &NetworkInfo, keys: Vec<PublicKey>) -> Result<NetworkConfig, Failure> {
+    let mut config = info.config.decoded().successor(info.next_number);
+    let validator = |key| {
+        let known = config.committee.validators().iter().find(|one| one.key == key);
+        known.cloned().unwrap_or(Validator { key, weight: 1 })
+    };
+    let invalid = |cause: String| {
+        Failure::usage(format!("config {} would be invalid: {cause}", info.next_number))
+            .next("correct the list of --committee")
+    };
+    let committee = config.committee.followed_by(keys.into_iter().map(validator).collect());
+    config.committee = committee.map_err(|error| invalid(error.to_string()))?;
+    config.check().map_err(|error| invalid(error.to_string()))?;
+    Ok(config)
+}
+
+fn describe_file(
+    file: &Path,
+    handover: &Handover,
+    info: &NetworkInfo,
+    kind: NetworkKind,
+) -> String {
+    format!(
+        "file       {}, id {}\neffect     epoch {} starts after commit {}\n{}",
+        file.display(),
+        recovery_file::id(handover),
+        handover.config.number,
+        handover.last.index,
+        rows("effect", differences(info.config.decoded(), &handover.config, kind)),
+    )
+}

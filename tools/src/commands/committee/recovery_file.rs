@@ -1,0 +1,58 @@
+//! Recovery files: a handover without signatures, which each operator accepts for the own node.
+//!
+//! Invariant: the id of a file that loads covers network, config and last commit, so operators can
+//! compare files by their ids.
+
+use std::{error::Error, path::Path};
+
+use data_encoding::HEXLOWER;
+use serde::Deserialize;
+use weft_core::{
+    codec::{Decode as _, Encode as _},
+    epoch::Handover,
+    tx::NetworkId,
+};
+
+use crate::{failure::Failure, output::hex, text_file};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fields {
+    id: String,
+    handover: String,
+}
+
+/// The id of the file with `handover`.
+pub(super) fn id(handover: &Handover) -> String {
+    handover.vote().id.to_string()
+}
+
+/// Creates a recovery file. Never overwrites a file.
+pub(super) fn store(handover: &Handover, file: &Path) -> Result<(), Failure> {
+    let text = format!(
+        "# Recovery file of a Weft network, for `weft committee recover FILE`. Not secret.\n\
+         id = \"{}\"\nhandover = \"{}\"\n",
+        id(handover),
+        hex(&handover.to_bytes()),
+    );
+    text_file::create(file, &text)
+}
+
+/// Reads a recovery file of `network`.
+pub(super) fn load(file: &Path, network: NetworkId) -> Result<Handover, Failure> {
+    let loaded = text_file::load(file, "a valid recovery file", |text| parse(text, network));
+    loaded.map_err(|failure| failure.next("use the file of `weft committee recover --out FILE`"))
+}
+
+fn parse(text: &str, network: NetworkId) -> Result<Handover, Box<dyn Error>> {
+    let fields: Fields = toml::from_str(text).map_err(|error| error.message().to_owned())?;
+    let handover = Handover::from_bytes(&HEXLOWER.decode(fields.handover.as_bytes())?)?;
+    if id(&handover) != fields.id {
+        return Err("the content differs from the id".into());
+    }
+    if handover.last.network != network {
+        return Err(format!("its network is {}, not {network}", handover.last.network).into());
+    }
+    handover.config.check()?;
+    Ok(handover)
+}

@@ -1,0 +1,75 @@
+//! `weft network`: shows and changes protocol version, parameters and governors.
+
+mod setting;
+
+use weft_client::host::{machine_time, network::NetworkInfo};
+use weft_core::{epoch::ConfigChange, time::Span};
+
+use self::setting::NetworkSetting;
+use crate::{
+    failure::{Exit, Failure},
+    governance::{ProposalArgs, obstacles::too_old, overview},
+    output::Output,
+    target::Target,
+};
+
+/// Default time for which an upgrade waits for the last validator.
+const UPGRADE_TIME: Span = Span::from_secs(7 * 24 * 3_600);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    action: Option<Action>,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// List the proposals that lack approvals; `weft committee approve` approves one
+    Proposals,
+    /// Propose the newest protocol version that a quorum of the validators supports
+    Upgrade(ProposalArgs),
+    /// Propose another value of a parameter, or other governors
+    Set {
+        #[command(subcommand)]
+        setting: NetworkSetting,
+        #[command(flatten)]
+        proposal: ProposalArgs,
+    },
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let node = args.target.client()?;
+    match args.action {
+        None => overview::show(&node, overview::parameters, output).await,
+        Some(Action::Proposals) => overview::show_proposals(&node, output).await,
+        Some(Action::Upgrade(mut proposal)) => {
+            proposal.deadline.get_or_insert(machine_time() + UPGRADE_TIME);
+            proposal.run(node, output, |session| upgrade(&session.info)).await
+        }
+        Some(Action::Set { setting, proposal }) => {
+            proposal
+                .run(node, output, |session| setting.change(&session.base().params, session.kind))
+                .await
+        }
+    }
+}
+
+/// The change to the newest protocol that a quorum supports.
+fn upgrade(info: &NetworkInfo) -> Result<ConfigChange, Failure> {
+    let has_quorum = |protocol: &u16| {
+        let able = info.validators.iter().filter(|one| one.newest_protocol >= Some(*protocol));
+        able.map(|one| one.weight).sum::<u64>() >= info.config.quorum
+    };
+    let in_force = info.config.protocol;
+    match info.validators.iter().filter_map(|one| one.newest_protocol).filter(has_quorum).max() {
+        Some(newest) if newest > in_force => Ok(ConfigChange::Protocol(newest)),
+        _ => {
+            let cause = format!("protocol {in_force} is in force, and no quorum has a newer one");
+            let causes = [vec![cause], too_old(info, in_force.saturating_add(1))].concat();
+            Err(Failure::new(Exit::Refused, causes.join("; "))
+                .next("install a newer weft on the validators, and restart them one by one"))
+        }
+    }
+}

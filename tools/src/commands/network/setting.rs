@@ -1,0 +1,118 @@
+//! `weft network set`: translates a parameter or the governors into a config change.
+
+use clap::value_parser;
+use weft_core::{
+    address::{Address, NetworkKind},
+    epoch::{ConfigChange, Governors},
+    keys::Scheme,
+    params::{Params, WORK_BITS_MAX},
+    units::Amount,
+};
+
+use crate::{failure::Failure, labels};
+
+#[derive(Debug, clap::Subcommand)]
+#[command(rename_all = "snake_case")]
+pub(super) enum NetworkSetting {
+    /// Set the proof of work for a small transaction
+    WorkBits {
+        /// Trailing zero bits, at most 16; each bit doubles the work
+        #[arg(value_parser = value_parser!(u8).range(..=i64::from(WORK_BITS_MAX)))]
+        bits: u8,
+    },
+    /// Set the allowed signature schemes; accounts with another scheme cannot post any more
+    Schemes {
+        /// Names such as ml-dsa-44 and ml-dsa-65
+        #[arg(required = true, value_delimiter = ',')]
+        schemes: Vec<Scheme>,
+    },
+    /// Set the minimum amount that opens an account or a channel
+    Dust {
+        /// Amount in base units
+        amount: u64,
+    },
+    /// Set the interval of snapshots
+    SnapshotEvery {
+        /// Number of commits; a multiple of 16
+        commits: u32,
+    },
+    /// Set the accounts that approve proposals
+    Governors {
+        /// Up to 16 addresses or labels, or the word `validators`
+        #[arg(required = true, value_delimiter = ',')]
+        accounts: Vec<String>,
+        /// Approvals that a proposal needs [default: more than half of the accounts]
+        #[arg(long, value_name = "COUNT")]
+        required: Option<u8>,
+    },
+    #[command(hide = true, alias = "nodes")]
+    Members {
+        #[arg(value_name = "VALUE")]
+        _values: Vec<String>,
+    },
+}
+
+impl NetworkSetting {
+    /// The change that applies this setting and keeps all other `params`.
+    pub(super) fn change(
+        self,
+        params: &Params,
+        kind: NetworkKind,
+    ) -> Result<ConfigChange, Failure> {
+        let mut params = params.clone();
+        match self {
+            Self::WorkBits { bits } => params.work_bits = bits,
+            Self::Schemes { mut schemes } => {
+                schemes.sort_unstable();
+                schemes.dedup();
+                params.schemes = schemes;
+            }
+            Self::Dust { amount } => params.dust = Amount(amount),
+            Self::SnapshotEvery { commits } => {
+                params.snapshot_every = commits;
+                params.check().map_err(|error| {
+                    Failure::usage(format!("invalid value {commits}: {error}"))
+                        .next("propose an allowed value, such as 256")
+                })?;
+            }
+            Self::Governors { accounts, required } => {
+                return governors(&accounts, required, kind).map(ConfigChange::Governors);
+            }
+            Self::Members { .. } => {
+                let cause = "cannot set members or nodes: protocol 2 admits every account and node";
+                return Err(Failure::usage(cause)
+                    .next("restrict peers with a firewall, and readers with api.readers=tokens"));
+            }
+        }
+        Ok(ConfigChange::Params(params))
+    }
+}
+
+fn governors(
+    names: &[String],
+    required: Option<u8>,
+    kind: NetworkKind,
+) -> Result<Governors, Failure> {
+    if names == ["validators"] {
+        return required.map_or(Ok(Governors::Validators), |count| {
+            let cause = format!("--required is {count}, but validators always decide by quorum");
+            Err(Failure::usage(cause).next("omit --required, or list accounts"))
+        });
+    }
+    let mut accounts = Vec::new();
+    for name in names {
+        let invalid = |cause: String| {
+            Failure::usage(format!("invalid governor {name:?}: {cause}"))
+                .next("list each address or label once, or write `validators`")
+        };
+        let account = Address::parse(&labels::resolve(name)?, kind);
+        let account = account.map_err(|error| invalid(error.to_string()))?;
+        if accounts.contains(&account) {
+            return Err(invalid("the account is listed twice".to_owned()));
+        }
+        accounts.push(account);
+    }
+    accounts.sort_unstable();
+    let majority = u8::try_from(accounts.len() / 2 + 1).unwrap_or(u8::MAX);
+    Ok(Governors::Accounts { required: required.unwrap_or(majority), accounts })
+}

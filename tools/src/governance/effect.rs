@@ -1,0 +1,105 @@
+//! Effect of a proposal: the differences between two network configs, for people.
+
+use std::fmt::Display;
+
+use weft_core::{
+    address::{Address, NetworkKind},
+    committee::Committee,
+    digest::NodeId,
+    epoch::{Governors, NetworkConfig},
+};
+
+use super::prefix::short;
+use crate::labels::labelled;
+
+/// One line per difference between two configs.
+pub(crate) fn differences(
+    old: &NetworkConfig,
+    new: &NetworkConfig,
+    kind: NetworkKind,
+) -> Vec<String> {
+    let mut lines = committee_differences(&old.committee, &new.committee);
+    for ((name, old), (_, new)) in settings(old, kind).into_iter().zip(settings(new, kind)) {
+        if old != new {
+            lines.push(format!("{name} changes from {old} to {new}"));
+        }
+    }
+    lines
+}
+
+fn committee_differences(old: &Committee, new: &Committee) -> Vec<String> {
+    let joining = new.nodes().iter().filter(|node| old.author_of(node).is_none());
+    let mut lines = Vec::new();
+    for node in old.nodes().iter().chain(joining) {
+        let name = short(node);
+        lines.push(match (weight_of(node, old), weight_of(node, new)) {
+            (from, to) if from == to => continue,
+            (0, to) => format!("node {name} joins with weight {to}"),
+            (_, 0) => format!("node {name} leaves"),
+            (from, to) => format!("weight of node {name} changes from {from} to {to}"),
+        });
+    }
+    if !lines.is_empty() {
+        lines.push(match old.faulty() {
+            before if before == new.faulty() => format!("{}, as before", tolerance(new)),
+            before => format!("{} instead of {before}", tolerance(new)),
+        });
+    }
+    lines
+}
+
+/// The weight of a node; zero outside the committee.
+fn weight_of(node: &NodeId, committee: &Committee) -> u64 {
+    committee.author_of(node).map_or(0, |author| committee.weight(author))
+}
+
+/// Size, quorum and tolerated faults, such as `5 validators, 4 needed; tolerates 1`.
+pub(crate) fn tolerance(committee: &Committee) -> String {
+    let (count, total) = (committee.len(), committee.total());
+    let (quorum, faulty) = (committee.quorum(), committee.faulty());
+    let size = if count == 1 { "1 validator".to_owned() } else { format!("{count} validators") };
+    if total == count as u64 {
+        return format!("{size}, {quorum} needed; tolerates {faulty}");
+    }
+    format!("{size}, weight {quorum} of {total} needed; tolerates weight {faulty}")
+}
+
+/// Names and values of all fields of a config except number and committee.
+pub(crate) fn settings(config: &NetworkConfig, kind: NetworkKind) -> Vec<(&'static str, String)> {
+    let params = &config.params;
+    vec![
+        ("protocol", config.protocol.to_string()),
+        ("work_bits", params.work_bits.to_string()),
+        ("schemes", list(params.schemes.iter().map(|scheme| scheme.name()))),
+        ("dust", params.dust.to_string()),
+        ("snapshot_every", params.snapshot_every.to_string()),
+        ("governors", governors(&config.governors, kind)),
+    ]
+}
+
+pub(crate) fn governors(governors: &Governors, kind: NetworkKind) -> String {
+    match governors {
+        Governors::Validators => "a quorum of the validators".to_owned(),
+        Governors::Accounts { required, accounts } => {
+            format!("{required} of {}", list(accounts.iter().map(|one| labelled(&one.text(kind)))))
+        }
+    }
+}
+
+/// The name of a governor: the node id of a validator, or else the address.
+pub(super) fn governor(account: &Address, config: &NetworkConfig, kind: NetworkKind) -> String {
+    match config.committee.author_of(&account.first_key().into()) {
+        Some(_) => short(account.first_key()),
+        None => labelled(&account.text(kind)),
+    }
+}
+
+/// Joins items with commas.
+pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+/// Puts `label` in front of each line.
+pub(crate) fn rows(label: &str, lines: impl IntoIterator<Item = impl Display>) -> String {
+    lines.into_iter().map(|line| format!("{label:<10} {line}\n")).collect()
+}

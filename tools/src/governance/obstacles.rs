@@ -1,0 +1,94 @@
+//! Obstacles: reasons why a config can fail to come into force, as one node sees them.
+
+use weft_client::host::{
+    NodeClient,
+    network::{NetworkInfo, ValidatorInfo},
+};
+use weft_core::{digest::NodeId, epoch::NetworkConfig};
+
+use super::{effect::list, prefix::short};
+use crate::{failure::Failure, time::date};
+
+/// Obstacles for the config `next`.
+pub(super) async fn of_config(
+    node: &NodeClient,
+    info: &NetworkInfo,
+    next: &NetworkConfig,
+) -> Result<Vec<String>, Failure> {
+    let mut lines = too_old(info, next.protocol);
+    let inactive = info.validators.iter().filter(|one| one.state != "signing");
+    lines.extend(inactive.map(|one| format!("validator {} {}", short(one.node), state(one))));
+    let (peers, own) = (node.peers().await?, short(info.node));
+    let is_absent = |id: &&NodeId| {
+        **id != info.node
+            && info.config.decoded().committee.author_of(id).is_none()
+            && peers.iter().all(|peer| peer.id != id.to_string())
+    };
+    let absent = next.committee.nodes().iter().filter(is_absent).map(short);
+    lines.extend(absent.map(|id| format!("new validator {id} is not connected to node {own}")));
+    Ok(lines)
+}
+
+/// Obstacles for the epoch change in progress.
+pub(crate) async fn of_change(
+    node: &NodeClient,
+    info: &NetworkInfo,
+) -> Result<Vec<String>, Failure> {
+    let next = info.pending.as_ref().map_or(&info.config, |pending| &pending.config);
+    let mut lines = Vec::from_iter(phase(info));
+    lines.extend(of_config(node, info, next.decoded()).await?);
+    Ok(lines)
+}
+
+/// The step for which an epoch change waits. `None` without a change.
+pub(crate) fn phase(info: &NetworkInfo) -> Option<String> {
+    let quorum = info.config.quorum;
+    Some(match (info.phase.as_str(), info.recovery_weight) {
+        (_, Some(signed)) => format!(
+            "the recovery has {signed} of {quorum} required signatures, so further validators must \
+             run `weft committee recover`"
+        ),
+        ("closing", _) => "the validators are signing the handover".to_owned(),
+        ("switching", _) => "the node is fetching the last commits of the old epoch".to_owned(),
+        _ => {
+            let deadline = info.pending.as_ref()?.deadline;
+            let late = info.validators.iter().filter(|one| !one.ready);
+            let late = Some(list(late.map(|one| short(one.node)))).filter(|ids| !ids.is_empty());
+            let late = late.as_deref().unwrap_or("none");
+            format!("{} (not ready: {late})", required_readiness(deadline, info))
+        }
+    })
+}
+
+/// The validators that must be ready for a config with this deadline.
+pub(super) fn required_readiness(deadline_ms: u64, info: &NetworkInfo) -> String {
+    if deadline_ms <= info.last_commit.time {
+        return "a quorum of the validators must be ready".to_owned();
+    }
+    format!("all active validators must be ready, or a quorum from {}", date(deadline_ms))
+}
+
+/// One line per validator that is known to lack `protocol`.
+pub(crate) fn too_old(info: &NetworkInfo, protocol: u16) -> Vec<String> {
+    let line = |one: &ValidatorInfo| {
+        let newest = one.newest_protocol.filter(|newest| *newest < protocol)?;
+        Some(format!("node {} supports protocol {newest} at most", short(one.node)))
+    };
+    info.validators.iter().filter_map(line).collect()
+}
+
+/// The state of a validator, as the predicate of a sentence.
+pub(crate) fn state(validator: &ValidatorInfo) -> String {
+    let state = match validator.state.as_str() {
+        "signing" => "signs",
+        "syncing" => "is syncing",
+        "no_signing_memory" => "has no signing memory",
+        "waiting" => "answers, but does not sign",
+        "silent" => "does not answer",
+        unknown => unknown,
+    };
+    match validator.signs_in_seconds {
+        Some(seconds) => format!("{state}, and signs again in about {seconds} s"),
+        None => state.to_owned(),
+    }
+}

@@ -1,0 +1,73 @@
+//! Overview of the current epoch: the output of `weft committee` and `weft network`.
+
+use weft_client::host::{NodeClient, network::NetworkInfo};
+use weft_core::address::NetworkKind;
+
+use super::{
+    approvals::describe_approvals,
+    effect::{differences, governors, rows, settings, tolerance},
+    obstacles,
+    prefix::short,
+    progress::{describe_epoch, fetch},
+};
+use crate::{failure::Failure, output::Output};
+
+/// Prints the epoch, a change in progress, and the part of the config that `details` describes.
+pub(crate) async fn show(
+    node: &NodeClient,
+    details: fn(&NetworkInfo, NetworkKind) -> String,
+    output: Output,
+) -> Result<(), Failure> {
+    let info = fetch(node).await?;
+    if output.is_json() {
+        return output.value(&info);
+    }
+    let kind = node.genesis().await?.kind;
+    let mut text = describe_epoch(&info) + "\n";
+    if let Some(pending) = &info.pending {
+        text += &rows("pending", [format!("config {}", pending.config.epoch)]);
+        text += &rows("effect", differences(info.config.decoded(), pending.config.decoded(), kind));
+    }
+    if obstacles::phase(&info).is_some() {
+        text += &rows("waiting", obstacles::of_change(node, &info).await?);
+    }
+    if let count @ 1.. = info.proposals.len() {
+        text += &format!("proposals  {count} open; `weft network proposals` lists them\n");
+    }
+    output.line(&(text + &details(&info, kind)))
+}
+
+/// The committee with one row per validator.
+pub(crate) fn validators(info: &NetworkInfo, kind: NetworkKind) -> String {
+    let config = info.config.decoded();
+    let mut text = format!(
+        "committee  {}\ngovernors  {}\n\nplace  node      weight  newest protocol  state\n",
+        tolerance(&config.committee),
+        governors(&config.governors, kind),
+    );
+    for one in &info.validators {
+        let protocol = one.newest_protocol.map_or("unknown".to_owned(), |known| known.to_string());
+        let (node, state) = (short(one.node), obstacles::state(one));
+        text += &format!("{:<6} {node}  {:<7} {protocol:<16} {state}\n", one.place, one.weight);
+    }
+    text
+}
+
+/// Protocol version, parameters and governors.
+pub(crate) fn parameters(info: &NetworkInfo, kind: NetworkKind) -> String {
+    let settings = settings(info.config.decoded(), kind).into_iter();
+    settings.map(|(name, value)| format!("\n{name:<15} {value}")).collect()
+}
+
+/// Prints the open proposals, oldest first.
+pub(crate) async fn show_proposals(node: &NodeClient, output: Output) -> Result<(), Failure> {
+    let (info, kind) = (fetch(node).await?, node.genesis().await?.kind);
+    if info.proposals.is_empty() {
+        output.note("no proposal is open");
+    }
+    info.proposals.iter().try_for_each(|open| {
+        let changes = open.decoded().changes.iter().map(|change| change.describe(kind));
+        let (changes, approvals) = (rows("change", changes), describe_approvals(open, &info, kind));
+        output.show(open, || format!("proposal   {}\n{changes}approved   {approvals}", open.id))
+    })
+}

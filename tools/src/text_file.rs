@@ -1,0 +1,48 @@
+//! Small text files without secrets that operators pass to each other.
+
+use std::{
+    fmt::Display,
+    fs::{self, File},
+    io::{self, ErrorKind, Read as _, Write as _},
+    path::Path,
+    process,
+};
+
+use crate::{account::beside, failure::Failure};
+
+/// Bytes of a file that are read. The keys of 100 validators take 400 kB in hexadecimal digits.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// Creates a file. Never overwrites a file.
+pub(crate) fn create(file: &Path, text: &str) -> Result<(), Failure> {
+    let name = file.display();
+    let failure = |error: io::Error| match error.kind() {
+        ErrorKind::AlreadyExists => {
+            Failure::usage(format!("{name} already exists")).next("select a new file")
+        }
+        _ => Failure::failed(format!("cannot write {name}: {error}")),
+    };
+    let mut created = File::create_new(file).map_err(failure)?;
+    let written = created.write_all(text.as_bytes()).and_then(|()| created.sync_all());
+    written.or_else(|error| fs::remove_file(file).and(Err(error))).map_err(failure)
+}
+
+/// Replaces a file atomically.
+pub(crate) fn replace(file: &Path, text: &str) -> Result<(), Failure> {
+    let draft = beside(file, &format!(".draft-{}", process::id()));
+    create(&draft, text)?;
+    fs::rename(&draft, file)
+        .map_err(|error| Failure::failed(format!("cannot write {}: {error}", file.display())))
+}
+
+/// Reads and parses a file. `kind` names the expected content, such as "a recovery file".
+pub(crate) fn load<T, E: Display>(
+    file: &Path,
+    kind: &str,
+    parse: impl FnOnce(&str) -> Result<T, E>,
+) -> Result<T, Failure> {
+    let name = file.display();
+    let text = File::open(file).and_then(|file| io::read_to_string(file.take(FILE_BYTES_MAX)));
+    let text = text.map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+    parse(&text).map_err(|error| Failure::usage(format!("{name} is not {kind}: {error}")))
+}

@@ -1,0 +1,74 @@
+//! Tests of `weft committee recover`: lost disks and lost keys.
+
+use std::fs;
+
+use super::{command, join, node_id, pay, result, start};
+use crate::support::Nodes;
+
+/// Starts validators that allow a recovery after a short standstill.
+fn validators(count: usize) -> Nodes {
+    let mut nodes = Nodes::init_with(count, &["--work-bits", "4"]);
+    for index in 0..count {
+        let file = nodes.dir().join(format!("net/node{index}.toml"));
+        let text = fs::read_to_string(&file).unwrap();
+        fs::write(&file, text + "\n[machine]\nrecovery_after = \"3s\"\n").unwrap();
+        nodes.start(index);
+    }
+    nodes
+}
+
+#[test]
+fn recovery_after_two_lost_disks_and_a_stopped_validator_keeps_final_payments() {
+    let mut nodes = validators(4);
+    let before = pay(&nodes, &nodes.url(0));
+    let proof = |nodes: &Nodes, id: &str, index| {
+        result(nodes, &format!("proof {id} --out proof --node {}", nodes.url(index)));
+        result(nodes, "verify proof --committee net/genesis.toml")["commit"].take()
+    };
+    let commit = proof(&nodes, &before, 0);
+    let recover = |index| format!("committee recover --yes --config net/node{index}.toml");
+    command(&nodes, &format!("{} --key net/node1/node.key", recover(0))).fails(2, &["key of node"]);
+    (1..4).for_each(|index| drop(nodes.take(index).kill()));
+    for index in [2, 3] {
+        fs::remove_dir_all(nodes.dir().join(format!("net/node{index}/store"))).unwrap();
+        nodes.start(index);
+    }
+    let missing = &node_id(&nodes, "net/node1")[..8];
+    let sign =
+        |index, more| result(&nodes, &format!("{} --without {missing} {more}", recover(index)));
+    assert!(sign(0, "--no-wait")["epoch"].is_null());
+    assert!(command(&nodes, "doctor").out.contains("weft committee recover"));
+    sign(2, "--no-wait");
+    command(&nodes, &format!("{} --patience 0", recover(3))).fails(4, &[missing, "--without"]);
+    assert_eq!(sign(3, "")["epoch"], 1);
+    assert_eq!(proof(&nodes, &before, 3), commit);
+    proof(&nodes, &pay(&nodes, &nodes.url(2)), 2);
+}
+
+#[test]
+fn recovery_file_replaces_a_lost_key() {
+    let mut nodes = validators(2);
+    join(&nodes, "new");
+    let (_new, api) = start(&nodes, "new", &[]);
+    let before = pay(&nodes, &api);
+    let create = "committee recover --committee net/node0/node.pub new/node.pub --out file";
+    command(&nodes, create).fails(4, &["finality has not stopped"]);
+    nodes.take(1).kill();
+    result(&nodes, create);
+    let text = fs::read_to_string(nodes.dir().join("file")).unwrap();
+    let changed = text.replace("handover = \"01", "handover = \"02");
+    fs::write(nodes.dir().join("changed"), changed).unwrap();
+    command(&nodes, "committee recover changed --config net/node0.toml").fails(2, &["differs"]);
+    command(&nodes, "committee recover file --config net/node0.toml").fails(2, &["not confirmed"]);
+    result(&nodes, "committee recover file --config net/node0.toml --yes --no-wait");
+    let apply = format!("committee recover file --key new/node.key --node {api} --yes");
+    assert_eq!(result(&nodes, &apply)["epoch"], 1);
+
+    let after = pay(&nodes, &api);
+    command(&nodes, "committee save saved").fails(6, &["--recovery"]);
+    result(&nodes, "committee save saved --recovery file");
+    for (id, committee) in [(before, "net/genesis.toml"), (after, "saved")] {
+        result(&nodes, &format!("proof {id} --out proof --committee {committee} --node {api}"));
+        result(&nodes, &format!("verify proof --committee {committee}"));
+    }
+}
