@@ -47,7 +47,10 @@ impl Components {
             if has_snapshot {
                 self.execution.keep_snapshot(&record, &state, cx);
             }
-            if let Some(config) = next_config.take_if(|_| last) {
+            if let Some(config) = next_config.take_if(|_| last)
+// The transactions of this leader can have replaced the pending config.
+&& self.execution.pending(cx.shared).is_some_and(|(one, _)| one.config == config)
+            {
                 self.epochs.close(Closing::new(config, Arc::unwrap_or_clone(record)), cx);
             }
         }
