@@ -44,8 +44,8 @@ impl Components {
         signals
     }
 
-    /// Whether this node supports `config`, and is connected to a quorum of its committee. A new
-    /// validator counts only if it is up to date.
+    /// Whether this node supports `config`, and is connected to a quorum of its committee. A
+    /// validator counts only if it supports `config`, and a new one only if it is up to date.
     fn is_ready_for(&self, config: &NetworkConfig, cx: &Context<'_>) -> bool {
         let (committee, last) = (&config.committee, self.execution.chain.last().index);
         let is_up_to_date = |node: &NodeId| {
@@ -55,8 +55,13 @@ impl Components {
                     && report.commit.index.0.saturating_add(JOIN_LAG) >= last.0
             })
         };
+        let (activity, in_force) = (&self.epochs.activity, cx.shared.epoch.config.protocol);
         let is_here = |node: NodeId| match cx.shared.committee.author_of(&node) {
-            Some(_) => node == cx.shared.own || self.network.peers.is_connected(&node),
+            Some(_) if node == cx.shared.own => true,
+            Some(author) => {
+                self.network.peers.is_connected(&node)
+                    && activity.protocol(author, in_force).unwrap_or(in_force) >= config.protocol
+            }
             None => is_up_to_date(&node),
         };
         let here = committee.authors().filter(|one| committee.node(*one).is_some_and(is_here));
