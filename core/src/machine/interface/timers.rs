@@ -7,6 +7,9 @@ use crate::time::Time;
 /// A timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Timer {
+    /// Reports of peers are due, or the commits before a handover. Fires before the other timers,
+    /// so a node that starts in an unsupported epoch signs and commits nothing.
+    Epoch,
     /// A tip expires.
     Tips,
     /// A transaction has waited too long for its parents.
@@ -31,12 +34,11 @@ pub(crate) enum Timer {
     Sync,
     /// The admission window has room for queued transactions.
     Turn,
-    /// Reports of peers are due, or the commits before a handover.
-    Epoch,
 }
 
 impl Timer {
     const ALL: [Self; 13] = [
+        Self::Epoch,
         Self::Tips,
         Self::Waiting,
         Self::Ask,
@@ -49,7 +51,6 @@ impl Timer {
         Self::Catchup,
         Self::Sync,
         Self::Turn,
-        Self::Epoch,
     ];
 }
 

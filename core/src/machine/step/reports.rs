@@ -30,6 +30,7 @@ impl Components {
         for peer in peers.collect::<Vec<_>>() {
             self.request_report(peer, cx);
         }
+        self.stop_if_unsupported(cx);
         self.pursue_handover(cx);
         let is_changing = self.epochs.closing.is_some() || self.epochs.next.is_some();
         cx.now + if is_changing { GRACE } else { POLL_EVERY }
@@ -63,17 +64,22 @@ impl Components {
         cx.now >= self.epochs.progress_at + idle + idle + POLL_EVERY
     }
 
-    fn pursue_handover(&mut self, cx: &mut Context<'_>) {
-        let (Some(next), Some(newest)) = (&self.epochs.next, &self.epochs.newest) else { return };
+    /// Stops this node if the newest known epoch has a newer protocol. After a downgrade of the
+    /// program, that can be the current epoch.
+    fn stop_if_unsupported(&mut self, cx: &mut Context<'_>) {
+        let newest = self.epochs.newest_epoch(&cx.shared.epoch);
         let (protocol, supported) = (newest.config.protocol, cx.shared.limits.protocol_max);
+        if protocol > supported && !matches!(self.sync.stage, Stage::Broken) {
+            let commit = newest.first_commit;
+            cx.out.events.push(Event::Unsupported { commit, protocol, supported });
+            self.sync.stage = Stage::Broken;
+        }
+    }
+
+    fn pursue_handover(&mut self, cx: &mut Context<'_>) {
+        let Some(next) = &self.epochs.next else { return };
         let (own, last) = (self.execution.chain.vote(), next.last.vote());
         match self.sync.stage {
-            Stage::Broken => {}
-            _ if protocol > supported => {
-                let commit = newest.first_commit();
-                cx.out.events.push(Event::Unsupported { commit, protocol, supported });
-                self.sync.stage = Stage::Broken;
-            }
             Stage::Live if own.index < last.index => self.request_offers(cx),
             Stage::Live if own != last => {
                 let cause = format!(
