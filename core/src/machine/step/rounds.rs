@@ -54,7 +54,10 @@ impl Components {
     /// is left.
     pub(super) fn advance_rounds(&mut self, cx: &mut Context<'_>) {
         self.commit_leaders(cx);
-        self.consensus.resume_signing(cx);
+        // Answers with checkpoints of a later epoch say nothing about the signing memory.
+        if self.epochs.next.is_none() {
+            self.consensus.resume_signing(cx);
+        }
         while let Some(key) = self.signing_key() {
             let is_awake = self.is_awake(cx);
             let Some(create) = self.consensus.engine.create_due(cx.now, is_awake) else { break };
