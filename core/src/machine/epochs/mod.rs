@@ -41,6 +41,12 @@ pub(crate) struct EpochChange {
     /// The config that this validator signalled readiness for, and the round of the first signal.
     pub(crate) signalled: Option<(u32, Round)>,
     pub(crate) closing: Option<Closing>,
+    /// Recovery votes of other validators, while this node has not closed the epoch.
+    pub(crate) observed: Option<Closing>,
+    /// The commit after which validators of more than f weight signed a recovery vote. No later
+    /// commit can be certified without them, and executing one would exclude this node from the
+    /// recovery.
+    pub(crate) held_at: Option<CommitIndex>,
     /// The handover that ends the current epoch.
     pub(crate) next: Option<Arc<Handover>>,
     /// The last known handover beyond the current epoch.
@@ -81,6 +87,7 @@ impl EpochChange {
         certified: Option<Vote>,
         cx: &mut Context<'_>,
     ) {
+        self.held_at.take_if(|held| certified.is_some_and(|vote| vote.index > *held));
         let is_outdated = |closing: &mut Closing| {
             closing.recovery.is_some()
                 && certified.is_some_and(|vote| vote.index > closing.handover.last.index)
@@ -108,7 +115,9 @@ impl EpochChange {
 
     /// Whether a leader may commit after the commit `last`.
     pub(crate) fn may_commit(&self, last: CommitIndex) -> bool {
-        self.closing.is_none() && self.next.as_ref().is_none_or(|next| last < next.last.index)
+        self.closing.is_none()
+            && self.held_at != Some(last)
+            && self.next.as_ref().is_none_or(|next| last < next.last.index)
     }
 
     /// Whether this validator may sign checkpoints of the current epoch. Signing continues in the

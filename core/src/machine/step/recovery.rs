@@ -49,11 +49,9 @@ impl Components {
         }
         self.check_standstill(cx)?;
         self.check_newest(commit, without, cx)?;
-        let last = self.execution.chain.record(commit.index, &cx.tables());
-        let last = last.ok_or(RecoveryRefusal::NoCommit)?;
-        let config = cx.shared.epoch.config.successor(self.execution.next_number(cx.shared));
         // A certificate for the closing phase can exist on a lost disk, so that handover stays.
-        let mut closing = self.epochs.closing.clone().unwrap_or_else(|| Closing::new(config, last));
+        let closing = self.epochs.closing.clone().or_else(|| self.new_recovery(cx));
+        let mut closing = closing.ok_or(RecoveryRefusal::NoCommit)?;
         let slot = (Round::new(cx.shared.epoch.number(), Round::COUNT_MAX), author);
         let content = Content { votes: Vec::from([closing.vote]), ..Content::default() };
         let signed = Checkpoint::sign(cx.shared.network, slot, cx.now, content, &*key);
@@ -62,6 +60,13 @@ impl Components {
         closing.recovery = Some(vote);
         self.epochs.close(closing, cx);
         Ok(())
+    }
+
+    /// The handover to the same rules after the last commit, without votes.
+    fn new_recovery(&self, cx: &mut Context<'_>) -> Option<Closing> {
+        let chain = &self.execution.chain;
+        let config = cx.shared.epoch.config.successor(self.execution.next_number(cx.shared));
+        Some(Closing::new(config, chain.record(chain.last().index, &cx.tables())?))
     }
 
     fn check_standstill(&self, cx: &Context<'_>) -> Result<(), RecoveryRefusal> {
@@ -100,13 +105,23 @@ impl Components {
     }
 
     /// Counts the recovery vote in a report.
-    pub(super) fn count_recovery_vote(&mut self, vote: &Signer, cx: &Context<'_>) {
-        if let Some(closing) = &mut self.epochs.closing
-            && vote.core.round.epoch() == cx.shared.epoch.number()
-            && vote.verify(&cx.shared.committee, cx.shared.network, &*cx.shared.verify).is_ok()
+    pub(super) fn count_recovery_vote(&mut self, vote: &Signer, cx: &mut Context<'_>) {
+        let (shared, last) = (cx.shared, self.execution.chain.vote());
+        if vote.core.round.epoch() != shared.epoch.number()
+            || vote.verify(&shared.committee, shared.network, &*shared.verify).is_err()
         {
-            closing.count(vote);
+            return;
         }
+        if let Some(closing) = &mut self.epochs.closing {
+            return closing.count(vote);
+        }
+        let observed = self.epochs.observed.take().filter(|one| one.handover.last.vote() == last);
+        let Some(mut observed) = observed.or_else(|| self.new_recovery(cx)) else { return };
+        observed.count(vote);
+        if observed.weight(&shared.committee) > shared.committee.faulty() {
+            self.epochs.held_at = Some(last.index);
+        }
+        self.epochs.observed = Some(observed);
     }
 
     fn trust_handover(
