@@ -14,7 +14,9 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 
-use super::{Rule, Violation, durability::is_whole, expect, market::Market};
+use super::{
+    Rule, Violation, durability::is_whole, expect, governance::Governance, market::Market,
+};
 use crate::world::{Node, events::Commit};
 
 #[derive(Debug, Default)]
@@ -26,7 +28,7 @@ struct Account {
 
 /// Reference ledger: no gaps, no plans, no tables.
 struct ReferenceLedger {
-    dust: u64,
+    governance: Governance,
     accounts: BTreeMap<Address, Account>,
     market: Market,
 }
@@ -55,7 +57,7 @@ impl ReferenceLedger {
 
     /// Executes automatic payments that are due before the bodies of a record with this time.
     fn execute_due(&mut self, time: Time) {
-        for (to, amount) in self.market.execute_due(time, Amount(self.dust)) {
+        for (to, amount) in self.market.execute_due(time) {
             self.of(to).balance += amount;
         }
     }
@@ -72,7 +74,7 @@ impl ReferenceLedger {
                 let mut opened = BTreeSet::new();
                 for output in transfer.outputs() {
                     let is_new = !self.accounts.contains_key(&output.to);
-                    if is_new && opened.insert(output.to) && output.amount.0 < self.dust {
+                    if is_new && opened.insert(output.to) && output.amount < self.dust() {
                         return Outcome::Dust;
                     }
                 }
@@ -81,9 +83,10 @@ impl ReferenceLedger {
                     self.of(output.to).balance += output.amount.0;
                 }
             }
+            payload if payload.is_governance() => return self.governance.execute(body),
             _ => {
                 let balance = self.of(body.issuer).balance;
-                match self.market.trade(body, time, Amount(self.dust), balance) {
+                match self.market.trade(body, time, self.dust(), balance) {
                     Err(outcome) => return outcome,
                     Ok(moves) => {
                         self.of(body.issuer).balance -= moves.take;
@@ -95,6 +98,10 @@ impl ReferenceLedger {
             }
         }
         Outcome::Applied
+    }
+
+    const fn dust(&self) -> Amount {
+        self.governance.config.params.dust
     }
 
     fn of(&mut self, address: Address) -> &mut Account {
@@ -118,16 +125,18 @@ pub(super) fn replay(node: &Node, genesis: &Genesis, chain: &[Commit]) -> Result
         // Part of the executed history is gone; certificates compare the state roots.
         return Ok(());
     }
-    let dust = genesis.params.dust.0;
+    let (archive, governance) = (Archive::new(node.store()), Governance::new(genesis));
+    let mut handovers = archive.handovers_after(0).peekable();
     let mut reference =
-        ReferenceLedger { dust, accounts: BTreeMap::new(), market: Market::default() };
+        ReferenceLedger { governance, accounts: BTreeMap::new(), market: Market::default() };
     for (address, balance) in &genesis.accounts {
         reference.of(*address).balance = balance.0;
     }
     let mut anchors: BTreeSet<CommitRef> = [genesis.commit()].into();
     for Commit { record, leaves, .. } in chain {
-        let epoch = node.epochs.epoch(record.leader.round.epoch());
-        reference.dust = epoch.map_or(dust, |epoch| epoch.config.params.dust.0);
+        while let Some(handover) = handovers.next_if(|next| next.last.index < record.index) {
+            reference.governance.enter(handover)?;
+        }
         reference.execute_due(record.time);
         for leaf in &**leaves {
             let missing =
@@ -144,7 +153,7 @@ pub(super) fn replay(node: &Node, genesis: &Genesis, chain: &[Commit]) -> Result
         }
         anchors.insert(record.reference());
     }
-    let archive = Archive::new(node.store());
+
     for (address, account) in &reference.accounts {
         let kept = archive.account(address).map(|kept| kept.balance.0);
         let expected = Some(account.balance);

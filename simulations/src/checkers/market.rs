@@ -59,19 +59,21 @@ impl Channel {
 #[derive(Debug, Default)]
 pub(super) struct Market {
     offers: BTreeMap<BodyId, (Address, Offer)>,
+    /// Bonds by offer. The dust of a later epoch does not change a bond.
+    bonds: BTreeMap<BodyId, u64>,
     channels: BTreeMap<BodyId, Channel>,
 }
 
 impl Market {
     /// Executes refunds that are due in a record with this time.
-    pub(super) fn execute_due(&mut self, time: Time, dust: Amount) -> Vec<(Address, u64)> {
+    pub(super) fn execute_due(&mut self, time: Time) -> Vec<(Address, u64)> {
         let offers = self.offers.iter().map(|(id, (_, offer))| (offer.expiry, *id));
         let channels = self.channels.iter().map(|(id, channel)| (channel.due(), *id));
         let mut due: Vec<_> = offers.chain(channels).filter(|(due, _)| *due < time).collect();
         due.sort_unstable();
         let mut back = Vec::new();
         for (_, id) in due.into_iter().take(DUE_AT_ONCE) {
-            back.extend(self.offers.remove(&id).map(|(to, _)| (to, offer_bond(dust).0)));
+            back.extend(self.offers.remove(&id).map(|(to, _)| to).zip(self.bonds.remove(&id)));
             let ended = self.channels.remove(&id);
             back.extend(ended.map(|one| (one.payer, one.terms.deposit.0 - one.paid)));
         }
@@ -109,20 +111,20 @@ impl Market {
     ) -> Result<Moves, Outcome> {
         let (id, from) = (body.id(), body.issuer);
         let in_time = |expiry| unless(may_expire(expiry, time), Outcome::BadExpiry);
-        let has = |amount: Amount| unless(amount.0 <= balance, Outcome::Insufficient);
+        let has = |Amount(sum)| unless(sum <= balance, Outcome::Insufficient).map(|()| sum);
         let is = |owner: Address| unless(from == owner, Outcome::NotYours);
         let mut moves = Moves::default();
         match &body.payload {
             Payload::Offer(offer) => {
                 in_time(offer.expiry)?;
-                has(offer_bond(dust))?;
-                moves.take = offer_bond(dust).0;
+                moves.take = has(offer_bond(dust))?;
+                self.bonds.insert(id, moves.take);
                 self.offers.insert(id, (from, offer.clone()));
             }
             Payload::OfferEnd(end) => {
                 is(self.listed(&end.offer, time)?.0)?;
                 self.offers.remove(&end.offer);
-                moves.give.push((from, offer_bond(dust).0));
+                moves.give.extend(self.bonds.remove(&end.offer).map(|bond| (from, bond)));
             }
             Payload::ChannelOpen(open) => {
                 let (seller, offer) = self.listed(&open.offer, time)?;
@@ -130,8 +132,7 @@ impl Market {
                 unless(same, Outcome::OfferDiffers)?;
                 in_time(open.expiry)?;
                 unless(open.deposit >= dust, Outcome::SmallDeposit)?;
-                has(open.deposit)?;
-                moves.take = open.deposit.0;
+                moves.take = has(open.deposit)?;
                 let opened = Channel { payer: from, terms: open.clone(), ticks: 0, paid: 0 };
                 self.channels.insert(id, opened);
             }

@@ -1,4 +1,4 @@
-//! Checkers: seventeen invariants of every run, each with a function that checks it.
+//! Checkers: twenty invariants of every run, each with a function that checks it.
 //!
 //! During a run: queues keep their limits, and machines have no pointless wake-ups. After a run:
 //! stores are consistent and contain all acknowledged submissions, and all nodes hold the same
@@ -13,7 +13,9 @@ pub mod causality;
 pub mod convergence;
 pub mod determinism;
 pub mod durability;
+mod epochs;
 pub mod fairness;
+mod governance;
 pub mod integrity;
 pub mod ledger;
 pub mod liveness;

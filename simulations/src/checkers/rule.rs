@@ -41,11 +41,18 @@ pub enum Rule {
     C16Recovery,
     /// Losses of both sides of a trade stay within the table of docs/MARKET.md section 6.
     C17Losses,
+    /// All nodes have one chain of handovers. Each handover starts an approved config, and keeps
+    /// all certified commits.
+    C18Handover,
+    /// After all faults have ended, all nodes enter the newest epoch, and its validators sign.
+    C19Switch,
+    /// A proof is valid for a verifier with the committee of any epoch.
+    C20Proofs,
 }
 
 impl Rule {
     /// All invariants.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 20] = [
         Self::C1Agreement,
         Self::C2Durability,
         Self::C3Conservation,
@@ -63,6 +70,9 @@ impl Rule {
         Self::C15Censorship,
         Self::C16Recovery,
         Self::C17Losses,
+        Self::C18Handover,
+        Self::C19Switch,
+        Self::C20Proofs,
     ];
 
     /// Outcome of a run that violates the invariant.
@@ -70,7 +80,7 @@ impl Rule {
         match self {
             Self::C1Agreement => RunOutcome::Diverged,
             Self::C6Determinism => RunOutcome::NonDeterministic,
-            Self::C7Liveness | Self::C15Censorship => RunOutcome::NoProgress,
+            Self::C7Liveness | Self::C15Censorship | Self::C19Switch => RunOutcome::NoProgress,
             other => RunOutcome::CheckerFailed(other),
         }
     }

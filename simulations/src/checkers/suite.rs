@@ -6,8 +6,8 @@ use weft_core::{digest::NodeId, machine::Status, time::Span};
 use weft_storage::Store as _;
 
 use super::{
-    Rule, Violation, agreement, bounds, causality, convergence, durability, integrity, ledger,
-    liveness, outcomes, recovery, signing,
+    Rule, Violation, agreement, bounds, causality, convergence, durability, epochs, integrity,
+    ledger, liveness, outcomes, recovery, signing,
 };
 use crate::world::{Node, Party, Poster, World, byzantine_validator::Behaviour, clients::Client};
 
@@ -108,7 +108,7 @@ impl World {
                 .and_then(|()| ledger::ledger_matches(node, &self.genesis))
                 .map_err(|broken| self.located(&broken))?;
         }
-        Ok(())
+        self.check_handovers().map_err(|broken| self.located(&broken))
     }
 
     /// Checks the invariants of a world in which everything is final.
@@ -117,6 +117,7 @@ impl World {
         for node in self.live() {
             liveness::acknowledged_are_ordered(node, self.nodes())
                 .and_then(|()| recovery::restart_keeps_the_state(node, self.now))
+                .and_then(|()| epochs::proofs_are_valid(node))
                 .map_err(|broken| self.located(&broken))?;
         }
         Ok(())
@@ -151,17 +152,21 @@ impl World {
 }
 
 /// Describes why a node is not done.
-fn state(node: &Node) -> String {
+pub(super) fn state(node: &Node) -> String {
     let commits = node.events().commits.len();
     let Some(status) = node.status() else { return format!("{commits} commits, down") };
     format!(
-        "{commits} commits, {} of {} open, {} waiting, {} wanted, round {}, {:?}, {} peers",
+        "{commits} commits, {} of {} open, {} waiting, {} wanted, round {} of epoch {}, \
+         {:?}, {:?}, sync {:?}, {} peers",
         status.unordered,
         status.next,
         status.waiting_count,
         status.wanted,
-        status.round,
+        status.round.count(),
+        status.round.epoch(),
+        status.epoch.phase,
         status.signing,
+        status.sync.map(|sync| (sync.to, sync.waits_for)),
         status.peers.len(),
     )
 }

@@ -2,6 +2,8 @@
 
 #![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "a test may panic")]
 
+mod epochs;
+
 use weft_core::{
     checkpoint::{Checkpoint, Content},
     codec::Encode as _,

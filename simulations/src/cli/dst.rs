@@ -48,6 +48,8 @@ pub(super) enum Campaign {
     Finality,
     /// Gossip and catching up without a committee, over many topologies
     Spread,
+    /// Changes of committee, parameters and protocol, and recoveries, under all kinds of faults
+    Epochs,
 }
 
 impl Campaign {
@@ -56,6 +58,7 @@ impl Campaign {
         match self {
             Self::Finality => "finality",
             Self::Spread => "spread",
+            Self::Epochs => "epochs",
         }
     }
 
@@ -64,6 +67,7 @@ impl Campaign {
         let campaign = match self {
             Self::Finality => CampaignKind::Finality,
             Self::Spread => CampaignKind::Spread,
+            Self::Epochs => CampaignKind::Epochs,
         };
         Plan::draw(campaign, seed)
     }

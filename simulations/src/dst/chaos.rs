@@ -121,11 +121,7 @@ impl Chaos {
     fn power_failures(&mut self) {
         for _ in 0..self.dice.between(1, 6) {
             let node = self.node();
-            let boundary = match self.dice.below(3) {
-                0 => Boundary::BeforeWrite,
-                1 => Boundary::AfterWrite,
-                _ => Boundary::AfterMessages(self.dice.index(4)),
-            };
+            let boundary = boundary(&mut self.dice);
             let [from, to] = self.within();
             self.add(from, Fault::CrashAt(node, boundary, between(from, to)));
         }
@@ -220,6 +216,15 @@ impl Chaos {
         }
         let span = self.span;
         (0..self.nodes).for_each(|node| self.add(span, Fault::ThawClock(node)));
+    }
+}
+
+/// A random point within a step.
+pub(super) fn boundary(dice: &mut Dice) -> Boundary {
+    match dice.below(3) {
+        0 => Boundary::BeforeWrite,
+        1 => Boundary::AfterWrite,
+        _ => Boundary::AfterMessages(dice.index(4)),
     }
 }
 

@@ -6,6 +6,7 @@
 //! ```
 
 mod chaos;
+mod epochs;
 mod finality;
 mod link_faults;
 mod plan;
@@ -30,6 +31,7 @@ impl Plan {
         match campaign {
             CampaignKind::Spread => spread::draw(seed),
             CampaignKind::Finality => finality::draw(seed),
+            CampaignKind::Epochs => epochs::draw(seed),
         }
     }
 

@@ -18,6 +18,8 @@ pub enum CampaignKind {
     Spread,
     /// With a committee: every body must become final on all nodes.
     Finality,
+    /// With proposals and recoveries: every node must also reach the last epoch.
+    Epochs,
 }
 
 /// Plan of a run.
@@ -188,6 +190,9 @@ impl Plan {
         if self.campaign == CampaignKind::Spread {
             return Err("a sale needs a committee, which this campaign does not have".into());
         }
+        if self.campaign == CampaignKind::Epochs {
+            return Err("a sale needs fixed parameters; use the campaign finality".into());
+        }
         let byzantine = sale.homes().into_iter().find(|home| self.is_byzantine(*home));
         byzantine.map_or(Ok(()), |node| {
             Err(format!("a party of the sale has the Byzantine home node {node}"))
@@ -207,6 +212,9 @@ impl Plan {
         let mut settings = self.options.settings(self.seed);
         settings.clients =
             (self.clients.len() + self.sale.iter().flat_map(Sale::homes).count()) as u64;
+        if self.campaign == CampaignKind::Epochs {
+            super::epochs::adjust(&mut settings.limits);
+        }
         let mut world = World::new(settings);
         for _ in 0..self.nodes {
             world.add_node();
@@ -249,7 +257,7 @@ mod tests {
 
     #[test]
     fn random_plans_are_valid() {
-        for campaign in [CampaignKind::Spread, CampaignKind::Finality] {
+        for campaign in [CampaignKind::Spread, CampaignKind::Finality, CampaignKind::Epochs] {
             (0..50).for_each(|seed| Plan::draw(campaign, seed).check().unwrap());
         }
     }

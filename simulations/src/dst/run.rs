@@ -17,6 +17,7 @@ use weft_core::{
 };
 
 use super::{
+    epochs,
     plan::{CampaignKind, Plan},
     sale::RunningSale,
 };
@@ -113,6 +114,10 @@ impl Plan {
         let loaded = world.now();
         let rested = match self.campaign {
             CampaignKind::Spread => self.spread(&mut world)?,
+            CampaignKind::Epochs => {
+                epochs::conclude(&mut world, self.patience)?;
+                self.finality(&mut world)?
+            }
             CampaignKind::Finality => {
                 world.check_finality()?;
                 heal(&mut world);
@@ -163,6 +168,10 @@ impl Plan {
         }
         let (trace, deliveries) = world.trace();
         let first = world.live().next().and_then(Node::status);
+        let mut counts = event_counts(world);
+        if self.campaign == CampaignKind::Epochs {
+            counts.extend(epochs::counts(world));
+        }
         Report {
             seed: self.seed,
             tiny: self.options.live_count_max < 1_000,
@@ -172,7 +181,7 @@ impl Plan {
             steps,
             rest_after,
             copies,
-            counts: event_counts(world),
+            counts,
             trace,
         }
     }

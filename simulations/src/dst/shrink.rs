@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn plan_survives_serialization() {
-        for campaign in [CampaignKind::Spread, CampaignKind::Finality] {
+        for campaign in [CampaignKind::Spread, CampaignKind::Finality, CampaignKind::Epochs] {
             for seed in 0..20 {
                 let plan = Plan::draw(campaign, seed);
                 let text = toml::to_string(&plan).unwrap();

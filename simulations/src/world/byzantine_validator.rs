@@ -4,6 +4,8 @@
 //! An equivocating validator signs a different checkpoint for each receiver, or consists of two
 //! machines with one key (`twins`).
 
+mod epochs;
+
 use serde::{Deserialize, Serialize};
 use weft_core::{
     checkpoint::{Checkpoint, CheckpointCore, Content},
@@ -13,8 +15,10 @@ use weft_core::{
     machine::ToNet,
     message::Message,
     time::Span,
+    units::Round,
 };
 
+use self::epochs::{ambush, forge_configs};
 use super::{epochs::KnownEpochs, outgoing::parts};
 
 /// Behaviour of a Byzantine validator.
@@ -32,12 +36,18 @@ pub enum Behaviour {
     /// Signs a different checkpoint for each validator: n - 1 per round.
     #[serde(rename = "many_faced", alias = "equivocating")]
     Equivocating,
+    /// Attacks the last leader of each epoch, this many rounds after its first readiness signal:
+    /// delays two checkpoints by the span, signs two versions of the third, and sends no further
+    /// one.
+    Ambush(u64, Span),
+    /// Changes the configs in the handovers that it serves.
+    Forging,
 }
 
 impl Behaviour {
     /// Whether it signs two checkpoints of a round.
     pub(crate) const fn equivocates(self) -> bool {
-        matches!(self, Self::Twin | Self::Equivocating)
+        matches!(self, Self::Twin | Self::Equivocating | Self::Ambush(..))
     }
 }
 
@@ -50,7 +60,11 @@ pub(crate) struct ByzantineValidator<'a> {
 }
 
 /// Converts the messages of an honest machine to those that leave the validator, each with a delay.
-pub(crate) fn distort(validator: &ByzantineValidator<'_>, said: Vec<ToNet>) -> Vec<(Span, ToNet)> {
+pub(crate) fn distort(
+    validator: &ByzantineValidator<'_>,
+    ambush_round: &mut Option<Round>,
+    said: Vec<ToNet>,
+) -> Vec<(Span, ToNet)> {
     let ByzantineValidator { behaviour, own, epochs, .. } = *validator;
     let mut left = Vec::new();
     for said in said {
@@ -70,6 +84,13 @@ pub(crate) fn distort(validator: &ByzantineValidator<'_>, said: Vec<ToNet>) -> V
             (Behaviour::Equivocating, ToNet::Send { to, message }, Some(_)) => {
                 let message = equivocate(validator, &to, &message).unwrap_or(message);
                 left.push((Span::default(), ToNet::Send { to, message }));
+            }
+            (Behaviour::Ambush(after, delay), said, Some(_)) => {
+                left.extend(ambush(validator, (after, delay), ambush_round, said))
+            }
+            (Behaviour::Forging, ToNet::Answer { to, ticket, mut parts }, _) => {
+                parts.iter_mut().for_each(|part| forge_configs(epochs, part));
+                left.push((Span::default(), ToNet::Answer { to, ticket, parts }));
             }
             (Behaviour::Late(by), said, Some(_)) => left.push((by, said)),
             (_, said, _) => left.push((Span::default(), said)),

@@ -45,7 +45,7 @@ const RETRY_DELAY: Span = Span::from_secs(2);
 /// Final outcomes; each commit as reported first by any node.
 #[derive(Debug, Default)]
 pub struct Finals {
-    commits: usize,
+    pub(super) commits: usize,
     /// Ordered attachments by body.
     pub bodies: BTreeMap<BodyId, Vec<Leaf>>,
     /// Submissions: time and node.
@@ -259,20 +259,38 @@ impl World {
         assert!(number < self.settings.clients, "funds are given at the genesis");
         let others = (0..self.settings.clients).filter(|other| *other != number);
         let scheme = self.settings.scheme;
-        let key = key(scheme, self.seed, number);
+        let client = self.add_passive_client(key(scheme, self.seed, number), every);
+        if let Some(added) = self.clients.last_mut() {
+            added.until = self.now + span;
+            added.others = others.map(|other| address(scheme, self.seed, other)).collect();
+        }
+        self.put(self.now + Span::from_millis(1), WorldEvent::Client { client });
+    }
+
+    /// Adds a client that creates no bodies by itself, and returns its number.
+    pub(super) fn add_passive_client(&mut self, key: Key, every: Span) -> usize {
+        let number = self.clients.len();
         self.clients.push(Client {
             device: Device::of(key, self.genesis.network()),
-            scheme,
+            scheme: self.settings.scheme,
             every,
-            until: self.now + span,
+            until: self.now,
             open: Vec::new(),
             gaps: Vec::new(),
             rotation: None,
-            others: others.map(|other| address(scheme, self.seed, other)).collect(),
-            dice: self.seed.dice("client", number),
+            others: Vec::new(),
+            dice: self.seed.dice("client", number as u64),
         });
-        let client = self.clients.len() - 1;
-        self.put(self.now + Span::from_millis(1), WorldEvent::Client { client });
+        number
+    }
+
+    /// Lets an idle passive client submit a payload until the payload has an outcome.
+    pub(super) fn post_payload(&mut self, number: usize, payload: Payload) -> BodyId {
+        self.put(self.now, WorldEvent::Client { client: number });
+        let client = self.clients.get_mut(number).expect("numbers come from this world");
+        let sequence = client.device.take_sequence();
+        client.create(sequence, payload, self.now);
+        client.waiting().last().expect("a body was just created")
     }
 
     /// All clients.

@@ -29,6 +29,10 @@ impl KnownEpochs {
         }
     }
 
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Epoch> {
+        self.0.values()
+    }
+
     pub(crate) fn epoch(&self, number: u32) -> Option<&Epoch> {
         self.0.get(&number)
     }

@@ -44,11 +44,11 @@ pub struct NodeEvents {
     pub convicted: BTreeSet<NodeId>,
     /// Number of certified commits.
     pub certified: u64,
-    /// The certificate of the highest certified commit.
-    pub certificate: Option<Arc<Certificate>>,
+    /// The certificate of the highest certified commit, by the epoch of its signers.
+    pub certificates: BTreeMap<u32, Arc<Certificate>>,
     /// Entered epochs, each with the world time.
     pub epochs: Vec<(u32, Time)>,
-    /// The last protocol version that the node did not support.
+    /// The unsupported protocol version that stopped the node, until its next start.
     pub unsupported: Option<u16>,
     /// Results of recovery commands.
     pub recoveries: Vec<Result<(), RecoveryRefusal>>,
@@ -58,8 +58,9 @@ pub struct NodeEvents {
 
 impl NodeEvents {
     pub(crate) fn note_certificate(&mut self, new: Arc<Certificate>) {
-        if self.certificate.as_ref().is_none_or(|old| old.vote.index <= new.vote.index) {
-            self.certificate = Some(new);
+        let highest = self.certificates.entry(new.epoch()).or_insert_with(|| new.clone());
+        if highest.vote.index <= new.vote.index {
+            *highest = new;
         }
     }
 

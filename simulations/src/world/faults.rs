@@ -9,10 +9,12 @@ use weft_core::time::Span;
 use crate::world::{
     byzantine_validator::Behaviour,
     disk::{Boundary, Failed},
+    operators::Proposal,
+    transition::Transition,
     {Party, World, WorldEvent},
 };
 
-/// A fault, or the end of one.
+/// A fault, the end of one, or an action of operators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
@@ -63,6 +65,17 @@ pub enum Fault {
     Corrupt(usize, Behaviour),
     /// A second machine with the key of a node starts and connects to the given nodes.
     Twin(usize, Vec<usize>),
+    /// The node loses power in the next step that makes this transition, and restarts soon.
+    CrashIn(usize, Transition, Boundary),
+    /// A node restarts with a program whose newest protocol version is this one.
+    Install(usize, u16),
+    /// The governors make and approve a proposal.
+    Propose(Proposal),
+    /// Operators repeat the recovery command on all nodes until commits continue, and exclude these
+    /// validators.
+    Recover(Vec<usize>),
+    /// A validator stops at the first allowed moment after its removal, and stays down.
+    Retire(usize),
 }
 
 impl Fault {
@@ -85,7 +98,12 @@ impl Fault {
             | Self::StepClock(node, _)
             | Self::FreezeClock(node)
             | Self::ThawClock(node)
+            | Self::CrashIn(node, ..)
+            | Self::Install(node, _)
+            | Self::Retire(node)
             | Self::Corrupt(node, _) => vec![*node],
+            Self::Propose(proposal) => proposal.names(),
+            Self::Recover(without) => without.clone(),
             Self::Reset(a, b) | Self::Block(a, b) | Self::Unblock(a, b) => vec![*a, *b],
             Self::Twin(node, side) => side.iter().copied().chain([*node]).collect(),
         }
@@ -133,7 +151,12 @@ impl World {
             Fault::Rollback(number) => self.roll_back(number),
             Fault::Corrupt(node, behaviour) => self.corrupt(node, behaviour),
             Fault::Twin(node, ref side) => drop(self.twin(node, side)),
+            Fault::Install(node, protocol) => self.install(node, protocol),
+            Fault::Propose(ref proposal) => self.propose(proposal.clone()),
+            Fault::Recover(ref without) => self.recover(without.clone()),
+            Fault::Retire(node) => drop(self.operators.retiring.insert(node)),
             Fault::CrashAt(..)
+            | Fault::CrashIn(..)
             | Fault::FailSync(..)
             | Fault::FailRead(..)
             | Fault::SlowDisk(..)
@@ -149,6 +172,7 @@ impl World {
     fn fault_inside(&mut self, fault: &Fault) {
         let now = self.now;
         let (Fault::CrashAt(number, ..)
+        | Fault::CrashIn(number, ..)
         | Fault::FailSync(number, _)
         | Fault::FailRead(number, ..)
         | Fault::SlowDisk(number, _)
@@ -163,6 +187,7 @@ impl World {
         let Some(node) = self.node_mut(number) else { return };
         match *fault {
             Fault::CrashAt(_, boundary, open) => node.trap(boundary, now + open),
+            Fault::CrashIn(_, step, boundary) => node.transition_traps.push((step, boundary)),
             Fault::FailSync(_, open) => node.fail_sync(now + open),
             Fault::FailRead(_, good, open) => node.fail_read(good, now + open),
             Fault::SlowDisk(_, by) => node.slow_disk(by),
@@ -201,16 +226,16 @@ impl World {
         self.plan_fault(wait, Fault::Restart(number));
     }
 
-    /// Stops a node after a store failure: the process ends in an orderly way without further
-    /// writes. Peers see the closed connections.
-    pub(crate) fn stop(&mut self, number: usize, failed: Failed) {
+    /// Stops a node, for example after a store failure: the process ends in an orderly way without
+    /// further writes. Peers see the closed connections.
+    pub(crate) fn stop(&mut self, number: usize, failed: Option<Failed>) {
         let chance = match failed {
-            Failed::Sync => self.fault_dice.draw(),
+            Some(Failed::Sync) => self.fault_dice.draw(),
             // Everything written before is stored.
-            Failed::Full | Failed::Read => self.node(number).store().buffered() as u64,
+            Some(Failed::Full | Failed::Read) | None => self.node(number).store().buffered() as u64,
         };
         if let Some(node) = self.node_mut(number) {
-            node.events.failed_reads += u64::from(failed == Failed::Read);
+            node.events.failed_reads += u64::from(failed == Some(Failed::Read));
             node.crash(chance);
         }
         for conn in self.network.of(number) {
@@ -219,7 +244,17 @@ impl World {
         }
     }
 
+    fn install(&mut self, number: usize, protocol: u16) {
+        let Some(node) = self.node_mut(number) else { return };
+        node.limits.protocol_max = protocol;
+        self.stop(number, None);
+        self.restart(number);
+    }
+
     fn restart(&mut self, number: usize) {
+        if self.operators.retired.contains(&number) {
+            return;
+        }
         let now = self.now;
         let Some(node) = self.node_mut(number).filter(|node| !node.is_live()) else { return };
         node.start(now);

@@ -8,6 +8,7 @@
 //! Processing costs delay the effects of a step. A crash during that time loses the messages, but
 //! not the writes.
 
+mod events;
 mod outbox;
 
 use std::{
@@ -15,7 +16,6 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     sync::Arc,
     time::Instant,
-    vec::Drain,
 };
 
 use bytes::Bytes;
@@ -25,8 +25,7 @@ use weft_core::{
     ingest::{Arrival, drain},
     keys::Sign,
     machine::{
-        Archive, Event, Input, Machine, Outbox, Reads, Setup, Source, Status, SubmitRefusal, Table,
-        ToNet,
+        Archive, Input, Machine, Outbox, Reads, Setup, Source, Status, SubmitRefusal, Table, ToNet,
     },
     message::Message,
     time::{Span, Time},
@@ -39,7 +38,7 @@ use crate::world::{
     Node,
     byzantine_validator::{self, Behaviour, ByzantineValidator},
     costs::{Micros, Worker},
-    disk::{Disk, Failed},
+    disk::{Boundary, Disk, Failed},
     events::Commit,
     ingest::Ingest,
     ingest_queues::IngestQueues,
@@ -62,6 +61,8 @@ pub(crate) enum Down {
     Power,
     /// Store failure.
     Store(Failed),
+    /// The network uses a newer protocol version.
+    Unsupported,
 }
 
 /// Effects of one step, except for writes.
@@ -95,6 +96,7 @@ fn with_reliable_reads<T>(disk: &Disk, work: impl FnOnce() -> T) -> Result<T, Fa
 impl Node {
     pub(crate) fn start(&mut self, now: Time) {
         self.lives += 1;
+        self.events.unsupported = None;
         self.clock.start(now);
         self.disk.open();
         self.epochs.update(self.disk.store());
@@ -272,7 +274,7 @@ impl Node {
     /// Carries out the outbox, unless power or the store fails in between.
     fn apply(&mut self, now: Time, inputs: usize, mut out: Outbox) -> Effects {
         let trap = self.trap.take_if(|(_, until)| out.durable && now <= *until);
-        let trap = trap.map(|(boundary, _)| boundary);
+        let trap = trap.map(|(boundary, _)| boundary).or_else(|| self.take_transition_trap());
         // Messages may name transactions that this batch drops.
         let dropped =
             out.writes.drop_below.map(|_| outgoing::stored(&out.messages, self.disk.store()));
@@ -280,7 +282,18 @@ impl Node {
         let effects = Effects { at: now, ..Effects::default() };
         let mut handler = Handler { node: self, now, inputs, trap, dropped, effects };
         let down = drain(&mut out, &mut handler).err();
+        let down = down.or(handler.node.events.unsupported.map(|_| Down::Unsupported));
         Effects { down, ..handler.effects }
+    }
+
+    /// Removes the trap for the transition that the current step makes.
+    fn take_transition_trap(&mut self) -> Option<Boundary> {
+        let live = self.live.as_mut().filter(|_| !self.transition_traps.is_empty())?;
+        let (before, after) = (&live.status.epoch, live.machine.status().epoch);
+        let mut traps = self.transition_traps.iter();
+        let at =
+            traps.position(|(transition, _)| transition.is_between(self.id, before, &after))?;
+        Some(self.transition_traps.remove(at).1)
     }
 
     /// Occupies the machine's thread for `cost` microseconds and returns the end.
@@ -303,69 +316,10 @@ impl Node {
         match self.behaviour {
             Some(behaviour) => byzantine_validator::distort(
                 &ByzantineValidator { behaviour, own, epochs, key },
+                &mut self.ambush,
                 messages,
             ),
             None => messages.into_iter().map(|said| (Span::default(), said)).collect(),
         }
-    }
-
-    /// Handles events at the time `at`.
-    fn handle_events(
-        &mut self,
-        at: Time,
-        durable: bool,
-        events: Drain<'_, Event>,
-    ) -> Vec<(TxId, Outcome)> {
-        let Some(live) = &mut self.live else { return Vec::new() };
-        let store = self.disk.store();
-        let mut keys = Vec::new();
-        let mut outcomes = Vec::new();
-        for event in events {
-            if let Event::Attached { tx, .. } = &event {
-                live.ingest.attached(&tx.id());
-            }
-            match event {
-                Event::Attached { source: Source::Local, tx, .. } => {
-                    assert!(
-                        durable && self.disk.unsynced() == 0,
-                        "acknowledged before it was durable"
-                    );
-                    assert!(store.entry(&tx.id()).is_some(), "acknowledged, but not written");
-                    self.events.acknowledged.insert(tx.id());
-                    outcomes.push((tx.id(), Outcome::Attached));
-                }
-                Event::Attached { tx, .. } => self.events.fetched += tx.bytes().len() as u64,
-                Event::Refused { id, reason } => outcomes.push((id, Outcome::Refused(reason))),
-                Event::Committed { record, leaves } => {
-                    assert!(durable, "reported a commit before it was durable");
-                    self.events.commits.push(Commit { at, record, leaves });
-                }
-                Event::Alarm { cause } => self.events.alarms.push(cause),
-                Event::Equivocated { author, round } => {
-                    let validator = self.epochs.validator(round.epoch(), author);
-                    self.events.convicted.insert(validator.expect("evidence names a validator"));
-                }
-                Event::Certified { certificate } => {
-                    self.events.certified += 1;
-                    self.events.note_certificate(certificate);
-                }
-                Event::Cosigned { certificate } => self.events.note_certificate(certificate),
-                Event::EpochStarted(epoch) => self.events.epochs.push((epoch.number(), at)),
-                Event::Unsupported { protocol, .. } => self.events.unsupported = Some(protocol),
-                Event::Recovery(result) => self.events.recoveries.push(result),
-                Event::Stale { ids } => self.events.stale.extend(ids),
-                Event::KeyKnown(key) => keys.push(key),
-                Event::Blamed { peer, fault } => {
-                    self.events.blamed.entry(peer).or_default().push(fault);
-                }
-            }
-        }
-        for arrival in keys.iter().flat_map(|key| live.ingest.key_known(key)) {
-            live.queues.put(at, arrival);
-        }
-        for (from, source, message) in std::mem::take(&mut self.delayed) {
-            self.receive(at, from, source, message);
-        }
-        outcomes
     }
 }

@@ -23,6 +23,7 @@ pub mod measure;
 pub mod meter;
 mod network;
 mod node;
+pub mod operators;
 pub(crate) mod outgoing;
 mod posters;
 pub mod reading;
@@ -32,6 +33,7 @@ mod steps;
 mod topology;
 pub mod toy;
 pub mod traffic;
+pub mod transition;
 mod twins;
 mod wire;
 
@@ -114,6 +116,8 @@ pub(crate) enum WorldEvent {
     Post { poster: usize },
     /// A fault begins or ends.
     Fault(Fault),
+    /// The operators run a step.
+    Operate,
     /// A delayed message leaves a party.
     Says { party: usize, message: ToNet },
     /// A client runs a step.
@@ -147,6 +151,7 @@ pub struct World {
     pub(crate) clients: Vec<Client>,
     pub(crate) market_load: MarketLoad,
     pub(crate) streams: Vec<Stream>,
+    pub(crate) operators: operators::Operators,
     /// Final outcomes, as reported first by any node.
     pub(crate) finals: Finals,
     /// Copies of stores.
@@ -188,6 +193,7 @@ impl World {
             clients: Vec::new(),
             market_load: MarketLoad::default(),
             streams: Vec::new(),
+            operators: operators::Operators::default(),
             finals: Finals::default(),
             copies: BTreeMap::new(),
             submissions: BTreeMap::new(),
@@ -377,6 +383,7 @@ impl World {
             WorldEvent::Silence { conn, asker, ticket } => self.silence(conn, asker, ticket),
             WorldEvent::Post { poster } => self.post(poster),
             WorldEvent::Fault(fault) => self.fault(&fault),
+            WorldEvent::Operate => self.operate(),
             WorldEvent::Says { party, message } => self.say(party, message),
             WorldEvent::Client { client } => self.client(client),
             WorldEvent::Issue { stream } => self.issue(stream),

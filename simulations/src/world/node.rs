@@ -12,6 +12,7 @@ use weft_core::{
     machine::{Archive, Batch, Limits, Machine, Reads as _, Source, Status},
     message::Message,
     time::{Span, Time},
+    units::Round,
 };
 use weft_storage::MemoryStore;
 
@@ -31,6 +32,7 @@ use crate::{
         meter::Meter,
         outgoing::SignedCheckpoints,
         signer::{Key, Scheme, Verifier},
+        transition::Transition,
     },
 };
 
@@ -69,6 +71,10 @@ pub struct Node {
     pub(crate) forgot: bool,
     /// Point within a step at which the node loses power, if it reaches it by this time.
     pub(super) trap: Option<(Boundary, Time)>,
+    /// Transitions at which the node loses power, once for each entry.
+    pub(crate) transition_traps: Vec<(Transition, Boundary)>,
+    /// First round of the last ambush of a Byzantine validator.
+    pub(super) ambush: Option<Round>,
     /// Whether the process is suspended.
     pub(super) paused: bool,
     /// Equivocators only: own checkpoints from the twin that are newer than the node's last one.
@@ -130,6 +136,8 @@ impl Node {
             behaviour: None,
             forgot: false,
             trap: None,
+            transition_traps: Vec::new(),
+            ambush: None,
             paused: false,
             delayed: Vec::new(),
             step_stats: StepStats::default(),

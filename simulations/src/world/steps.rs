@@ -125,9 +125,10 @@ impl World {
             }
         }
         match effects.down {
-            None => {}
+            None => self.retire_if_allowed(number),
+            Some(Down::Unsupported) => self.stop(number, None),
             Some(Down::Power) => self.fail_power(number),
-            Some(Down::Store(failed)) => self.stop(number, failed),
+            Some(Down::Store(failed)) => self.stop(number, Some(failed)),
         }
     }
 

@@ -9,6 +9,7 @@ mod byzantine_peers;
 mod byzantine_validators;
 mod clocks;
 mod disks;
+mod epochs;
 mod fairness;
 mod faults;
 mod finality;

@@ -34,6 +34,13 @@ const FAILED_UNSOLD: [u64; 2] = [
     4253, // a leader of a snapshot that the last leader had not seen was not fetched
 ];
 
+/// Failed runs with epoch changes.
+const FAILED_EPOCHS: [u64; 3] = [
+    11,  // the last leader replaced the config that it started
+    26,  // the reference ledger refunded a bond by the dust of a later epoch
+    268, // a proposal had enough approvals only under later governors, and needed one more
+];
+
 /// A seed with all rare events of [`SOMETIMES_FINAL`], which twenty random seeds may lack.
 const SHOWS_RARE: u64 = 5006;
 
@@ -89,6 +96,18 @@ fn all_bodies_become_final_after_random_faults() {
     let unsold = FAILED_UNSOLD.map(Plan::unsold);
     let kept = [&FAILED_TO_END.map(draw)[..], &unsold, &[draw(SHOWS_RARE)]].concat();
     campaign(CampaignKind::Finality, kept, &SOMETIMES_FINAL);
+}
+
+#[test]
+fn all_nodes_reach_the_last_epoch_after_random_faults() {
+    let kept = FAILED_EPOCHS.map(|seed| Plan::draw(CampaignKind::Epochs, seed));
+    let sometimes = [
+        "epochs with one validator",
+        "epochs after an upgrade",
+        "pending configs replaced",
+        "recoveries",
+    ];
+    campaign(CampaignKind::Epochs, kept.into(), &sometimes);
 }
 
 #[test]

@@ -1,0 +1,84 @@
+//! Byzantine behaviour at the end of an epoch: the ambush on the last leader, and forged handovers.
+//!
+//! If the validator leads the first round of its ambush, one honest validator can commit that
+//! leader directly. The others need further rounds, in which the first one must still sign.
+
+use weft_core::{
+    checkpoint::{Checkpoint, Content, Vote},
+    codec::{Decode as _, Encode as _},
+    committee::Committee,
+    epoch::NetworkConfig,
+    keys::Sign,
+    machine::ToNet,
+    message::Message,
+    time::Span,
+    units::Round,
+};
+
+use super::ByzantineValidator;
+use crate::world::epochs::KnownEpochs;
+
+/// Distorts an action with own checkpoints. `first` is the first round of the last ambush.
+pub(super) fn ambush(
+    validator: &ByzantineValidator<'_>,
+    (after, delay): (u64, Span),
+    first: &mut Option<Round>,
+    mut said: ToNet,
+) -> Option<(Span, ToNet)> {
+    let ByzantineValidator { own, epochs, key, .. } = *validator;
+    if let ToNet::Answer { parts, .. } = &mut said {
+        parts.retain(|part| {
+            epochs.signed_by(own, part).is_none_or(|core| stage(*first, core.round).is_none())
+        });
+    }
+    let ToNet::Send { to, message: Message::Checkpoint(bytes) } = &mut said else {
+        return Some((Span::default(), said));
+    };
+    let checkpoint = Checkpoint::from_bytes(bytes).ok()?;
+    let round = checkpoint.core.round;
+    let is_ready = |vote: &Vote| vote.is_signal() && vote.supported_protocol().is_none();
+    if checkpoint.votes.iter().any(is_ready) && first.map(Round::epoch) < Some(round.epoch()) {
+        *first = round.checked_add(after);
+    }
+    let Some(stage) = stage(*first, round) else { return Some((Span::default(), said)) };
+    let committee = epochs.committee(round.epoch())?;
+    let rank = committee.nodes().iter().filter(|node| **node != own).position(|node| node == to)?;
+    match stage {
+        0 | 1 if rank as u64 + 1 < committee.quorum() => return Some((delay, said)),
+        2 if rank == 0 => {}
+        2 => *bytes = second_version(checkpoint, committee, key)?.to_bytes().into(),
+        _ => return None,
+    }
+    Some((Span::default(), said))
+}
+
+/// The number of rounds since the start of the ambush in the epoch of `round`.
+fn stage(first: Option<Round>, round: Round) -> Option<u64> {
+    round.since(first.filter(|first| first.epoch() == round.epoch())?)
+}
+
+/// The checkpoint at a later time, and with one reference less if a quorum remains.
+fn second_version(first: Checkpoint, committee: &Committee, key: &dyn Sign) -> Option<Checkpoint> {
+    let Checkpoint { core, mut refs, tips, votes, .. } = first;
+    let dropped = committee.authors().find(|author| *author != core.author)?;
+    let kept = refs.iter().filter(|to| to.author != dropped && to.round.0 + 1 == core.round.0);
+    if committee.weigh(kept.map(|to| to.author)) >= committee.quorum() {
+        refs.retain(|to| to.author != dropped);
+    }
+    let (slot, time) = ((core.round, core.author), core.time + Span::from_millis(1));
+    Checkpoint::sign(core.network, slot, time, Content { refs, tips, votes }, key).ok()
+}
+
+/// Changes a parameter of each known config in a part of an answer.
+pub(super) fn forge_configs(epochs: &KnownEpochs, message: &mut Message) {
+    let Message::Part(part) = message else { return };
+    for epoch in epochs.all().skip(1) {
+        let (real, mut forged) = (epoch.config.to_bytes(), NetworkConfig::clone(&epoch.config));
+        forged.params.dust.0 += 1;
+        if let Some(at) = part.windows(real.len()).position(|window| window == real) {
+            let mut bytes = part.to_vec();
+            bytes.splice(at..at + real.len(), forged.to_bytes());
+            *part = bytes.into();
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Operators: they make and approve proposals, recover a network, and stop removed validators.
+//!
+//! Every governor is the account of a node key. Proposals are made one after the other, each as
+//! soon as the one before is decided, so a proposal can replace a pending config.
+
+mod proposal;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use weft_core::{
+    address::Address,
+    checkpoint::Vote,
+    digest::BodyId,
+    epoch::NetworkConfig,
+    keys::Sign as _,
+    machine::{Archive, Input, Recovery, Status},
+    time::Span,
+    tx::{GovernanceApproval, Payload},
+};
+
+pub use self::proposal::{Change, NOBODY, Proposal};
+use super::{Node, World, WorldEvent, clients::Client, faults::Fault};
+
+/// Time between two steps of the operators.
+const STEP: Span = Span::from_millis(100);
+
+/// Number of new commits after which a recovery is complete or needless.
+const RECOVERED_COMMITS: usize = 8;
+
+/// Tasks of the operators.
+#[derive(Debug, Default)]
+pub(crate) struct Operators {
+    queued: VecDeque<Proposal>,
+    /// The proposal that collects approvals.
+    open: Option<BodyId>,
+    /// The client of each governor that has acted, by node.
+    clients: BTreeMap<usize, usize>,
+    /// The excluded validators of a recovery, and the number of commits at its start.
+    recovery: Option<(Vec<usize>, usize)>,
+    /// Nodes that stop once they are removed.
+    pub(crate) retiring: BTreeSet<usize>,
+    /// Removed validators that stay down.
+    pub(crate) retired: BTreeSet<usize>,
+}
+
+impl Operators {
+    pub(crate) fn is_idle(&self) -> bool {
+        self.queued.is_empty() && self.open.is_none() && !self.is_recovering()
+    }
+
+    pub(crate) const fn is_recovering(&self) -> bool {
+        self.recovery.is_some()
+    }
+}
+
+impl World {
+    /// Passes a recovery command to a node. The result becomes an event of the node.
+    pub fn command(&mut self, node: usize, command: Recovery) {
+        let now = self.now;
+        if let Some(node) = self.node_mut(node) {
+            node.input(now, Input::Recover(command));
+        }
+        self.plan(node);
+    }
+
+    /// Requests the recovery vote of a running node for its newest commit.
+    pub fn sign_recovery(&mut self, node: usize, without: &[usize]) {
+        let Some(status) = self.node(node).status() else { return };
+        let commit = Vote { index: status.anchor.index, id: status.committed.0 };
+        let without = without.iter().map(|other| self.id(*other)).collect();
+        self.command(node, Recovery::Sign { commit, without });
+    }
+
+    pub(super) fn propose(&mut self, proposal: Proposal) {
+        self.wake_operators();
+        self.operators.queued.push_back(proposal);
+    }
+
+    pub(super) fn recover(&mut self, without: Vec<usize>) {
+        self.wake_operators();
+        self.operators.recovery = Some((without, self.finals.commits));
+    }
+
+    fn wake_operators(&mut self) {
+        if self.operators.is_idle() {
+            self.put(self.now, WorldEvent::Operate);
+        }
+    }
+
+    /// Runs one step of the operators.
+    pub(super) fn operate(&mut self) {
+        let commits = self.finals.commits;
+        self.operators.recovery.take_if(|(_, start)| commits >= *start + RECOVERED_COMMITS);
+        if let Some((without, _)) = self.operators.recovery.clone() {
+            self.honest_numbers().into_iter().for_each(|node| self.sign_recovery(node, &without));
+        }
+        let mut clients = self.operators.clients.values().filter_map(|at| self.clients.get(*at));
+        if !clients.any(Client::is_waiting) {
+            self.govern();
+        }
+        if !self.operators.is_idle() {
+            self.put(self.now + STEP, WorldEvent::Operate);
+        }
+    }
+
+    /// Posts the missing approvals of the open proposal, or else the next proposal.
+    fn govern(&mut self) {
+        let Some((node, status)) = self.newest_state() else { return };
+        let (epoch, time) = (status.epoch.clone(), status.committed.1);
+        let mut open = Archive::new(node.store()).proposals(&epoch.current.config, time);
+        open.retain(|one| Some(one.id) == self.operators.open);
+        let (config, pending) = (&epoch.current.config, epoch.pending.as_ref());
+        let pending = pending.map(|pending| &pending.config);
+        // A recovery drops the pending config, which can invalidate an open proposal.
+        open.retain(|one| config.changed(pending, &one.proposal.changes).is_ok());
+        if let Some(open) = open.pop() {
+            let approval = GovernanceApproval { proposal: open.id };
+            let mut missing = self.governors(config, &open.approvals);
+            if missing.is_empty() {
+                // The governors changed, and only an approval weighs the earlier ones again.
+                missing = self.governors(config, &[]);
+            }
+            for governor in missing {
+                self.post_as(governor, Payload::GovernanceApproval(approval));
+            }
+            return;
+        }
+        let next = self.operators.queued.pop_front();
+        let payload = next.and_then(|next| next.payload(self, config, pending));
+        let made = self.governors(config, &[]).pop().zip(payload);
+        self.operators.open = made.map(|(governor, payload)| self.post_as(governor, payload));
+    }
+
+    /// A running honest node that has executed the newest commit.
+    fn newest_state(&self) -> Option<(&Node, &Status)> {
+        let mut states = self.live().filter_map(|node| Some((node, node.status()?)));
+        states
+            .find(|(_, one)| one.sync.is_none() && one.anchor.index.0 >= self.finals.commits as u64)
+    }
+
+    /// The nodes whose accounts govern under `config`, except those that have `approved`.
+    fn governors(&self, config: &NetworkConfig, approved: &[Address]) -> Vec<usize> {
+        let is_missing = |node: &usize| {
+            let account = Address::of(self.node_key(*node).public_key().id());
+            config.approval_weight(&[account]) > 0 && !approved.contains(&account)
+        };
+        (0..self.parties.len()).filter(is_missing).collect()
+    }
+
+    fn post_as(&mut self, governor: usize, payload: Payload) -> BodyId {
+        let known = self.operators.clients.get(&governor).copied();
+        let client =
+            known.unwrap_or_else(|| self.add_passive_client(self.node_key(governor), STEP));
+        self.operators.clients.insert(governor, client);
+        self.post_payload(client, payload)
+    }
+
+    /// Stops a retiring node as soon as the protocol allows that.
+    pub(super) fn retire_if_allowed(&mut self, number: usize) {
+        if self.operators.retiring.contains(&number) && may_stop(self.node(number)) {
+            self.operators.retired.insert(number);
+            self.fault(&Fault::Crash(number));
+        }
+    }
+}
+
+/// Whether a node was removed from the committee, and knows a certified commit of the new epoch.
+fn may_stop(node: &Node) -> bool {
+    let Some(status) = node.status() else { return false };
+    let epoch = &status.epoch.current;
+    node.signed().rounds() > 0
+        && epoch.config.committee.author_of(&node.id()).is_none()
+        && status.certified >= epoch.first_commit
+}
