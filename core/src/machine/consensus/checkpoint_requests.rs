@@ -49,7 +49,7 @@ impl CheckpointRequests {
         *self.due.get_or_insert(now + DELAY)
     }
 
-    /// Plans a request to `source` for all checkpoints above the last leader. Returns when it is due.
+    /// Plans a request to `source` for all checkpoints above the last leader. Returns its time.
     pub(crate) fn request_undecided(&mut self, now: Time, source: NodeId) -> Time {
         self.wants_undecided = true;
         self.handle_missing(now, Some(source))

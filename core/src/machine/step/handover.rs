@@ -1,4 +1,4 @@
-//! Handover: signals of this validator, the choice of the last leader, and the handover certificate.
+//! Handover: signals of this validator, the choice of the last leader, and the certificate.
 //!
 //! Invariant: the last leader is a function of the committed sequence, so all correct nodes choose
 //! the same one. A validator signs the handover vote only after it executed that leader.

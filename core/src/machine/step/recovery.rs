@@ -1,7 +1,7 @@
 //! Recovery: operators end an epoch whose finality has stopped.
 //!
-//! A recovery vote is a handover vote in the reserved round of the epoch. The vote is no part of the
-//! DAG, needs no signing memory, and travels in reports.
+//! A recovery vote is a handover vote in the reserved round of the epoch. The vote is no part of
+//! the DAG, needs no signing memory, and travels in reports.
 //!
 //! Invariant: a validator votes only for a commit that is the newest on all validators that the
 //! operator did not exclude. After the vote, the validator neither signs nor commits in that epoch,

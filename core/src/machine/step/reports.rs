@@ -23,7 +23,7 @@ use crate::{
 const POLL_EVERY: Span = Span::from_secs(1);
 
 impl Components {
-    /// Requests the reports that are due, and pursues a known handover. Returns when to repeat this.
+    /// Requests the reports that are due, and pursues a known handover. Returns the next time.
     pub(in crate::machine) fn watch_epoch(&mut self, cx: &mut Context<'_>) -> Time {
         self.dial_validators(cx);
         let peers = self.network.peers.connected().filter(|peer| self.needs_report(peer, cx));

@@ -258,7 +258,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "no node continues from a partly replaced ledger",
         package: "core",
         function: "Components::begin_sync",
-        change: Without("set_state"),
+        change: Without("write_state"),
         tests: SYNC,
     },
     Mutant {

@@ -1,4 +1,4 @@
-//! Citations across epochs: checkpoints above the last leader order nothing, so citations start anew.
+//! Citations across epochs: all start anew, since checkpoints above the last leader order nothing.
 
 use super::{CitationTracker, Entry};
 use crate::{committee::Author, units::Round};
