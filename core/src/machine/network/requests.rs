@@ -20,7 +20,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 pub(crate) use self::{context::RequestContext, item::Item};
 
 use self::{
-    item::MissingItem,
+    item::{MissingItem, SOURCES_MAX},
     open_request::{OpenRequest, RequestOutcome, USELESS_ANSWERS_MAX},
 };
 use crate::{
@@ -42,9 +42,6 @@ pub(crate) struct RequestManager {
     last_peer: NodeId,
     limits: Limits,
 }
-
-/// Remembered peers per missing item.
-const SOURCES_MAX: usize = 4;
 
 /// Open requests for ancestors, each to another peer.
 const ANCESTOR_REQUESTS_MAX: usize = 4;
@@ -233,6 +230,7 @@ impl RequestManager {
         rumours.iter().for_each(|item| drop(self.remove(item)));
         for (item, missing) in self.missing.iter_mut().filter(|(_, missing)| is_due(missing)) {
             missing.sources.retain(|source| (context.is_connected)(source));
+            missing.widen_sources(context.fallback);
             if let Some(peer) = missing.sources.first().copied().or(context.fallback) {
                 by_peer.entry((peer, item.kind())).or_default().push(*item);
             } else {

@@ -56,3 +56,20 @@ pub(super) struct MissingItem {
     pub(super) attempts: u32,
     pub(super) request: Option<RequestId>,
 }
+
+/// Remembered peers per missing item.
+pub(super) const SOURCES_MAX: usize = 4;
+
+impl MissingItem {
+    /// Prefers `other` for a retry if no source claimed the item. Such sources can lack the item in
+    /// all attempts.
+    pub(super) fn widen_sources(&mut self, other: Option<NodeId>) {
+        if self.attempts > 0
+            && self.claims.is_empty()
+            && let Some(other) = other.filter(|peer| !self.sources.contains(peer))
+        {
+            self.sources.insert(0, other);
+            self.sources.truncate(SOURCES_MAX);
+        }
+    }
+}
