@@ -21,7 +21,8 @@ pub(crate) fn differences(
     let mut lines = committee_differences(&old.committee, &new.committee);
     for ((name, old), (_, new)) in settings(old, kind).into_iter().zip(settings(new, kind)) {
         if old != new {
-            lines.push(format!("{name} changes from {old} to {new}"));
+            let verb = if matches!(name, "schemes" | "governors") { "change" } else { "changes" };
+            lines.push(format!("{name} {verb} from {old} to {new}"));
         }
     }
     lines
@@ -34,7 +35,8 @@ fn committee_differences(old: &Committee, new: &Committee) -> Vec<String> {
         let name = short(node);
         lines.push(match (weight_of(node, old), weight_of(node, new)) {
             (from, to) if from == to => continue,
-            (0, to) => format!("node {name} joins with weight {to}"),
+            // The whole id, because a proposer can search for another key with the same prefix.
+            (0, to) => format!("node {node} joins with weight {to}"),
             (_, 0) => format!("node {name} leaves"),
             (from, to) => format!("weight of node {name} changes from {from} to {to}"),
         });
