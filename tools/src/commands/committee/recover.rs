@@ -37,12 +37,11 @@ use crate::{
     target::local_client,
 };
 
+/// Last paragraph of `weft committee recover --help`.
 const AFTER_HELP: &str = "\
-After the loss of disks, on every running validator:
-  weft committee recover --config node.toml [--without NODE]
-After the loss of so many keys that no quorum remains, once and then on every node:
-  weft committee recover --committee A.pub B.pub C.pub D.pub --out FILE
-  weft committee recover FILE --config node.toml";
+After the loss of disks, run `weft committee recover --config node.toml` on every running validator.
+If the remaining keys are no quorum, create a recovery file once with --committee and --out. Then
+run `weft committee recover FILE --config node.toml` on every node.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("mode"))]
