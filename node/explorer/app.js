@@ -4,9 +4,11 @@
 import { forbidden, signedIn, tokenPrompt } from "./access.js";
 import { account } from "./account.js";
 import { commit } from "./commit.js";
+import { committee } from "./committee.js";
 import { live } from "./dag.js";
 import { announce, el, empty, replace } from "./dom.js";
 import { authorizeDownloads } from "./download.js";
+import { epoch } from "./epoch.js";
 import { market } from "./market.js";
 import { network } from "./network.js";
 import { access, status } from "./node.js";
@@ -20,6 +22,8 @@ const VIEWS = {
   "": ["Live", live, "live"],
   streams: ["Streams", streams, "streams"],
   network: ["Network", network, "network"],
+  committee: ["Committee", committee, "committee"],
+  epoch: ["Epoch", epoch, "committee"],
   market: ["Market", market, "market"],
   tx: ["Transaction", transaction],
   body: ["Body", body],
@@ -29,7 +33,7 @@ const VIEWS = {
 };
 
 /** Views that need no token, and views that need a token for all content. */
-const PUBLIC = [network, market];
+const PUBLIC = [network, committee, epoch, market];
 const RESTRICTED = [live, transaction, body, account, commit];
 
 const main = document.getElementById("main");

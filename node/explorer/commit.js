@@ -2,7 +2,7 @@
 
 import { el, facts, panel, replace, table } from "./dom.js";
 import { commit as find } from "./node.js";
-import { ago, bodyLink, pill, txLink, whole } from "./words.js";
+import { ago, bodyLink, epochLink, pill, txLink, whole } from "./words.js";
 
 const SHOWN_FIRST = 100;
 
@@ -34,7 +34,8 @@ export async function commit(main, text) {
       ["Id", el("code", {}, found.id)],
       ["Previous commit", el("code", {}, found.previous)],
       ["Time of the commit", ago(found.time)],
-      ["Leader", `validator ${found.leader}, round ${whole(found.round)}`],
+      ["Leader", [`validator ${found.leader} of `, epochLink(found.epoch),
+        `, round ${whole(found.round)}`]],
       found.state_root && ["State root", el("code", {}, found.state_root)],
       ["Transactions", whole(leaves.length)],
     ]))),

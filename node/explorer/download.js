@@ -28,7 +28,7 @@ export function authorizeDownloads(view, fail) {
     const link = event.target;
     if (!readerToken() || !(link instanceof HTMLAnchorElement) || !link.download) return;
     event.preventDefault();
-    const path = link.pathname.slice(link.pathname.lastIndexOf("/v1/"));
+    const path = link.pathname.slice(link.pathname.lastIndexOf("/v1/")) + link.search;
     octets(path).then((bytes) => saveFile(link.download, new Blob([bytes])), fail);
   });
 }

@@ -4,7 +4,7 @@ import { Chart } from "./chart.js";
 import { el, empty, facts, figure, panel, refresh, replace, table } from "./dom.js";
 import { often, peers, readiness, status, statusHistory } from "./node.js";
 import { retentionFacts } from "./retention.js";
-import { bytes, number, pill, short, span, whole } from "./words.js";
+import { bytes, epochLink, number, pill, short, span, whole } from "./words.js";
 
 const BEAT_MS = 2000;
 /** The newest interval is drawn from this length on; a shorter one gives an erratic rate. */
@@ -112,7 +112,7 @@ function about(now) {
     ["Genesis", el("code", {}, now.genesis)],
     ["Version", now.version],
     ["Uptime", span(now.uptime_ms)],
-    ["Validator", finality.signing],
+    ["Validator", [finality.signing, " in ", epochLink(finality.epoch)]],
     ["Provable", `up to commit ${whole(finality.certified)}`],
     ["Oldest commit", whole(finality.lowest)],
     ["Transactions", `${whole(now.position)} received, ${whole(live.count)} in memory`

@@ -47,7 +47,9 @@ export const transaction = (id) => json(`/v1/transactions/${encodeURIComponent(i
 export const body = (id) => json(`/v1/bodies/${encodeURIComponent(id)}`);
 export const account = (address) => json(`/v1/accounts/${encodeURIComponent(address)}`);
 export const commit = (index) => json(`/v1/commits/${encodeURIComponent(index)}`);
-export const proof = (id) => octets(`/v1/proofs/${encodeURIComponent(id)}`);
+export const proof = (id, trust) => octets(`/v1/proofs/${encodeURIComponent(id)}?trust=${trust}`);
+export const currentEpoch = () => json("/v1/network");
+export const networkConfig = (epoch) => json(`/v1/network/configs/${encodeURIComponent(epoch)}`);
 export const genesis = () => octets("/v1/genesis");
 
 const RETRY_MS = 3000;

@@ -4,9 +4,12 @@
 import { announce, el, facts, panel, replace } from "./dom.js";
 import { at, genesis, proof } from "./node.js";
 import { deal, together } from "./said.js";
-import { accountLink, bytes, commitLink, kind, moment, streamLink, whole } from "./words.js";
+import { accountLink, bytes, commitLink, epochLink, kind, moment, streamLink, whole }
+  from "./words.js";
 
 const VERIFIER = "/explorer/verifier.wasm";
+/** Far above a committee file of 100 validators. */
+const COMMITTEE_BYTES_MAX = 4 << 20;
 
 let loaded;
 
@@ -40,6 +43,12 @@ export function proofPanel(id) {
     "Change one bit and verify again");
   const save = el("a", { class: "button", hidden: true, download: `${id.slice(0, 12)}.proof`,
     href: at(`/v1/proofs/${id}`) }, "Download proof");
+  const chosen = el("input", { type: "file", onchange: () => replace(result) });
+  const verify = async (spoiled) => {
+    const trust = await readTrust(chosen.files[0]);
+    save.href = at(`/v1/proofs/${id}?trust=${trust.epoch}`);
+    return run(id, trust, spoiled);
+  };
   const act = (button, judged) => button.addEventListener("click", async () => {
     button.disabled = true;
     try {
@@ -50,12 +59,14 @@ export function proofPanel(id) {
     }
     button.disabled = false;
   });
-  act(check, () => run(id, false));
-  act(spoil, () => run(id, true));
+  act(check, () => verify(false));
+  act(spoil, () => verify(true));
   const element = panel("Proof", "verified by your browser", el("div", { class: "inside" },
     el("p", { class: "note" }, "A proof contains the signed body, its position in a commit, and the"
       + " signatures of the validators. Your browser verifies it with the code of the node,"
       + " compiled to WebAssembly; the node only provides the bytes."),
+    el("label", { class: "note" }, "Committee file from ", el("code", {}, "weft committee save"),
+      "; without one, the browser trusts the genesis of this node", chosen),
     el("div", { class: "row" }, check, spoil, save), result));
   return { element, ready: (is) => {
     check.disabled = !is;
@@ -64,8 +75,17 @@ export function proofPanel(id) {
   } };
 }
 
-async function run(id, spoiled) {
-  const [trusted, file] = await Promise.all([genesis(), proof(id), verifier()]);
+/** The epoch and the bytes of a committee file, or of the node's genesis. */
+async function readTrust(file) {
+  if (!file) return { epoch: 0, trusted: await genesis() };
+  const text = await file.slice(0, COMMITTEE_BYTES_MAX).text();
+  const [, epoch] = /^epoch = (\d+)$/m.exec(text) ?? [];
+  if (!epoch) throw new Error(`${file.name} is no committee file. Use \`weft committee save\`.`);
+  return { epoch, trusted: new TextEncoder().encode(text) };
+}
+
+async function run(id, { epoch, trusted }, spoiled) {
+  const [file] = await Promise.all([proof(id, epoch), verifier()]);
   if (spoiled) file[Math.floor(file.length / 2)] ^= 1;
   const began = performance.now();
   const { proven, refused } = await judge(trusted, file);
@@ -106,11 +126,17 @@ function verdict(proven, took) {
         : "not in the proof; the committee verified it"],
       ["Committee", `${whole(weight)} of ${whole(all)} votes, ${whole(needed)} needed,`
         + ` for commit ${whole(proven.certified)}`],
+      proven.committee_epoch > proven.trusted_epoch
+        && ["Handovers", ["verified up to ", epochLink(proven.committee_epoch)]],
       ["Proof", bytes(proven.bytes)],
+      proven.trusted_epoch > 0 && ["Trusted committee", [epochLink(proven.trusted_epoch),
+        ` since ${moment(proven.trusted_since)}, config `, el("code", {}, proven.trusted_config)]],
       ["Trusted genesis", [el("code", {}, proven.genesis), ` (${proven.label})`]],
     ]),
-    el("p", { class: "note" }, "The proof is as trustworthy as this genesis: compare its id with"
-      + " a trusted one, for example from `weft status --json` at your own node."));
+    el("p", { class: "note" }, proven.trusted_epoch > 0
+      ? "The proof is as trustworthy as the source of your committee file."
+      : "The proof is as trustworthy as this genesis: compare its id with"
+        + " a trusted one, for example from `weft status --json` at your own node."));
 }
 
 function words(said) {

@@ -11,7 +11,7 @@ const LISTED = 50;
 
 const amount = (text) => BigInt(text).toLocaleString("en-US");
 
-/** What a word of the market says, as facts; none of what is no such word. */
+/** What a word of the market or of governance says, as facts; none of what is no such word. */
 export function deal(said) {
   const offer = () => ["Offer", bodyLink(said.offer, 16, 12)];
   const channel = () => ["Channel", bodyLink(said.channel, 16, 12)];
@@ -32,10 +32,22 @@ export function deal(said) {
       return [channel(), said.ticks && ["Paid in total", `${whole(said.ticks)} paid units`]];
     case "channel_withdraw":
       return [channel()];
+    case "governance_proposal":
+      return proposalFacts(said);
+    case "governance_approval":
+      return [["Proposal", bodyLink(said.proposal, 16, 12)]];
     default:
       return [];
   }
 }
+
+/** The changes and the deadline of a proposal, as facts. */
+export const proposalFacts = ({ changes, deadline }) => [
+  ["Changes", changes.length ? el("ul", {}, changes.map((line) => el("li", {}, line))) : "none"],
+  deadlineFact(deadline)];
+
+export const deadlineFact = (deadline) => ["Must be ready", deadline
+  ? `all active validators; from ${moment(deadline)} on, a quorum` : "a quorum of the validators"];
 
 /** What a body says in one line, for lists. */
 export function summary(said) {

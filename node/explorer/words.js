@@ -92,6 +92,7 @@ export const streamLink = (name, issuer) =>
     name);
 
 export const commitLink = (index) => el("a", { href: `#/commit/${index}` }, whole(index));
+export const epochLink = (epoch) => el("a", { href: `#/epoch/${epoch}` }, `epoch ${epoch}`);
 
 const KINDS = {
   data: "reading",

@@ -20,6 +20,7 @@ import time
 import urllib.error
 import urllib.request
 
+import epochs
 import layout
 import quiet
 from playwright.sync_api import expect, sync_playwright
@@ -344,16 +345,19 @@ def main():
     parser.add_argument("--files", type=pathlib.Path,
                         help="take the explorer's files from this folder, to work on them")
     parser.add_argument("--smooth", action="store_true", help="only measure frames")
-    parser.add_argument("--only", choices=["quiet", "busy"], help="check one network only")
+    parser.add_argument("--only", choices=["quiet", "epochs", "busy"],
+                        help="check one network only")
     options = parser.parse_args()
     if options.pictures:
         options.pictures.mkdir(parents=True, exist_ok=True)
     began = time.monotonic()
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        if options.only != "busy" and not options.smooth:
+        if options.only in (None, "quiet") and not options.smooth:
             quiet.check(pathlib.Path(options.weft), lambda base: screens(browser, base, options))
-        if options.only != "quiet":
+        if options.only in (None, "epochs") and not options.smooth:
+            epochs.check(pathlib.Path(options.weft), lambda base: screens(browser, base, options))
+        if options.only in (None, "busy"):
             busy(browser, options)
         browser.close()
     print(f"{Page.wrong} troubles in {time.monotonic() - began:.0f} s")
