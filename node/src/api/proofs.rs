@@ -120,7 +120,7 @@ impl Api {
         loop {
             let (recent, epoch) = (certificates.borrow_and_update().clone(), trusted.clone());
             let found = self.read(move |store| {
-                let recent: Vec<_> = recent.values().map(Arc::as_ref).collect();
+                let recent: Vec<_> = recent.values().rev().map(Arc::as_ref).collect();
                 Archive::new(store).epoch_proof(&tx, &epoch, &recent)
             });
             let found = found.await?;
