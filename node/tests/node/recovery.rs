@@ -80,6 +80,8 @@ async fn a_recovery_file_starts_an_epoch_that_verifiers_must_trust_anew() {
     let after = api.certify(&device).await;
 
     assert_eq!(api.get(&format!("/v1/proofs/{after}")).await.code(), (409, "not_linked"));
+    let epoch = client.network_config(1).await.unwrap();
+    assert_eq!((epoch.previous, epoch.next, epoch.from_recovery_file), (Some(0), None, true));
     let mut trust = Trust::from(&world.genesis);
     assert!(matches!(client.advance_trust(&mut trust).await, Err(TrustError::Unsigned(1))));
     trust.assume(&handover);

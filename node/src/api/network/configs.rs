@@ -7,7 +7,7 @@ use weft_core::{
     address::Address,
     committee::Author,
     digest::NodeId,
-    epoch::{Governors, NetworkConfig},
+    epoch::{Governors, Handover, NetworkConfig},
     machine::{Archive, Epoch},
 };
 
@@ -150,19 +150,28 @@ pub(super) async fn network_config(
     let epoch = api.epoch(number).await?;
     let stored = api.read(move |store| {
         let archive = Archive::new(store);
-        (archive.handover(number), archive.handovers_after(number).next())
+        let handover = archive.handover(number);
+        let previous = handover.as_ref().map(|handover| epoch_before(handover, archive));
+        (handover, previous, archive.handovers_after(number).next())
     });
-    let (handover, next) = stored.await?;
+    let (handover, previous, next) = stored.await?;
     let handover = handover.as_ref();
     Ok(Json(EpochInfo {
         config: ConfigInfo::of(&epoch.config, &api),
         since: handover.map_or(api.genesis.created, |one| one.last.time).as_millis(),
         first_commit: epoch.first_commit.0,
-        previous: handover.map(|one| one.last.leader.round.epoch().max(one.certificate().epoch())),
+        previous,
         next: next.map(|next| next.config.number),
         from_recovery_file: handover.is_some_and(|one| one.signers.is_empty()),
         handover: handover.map(hex),
     }))
+}
+
+/// The epoch that `handover` ends. A recovery can end an epoch without commits.
+fn epoch_before(handover: &Handover, archive: Archive<'_>) -> u32 {
+    let committed = handover.last.leader.round.epoch();
+    let later = archive.handovers_after(committed).map(|one| one.config.number);
+    later.take_while(|number| *number < handover.config.number).last().unwrap_or(committed)
 }
 
 impl Api {
