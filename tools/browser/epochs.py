@@ -21,12 +21,12 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
         weft = Weft(program, Path(folder))
         network = QuietNetwork(weft)
         with network.serve("open") as first:
-            peer = f"{first.ready['id']}@{first.ready['p2p']}"
+            peer = first.ready["peer"]
             for name in ("second", "absent"):
                 weft.run("init", "--join", "net/genesis.toml", "--peer", peer, "--out", name).ok()
             ports = ("--api", "127.0.0.1:0", "--listen", "127.0.0.1:0")
             with weft.serve("ready", "node", "--config", "second/node.toml", *ports):
-                govern(network, first.ready["id"])
+                govern(network, first.ready["node"])
                 for screen in screens(network.url):
                     check_committee(screen)
                     check_proof(screen, weft)
