@@ -50,9 +50,8 @@ fn node_in_an_earlier_epoch_is_detected() {
 }
 
 #[test]
-fn proof_for_another_committee_is_detected() {
+fn proof_with_foreign_signatures_is_detected() {
     assert_detected(&mut changed_world(), Rule::C20Proofs, |node| {
-        // The archive links the proof to the trusted committee if the signers name its epoch.
         let signers = node.events.certificates[&0].signers.clone();
         Arc::make_mut(node.events.certificates.get_mut(&1).unwrap()).signers = signers;
     });

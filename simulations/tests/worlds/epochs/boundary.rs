@@ -3,6 +3,7 @@
 use weft_core::machine::{Phase, Signing};
 use weft_simulations::{
     Links, Settings, World,
+    dst::{CampaignKind, Plan},
     world::{
         byzantine_validator::Behaviour, disk::Boundary, faults::Fault, operators::Change,
         transition::Transition,
@@ -42,10 +43,15 @@ fn ambush_on_the_last_leader_does_not_stop_the_change() {
     assert!(convicted > 0, "no node saw both versions");
 }
 
-/// Nodes accept the signals at different times, and proposals replace the pending config at any
-/// time, also in the commit of the last leader.
+/// In this run, nodes have accepted different readiness signals when they commit the same leader.
 #[test]
-fn all_nodes_choose_one_last_leader_and_the_newest_config() {
+fn nodes_with_different_views_choose_one_last_leader() {
+    Plan { patience: secs(10), ..Plan::draw(CampaignKind::Epochs, 16) }.run().unwrap();
+}
+
+/// The second proposal of each pair is executed while validators signal readiness for the first.
+#[test]
+fn replaced_pending_config_never_starts() {
     let links = Links { delay: [ms(1), ms(80)], jitter: ms(60), ..Links::default() };
     let mut world = started(Settings { links, ..local(12, 4) }, 4, secs(2));
     change(&mut world, &[Change::Governors(1, vec![0])]);

@@ -10,7 +10,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Components::config_after_leader",
         change: Swap("ordered()", "accepted()"),
-        tests: "-p weft-simulations --test worlds epochs::boundary::all_nodes_choose",
+        tests: "-p weft-simulations --test worlds epochs::boundary::nodes_with_different",
     },
     Mutant {
         name: "epoch-commits-after-last-leader",
@@ -73,7 +73,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Memory::read",
         change: Swap("newest.round.epoch() == epoch", "true"),
-        tests: "-p weft-simulations --test worlds epochs::committee_grows",
+        tests: "-p weft-simulations --test worlds epochs::new_validators",
     },
     Mutant {
         name: "epoch-resumes-at-once",
