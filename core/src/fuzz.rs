@@ -17,6 +17,7 @@ use crate::{
     codec::{Decode, Encode as _},
     commit::{Certificate, CommitRecord},
     committee::Committee,
+    epoch::{EpochProof, Handover},
     genesis::Genesis,
     keys::{DeviceVerifier, PublicKey, Scheme},
     market::{
@@ -96,6 +97,8 @@ pub fn certificate_round_trip(data: &[u8]) {
 /// Proof: like [`certificate_round_trip`].
 pub fn proof_round_trip(data: &[u8]) {
     round_trip::<Proof>(data);
+    round_trip::<EpochProof>(data);
+    round_trip::<Handover>(data);
     if let Ok(proof) = Proof::from_bytes(data) {
         let verdict =
             proof.verify(&unsigned_committee(), genesis().network(), &DeviceVerifier, None);

@@ -377,4 +377,4 @@ pub(crate) fn decode_linked(reader: &mut Reader<'_>) -> Result<Option<Linked>, D
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

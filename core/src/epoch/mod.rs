@@ -18,7 +18,7 @@ mod objects;
 mod proof;
 mod signal;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 mod trust;
 
 pub use self::{

@@ -113,7 +113,7 @@ fn body(device: &DeviceKey, sequence: u64, beacon: CommitRef) -> Body {
 }
 
 /// A proof with all its parts, for a committee of `count`, certified by commit `certified`.
-fn proof(
+pub(crate) fn proof(
     count: u8,
     sequence: u64,
     certified: u64,

@@ -44,7 +44,7 @@ fn commit() -> CommitRef {
     CommitRef { index: CommitIndex(0x0102), round: Round(0x0304), tag: [5; 16] }
 }
 
-fn key(scheme: Scheme) -> PublicKey {
+pub(crate) fn key(scheme: Scheme) -> PublicKey {
     PublicKey::new(scheme, vec![0xaa; scheme.public_key_bytes()].into()).unwrap()
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn reading() -> Transaction {
     transaction(Scheme::MlDsa44, 1, None)
 }
 
-fn genesis() -> Genesis {
+pub(crate) fn genesis() -> Genesis {
     Genesis {
         created: Time::from_millis(1_700_000_000_000),
         accounts: vec![(Address::of(KeyId([6; 32])), Amount(7))],
@@ -86,7 +86,7 @@ fn genesis() -> Genesis {
     }
 }
 
-fn checkpoint() -> Checkpoint {
+pub(crate) fn checkpoint() -> Checkpoint {
     let reference = |author, round| CheckpointRef {
         round: Round(round),
         author: Author(author),
@@ -116,6 +116,7 @@ pub(crate) fn samples() -> Vec<(String, Vec<u8>)> {
     samples.extend(ids());
     samples.extend(messages());
     samples.extend(crate::market::samples());
+    samples.extend(crate::epochs::samples());
     samples.into_iter().map(|(name, bytes)| (name.to_owned(), bytes)).collect()
 }
 

@@ -12,6 +12,7 @@
 )]
 
 mod canonical;
+mod epochs;
 mod fuzzed;
 mod golden;
 mod market;

@@ -150,3 +150,28 @@ impl Decode for ReportAnswer {
         Ok(Self { report, recovery, handovers: reader.bytes("handovers", reader.remaining())? })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{digest::CommitId, fuzz, units::Round};
+
+    #[test]
+    fn an_answer_has_its_golden_bytes_and_one_encoding() {
+        let report = Report {
+            epoch: 7,
+            commit: Vote { index: CommitIndex(8), id: CommitId([9; 32]) },
+            protocol: 2,
+            is_syncing: false,
+            lacks_memory: true,
+            signs_from: Some(Round::new(7, 6)),
+        };
+        let answer = ReportAnswer { report, recovery: None, handovers: Bytes::from_static(&[5]) };
+        let head = [7, 0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 0];
+        let tail = [2, 0, 0, 1, 1, 6, 0, 0, 0, 0, 7, 0, 0, 0, 5];
+        let bytes = [&head[..], &[9; 32], &tail].concat();
+        assert_eq!(answer.to_bytes(), bytes);
+        assert_eq!(ReportAnswer::from_bytes(&bytes), Ok(answer));
+        fuzz::run_changed(&[("report", fuzz::round_trip::<ReportAnswer>)], &[("", bytes)], 100);
+    }
+}

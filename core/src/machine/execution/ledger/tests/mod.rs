@@ -4,6 +4,7 @@
 mod actions;
 mod bodies;
 mod due;
+mod governance;
 mod market;
 mod naive;
 mod pair;
