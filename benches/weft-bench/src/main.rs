@@ -8,6 +8,7 @@
 mod attach;
 mod bound;
 mod cluster;
+mod epochs;
 mod gateway;
 mod generator;
 mod growth;
@@ -73,6 +74,10 @@ enum Bench {
     Sync(sync::Args),
     /// Buy a stream with many buyers and check that each gets all readings
     Market(market::Args),
+    /// Change the committee or lose disks under load, and measure the pause
+    Committee(epochs::CommitteeArgs),
+    /// Upgrade a network node by node under load
+    Upgrade(epochs::NetworkArgs),
 }
 
 fn main() -> ExitCode {
@@ -90,5 +95,7 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Bench::Growth(args) => growth::run(args, output).await,
         Bench::Sync(args) => sync::run(args, output).await,
         Bench::Market(args) => market::run(args, output).await,
+        Bench::Committee(args) => epochs::committee(args, output).await,
+        Bench::Upgrade(args) => epochs::upgrade(args, output).await,
     }
 }

@@ -29,6 +29,8 @@ fn help_lists_all_benchmarks_and_exit_codes() {
         "growth",
         "sync",
         "market",
+        "committee",
+        "upgrade",
         "Exit codes:",
     ] {
         assert!(help.contains(word), "{word} is missing: {help}");

@@ -23,10 +23,8 @@ use tokio::{
 use weft_client::host::{ClientError, EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{digest::BodyId, params::PAYLOAD_BYTES_MAX, tx::SealedBody};
 
-use self::{
-    report::{Report, Stage},
-    sender::Sender,
-};
+use self::report::{Report, Stage};
+pub(crate) use self::sender::Sender;
 use weft_cli::{failure::Failure, output::Output, target::Target};
 
 /// How long to wait for certificates after the last body.
@@ -135,7 +133,7 @@ async fn measure(
             }
             posts.spawn(async move {
                 let sent = poster.send(&sealed).await;
-                let answer = sent.map(|_| Instant::now()).map_err(|error| kind(&error));
+                let answer = sent.map(|_| Instant::now()).map_err(|error| error_code(&error));
                 // The receiver may have ended already.
                 let _ = results.send((due, answer)).await;
             });
@@ -170,7 +168,7 @@ async fn measure(
 }
 
 /// The code of an error for the report.
-fn kind(error: &ClientError) -> String {
+pub(crate) fn error_code(error: &ClientError) -> String {
     match error {
         ClientError::Refused(problem) => problem.code.clone(),
         ClientError::Unreachable { .. } => "unreachable".to_owned(),

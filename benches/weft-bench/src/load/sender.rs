@@ -1,4 +1,4 @@
-//! Accounts of `weft bench load`, which sign their bodies before the start.
+//! Accounts that sign readings and post them over HTTP.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,14 +25,15 @@ const STREAM: &str = "bench/load";
 const REGISTER_TIME: Duration = Duration::from_secs(60);
 
 /// An account and the node it posts to.
-pub(super) struct Sender {
+#[derive(Clone)]
+pub(crate) struct Sender {
     pub(super) poster: Arc<Poster>,
     key: Arc<HostKey>,
 }
 
 impl Sender {
     /// Creates an account and waits until it is registered on all nodes.
-    pub(super) async fn register(node: NodeClient) -> Result<Self, Failure> {
+    pub(crate) async fn register(node: NodeClient) -> Result<Self, Failure> {
         let key = Arc::new(Seed::generate(Scheme::MlDsa44)?.key()?);
         let poster = Poster::open(node, key.clone(), Attach::Here).await?;
         let posted = poster.post(NewReading::text(STREAM, "registers")).await?;
@@ -48,19 +49,18 @@ impl Sender {
         count: usize,
         bytes: usize,
     ) -> Result<Vec<SealedBody>, Failure> {
-        let key = self.key.clone();
-        let network = self.poster.network();
-        let signed = spawn_blocking(move || {
-            let builder = Builder::new(network, Address::of(key.public_key().id()));
-            let time = Time::from_millis(now_ms());
-            let sealed = (1..).take(count).map(|sequence| {
-                let content = vec![b'x'; bytes];
-                let draft = builder.reading(Sequence(sequence), STREAM, ContentType::TEXT, content);
-                draft?.time(time).seal(&*key)
-            });
-            sealed.collect::<Result<Vec<_>, _>>()
-        });
-        let signed = signed.await.map_err(Failure::failed)?;
-        signed.map_err(|error| ClientError::from(error).into())
+        let sender = self.clone();
+        let sign = move || (1..).take(count).map(|sequence| sender.seal(sequence, bytes)).collect();
+        spawn_blocking(sign).await.map_err(Failure::failed)?
+    }
+
+    /// Signs one reading with `bytes` bytes of content.
+    pub(crate) fn seal(&self, sequence: u64, bytes: usize) -> Result<SealedBody, Failure> {
+        let builder = Builder::new(self.poster.network(), Address::of(self.key.public_key().id()));
+        let draft =
+            builder.reading(Sequence(sequence), STREAM, ContentType::TEXT, vec![b'x'; bytes]);
+        let sealed =
+            draft.and_then(|draft| draft.time(Time::from_millis(now_ms())).seal(&*self.key));
+        sealed.map_err(|error| ClientError::from(error).into())
     }
 }

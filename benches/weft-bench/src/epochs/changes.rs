@@ -1,0 +1,106 @@
+//! Config changes under load: time until the new epoch, pause, and finality against a steady run.
+
+use serde_json::json;
+use tokio::time::{Duration, sleep};
+use weft_cli::{failure::Failure, output::Output};
+
+use super::{
+    Measured,
+    load::{Finality, Load},
+    testnet::Testnet,
+};
+use crate::stats::{Latencies, hundredths};
+
+/// Load without a change, for each planned change. This part of the run is the bound.
+const STEADY_PER_CHANGE: Duration = Duration::from_millis(500);
+/// Load after each change.
+const SETTLE_TIME: Duration = Duration::from_secs(1);
+/// Delays from the last approval to the kill, in ms. They cover signals, closing and the switch.
+const KILL_DELAYS_MS: [u64; 5] = [250, 0, 100, 175, 325];
+
+pub(super) async fn run(
+    net: &mut Testnet,
+    load: &Load,
+    count: usize,
+    kills: bool,
+    output: Output,
+) -> Result<Measured, Failure> {
+    sleep(SETTLE_TIME).await;
+    load.take_finality();
+    sleep(STEADY_PER_CHANGE.mul_f64(count as f64)).await;
+    let (steady, mut switches) = (load.take_finality(), Latencies::default());
+    let mut first_commits = Vec::new();
+    for (number, delay) in (0..count).zip(KILL_DELAYS_MS.into_iter().cycle()) {
+        let (epoch, (command, validators)) = (net.epoch().await?, plan(net, number));
+        let command: Vec<&str> = command.iter().map(String::as_str).collect();
+        output.note(&format!("change {}: weft {}", number + 1, command.join(" ")));
+        let approved = net.approve(&command).await?;
+        let stays = |node: &usize| *node != 0 && net.validators.contains(node);
+        let killed = validators.iter().copied().filter(stays).cycle().nth(number).filter(|_| kills);
+        net.validators = validators;
+        load.expect_failures_at(killed);
+        if let Some(node) = killed {
+            sleep(Duration::from_millis(delay).saturating_sub(approved.elapsed())).await;
+            net.kill(node);
+        }
+        net.wait_for_end_of(epoch).await?;
+        switches.record(approved.elapsed());
+        first_commits.push(net.client(0).network().await?.first_commit);
+        sleep(SETTLE_TIME).await;
+        if let Some(node) = killed {
+            net.restart(node).await?;
+            net.wait_until_ready(node).await?;
+        }
+        load.expect_failures_at(None);
+    }
+    Ok(report(&switches, &first_commits, [steady, load.take_finality()]))
+}
+
+/// `parts` are the run without changes and the run with them.
+fn report(switches: &Latencies, first_commits: &[u64], parts: [Finality; 2]) -> Measured {
+    let ([steady, changing], mut pauses) = (&parts, Latencies::default());
+    let at_switches = first_commits.iter().filter_map(|commit| changing.pause_before(*commit));
+    at_switches.for_each(|pause| pauses.record(pause));
+    let [steady_p99, p99] = parts.each_ref().map(|part| part.latencies.ms(0.99));
+    let [steady_longest, longest] = parts.each_ref().map(|part| part.longest_pause().as_millis());
+    let (count, ratio) = (switches.count(), hundredths(p99 / steady_p99.max(1.0)));
+    let value = json!({
+        "event": "committee", "switch": switches.value(), "pause": pauses.value(), "ratio": ratio,
+        "longest_pause_ms": longest, "steady_longest_pause_ms": steady_longest,
+        "finality": changing.latencies.value(), "steady_finality": steady.latencies.value(),
+    });
+    let text = format!(
+        "changes    {count}; last approval to new epoch p50 {} ms, p99 {} ms\n\
+         pause      between epochs p50 {} ms, max {} ms\n\
+         longest    pause anywhere {longest} ms; without changes {steady_longest} ms\n\
+         finality   p99 {p99} ms; without changes {steady_p99} ms: {ratio}\n",
+        switches.ms(0.5),
+        switches.ms(0.99),
+        pauses.ms(0.5),
+        pauses.ms(1.0),
+    );
+    Measured { value, text }
+}
+
+/// The command of the change with this number, and the validators after it. Node 0 stays.
+fn plan(net: &Testnet, number: usize) -> (Vec<String>, Vec<usize>) {
+    let mut validators = net.validators.clone();
+    let follower = (0..net.nodes.len()).find(|node| !validators.contains(node)).unwrap_or(0);
+    let key = net.path(&format!("node{follower}/node.pub"));
+    let remove_oldest = |all: &mut Vec<usize>| net.node(all.remove(1)).address.id.to_string();
+    let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
+    let command = match number % 4 {
+        _ if number == 0 => words(&["network", "upgrade"]),
+        1 => {
+            validators.push(follower);
+            words(&["committee", "add", &key])
+        }
+        2 => words(&["committee", "remove", &remove_oldest(&mut validators)]),
+        3 => {
+            validators.push(follower);
+            words(&["committee", "replace", &remove_oldest(&mut validators), &key])
+        }
+        _ => words(&["network", "set", "dust", &(1_000 + number).to_string()]),
+    };
+    (command, validators)
+}

@@ -1,0 +1,195 @@
+//! Test network: node processes that can be killed and restarted, and the commands of an operator.
+
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use tokio::{
+    task::spawn_blocking,
+    time::{Duration, Instant, sleep},
+};
+use weft_cli::{
+    failure::Failure,
+    network::{Network, Plan},
+    program,
+};
+use weft_client::host::NodeClient;
+
+use crate::{
+    cluster::{ClusterNode, WORK_BITS},
+    process::free_ports,
+};
+
+/// Longest wait for one step. An idle validator without signing memory needs 70 s.
+const STEP_TIME_MAX: Duration = Duration::from_secs(180);
+/// Polling interval for the state of a node.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Nodes that run as child processes, the validators of the genesis first. Killed when dropped.
+pub(super) struct Testnet {
+    network: Network,
+    pub(super) nodes: Vec<ClusterNode>,
+    /// Indexes of the nodes in the committee.
+    pub(super) validators: Vec<usize>,
+    /// A setting of each node that starts, as `SECTION.KEY=VALUE`.
+    pub(super) setting: String,
+}
+
+impl Testnet {
+    /// Starts a new network in `dir`, and waits until all nodes are ready.
+    pub(super) async fn start(
+        dir: &Path,
+        validators: u16,
+        followers: u16,
+        setting: &str,
+    ) -> Result<Self, Failure> {
+        let ports = free_ports(validators + followers)?;
+        let plan = Plan { label: "bench", work_bits: WORK_BITS };
+        // Validators are the nodes that exist when the genesis is created.
+        Network::open_or_make(dir, &plan, ports.split_at(validators.into()).0)?;
+        let network = Network::open_or_make(dir, &plan, &ports)?;
+        let validators = (0..validators.into()).collect();
+        let mut net = Self { network, nodes: Vec::new(), validators, setting: setting.to_owned() };
+        for index in 0..ports.len() {
+            net.network.write_config(index)?;
+            net.nodes.push(net.spawn(index).await?);
+        }
+        for index in 0..ports.len() {
+            net.wait_until_ready(index).await?;
+        }
+        Ok(net)
+    }
+
+    async fn spawn(&self, index: usize) -> Result<ClusterNode, Failure> {
+        let log = self.network.dir().join(format!("node{index}.log"));
+        ClusterNode::start(&self.network, index, ["--set".to_owned(), self.setting.clone()], &log)
+            .await
+    }
+
+    pub(super) fn node(&self, index: usize) -> &ClusterNode {
+        self.nodes.get(index).expect("benchmarks name the nodes that they started")
+    }
+
+    pub(super) fn node_mut(&mut self, index: usize) -> &mut ClusterNode {
+        self.nodes.get_mut(index).expect("benchmarks name the nodes that they started")
+    }
+
+    pub(super) fn client(&self, index: usize) -> &NodeClient {
+        &self.node(index).client
+    }
+
+    /// Path of a file in the folder of the network.
+    pub(super) fn path(&self, name: &str) -> String {
+        self.network.dir().join(name).display().to_string()
+    }
+
+    /// Number of validators that decide.
+    pub(super) const fn quorum(&self) -> usize {
+        self.validators.len() - (self.validators.len() - 1) / 3
+    }
+
+    pub(super) fn kill(&mut self, index: usize) {
+        self.node_mut(index).process.end();
+    }
+
+    /// Kills a node, and deletes all its data but the key.
+    pub(super) fn lose_disk(&mut self, index: usize) -> Result<(), Failure> {
+        self.kill(index);
+        fs::remove_dir_all(self.path(&format!("node{index}/store"))).map_err(Failure::failed)
+    }
+
+    /// Starts a node that has ended.
+    pub(super) async fn restart(&mut self, index: usize) -> Result<(), Failure> {
+        *self.node_mut(index) = self.spawn(index).await?;
+        Ok(())
+    }
+
+    /// Waits until a node is up to date, and signs if it is a validator.
+    pub(super) async fn wait_until_ready(&self, index: usize) -> Result<(), Failure> {
+        let target = self.client(0).status().await?.finality.committed;
+        let expected = if self.validators.contains(&index) { "active" } else { "follower" };
+        self.wait_for(&format!("node {index} to be ready"), async || {
+            let finality = self.client(index).status().await?.finality;
+            let is_ready = self.client(index).readiness().await?.ready;
+            Ok(is_ready && finality.signing == expected && finality.committed >= target)
+        })
+        .await
+    }
+
+    pub(super) async fn epoch(&self) -> Result<u32, Failure> {
+        Ok(self.client(0).network().await?.epoch)
+    }
+
+    /// Waits until node 0 has left `epoch`.
+    pub(super) async fn wait_for_end_of(&self, epoch: u32) -> Result<(), Failure> {
+        self.wait_for("the next epoch", async || Ok(self.epoch().await? > epoch)).await
+    }
+
+    /// Polls until `is_done` returns true.
+    pub(super) async fn wait_for(
+        &self,
+        subject: &str,
+        mut is_done: impl AsyncFnMut() -> Result<bool, Failure>,
+    ) -> Result<(), Failure> {
+        let until = Instant::now() + STEP_TIME_MAX;
+        while !is_done().await? {
+            if Instant::now() > until {
+                return Err(
+                    self.failure(&format!("waited {} s for {subject}", STEP_TIME_MAX.as_secs()))
+                );
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Proposes and approves a change. Returns the time at which node 0 showed the last approval.
+    pub(super) async fn approve(&self, command: &[&str]) -> Result<Instant, Failure> {
+        let accepts = async || Ok(self.client(0).network().await?.accepts_proposals);
+        self.wait_for("support of protocol 2", accepts).await?;
+        let number = self.client(0).network().await?.next_number;
+        let key = |index: &usize| format!("--key={}", self.path(&format!("node{index}/node.key")));
+        let keys: Vec<String> = self.validators.iter().take(self.quorum()).map(key).collect();
+        let mut args = [command, &["--node", self.client(0).url()]].concat();
+        args.extend(keys.iter().map(String::as_str));
+        let approved = async {
+            let is_approved = async || Ok(self.client(0).network().await?.next_number > number);
+            self.wait_for("the approvals", is_approved).await.map(|()| Instant::now())
+        };
+        tokio::try_join!(self.command(&args), approved).map(|((), at)| at)
+    }
+
+    /// Runs `weft` without its question, and without its wait for the new epoch.
+    pub(super) async fn command(&self, args: &[&str]) -> Result<(), Failure> {
+        let mut command = Command::new(program::find("weft"));
+        command.args(args).args(["--yes", "--no-wait"]).stdin(Stdio::null());
+        command.env("HOME", self.network.dir());
+        let ended = spawn_blocking(move || command.output()).await.map_err(Failure::failed)?;
+        let ended = ended.map_err(Failure::failed)?;
+        if ended.status.success() {
+            return Ok(());
+        }
+        let errors = String::from_utf8_lossy(&ended.stderr);
+        Err(self.failure(&format!("`weft {}` failed: {}", args.join(" "), errors.trim())))
+    }
+
+    /// Checks that all nodes have the newest commit of node 0. Returns its index.
+    pub(super) async fn check_one_chain(&self) -> Result<u64, Failure> {
+        let newest = self.client(0).commit(None).await?;
+        for index in 0..self.nodes.len() {
+            self.wait_until_ready(index).await?;
+            if self.client(index).commit(Some(newest.index)).await?.id != newest.id {
+                return Err(
+                    self.failure(&format!("node {index} has another commit {}", newest.index))
+                );
+            }
+        }
+        Ok(newest.index)
+    }
+
+    pub(super) fn failure(&self, cause: &str) -> Failure {
+        Failure::failed(cause).next(format!("check the logs in {}", self.network.dir().display()))
+    }
+}
