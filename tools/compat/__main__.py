@@ -15,6 +15,7 @@ import commands
 import http_api
 import sample
 import sessions
+import upgrade
 from expect import breaks, stable
 from program import StepError, Weft
 
@@ -131,11 +132,18 @@ def main() -> int:
     other = verbs.add_parser("record", help="make a sample of a released version")
     other.add_argument("--program", type=Path, required=True, help="the program `weft` of it")
     other.add_argument("commit", help="the commit, for the name of the sample")
+    rolling = verbs.add_parser("upgrade", help="upgrade a running network of a released version")
+    rolling.add_argument("--released", type=Path, required=True, help="the released `weft`")
+    rolling.add_argument("--program", type=Path, required=True, help="the program `weft`")
     args = parser.parse_args()
     start = time.monotonic()
     try:
         if args.verb == "record":
             record(args.program, args.commit)
+            return 0
+        if args.verb == "upgrade":
+            with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
+                upgrade.check(Weft(args.released, Path(folder)), Weft(args.program, Path(folder)))
             return 0
         built = clients.Built(args.library.resolve(), args.rust.resolve(), args.root.resolve())
         return min(check(args.program, built), 1)

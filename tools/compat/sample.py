@@ -77,6 +77,7 @@ def make(weft: Weft) -> None:
     weft.run("init", "--nodes", "1", "--out", "net", *work).ok()
     with node(weft) as validator:
         ledger(weft)
+        weft.run("network", "upgrade", "--key", "net/node0/node.key", "--yes").ok()
         market(weft, facts)
         shutil.copy(Path(__file__).parent / "gateway.toml", weft.folder)
         shown = weft.run("config", "print", "--config", CONFIGURATION).ok().out

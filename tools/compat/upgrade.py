@@ -1,0 +1,142 @@
+"""Rolling upgrade: a network of a released program gets this program and a new committee.
+
+The released program stays the client throughout. Node 4 is a follower that is upgraded last.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from contextlib import ExitStack
+from typing import TYPE_CHECKING, Any
+
+from program import PATIENCE, Server, StepError, Weft, ask
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+VALIDATORS = range(4)
+FOLLOWER = 4
+NEW_VALIDATOR = 5
+PORT = 28900
+FREE_PORTS = ("--api", "127.0.0.1:0", "--listen", "127.0.0.1:0")
+APPROVE = ("--yes", *(f"--key=net/node{number}/node.key" for number in range(3)))
+
+
+class Network:
+    """Running nodes, and the readings that were posted to them."""
+
+    def __init__(self, old: Weft, new: Weft, stack: ExitStack) -> None:
+        self.old, self.new, self.stack = old, new, stack
+        self.nodes: dict[int, Server] = {}
+        self.args: dict[int, tuple[str, ...]] = {}
+        self.posted: list[str] = []
+
+    def start(self, weft: Weft, number: int, *args: str) -> None:
+        """Starts a node, with the arguments of its first start."""
+        server = weft.serve("ready", "node", *self.args.setdefault(number, args))
+        self.nodes[number] = self.stack.enter_context(server)
+
+    def url(self, number: int) -> str:
+        """Returns the URL of a node."""
+        return str(self.nodes[number].ready["api"])
+
+    def get(self, number: int, path: str) -> Any:
+        """Returns the JSON of a route."""
+        return json.loads(ask(self.url(number), "GET", path).body)
+
+    def post(self, number: int) -> str:
+        """Posts a reading to a node once the node is ready, and waits for the certificate."""
+        url = self.url(number)
+        wait(f"node {number} to be ready", lambda: ask(url, "GET", "/readyz").status == 200)
+        value = str(len(self.posted))
+        self.posted.append(self.old.value("post", "t", "--data", value, "--node", url)["id"])
+        self.wait_for_readings(number)
+        return self.posted[-1]
+
+    def wait_for_readings(self, number: int) -> None:
+        """Waits until a node can prove all readings."""
+        url, paths = self.url(number), [f"/v1/proofs/{posted}" for posted in self.posted]
+        wait(
+            f"all readings on node {number}",
+            lambda: all(ask(url, "GET", path).status == 200 for path in paths),
+        )
+
+    def upgrade(self, number: int) -> None:
+        """Restarts a node with the new program. Posts one reading meanwhile, and one afterwards."""
+        self.nodes[number].stop()
+        self.post(1 if number == 0 else 0)
+        self.start(self.new, number)
+        self.post(number)
+
+
+def wait(subject: str, is_done: Callable[[], bool]) -> None:
+    """Polls until a condition holds."""
+    until = time.monotonic() + PATIENCE
+    while not is_done():
+        if time.monotonic() > until:
+            raise StepError(f"waited {PATIENCE} s for {subject}")
+        time.sleep(0.1)
+
+
+def start_released(net: Network) -> None:
+    """Starts four validators and a follower with the released program."""
+    net.old.run("init", "--nodes", "4", "--out", "net", "--base-port", str(PORT)).ok()
+    for number in VALIDATORS:
+        net.start(net.old, number, "--config", f"net/node{number}.toml")
+    net.old.run("key", "new", "follower.key").ok()
+    own = ("--data-dir", "follower", "--set", "node.key_file=follower.key")
+    net.start(net.old, FOLLOWER, "--config", "net/node3.toml", *FREE_PORTS, *own)
+    net.old.use(net.url(0))
+    net.new.use(net.url(0))
+    net.post(FOLLOWER)
+
+
+def upgrade_validators(net: Network) -> None:
+    """Upgrades the programs, then the protocol."""
+    for number in range(3):
+        net.upgrade(number)
+    print("ok  the data of the released program opens")
+    if net.new.run("network", "upgrade", *APPROVE).code == 0:
+        raise StepError("a proposal was taken while a released validator signs")
+    # Without node 2, each certificate needs the released validator.
+    net.upgrade(2)
+    net.post(3)
+    print("ok  three new validators run with a released one, and hold proposals back")
+    net.upgrade(3)
+    wait("support of protocol 2", lambda: bool(net.get(0, "/v1/network")["accepts_proposals"]))
+    epoch = net.new.run("--json", "network", "upgrade", *APPROVE).ok().lines()[-1]["epoch"]
+    print(f"ok  epoch {epoch} has protocol {net.get(0, '/v1/network')['config']['protocol']}")
+
+
+def replace_validator(net: Network) -> None:
+    """Replaces node 3, and verifies later readings with the released program."""
+    peer = net.nodes[0].ready["peer"]
+    net.new.run("init", "--join", "net/genesis.toml", "--peer", peer, "--out", "fifth").ok()
+    net.start(net.new, NEW_VALIDATOR, "--config", "fifth/node.toml", *FREE_PORTS)
+    replaced = net.get(3, "/v1/status")["node"]
+    net.new.run("committee", "replace", replaced, "fifth/node.pub", *APPROVE).ok()
+    net.nodes.pop(3).stop()
+    for number in (0, 1, 2, NEW_VALIDATOR):
+        proof = ask(net.url(number), "GET", f"/v1/proofs/{net.post(number)}").body
+        (net.old.folder / "reading.proof").write_bytes(proof)
+        net.old.run("verify", "reading.proof", "--committee", "net/genesis.toml").ok()
+    print("ok  the released `weft verify` accepts proofs made after one replacement")
+
+
+def check(old: Weft, new: Weft) -> None:
+    """Runs all steps. Both programs use the same folder."""
+    with ExitStack() as stack:
+        net = Network(old, new, stack)
+        start_released(net)
+        upgrade_validators(net)
+        replace_validator(net)
+        refused = old.run("node", *net.args[3])
+        if refused.code == 0 or "weft-store 5" not in refused.err:
+            raise StepError(f"the released program does not name the store format: {refused.err}")
+        print("ok  the released program refuses a store of a later epoch")
+        net.upgrade(FOLLOWER)
+        print("ok  a released follower continues after its upgrade")
+        for number in net.nodes:
+            net.wait_for_readings(number)
+        print(f"ok  all {len(net.nodes)} nodes prove all {len(net.posted)} readings")
