@@ -21,6 +21,16 @@ fn pipeline_benchmark_compares_a_node_with_bare_libraries() {
 }
 
 #[test]
+fn committee_benchmark_keeps_all_readings_while_validators_are_killed() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = ["--json", "bench", "committee", "--changes", "2", "--kill", "--rate", "10"];
+    let measured = json(&run(dir.path(), &args).ok());
+    assert_eq!(measured["switch"]["count"], 2);
+    assert_eq!(measured["readings"]["missing"], 0);
+    assert!(measured["finality"]["count"].as_u64() > Some(0), "{measured}");
+}
+
+#[test]
 fn growth_benchmark_measures_each_size() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "growth", "--sizes", "1000,2000", "--idle-seconds", "1"];
