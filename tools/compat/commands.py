@@ -11,7 +11,7 @@ from expect import loosen, shape
 from program import Weft
 
 OPTION = re.compile(r"^ +(?:-\w, )?(--[a-z][a-z0-9-]*)( <)?", re.MULTILINE)
-COMMAND = re.compile(r"^  ([a-z][a-z0-9-]*)(?: |$)", re.MULTILINE)
+COMMAND = re.compile(r"^  ([a-z][a-z0-9_-]*)(?: |$)", re.MULTILINE)
 ID = re.compile(r"[0-9a-f]{64}")
 # Commands whose values change by themselves: the types of their fields count.
 MOVING = ("weft config check", "weft doctor", "weft proof", "weft status", "weft verify again")
