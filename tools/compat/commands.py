@@ -15,6 +15,7 @@ COMMAND = re.compile(r"^  ([a-z][a-z0-9_-]*)(?: |$)", re.MULTILINE)
 ID = re.compile(r"[0-9a-f]{64}")
 # Commands whose values change by themselves: the types of their fields count.
 MOVING = ("weft config check", "weft doctor", "weft proof", "weft status", "weft verify again")
+MOVING += ("weft committee", "weft network")
 UNKNOWN = ("unexpected argument", "unrecognized subcommand")
 
 # Commands that change nothing. Names in braces are facts of the sample.
@@ -39,6 +40,8 @@ read hall/nothing
 export hall/table --jsonl
 token list --dir net
 label list
+committee
+network
 market list --stream hall/price
 market channels --key net/demo0.key
 market channels {payee}

@@ -25,6 +25,7 @@ GET /v1/streams/hall%2Ftemp/readings?issuer={own}
 GET /v1/streams/hall/table/readings?order=desc&limit=1
 GET /v1/streams?pattern=hall/t*
 GET /v1/access
+GET /v1/network/configs/1
 GET /v1/accounts/{payer}
 GET /v1/accounts/{payer}/history?limit=2
 GET /v1/accounts/{payee}/received?limit=1
@@ -49,7 +50,7 @@ POST /v1/transactions
 """
 
 # What moves by itself: the types of its fields count.
-MOVING = ["/v1/status", "/v1/tips", "/v1/peers", "/v1/commits/latest"]
+MOVING = ["/v1/status", "/v1/tips", "/v1/peers", "/v1/commits/latest", "/v1/network"]
 
 LABEL = re.compile(r'(\w+)="')
 # Levels that dashboards select by the value of this label.
