@@ -14,8 +14,15 @@ OPTION = re.compile(r"^ +(?:-\w, )?(--[a-z][a-z0-9-]*)( <)?", re.MULTILINE)
 COMMAND = re.compile(r"^  ([a-z][a-z0-9_-]*)(?: |$)", re.MULTILINE)
 ID = re.compile(r"[0-9a-f]{64}")
 # Commands whose values change by themselves: the types of their fields count.
-MOVING = ("weft config check", "weft doctor", "weft proof", "weft status", "weft verify again")
-MOVING += ("weft committee", "weft network")
+MOVING = (
+    "weft config check",
+    "weft doctor",
+    "weft proof",
+    "weft status",
+    "weft verify again",
+    "weft committee",
+    "weft network",
+)
 UNKNOWN = ("unexpected argument", "unrecognized subcommand")
 
 # Commands that change nothing. Names in braces are facts of the sample.
