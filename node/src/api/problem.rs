@@ -163,6 +163,7 @@ impl From<SubmitRefusal> for Problem {
             SubmitRefusal::UnknownParent { .. }
             | SubmitRefusal::AnchorOrder
             | SubmitRefusal::UpgradeNeeded
+            | SubmitRefusal::NotGovernor
             | SubmitRefusal::EnoughAttachments { .. } => {
                 Self::new(StatusCode::CONFLICT, code, detail)
             }

@@ -156,7 +156,9 @@ impl World {
                 }
             }
             Outcome::Refused(
-                refusal @ (SubmitRefusal::Refused(_) | SubmitRefusal::UpgradeNeeded),
+                refusal @ (SubmitRefusal::Refused(_)
+                | SubmitRefusal::UpgradeNeeded
+                | SubmitRefusal::NotGovernor),
             ) => {
                 panic!("a valid body was refused: {refusal}")
             }

@@ -2,12 +2,12 @@
 
 use alloc::sync::Arc;
 
-use super::{Execution, ledger::governance::network_state};
+use super::{Archive, Execution, ledger::governance::network_state};
 use crate::{
     checkpoint::Vote,
     epoch::{PendingConfig, Signal},
-    machine::interface::{Context, Shared, Tables},
-    tx::NetworkId,
+    machine::interface::{Context, Reads, Shared, Tables},
+    tx::{Body, NetworkId},
 };
 
 /// Cached governance state of the ledger.
@@ -32,6 +32,13 @@ impl Execution {
     /// Whether the ledger has executed a proposal.
     pub(crate) const fn has_governance_state(&self) -> bool {
         self.governance.is_some()
+    }
+
+    /// Whether a governor signed `body` with the current key of its account.
+    pub(crate) fn is_by_governor(&self, body: &Body, reads: &dyn Reads) -> bool {
+        let account = Archive::new(reads).account(&body.issuer).unwrap_or_default();
+        self.ledger.config.approval_weight(&[body.issuer]) > 0
+            && body.signing_key() == account.key_in_force(&body.issuer)
     }
 
     /// The pending config and its readiness signal.

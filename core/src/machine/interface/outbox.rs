@@ -287,6 +287,9 @@ pub enum SubmitRefusal {
     /// A proposal or approval would disconnect validators that run a program of protocol 1.
     #[error("not all active validators support protocol 2; upgrade their programs and retry")]
     UpgradeNeeded,
+    /// Before the first proposal, a governance payload of an account that is no governor.
+    #[error("the transaction is not signed by a governor; `weft committee` lists the governors")]
+    NotGovernor,
     /// The admission queue is full, and the issuer exceeds its share of it.
     #[error("node overloaded: this account sends more than its share; retry in {} ms",
         .retry_after.as_millis())]
@@ -307,6 +310,7 @@ impl SubmitRefusal {
             Self::AnchorOrder => "anchor_order",
             Self::EnoughAttachments { .. } => "enough_attachments",
             Self::UpgradeNeeded => "upgrade_needed",
+            Self::NotGovernor => "not_governor",
             Self::Crowded { .. } => "crowded",
         }
     }

@@ -53,10 +53,15 @@ impl Components {
     fn check_epoch(&self, ready: &ReadyTx, cx: &Context<'_>) -> Result<(), SubmitRefusal> {
         let (tx, start) = (ready.tx.transaction(), cx.shared.epoch.start);
         if tx.body.payload.is_governance()
-            && !self.accepts_proposals(ready.source == Source::Local, cx.shared)
+            && self.may_have_old_peers(cx.shared)
             && !self.is_urgent(ready)
         {
-            return Err(SubmitRefusal::UpgradeNeeded);
+            if !self.execution.is_by_governor(&tx.body, cx.reads) {
+                return Err(SubmitRefusal::NotGovernor);
+            }
+            if !self.accepts_proposals(ready.source == Source::Local, cx.shared) {
+                return Err(SubmitRefusal::UpgradeNeeded);
+            }
         }
         let anchor = tx.attachment.anchor.round;
         if anchor < start && anchor.count() > start.count() && !self.is_awaited(&ready.tx.id()) {

@@ -136,11 +136,16 @@ impl Components {
         (is_supported && next.last.id() == self.execution.chain.id()).then(|| next.clone())
     }
 
+    /// Whether programs of protocol 1 can still follow this network. Only a governor may end that.
+    pub(super) fn may_have_old_peers(&self, shared: &Shared) -> bool {
+        shared.epoch.config.protocol < PROTOCOL_EPOCHS && !self.execution.has_governance_state()
+    }
+
     /// Whether proposals and approvals may be attached. Programs of protocol 1 reject them and ban
     /// the sender. A local submission also needs known support by a quorum.
     pub(in crate::machine) fn accepts_proposals(&self, is_local: bool, shared: &Shared) -> bool {
         let (committee, in_force) = (&shared.committee, shared.epoch.config.protocol);
-        if in_force >= PROTOCOL_EPOCHS || self.execution.has_governance_state() {
+        if !self.may_have_old_peers(shared) {
             return true;
         }
         let (activity, gc_round) = (&self.epochs.activity, self.consensus.engine.gc_round());
