@@ -10,8 +10,8 @@ use crate::steps::Passed;
 use crate::tiny;
 
 /// The build of step `test`: with an example, dependencies have the same features.
-const BUILD: &str = "cargo build --workspace --all-features --bin weft --bin weft-bench \
-                     --example weft-compat-client";
+pub(crate) const BUILD: &str = "cargo build --workspace --all-features --bin weft \
+                                --bin weft-bench --example weft-compat-client";
 const TEST: &str = "python3 -m unittest discover --start-directory tools/compat";
 const CHECK: &str = "python3 tools/compat check --program target/debug/weft \
                      --library target/tiny/release/libweft_client.a \

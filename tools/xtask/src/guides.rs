@@ -5,7 +5,7 @@
 
 use anyhow::Result;
 
-use crate::reference::BUILD;
+use crate::compat::BUILD;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 

@@ -5,11 +5,10 @@
 
 use anyhow::Result;
 
+use crate::compat::BUILD;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-/// The build of step `test`. `weft bench` needs the second program.
-pub(crate) const BUILD: &str = "cargo build --workspace --all-features --bin weft --bin weft-bench";
 const TEST: &str = "python3 -m unittest discover --start-directory tools/reference";
 const PAGES: &str = "python3 tools/reference --program target/debug/weft";
 
