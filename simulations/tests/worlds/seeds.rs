@@ -44,6 +44,9 @@ const FAILED_EPOCHS: [u64; 3] = [
 /// A seed with all rare events of [`SOMETIMES_FINAL`], which twenty random seeds may lack.
 const SHOWS_RARE: u64 = 5006;
 
+/// A seed of the epochs campaign with a recovery, which twenty random seeds may lack.
+const SHOWS_RECOVERY: u64 = 9;
+
 /// Events that must occur in some run; otherwise the campaign does not test them.
 const SOMETIMES_SPREAD: [&str; 13] = [
     "transaction",
@@ -100,14 +103,15 @@ fn all_bodies_become_final_after_random_faults() {
 
 #[test]
 fn all_nodes_reach_the_last_epoch_after_random_faults() {
-    let kept = FAILED_EPOCHS.map(|seed| Plan::draw(CampaignKind::Epochs, seed));
+    let kept = FAILED_EPOCHS.into_iter().chain([SHOWS_RECOVERY]);
+    let kept = kept.map(|seed| Plan::draw(CampaignKind::Epochs, seed));
     let sometimes = [
         "epochs with one validator",
         "epochs after an upgrade",
         "pending configs replaced",
         "recoveries",
     ];
-    campaign(CampaignKind::Epochs, kept.into(), &sometimes);
+    campaign(CampaignKind::Epochs, kept.collect(), &sometimes);
 }
 
 #[test]
