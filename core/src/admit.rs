@@ -124,6 +124,7 @@ impl Candidate {
             return Err(Refusal::TooLong { actual: bytes.len() });
         }
         let tx = Transaction::from_shared(&bytes)?;
+        known_changes(&tx, rules)?;
         for_this_network(&tx, rules)?;
         listed_scheme(&tx, rules)?;
         existing_anchor(&tx, rules)?;
@@ -164,6 +165,12 @@ impl Candidate {
         let Self { tx, id, body_id, bytes } = self;
         Ok(Verified { tx, id, body_id, bytes })
     }
+}
+
+/// A proposal contains only changes that the protocol of the anchor's epoch defines.
+fn known_changes(tx: &Transaction, rules: &Rules) -> Result<(), DecodeError> {
+    let Payload::GovernanceProposal(proposal) = &tx.body.payload else { return Ok(()) };
+    proposal.changes.iter().try_for_each(|change| change.check_known(rules.protocol))
 }
 
 fn for_this_network(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {

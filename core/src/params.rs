@@ -3,14 +3,19 @@
 //! Constants of protocol version 1, and [`Params`], which a genesis defines. Both are part of the
 //! parameter hash in the handshake, so nodes with different values never connect.
 //!
+//! Limits in rounds or commits are those for rounds of 50 ms. [`RoundTime`] scales the limits that
+//! must last a certain time.
+//!
 //! Left out on purpose: operator settings (`weft-node`) and local limits of one machine
 //! (`machine/limits.rs`).
 
 #[cfg(feature = "alloc")]
 mod chosen;
+mod round_time;
 
 #[cfg(feature = "alloc")]
 pub use chosen::Params;
+pub use round_time::RoundTime;
 
 /// Version of bodies and of the node-to-node protocol.
 pub const PROTOCOL_VERSION: u8 = 1;
@@ -90,7 +95,8 @@ pub const ANCHOR_LAG: u64 = 600;
 /// section 12).
 pub const KEEP_ROUNDS: u64 = GC_DEPTH + ORDER_LAG + ANCHOR_LAG;
 
-/// Minimum lag after which a validator may skip rounds: more than honest validators ever lag.
+/// Minimum lag after which a validator may skip rounds. Not scaled: a validator with a new disk
+/// waits for as many rounds, also on an idle network.
 pub const JUMP_MIN: u64 = 64;
 
 /// Rounds after which a cited but unordered transaction is cited again.

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use crate::{
     address::Address,
-    epoch::NetworkConfig,
+    epoch::{NetworkConfig, PROTOCOL_GENESIS},
     genesis::Genesis,
     keys::Scheme,
     params::Params,
@@ -20,6 +20,7 @@ use crate::{
 pub struct Rules {
     pub(super) network: NetworkId,
     pub(super) genesis_commit: CommitRef,
+    pub(super) protocol: u16,
     genesis_work_bits: u8,
     params: Params,
     /// Empty in epoch 0, whose rules have no exception.
@@ -32,6 +33,7 @@ impl Rules {
         Self {
             network: genesis.network(),
             genesis_commit: genesis.commit(),
+            protocol: PROTOCOL_GENESIS,
             genesis_work_bits: genesis.params.work_bits,
             params: genesis.params.clone(),
             governors: Vec::new(),
@@ -43,7 +45,7 @@ impl Rules {
     pub fn under(&self, config: &NetworkConfig) -> Self {
         let governors = if config.number == 0 { Vec::new() } else { config.governor_weights() };
         let governors = governors.into_iter().map(|(governor, _)| governor).collect();
-        Self { params: config.params.clone(), governors, ..*self }
+        Self { protocol: config.protocol, params: config.params.clone(), governors, ..*self }
     }
 
     /// The network.

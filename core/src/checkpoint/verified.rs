@@ -25,7 +25,7 @@ use crate::{
     committee::{Author, Committee},
     digest::CheckpointId,
     keys::{PublicKey, Scheme, SignatureError, Verify},
-    params::{CHECKPOINT_BYTES_MAX, JUMP_MIN, REF_LAG},
+    params::{CHECKPOINT_BYTES_MAX, JUMP_MIN, RoundTime},
     tx::NetworkId,
     units::Round,
 };
@@ -94,12 +94,23 @@ impl CheckpointCandidate {
         Self::parse_after(bytes, network, committee, Round::ZERO)
     }
 
-    /// Runs the same checks for the epoch whose first round follows `start`.
+    /// Runs the same checks for an epoch with rounds of 50 ms, whose first round follows `start`.
     pub fn parse_after(
         bytes: Bytes,
         network: NetworkId,
         committee: &Committee,
         start: Round,
+    ) -> Result<Self, CheckpointRefusal> {
+        Self::parse_in(bytes, network, committee, start, RoundTime::MAX)
+    }
+
+    /// Runs the same checks for an epoch with any round time.
+    pub fn parse_in(
+        bytes: Bytes,
+        network: NetworkId,
+        committee: &Committee,
+        start: Round,
+        round_time: RoundTime,
     ) -> Result<Self, CheckpointRefusal> {
         if bytes.len() > CHECKPOINT_BYTES_MAX {
             return Err(CheckpointRefusal::TooLong { actual: bytes.len() });
@@ -110,7 +121,7 @@ impl CheckpointCandidate {
             return Err(CheckpointRefusal::Network { expected, actual });
         }
         let key = author_key(&checkpoint, committee)?;
-        check_references(&checkpoint, committee, start)?;
+        check_references(&checkpoint, committee, start, round_time)?;
         let id = checkpoint.id();
         Ok(Self { checkpoint, id, bytes, key })
     }
@@ -150,6 +161,7 @@ fn check_references(
     checkpoint: &Checkpoint,
     committee: &Committee,
     start: Round,
+    round_time: RoundTime,
 ) -> Result<(), CheckpointRefusal> {
     let broken = |rule| Err(CheckpointRefusal::References { rule });
     let (round, author) = (checkpoint.core.round, checkpoint.core.author);
@@ -170,7 +182,7 @@ fn check_references(
         if reference.author == author && lag != 1 && lag < JUMP_MIN {
             return broken("the reference to the own author is one round back, or at least a jump");
         }
-        if reference.author != author && lag > REF_LAG {
+        if reference.author != author && lag > round_time.ref_lag() {
             return broken("references to other authors are within the lag limit");
         }
     }

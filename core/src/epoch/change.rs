@@ -5,13 +5,16 @@
 
 use alloc::vec::Vec;
 
-use super::{GOVERNORS_MAX, Governors, NetworkConfig, PROTOCOL_EPOCHS};
+use super::{
+    GOVERNORS_MAX, Governors, NetworkConfig, PROTOCOL_EPOCHS, PROTOCOL_ROUND_TIME,
+    config::{decode_round_time, encode_round_time},
+};
 use crate::{
     codec::{Decode, DecodeError, Encode, Reader},
     committee::{Committee, VALIDATORS_MAX, Validator},
     digest::NodeId,
     keys::{PublicKey, Scheme},
-    params::Params,
+    params::{Params, RoundTime},
     units::Round,
 };
 
@@ -41,6 +44,9 @@ pub enum ConfigChange {
     Protocol(u16),
     /// Sets the governors.
     Governors(Governors),
+    /// Sets the round time, or with `None` the default for the size of the committee. Needs
+    /// protocol 3 in force.
+    RoundTime(Option<RoundTime>),
 }
 
 /// Reason why changes give no valid config.
@@ -101,6 +107,10 @@ impl NetworkConfig {
                 ConfigChange::Params(params) => next.params = params.clone(),
                 ConfigChange::Protocol(protocol) => next.protocol = *protocol,
                 ConfigChange::Governors(governors) => next.governors = governors.clone(),
+                ConfigChange::RoundTime(time) => {
+                    within("the protocol in force", self.protocol, PROTOCOL_ROUND_TIME, u16::MAX)?;
+                    next.fixed_round_time = *time;
+                }
             }
         }
         within("the number of validators", validators.len() as u64, 1, VALIDATORS_MAX as u64)?;
@@ -114,6 +124,8 @@ impl NetworkConfig {
     pub fn check(&self) -> Result<(), ConfigError> {
         within("the number of the config", self.number, 0, Round::EPOCH_MAX)?;
         self.params.check()?;
+        let (time, min) = (self.round_time(), RoundTime::min_for(self.committee.len()));
+        within("round_ms", time.as_millis(), min.as_millis(), RoundTime::MAX.as_millis())?;
         let mut schemes = self.committee.validators().iter().map(|one| one.key.scheme());
         if let Some(scheme) = schemes.find(|scheme| !self.params.schemes.contains(scheme)) {
             return Err(ConfigError::Scheme(scheme));
@@ -167,6 +179,24 @@ fn find<'a>(node: &NodeId, all: &'a mut [Validator]) -> Result<&'a mut Validator
     found.ok_or(ConfigError::NoValidator(*node))
 }
 
+impl ConfigChange {
+    const ROUND_TIME_TAG: u8 = 6;
+
+    /// Rejects a change that programs of `protocol` cannot decode, with the same error as they do.
+    pub(crate) const fn check_known(&self, protocol: u16) -> Result<(), DecodeError> {
+        match self {
+            Self::RoundTime(_) if protocol < PROTOCOL_ROUND_TIME => {
+                Err(unknown_change(Self::ROUND_TIME_TAG))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+const fn unknown_change(tag: u8) -> DecodeError {
+    DecodeError::UnknownTag { field: "change", actual: tag as _ }
+}
+
 impl Encode for ConfigChange {
     fn encode(&self, out: &mut Vec<u8>) {
         let mut tagged = |tag: u8, fields: &[&dyn Encode]| {
@@ -180,6 +210,10 @@ impl Encode for ConfigChange {
             Self::Params(params) => tagged(3, &[params]),
             Self::Protocol(protocol) => tagged(4, &[&protocol.to_le_bytes()]),
             Self::Governors(governors) => tagged(5, &[governors]),
+            Self::RoundTime(time) => {
+                tagged(Self::ROUND_TIME_TAG, &[]);
+                encode_round_time(*time, out);
+            }
         }
     }
 }
@@ -193,7 +227,8 @@ impl Decode for ConfigChange {
             3 => Self::Params(Params::decode(reader)?),
             4 => Self::Protocol(reader.u16()?),
             5 => Self::Governors(Governors::decode(reader)?),
-            tag => return Err(DecodeError::UnknownTag { field: "change", actual: tag.into() }),
+            Self::ROUND_TIME_TAG => Self::RoundTime(decode_round_time(reader)?),
+            tag => return Err(unknown_change(tag)),
         })
     }
 }

@@ -1,23 +1,25 @@
 //! Network config: protocol version, parameters, committee and governors of one epoch.
 //!
 //! ```text
-//! number 4 | protocol 2 | parameters | committee | governors | members 1 | nodes 1
+//! number 3 | round_ms 1 | protocol 2 | parameters | committee | governors | members 1 | nodes 1
 //! ```
 //!
-//! Left out on purpose: the policies `members` and `nodes`. Both bytes are zero in protocol 2.
+//! `round_ms` is zero unless a proposal has set it. Programs of protocol 2 thus compute the same
+//! bytes for the config that starts protocol 3.
+//!
+//! Left out on purpose: the policies `members` and `nodes`. Both bytes are zero.
 
 use alloc::vec::Vec;
 
-use super::{PROTOCOL_EPOCHS, PROTOCOL_GENESIS};
+use super::{PROTOCOL_EPOCHS, PROTOCOL_GENESIS, PROTOCOL_ROUND_TIME};
 use crate::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     committee::Committee,
     digest::{ConfigId, Hasher},
     genesis::Genesis,
-    params::Params,
+    params::{Params, RoundTime},
     tx::NetworkId,
-    units::Round,
 };
 
 /// Maximum number of governor accounts.
@@ -40,6 +42,8 @@ pub struct NetworkConfig {
     pub committee: Committee,
     /// The accounts that decide about the next config.
     pub governors: Governors,
+    /// The round time that a proposal has set. [`Self::round_time`] is the one in force.
+    pub fixed_round_time: Option<RoundTime>,
 }
 
 /// The accounts that approve proposals.
@@ -65,7 +69,21 @@ impl NetworkConfig {
             params: genesis.params.clone(),
             committee: genesis.committee.clone(),
             governors: Governors::Validators,
+            fixed_round_time: None,
         }
+    }
+
+    /// The round time in force.
+    pub fn round_time(&self) -> RoundTime {
+        if self.protocol < PROTOCOL_ROUND_TIME {
+            return RoundTime::MAX;
+        }
+        self.fixed_round_time.unwrap_or_else(|| RoundTime::default_for(self.committee.len()))
+    }
+
+    /// Interval of snapshots in commits: the parameter, scaled by the round time.
+    pub fn snapshot_every(&self) -> u64 {
+        self.round_time().scale(self.params.snapshot_every.into())
     }
 
     /// The same rules under a later number.
@@ -107,7 +125,9 @@ impl NetworkConfig {
 
 impl Encode for NetworkConfig {
     fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&self.number.to_le_bytes());
+        let [number @ .., _] = self.number.to_le_bytes();
+        out.extend_from_slice(&number);
+        encode_round_time(self.fixed_round_time, out);
         out.extend_from_slice(&self.protocol.to_le_bytes());
         self.params.encode(out);
         self.committee.encode(out);
@@ -119,20 +139,36 @@ impl Encode for NetworkConfig {
 impl Decode for NetworkConfig {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let broken = |rule| Err(DecodeError::NotCanonical { field: "network config", rule });
+        let [low, middle, high] = reader.array()?;
         let config = Self {
-            number: reader.u32()?,
+            number: u32::from_le_bytes([low, middle, high, 0]),
+            fixed_round_time: decode_round_time(reader)?,
             protocol: reader.u16()?,
             params: Params::decode(reader)?,
             committee: Committee::decode(reader)?,
             governors: Governors::decode(reader)?,
         };
-        if config.number > Round::EPOCH_MAX {
-            return broken("a number below 2^24");
+        if config.fixed_round_time.is_some() && config.protocol < PROTOCOL_ROUND_TIME {
+            return broken("round_ms is zero before protocol 3");
         }
         if reader.array()? != OPEN_POLICY {
             return broken("members and nodes are zero");
         }
         Ok(config)
+    }
+}
+
+/// Writes a round time in ms, or zero for the default.
+pub(super) fn encode_round_time(time: Option<RoundTime>, out: &mut Vec<u8>) {
+    out.push(time.map_or(0, RoundTime::as_millis));
+}
+
+/// Reads the byte of [`encode_round_time`].
+pub(super) fn decode_round_time(reader: &mut Reader<'_>) -> Result<Option<RoundTime>, DecodeError> {
+    let invalid = DecodeError::NotCanonical { field: "round_ms", rule: "zero, or 5 to 50" };
+    match reader.u8()? {
+        0 => Ok(None),
+        millis => RoundTime::from_millis(millis).map(Some).ok_or(invalid),
     }
 }
 

@@ -14,6 +14,7 @@ mod change;
 mod config;
 mod describe;
 mod handover;
+mod horizon;
 mod objects;
 mod proof;
 mod signal;
@@ -25,6 +26,7 @@ pub use self::{
     change::{ConfigChange, ConfigError},
     config::{GOVERNORS_MAX, Governors, NetworkConfig},
     handover::Handover,
+    horizon::{Horizon, Horizons},
     objects::{NetworkState, OpenProposal, PROPOSAL_LIFETIME, PROPOSALS_MAX, PendingConfig},
     proof::{EpochProof, EpochProofError},
     signal::Signal,
@@ -35,8 +37,10 @@ pub use self::{
 pub const PROTOCOL_GENESIS: u16 = 1;
 /// Protocol version that introduces epochs. Each config after the genesis has at least this one.
 pub const PROTOCOL_EPOCHS: u16 = 2;
+/// Protocol version that introduces the round time as a part of the config.
+pub const PROTOCOL_ROUND_TIME: u16 = 3;
 /// Newest protocol version whose rules this program contains.
-pub const PROTOCOL_NEWEST: u16 = 2;
+pub const PROTOCOL_NEWEST: u16 = 3;
 /// Newest protocol version for which validators signal support by default.
 pub const PROTOCOL_RELEASED: u16 = 2;
 

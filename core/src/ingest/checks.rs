@@ -22,6 +22,7 @@ use crate::{
     keys::{PublicKey, Verify},
     machine::{Fault, Input, Reads, Source},
     message::Message,
+    params::RoundTime,
     tx::Attachment,
     units::{Position, Round},
 };
@@ -136,7 +137,8 @@ pub struct Checks {
 impl Checks {
     /// Creates the checks. `secret` keys the digests of the filter and must be random.
     pub fn new(rules: Rules, committee: Committee, secret: [u8; 32]) -> Self {
-        let genesis = Arc::new(EpochRules { rules, committee, start: Round::ZERO });
+        let (start, round_time) = (Round::ZERO, RoundTime::MAX);
+        let genesis = Arc::new(EpochRules { rules, committee, start, round_time });
         Self { genesis, tagger: Tagger::new(&secret), secret }
     }
 
@@ -161,12 +163,13 @@ impl Checks {
             return Candidate::parse(bytes, &epoch.rules);
         }
         match Candidate::parse(bytes, self.rules()) {
-            // A later epoch can have other parameters and further payload kinds.
+            // A later epoch can have other parameters and further payloads.
             Ok(_)
             | Err(Refusal::Work { .. } | Refusal::Scheme { .. })
-            | Err(Refusal::Malformed(DecodeError::UnknownTag { field: "payload kind", .. })) => {
-                Err(Refusal::Anchor { actual: anchor })
-            }
+            | Err(Refusal::Malformed(DecodeError::UnknownTag {
+                field: "payload kind" | "change",
+                ..
+            })) => Err(Refusal::Anchor { actual: anchor }),
             Err(refusal) => Err(refusal),
         }
     }
@@ -270,8 +273,9 @@ impl Checks {
         let Some(epoch) = self.epoch(round.epoch(), state) else {
             return unknown_epoch(source, round, true);
         };
-        let EpochRules { rules, committee, start } = &*epoch;
-        match CheckpointCandidate::parse_after(bytes, rules.network(), committee, *start) {
+        let EpochRules { rules, committee, start, round_time } = &*epoch;
+        match CheckpointCandidate::parse_in(bytes, rules.network(), committee, *start, *round_time)
+        {
             Ok(candidate) => {
                 let content = Content::Checkpoint(Box::new(candidate));
                 Class::Verify(Unverified { source, tag: Some(tag), content })

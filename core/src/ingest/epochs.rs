@@ -3,7 +3,9 @@
 use alloc::{collections::BTreeMap, sync::Arc};
 
 use super::NodeState;
-use crate::{admit::Rules, committee::Committee, machine::Archive, units::Round};
+use crate::{
+    admit::Rules, committee::Committee, machine::Archive, params::RoundTime, units::Round,
+};
 
 /// Number of cached epochs. The oldest epoch is evicted.
 const CACHED_MAX: usize = 16;
@@ -16,6 +18,7 @@ pub struct EpochRules {
     pub(super) committee: Committee,
     /// The round before the first round.
     pub(super) start: Round,
+    pub(super) round_time: RoundTime,
 }
 
 /// Cached rules of epochs after the first.
@@ -29,7 +32,8 @@ impl EpochRules {
         }
         let handover = Archive::new(state.reads()).handover(epoch)?;
         let (rules, start) = (self.rules.under(&handover.config), handover.start());
-        let found = Arc::new(Self { rules, committee: handover.config.committee, start });
+        let (round_time, committee) = (handover.config.round_time(), handover.config.committee);
+        let found = Arc::new(Self { rules, committee, start, round_time });
         state.memory(|memory| {
             if memory.epochs.len() >= CACHED_MAX {
                 memory.epochs.pop_first();

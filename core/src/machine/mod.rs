@@ -39,7 +39,7 @@ use rand_chacha::ChaCha8Rng;
 use self::{
     components::Components,
     consensus::Validator,
-    interface::{Context, Shared, Timers},
+    interface::{Context, Shared, Tables, Timers},
     restore::{Restored, stored_epoch},
 };
 use crate::{time::Time, units::CommitIndex};
@@ -96,14 +96,16 @@ impl Machine {
             out.writes.records.join(initial);
         }
         if self.components.sync.has_arrived() && out.writes.is_empty() {
-            self.shared.enter(stored_epoch(&self.shared.genesis, reads));
+            let tables = Tables { pending: &mut out.writes.records, store: reads };
+            self.shared.enter(stored_epoch(&self.shared.genesis, reads), &tables);
             let (components, mut cx) = self.split(reads, out);
             components.finish_sync(&mut cx);
         }
         let (components, mut cx) = self.split(reads, out);
         components.handle(input, &mut cx);
         while let Some(handover) = self.components.due_handover(&self.shared) {
-            self.shared.enter(handover.as_ref().into());
+            let tables = Tables { pending: &mut out.writes.records, store: reads };
+            self.shared.enter(handover.as_ref().into(), &tables);
             let (components, mut cx) = self.split(reads, out);
             components.switch(&handover, &mut cx);
             components.handle(Input::Tick, &mut cx);
@@ -138,7 +140,7 @@ impl Machine {
         let epoch = components.epoch_status(shared, *now);
         let Components { network, mempool, dag, consensus, execution, sync, .. } = components;
         let (committee, validator) = (&shared.committee, consensus.validator.as_ref());
-        let certified = execution.certifier.certified();
+        let (certified, anchor) = (execution.certifier.certified(), execution.anchor.round);
         let peer = |(id, address, fixed, blame)| PeerStatus {
             id,
             address,
@@ -149,7 +151,7 @@ impl Machine {
         Status {
             epoch,
             next: dag.tangle.next(),
-            tips: dag.tips.sample(execution.anchor.round, random),
+            tips: dag.tips.sample(anchor, shared.horizons.at(anchor).anchor_lag(anchor), random),
             tip_count: dag.tips.count(),
             anchor: execution.anchor,
             committed: (execution.chain.id(), execution.chain.time()),

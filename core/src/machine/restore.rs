@@ -33,7 +33,6 @@ use crate::{
     genesis::Genesis,
     keys::{Sign, Verify},
     object::ObjectKey,
-    params::ORDER_LAG,
     time::Time,
     tx::SealedBody,
     units::{CommitIndex, Position, Round},
@@ -74,6 +73,8 @@ impl Restored {
     pub(super) fn read(setup: Setup<'_>, now: Time, reads: &dyn Reads) -> Self {
         let Setup { genesis, limits, own, key, verify, seed } = setup;
         let epoch = stored_epoch(genesis, reads);
+        let mut initial = Records::default();
+        let mut tables = Tables { pending: &mut initial, store: reads };
         let shared = Shared {
             limits,
             genesis: genesis.clone(),
@@ -83,10 +84,9 @@ impl Restored {
             key,
             committee: Arc::new(epoch.config.committee.clone()),
             epoch,
+            horizons: tables.horizons(),
             prune_below: CommitIndex::ZERO,
         };
-        let mut initial = Records::default();
-        let mut tables = Tables { pending: &mut initial, store: reads };
         let execution = read_execution(&shared, &mut tables);
         let is_lost = tables.state_bytes(StateKey::Syncing).is_some();
         let limits = &shared.limits;
@@ -147,9 +147,10 @@ impl Components {
         let unordered_from = unordered_from.map_or(Position::ZERO, |bytes| {
             Position::from_bytes(&bytes).expect("a record is what was written")
         });
-        let last_leader = self.consensus.engine.last_leader_round();
+        let (last_leader, horizon) =
+            (self.consensus.engine.last_leader_round(), cx.shared.horizon());
         let is_open = |entry: &LogEntry| {
-            !entry.attachment.anchor.round.is_older(ORDER_LAG, last_leader)
+            !horizon.is_stale(entry.attachment.anchor.round, last_leader)
                 && reads.record(Table::Ordered, entry.id.as_bytes()).is_none()
         };
         self.dag.citations.enter_round(self.consensus.round());
@@ -192,20 +193,22 @@ pub(super) fn stored_epoch(genesis: &Genesis, reads: &dyn Reads) -> Epoch {
 
 /// The consensus engine as the store has it, or as the genesis defines it.
 fn read_engine(shared: &Shared, tables: &Tables<'_>) -> Engine {
-    let state = consensus_state(&shared.genesis, tables);
-    let checkpoints = checkpoints(state.gc_round(), tables.store);
-    let (committee, rounds) = (shared.committee.clone(), shared.limits.rounds);
-    Engine::restore(committee, own_place(shared), shared.network, rounds, state, checkpoints)
+    let (mut state, horizon) = (consensus_state(&shared.genesis, tables), shared.horizon());
+    let gc_round = state.gc_round(horizon);
+    if let Some(leaders) = Chain::leaders_above(gc_round, state.leaders.last(), tables) {
+        state.leaders = leaders;
+    }
+    let checkpoints = checkpoints(gc_round, tables.store);
+    let limits = (shared.limits.rounds.under(&shared.epoch.config), horizon);
+    let committee = shared.committee.clone();
+    Engine::restore(committee, own_place(shared), shared.network, limits, state, checkpoints)
 }
 
 /// Execution as the store has it, or as the genesis defines it.
 fn read_execution(shared: &Shared, tables: &mut Tables<'_>) -> Execution {
     let genesis = &shared.genesis;
     let snapshots = Snapshots::restore(tables.store);
-    let mut chain = Chain::restore(genesis, tables);
-    let epoch = tables.epoch(chain.last().round.epoch(), genesis);
-    let config = epoch.expect("a handover precedes its commits").config;
-    chain.set_snapshot_every(config.params.snapshot_every);
+    let (chain, config) = Chain::restore(genesis, tables);
     let ledger = if tables.bytes(Table::Object, &ObjectKey::supply().0).is_some() {
         Ledger::restore(config, snapshots.indexes().next_back(), tables)
     } else {
@@ -229,10 +232,10 @@ fn citing_place(shared: &Shared) -> (Author, u16) {
 }
 
 fn empty_dag(shared: &Shared, hasher: IdHasher) -> Dag {
-    let (limits, (own, validators)) = (&shared.limits, citing_place(shared));
+    let (limits, place) = (&shared.limits, citing_place(shared));
     Dag {
         tangle: Tangle::new(limits, hasher, Position::ZERO),
-        citations: CitationTracker::new(own, validators, limits.unordered_max, hasher),
+        citations: CitationTracker::new(place, shared.horizon(), limits.unordered_max, hasher),
         tips: Tips::new(limits),
     }
 }

@@ -10,7 +10,6 @@ use weft_core::{
     digest::TxId,
     machine::{Archive, Verdict},
     outcome::Outcome,
-    params::ORDER_LAG,
     tx::{Body, SealedBody},
     units::{CommitIndex, Round},
 };
@@ -28,9 +27,8 @@ pub(crate) struct AsOf {
 impl AsOf {
     /// Whether the anchor is so old that no leader can order the transaction.
     fn is_stale(&self, store: &dyn Store, id: &TxId) -> bool {
-        store
-            .entry(id)
-            .is_some_and(|entry| entry.attachment.anchor.round.is_older(ORDER_LAG, self.round))
+        let anchor = store.entry(id).map(|entry| entry.attachment.anchor.round);
+        anchor.is_some_and(|anchor| Archive::new(store).is_stale(anchor, self.round))
     }
 }
 

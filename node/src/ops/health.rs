@@ -20,8 +20,8 @@ const GROUP_TIME_MAX: Span = Span::from_secs(10);
 /// within a second, and within a few seconds after the loss of a validator.
 pub(crate) const COMMIT_PAUSE_MAX: Span = Span::from_secs(10);
 
-/// Rounds that the committee may be ahead of the last commit of this node: some seconds. Three or
-/// four are normal.
+/// Rounds of 50 ms that the committee may be ahead of the last commit of this node: some seconds.
+/// Three or four rounds are normal.
 const BEHIND_MAX: u64 = 32;
 
 /// Time after an epoch change in which a node may still wait for the new committee. Without this
@@ -218,8 +218,9 @@ impl HealthSnapshot<'_> {
     fn behind(&self) -> Option<String> {
         let Status { heard, anchor, peers, .. } = self.status;
         let is_validator = |id: &NodeId| self.committee.author_of(id).is_some();
+        let behind_max = self.status.epoch.current.config.round_time().scale(BEHIND_MAX);
         match heard {
-            Some(heard) if anchor.round.is_older(BEHIND_MAX, *heard) => Some(format!(
+            Some(heard) if anchor.round.is_older(behind_max, *heard) => Some(format!(
                 "this node is at round {}, the committee at {}; wait, and check the network \
                  if the first number does not change",
                 anchor.round.count(),

@@ -75,6 +75,7 @@ pub(crate) fn settings(config: &NetworkConfig, kind: NetworkKind) -> Vec<(&'stat
         ("schemes", list(params.schemes.iter().map(|scheme| scheme.name()))),
         ("dust", params.dust.to_string()),
         ("snapshot_every", params.snapshot_every.to_string()),
+        ("round_ms", config.round_time().as_millis().to_string()),
         ("governors", governors(&config.governors, kind)),
     ]
 }

@@ -222,8 +222,11 @@ pub struct ParamsInfo {
     pub schemes: Vec<String>,
     /// Minimum balance of an account in base units, as a decimal string.
     pub dust: String,
-    /// Interval of snapshots, in commits.
+    /// Interval of snapshots, in commits of 50 ms.
     pub snapshot_every: u32,
+    /// Pause of a round while transactions wait, in ms. Nodes of protocol 2 do not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub round_ms: Option<u8>,
 }
 
 /// A validator in a config.

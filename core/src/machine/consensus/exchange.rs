@@ -27,10 +27,9 @@ impl Consensus {
         cx: &mut Context<'_>,
     ) {
         let oldest = Round(own.round().0.saturating_sub(RECENT_ROUNDS));
-        let recent = self.engine.accepted().map(|one| one.reference());
-        let recent: Vec<CheckpointRef> = recent
-            .filter(|reference| reference.round >= oldest && reference.round.0 + 1 < own.round().0)
-            .collect();
+        let recent = self.engine.accepted_from(oldest).map(|one| one.reference());
+        let recent: Vec<CheckpointRef> =
+            recent.take_while(|reference| reference.round.0 + 1 < own.round().0).collect();
         for peer in connected {
             let Some(author) = cx.shared.committee.author_of(&peer) else { continue };
             self.known.note(author, own.reference());
@@ -59,7 +58,7 @@ impl Consensus {
     /// Sends the newest checkpoints to a new peer, so that it finds out whether it is behind.
     pub(crate) fn send_newest(&self, peer: NodeId, cx: &mut Context<'_>) {
         let newest = self.engine.quorum_round();
-        for checkpoint in self.engine.accepted().filter(|one| one.round() >= newest) {
+        for checkpoint in self.engine.accepted_from(newest) {
             cx.out.send(peer, Message::Checkpoint(checkpoint.bytes().clone()));
         }
     }
@@ -70,7 +69,7 @@ impl Consensus {
         if cx.shared.committee.author_of(&peer).is_some() {
             return;
         }
-        if let Some(newest) = self.engine.accepted().max_by_key(|one| one.round()) {
+        if let Some(newest) = self.engine.accepted_from(Round::ZERO).next_back() {
             cx.out.send(peer, Message::Checkpoint(newest.bytes().clone()));
         }
     }

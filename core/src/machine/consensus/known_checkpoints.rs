@@ -50,7 +50,9 @@ impl KnownCheckpoints {
     /// Removes the checkpoints at or below `gc_round`.
     pub(crate) fn forget(&mut self, gc_round: Round) {
         for known in self.0.values_mut() {
-            known.retain(|reference| reference.round > gc_round);
+            while known.first().is_some_and(|oldest| oldest.round <= gc_round) {
+                known.pop_first();
+            }
         }
     }
 }

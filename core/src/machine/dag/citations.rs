@@ -43,19 +43,19 @@ use crate::{
     address::Address,
     committee::Author,
     digest::TxId,
-    params::{ORDER_LAG, RECOVER_ROUNDS, TIPS_MAX},
+    epoch::Horizon,
+    params::{RECOVER_ROUNDS, TIPS_MAX},
     units::Round,
 };
 
 /// Rounds in which only the assigned validator cites a tip.
 const ASSIGNED_ROUNDS: u64 = 2;
 
-/// Largest distance in rounds from an anchor to the checkpoint that cites the transaction. Less
-/// than [`ORDER_LAG`], so that a leader can still order it.
-const CITE_LAG: u64 = ORDER_LAG - 100;
+/// Rounds of 50 ms for which a transaction must stay orderable after its citation.
+const CITE_MARGIN: u64 = 100;
 
-/// Rounds after which an uncited tip is assumed to be missing at other nodes. A committee that has
-/// it needs a few.
+/// Rounds of 50 ms after which an uncited tip is assumed to be missing at other nodes. A committee
+/// that has the tip needs a few.
 const OVERDUE_ROUNDS: u64 = 16;
 
 #[derive(Debug)]
@@ -72,13 +72,6 @@ struct Entry {
     open_children: u32,
 }
 
-impl Entry {
-    /// Whether a checkpoint of `round` may cite it.
-    const fn is_citable(&self, round: Round) -> bool {
-        self.anchor.0 <= round.0 && round.0 - self.anchor.0 <= CITE_LAG
-    }
-}
-
 /// Order of uncited tips: by age, then by the distance from this validator to the assigned one, so
 /// that validators do not all begin with the same tip of others.
 type TipKey = (Round, u16, TxId);
@@ -93,6 +86,7 @@ pub(crate) struct CitationTracker {
     /// ones.
     count_max: usize,
     round: Round,
+    horizon: Horizon,
     entries: IdMap<TxId, Entry>,
     /// Number of open transactions.
     open_count: usize,
@@ -105,10 +99,10 @@ pub(crate) struct CitationTracker {
 }
 
 impl CitationTracker {
-    /// An empty tracker for one of `validators`.
+    /// An empty tracker for the place `own` among `validators`.
     pub(crate) const fn new(
-        own: Author,
-        validators: u16,
+        (own, validators): (Author, u16),
+        horizon: Horizon,
         count_max: usize,
         hasher: IdHasher,
     ) -> Self {
@@ -118,6 +112,7 @@ impl CitationTracker {
             validators,
             count_max,
             round: Round::ZERO,
+            horizon,
             entries: IdMap::new(hasher),
             open_count: 0,
             by_anchor: BTreeSet::new(),
@@ -189,7 +184,7 @@ impl CitationTracker {
 
     /// The oldest uncited tips that other nodes probably lack, at most `max`.
     pub(crate) fn overdue(&self, max: usize) -> Vec<TxId> {
-        let below = self.uncited_before(OVERDUE_ROUNDS);
+        let below = self.uncited_before(self.horizon.round_time.scale(OVERDUE_ROUNDS));
         self.own_tips.before(below).chain(self.other_tips.before(below)).take(max).collect()
     }
 
@@ -245,10 +240,8 @@ impl CitationTracker {
             entry.since = cited;
             self.update_open(&id);
         }
-        let oldest = |round: Round| Round(round.0.saturating_sub(CITE_LAG));
-        for (from, to) in
-            [(Round(previous.0 + 1), Round(round.0 + 1)), (oldest(previous), oldest(round))]
-        {
+        let too_old = (self.oldest_citable(previous), self.oldest_citable(round));
+        for (from, to) in [(Round(previous.0 + 1), Round(round.0 + 1)), too_old] {
             let affected = self.by_anchor.range((from, TxId::ZERO)..(to, TxId::ZERO));
             let affected: Vec<TxId> = affected.map(|(_, id)| *id).collect();
             affected.iter().for_each(|id| self.update_open(id));
@@ -287,12 +280,19 @@ impl CitationTracker {
 
     /// Drops and returns the transactions that no leader after the one of `round` can order. Their
     /// issuers must attach them again.
-    pub(crate) fn drop_stale(&mut self, round: Round) -> Vec<TxId> {
-        let oldest = Round::new(self.round.epoch(), round.count().saturating_sub(ORDER_LAG));
+    pub(crate) fn drop_stale(&mut self, round: Round, horizon: Horizon) -> Vec<TxId> {
+        let oldest = round.count().saturating_sub(horizon.anchor_lag(round));
+        let oldest = Round::new(self.round.epoch(), oldest);
         let stale = self.by_anchor.range(..(oldest, TxId::ZERO));
         let stale: Vec<TxId> = stale.map(|(_, id)| *id).collect();
         stale.iter().for_each(|id| self.remove(id));
         stale
+    }
+
+    /// The oldest anchor of a transaction that the own checkpoint of `round` cites.
+    fn oldest_citable(&self, round: Round) -> Round {
+        let ordered_by = Round(round.0 + self.horizon.round_time.scale(CITE_MARGIN));
+        Round(ordered_by.0.saturating_sub(self.horizon.anchor_lag(ordered_by)))
     }
 
     /// Opens or closes `id`, according to its citation and its anchor.
@@ -300,7 +300,8 @@ impl CitationTracker {
         let Some(entry) = self.entries.get(id) else {
             return;
         };
-        let is_open = entry.cited_in.is_none() && entry.is_citable(self.round);
+        let is_open = entry.cited_in.is_none()
+            && (self.oldest_citable(self.round)..=self.round).contains(&entry.anchor);
         match (entry.is_open, is_open) {
             (false, true) => self.open(id),
             (true, false) => self.close(id),

@@ -62,7 +62,7 @@ impl Dag {
         absent_below: Position,
         cx: &mut Context<'_>,
     ) -> Result<Attached, SubmitRefusal> {
-        if !self.has_fitting_anchor(tx, cx.reads) {
+        if !self.has_fitting_anchor(tx, cx) {
             return Err(SubmitRefusal::AnchorOrder);
         }
         let body = tx.body_id();
@@ -121,15 +121,18 @@ impl Dag {
         }
     }
 
-    /// Anchors neither decrease from parent to child nor increase by more than [`ANCHOR_LAG`]
-    /// rounds (docs/PROTOCOL.md section 10). So each ancestor of a transaction that a leader can
+    /// Anchors neither decrease from parent to child nor increase by more than the limit of the
+    /// child's epoch (docs/PROTOCOL.md section 10). So each ancestor of a transaction that a leader can
     /// order is ordered, or too old for every later leader.
-    fn has_fitting_anchor(&self, tx: &Verified, reads: &dyn Reads) -> bool {
+    fn has_fitting_anchor(&self, tx: &Verified, cx: &mut Context<'_>) -> bool {
         let attachment = tx.transaction().attachment;
         let own = attachment.anchor.round;
         attachment.transactions().all(|parent| {
-            let anchor = self.tangle.anchor_of(&parent, reads);
-            anchor.is_some_and(|anchor| anchor.is_within(ANCHOR_LAG, own))
+            let anchor = self.tangle.anchor_of(&parent, cx.reads);
+            // The shortest limit needs no horizon, which can cost reads.
+            anchor.and_then(|anchor| own.since(anchor)).is_some_and(|distance| {
+                distance <= ANCHOR_LAG || distance <= cx.horizon_at(own).anchor_lag(own)
+            })
         })
     }
 
@@ -139,13 +142,14 @@ impl Dag {
         &mut self,
         ordered: impl Iterator<Item = TxId>,
         round: Round,
-        reads: &dyn Reads,
+        cx: &Context<'_>,
     ) -> Vec<TxId> {
+        let reads = cx.reads;
         for id in ordered {
             self.citations.remove(&id);
             self.tangle.close(&id, reads);
         }
-        let stale = self.citations.drop_stale(round);
+        let stale = self.citations.drop_stale(round, cx.shared.horizon());
         for id in &stale {
             self.tangle.close(id, reads);
             self.tangle.mark_void(id);

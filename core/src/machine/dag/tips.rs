@@ -15,7 +15,6 @@ use rand_chacha::{ChaCha8Rng, rand_core::Rng as _};
 use crate::{
     digest::TxId,
     machine::interface::{Limits, LogEntry},
-    params::ANCHOR_LAG,
     time::{Span, Time},
     units::{Position, Round},
 };
@@ -97,9 +96,10 @@ impl Tips {
         by_time.map(|tip| tip.expires.max(now + EXPIRE_INTERVAL)).min()
     }
 
-    /// A uniform sample, in random order, of the tips that may be approved at `round`.
-    pub(crate) fn sample(&mut self, round: Round, random: &mut ChaCha8Rng) -> Vec<TxId> {
-        let fits = |tip: &Tip| tip.round.is_within(ANCHOR_LAG, round);
+    /// A uniform sample, in random order, of the tips that may be approved with an anchor in
+    /// `round`: those with an anchor at most `lag` rounds older.
+    pub(crate) fn sample(&mut self, round: Round, lag: u64, random: &mut ChaCha8Rng) -> Vec<TxId> {
+        let fits = |tip: &Tip| tip.round.is_within(lag, round);
         let Self { tips, permutation, sample_max, .. } = self;
         if permutation.len() > tips.len() {
             permutation.clear();

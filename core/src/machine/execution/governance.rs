@@ -59,7 +59,7 @@ impl Execution {
         }
         let genesis = &cx.shared.genesis;
         let epoch = cx.tables().epoch(epoch, genesis).expect("a handover precedes its commits");
-        self.chain.set_snapshot_every(epoch.config.params.snapshot_every);
+        self.chain.set_config(&epoch.config);
         self.ledger.config = epoch.config;
     }
 }

@@ -37,6 +37,7 @@ use crate::{
     codec::Encode as _,
     commit::{CommitRecord, Leaf, Signer},
     digest::{DIGEST_BYTES, TxId},
+    epoch::PROTOCOL_ROUND_TIME,
     machine::{
         consensus::ConsensusState,
         interface::{Context, Event, ShareLimits, StateKey, Table, Tables, Timer},
@@ -50,8 +51,8 @@ use crate::{
 #[cfg(test)]
 pub(crate) use self::{ledger::tests as ledger_tests, snapshot::tests as snapshot_tests};
 
-/// Number of commits per stored certificate. Proofs of the other commits lead to the next
-/// certificate.
+/// Number of commits per stored certificate, with rounds of 50 ms. Proofs of the other commits lead
+/// to the next certificate.
 const CERTIFICATE_EVERY: u64 = 16;
 
 /// Number of certified commits that a validator still votes for after the first epoch, so that
@@ -178,8 +179,8 @@ impl Execution {
         let counted = self.certifier.vote(signer, &cx.shared.committee);
         for certificate in counted.certificates {
             let index = certificate.vote.index;
-            let is_stored =
-                index.0 / CERTIFICATE_EVERY > self.stored_certificate.0 / CERTIFICATE_EVERY;
+            let every = cx.shared.horizon().round_time.scale(CERTIFICATE_EVERY);
+            let is_stored = index.0 / every > self.stored_certificate.0 / every;
             if *cx.shared.committee != cx.shared.genesis.committee {
                 self.cosigner.add(certificate.clone(), is_stored);
             }
@@ -253,8 +254,9 @@ impl Execution {
         state: &ConsensusState,
         cx: &mut Context<'_>,
     ) {
+        let (horizon, lowest) = (cx.shared.horizon(), self.floor.commit);
         let mut tables = cx.tables();
-        let snapshot = snapshot::state_at(record, state, self.floor.commit, &self.chain, &tables);
+        let snapshot = snapshot::state_at(record, state, (lowest, horizon), &self.chain, &tables);
         self.snapshots.keep(record.index, snapshot, &mut tables);
         self.ledger.snapshot(record.index);
     }
@@ -268,8 +270,11 @@ impl Execution {
         cx: &mut Context<'_>,
     ) -> Option<Position> {
         self.anchor = self.chain.last();
+        // With short rounds, all leaders would add 27 kB to each commit.
+        let is_abridged = cx.shared.epoch.config.protocol >= PROTOCOL_ROUND_TIME;
+        let abridged = is_abridged.then(|| state.abridged());
         let mut tables = cx.tables();
-        tables.write_state(StateKey::Consensus, state);
+        tables.write_state(StateKey::Consensus, abridged.as_ref().unwrap_or(state));
         tables.write_state(StateKey::UnorderedFrom, &unordered_from);
         cx.out.durable = true;
         self.prune(cx)

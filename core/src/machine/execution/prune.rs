@@ -26,10 +26,11 @@ use crate::{
     commit::Leaf,
     committee::Author,
     digest::TxId,
+    epoch::Horizon,
     machine::interface::{
         Context, History, Reads, Records, StateKey, Table, Tables, checkpoint_key,
     },
-    params::{LEAVES_MAX, ORDER_LAG},
+    params::LEAVES_MAX,
     time::Span,
     tx::SealedBody,
     units::{CommitIndex, Position, Round},
@@ -113,9 +114,8 @@ impl Archive<'_> {
     /// Whether a stored transaction can only have been ordered by a deleted commit.
     pub fn is_below(&self, id: &TxId) -> bool {
         let floor = self.floor().round;
-        let is_old = |anchor: Round| anchor.is_older(ORDER_LAG, floor);
-        let entry = self.reads().entry(id);
-        entry.is_some_and(|entry| is_old(entry.attachment.anchor.round)) && self.place(id).is_none()
+        let entry = self.reads().entry(id).filter(|_| self.place(id).is_none());
+        entry.is_some_and(|entry| self.is_stale(entry.attachment.anchor.round, floor))
     }
 
     fn floor(&self) -> Floor {
@@ -129,7 +129,8 @@ impl Execution {
     /// leave the store, if it rose.
     pub(super) fn prune(&mut self, cx: &mut Context<'_>) -> Option<Position> {
         let (oldest, state) = self.snapshots.oldest()?;
-        let (window, gc_round) = (state.window, state.consensus.gc_round());
+        let (horizons, consensus) = (&cx.shared.horizons, &state.consensus);
+        let (window, gc_round) = (state.window, consensus.gc_round(horizons.at(consensus.start)));
         let (reads, history) = (cx.reads, cx.shared.limits.history);
         let requested = cx.shared.prune_below.min(window);
         let mut tables = cx.tables();
@@ -148,7 +149,8 @@ impl Execution {
         prune_checkpoints(&mut floor, gc_round, &mut tables);
         prune_objects(&mut floor, oldest, &mut tables);
         if floor.round > Round::ZERO {
-            prune_log(&mut floor, reads);
+            let horizon = horizons.at(floor.round);
+            prune_log(&mut floor, horizon, reads);
         }
         if floor != before {
             floor.write(&mut tables);
@@ -295,9 +297,9 @@ fn prune_objects(floor: &mut Floor, oldest: CommitIndex, tables: &mut Tables<'_>
 
 /// Raises the position below which transactions are deleted. Each of them has an anchor so old that
 /// it was ordered below the floor, or can never be ordered.
-fn prune_log(floor: &mut Floor, reads: &dyn Reads) {
+fn prune_log(floor: &mut Floor, horizon: Horizon, reads: &dyn Reads) {
     let first = reads.log(floor.position, 1);
-    let is_old = |anchor: Round| anchor.is_older(ORDER_LAG, floor.round);
+    let is_old = |anchor: Round| horizon.is_stale(anchor, floor.round);
     if !first.first().is_some_and(|entry| is_old(entry.attachment.anchor.round)) {
         return;
     }

@@ -22,12 +22,12 @@ use crate::{
     commit::{Certificate, CommitRecord, Mountain},
     committee::Committee,
     digest::DIGEST_BYTES,
+    epoch::Horizon,
     keys::Verify,
     machine::{
         consensus::ConsensusState,
         interface::{Reads, Table, Tables, scan},
     },
-    params::KEEP_ROUNDS,
     proof::{Linked, decode_linked, encode_linked},
     trie,
     tx::NetworkId,
@@ -140,25 +140,25 @@ impl Snapshots {
 pub(crate) fn state_at(
     record: &CommitRecord,
     consensus: &ConsensusState,
-    lowest: CommitIndex,
+    (lowest, horizon): (CommitIndex, Horizon),
     chain: &Chain,
     tables: &Tables<'_>,
 ) -> SnapshotState {
     let parts = Ledger::parts(tables).into_iter().map(PartRoot).collect();
-    let window = window(record, lowest, chain, tables);
+    let window = window(record, (lowest, horizon), chain, tables);
     SnapshotState { consensus: consensus.shared(), parts, window }
 }
 
 /// The last commit before the keep window of `record`, or the lowest commit.
 fn window(
     record: &CommitRecord,
-    lowest: CommitIndex,
+    (lowest, horizon): (CommitIndex, Horizon),
     chain: &Chain,
     tables: &Tables<'_>,
 ) -> CommitIndex {
     let is_before = |index: u64| {
         let round = chain.record(CommitIndex(index), tables).map(|record| record.leader.round);
-        round.is_some_and(|round| is_before_window(round, record.leader.round))
+        round.is_some_and(|round| is_before_window(round, record.leader.round, horizon))
     };
     let (mut low, mut high) = (lowest.0, record.index.0);
     while low + 1 < high {
@@ -168,8 +168,8 @@ fn window(
     CommitIndex(low)
 }
 
-const fn is_before_window(round: Round, last: Round) -> bool {
-    round.is_older(KEEP_ROUNDS, last)
+fn is_before_window(round: Round, last: Round, horizon: Horizon) -> bool {
+    round.is_older(horizon.keep_rounds(last), last)
 }
 
 /// Offer of a snapshot to another node.
@@ -218,8 +218,8 @@ impl Offer {
     }
 
     /// Whether the window may begin with `first`, so that no earlier commit can affect later ones.
-    pub(crate) fn begins_at(&self, first: &CommitRecord) -> bool {
-        let is_long = is_before_window(first.leader.round, self.record.leader.round);
+    pub(crate) fn begins_at(&self, first: &CommitRecord, horizon: Horizon) -> bool {
+        let is_long = is_before_window(first.leader.round, self.record.leader.round, horizon);
         first.index == self.state.window
             && first.history_root == self.mountain.root()
             && (is_long || first.index == CommitIndex(1))

@@ -12,11 +12,12 @@ use crate::{
     admit::Verified,
     committee::Committee,
     digest::{NodeId, TxId},
+    epoch::{Horizon, Horizons},
     genesis::Genesis,
     keys::{Sign, Verify},
     time::{Span, Time},
     tx::NetworkId,
-    units::{CommitIndex, Position},
+    units::{CommitIndex, Position, Round},
 };
 
 /// The shortest delay of a timer. A timer that is due again at once would never end.
@@ -37,15 +38,23 @@ pub(crate) struct Shared {
     pub(crate) epoch: Epoch,
     /// The committee of the current epoch.
     pub(crate) committee: Arc<Committee>,
+    /// The horizons of the current epoch and all earlier ones.
+    pub(crate) horizons: Horizons,
     /// Commits below this one are pruned whatever their age, because the disk is short of space.
     pub(crate) prune_below: CommitIndex,
 }
 
 impl Shared {
     /// Makes `epoch` the current one.
-    pub(crate) fn enter(&mut self, epoch: Epoch) {
+    pub(crate) fn enter(&mut self, epoch: Epoch, tables: &Tables<'_>) {
+        self.horizons = tables.horizons();
         self.committee = Arc::new(epoch.config.committee.clone());
         self.epoch = epoch;
+    }
+
+    /// The horizon of the current epoch.
+    pub(crate) fn horizon(&self) -> Horizon {
+        self.horizons.at(self.epoch.start)
     }
 }
 
@@ -63,6 +72,14 @@ impl Context<'_> {
     /// The stored records with the pending writes.
     pub(crate) fn tables(&mut self) -> Tables<'_> {
         Tables { pending: &mut self.out.writes.records, store: self.reads }
+    }
+
+    /// The horizon of the epoch of `round`. The handover of that epoch must be stored.
+    pub(crate) fn horizon_at(&mut self, round: Round) -> Horizon {
+        if round.epoch() <= self.shared.epoch.number() {
+            return self.shared.horizons.at(round);
+        }
+        self.tables().horizons().at(round)
     }
 
     /// The stored transactions and keys with the pending writes.

@@ -4,11 +4,12 @@
 //! or an operator supplied it. None is pruned.
 
 use alloc::sync::Arc;
+use core::iter;
 
 use super::{Table, Tables};
 use crate::{
     codec::Decode as _,
-    epoch::{Handover, NetworkConfig},
+    epoch::{Handover, Horizons, NetworkConfig},
     genesis::Genesis,
     units::{CommitIndex, Round},
 };
@@ -64,6 +65,13 @@ impl Tables<'_> {
         let (_, bytes) =
             self.range(Table::Handover, &epoch.checked_add(1)?.to_be_bytes(), 1).pop()?;
         Some(Handover::from_bytes(&bytes).expect("a stored handover decodes"))
+    }
+
+    /// The horizons of all known epochs. Reads each handover.
+    pub(crate) fn horizons(&self) -> Horizons {
+        iter::successors(self.handover_after(0), |last| self.handover_after(last.config.number))
+            .map(|handover| (handover.start(), handover.config.round_time()))
+            .collect()
     }
 
     pub(crate) fn write_handover(&mut self, handover: &Handover) {

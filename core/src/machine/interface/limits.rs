@@ -2,7 +2,11 @@
 //!
 //! Invariant: every queue of the machine has its limit here.
 
-use crate::{epoch::PROTOCOL_RELEASED, time::Span, units::Amount};
+use crate::{
+    epoch::{NetworkConfig, PROTOCOL_RELEASED, PROTOCOL_ROUND_TIME},
+    time::Span,
+    units::Amount,
+};
 
 /// Limits and intervals of a machine. Each states what happens when it is reached.
 #[derive(Clone, Debug)]
@@ -223,13 +227,24 @@ impl Default for ShareLimits {
 /// Pauses and timeouts of rounds. Nodes of one network should use the same ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RoundLimits {
-    /// Pause in a round while transactions wait to be ordered. 50 ms: in a LAN of up to 20
-    /// validators transactions are final after 150 ms.
+    /// Pause in a round while transactions wait to be ordered, before protocol 3. 50 ms: in a LAN
+    /// of up to 20 validators transactions are final after 150 ms.
     pub min: Span,
     /// Pause in a round without transactions. 1 s: anchors stay recent at low cost.
     pub idle: Span,
     /// First timeout for a leader. 200 ms: far above a round trip in a LAN.
     pub leader_timeout: Span,
+}
+
+impl RoundLimits {
+    /// The limits in an epoch with `config`. From protocol 3 on, the config sets the pause.
+    #[must_use]
+    pub fn under(self, config: &NetworkConfig) -> Self {
+        if config.protocol < PROTOCOL_ROUND_TIME {
+            return self;
+        }
+        Self { min: config.round_time().span(), ..self }
+    }
 }
 
 impl Default for RoundLimits {

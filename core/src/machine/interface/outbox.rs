@@ -15,7 +15,6 @@ use crate::{
     keys::PublicKey,
     message::{Message, PeerAddress},
     object::Object,
-    params::ANCHOR_LAG,
     time::{Span, Time},
     units::{CommitIndex, Position, Round},
 };
@@ -275,7 +274,7 @@ pub enum SubmitRefusal {
     /// The anchor does not fit those of the parents.
     #[error(
         "the transaction refers to a commit out of range: its anchor must be at or above those of \
-        its parents and at most {ANCHOR_LAG} rounds newer; get new tips and attach it again"
+        its parents, which must not be stale; get new tips and attach it again"
     )]
     AnchorOrder,
     /// The body has enough live attachments.

@@ -18,7 +18,8 @@ impl Components {
     pub(in crate::machine) fn finish_sync(&mut self, cx: &mut Context<'_>) {
         let (reads, shared) = (cx.reads, cx.shared);
         let is_ordered = |id: &TxId| reads.record(Table::Ordered, id.as_bytes()).is_some();
-        let mut stale = self.dag.citations.drop_stale(self.execution.chain.last().round);
+        let last = self.execution.chain.last().round;
+        let mut stale = self.dag.citations.drop_stale(last, shared.horizons.at(last));
         stale.retain(|id| !is_ordered(id));
         if !stale.is_empty() {
             cx.out.events.push(Event::Stale { ids: stale });
@@ -38,8 +39,8 @@ impl Components {
         cx.out.durable = true;
         self.restart_consensus(cx);
         self.consensus.reached.start_at(handover.start());
-        let (own, validators) = citing_place(cx.shared);
-        self.dag.citations.enter_epoch(own, validators, self.consensus.round());
+        let (place, horizon) = (citing_place(cx.shared), cx.shared.horizon());
+        self.dag.citations.enter_epoch(place, horizon, self.consensus.round());
         self.resume(Vec::new(), cx);
     }
 

@@ -62,7 +62,7 @@ impl Components {
         if !self.mempool.scheduler.is_idle() {
             cx.timers.set(Timer::Turn, cx.now);
         }
-        let stale = self.dag.finish_commit(ids(), leader_ref.round, cx.reads);
+        let stale = self.dag.finish_commit(ids(), leader_ref.round, cx);
         if !stale.is_empty() {
             cx.out.events.push(Event::Stale { ids: stale });
         }

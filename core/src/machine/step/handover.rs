@@ -19,10 +19,11 @@ use crate::{
     units::Round,
 };
 
-/// Rounds without the idle pause after the first own readiness signal. A stopped validator leaves
-/// the window of ordered checkpoints within these rounds. A config can be pending for days.
+/// Rounds of 50 ms without the idle pause after the first own readiness signal. A stopped validator
+/// leaves the window of ordered checkpoints within these rounds. A config can be pending for
+/// days.
 const AWAKE_ROUNDS: u64 = GC_DEPTH + 16;
-/// Commits by which a new validator may lag and still count as up to date.
+/// Commits of 50 ms by which a new validator may lag and still count as up to date.
 const JOIN_LAG: u64 = GC_DEPTH;
 
 impl Components {
@@ -48,11 +49,12 @@ impl Components {
     /// validator counts only if it supports `config`, and a new one only if it is up to date.
     fn is_ready_for(&self, config: &NetworkConfig, cx: &Context<'_>) -> bool {
         let (committee, last) = (&config.committee, self.execution.chain.last().index);
+        let lag = cx.shared.epoch.config.round_time().scale(JOIN_LAG);
         let is_up_to_date = |node: &NodeId| {
             self.epochs.reports.recent(node, cx.now).is_some_and(|report| {
                 !report.is_syncing
                     && report.protocol >= config.protocol
-                    && report.commit.index.0.saturating_add(JOIN_LAG) >= last.0
+                    && report.commit.index.0.saturating_add(lag) >= last.0
             })
         };
         let (activity, in_force) = (&self.epochs.activity, cx.shared.epoch.config.protocol);
@@ -74,9 +76,8 @@ impl Components {
         let (epoch, certified) = (&cx.shared.epoch, self.execution.certifier.certified());
         let is_signalling = |(pending, _): &(Arc<PendingConfig>, Vote)| match self.epochs.signalled
         {
-            Some((number, first)) if number == pending.config.number => {
-                first.is_within(AWAKE_ROUNDS, self.consensus.round())
-            }
+            Some((number, first)) if number == pending.config.number => first
+                .is_within(epoch.config.round_time().scale(AWAKE_ROUNDS), self.consensus.round()),
             _ => self.consensus.validator.is_some() && self.is_ready_for(&pending.config, cx),
         };
         self.epochs.closing.is_some()

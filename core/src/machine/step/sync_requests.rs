@@ -34,7 +34,7 @@ const OFFERS_EVERY: Span = Span::from_secs(2);
 impl Components {
     /// Asks peers for their offers if a checkpoint of `round` shows that this node is far behind.
     pub(super) fn find_out_if_behind(&mut self, round: Round, cx: &mut Context<'_>) {
-        let every = u64::from(cx.shared.epoch.config.params.snapshot_every);
+        let every = cx.shared.epoch.config.snapshot_every();
         if round.0 > self.consensus.engine.quorum_round().0 + every {
             self.request_offers(cx);
         }

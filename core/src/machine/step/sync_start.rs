@@ -10,7 +10,7 @@ use super::super::{
     network::RequestManager,
     sync::{Fetch, Stage, SyncServer, Target},
 };
-use crate::{codec::Decode as _, digest::NodeId, epoch::Handover, params::GC_DEPTH, time::Time};
+use crate::{codec::Decode as _, digest::NodeId, epoch::Handover, time::Time};
 
 impl Components {
     /// Handles an offer. A node that is behind starts with the first one that leads on. Returns
@@ -71,11 +71,10 @@ impl Components {
         let beats = |handover_at| offer.record.index > handover_at || self.has_gap_before(offer);
         match (&self.sync.stage, self.handover_ahead(cx)) {
             (Stage::Live | Stage::PartialState, Some(handover)) => beats(handover.last.index),
-            (Stage::Live, None) => self
-                .consensus
-                .engine
-                .last_leader_round()
-                .is_older(GC_DEPTH, offer.record.leader.round),
+            (Stage::Live, None) => self.consensus.engine.last_leader_round().is_older(
+                cx.shared.epoch.config.round_time().gc_depth(),
+                offer.record.leader.round,
+            ),
             (Stage::PartialState, None) => true,
             (Stage::Fetching(fetch), _) if fetch.target.offer.is_none() => {
                 beats(fetch.target.record.index)
@@ -123,7 +122,9 @@ impl Components {
         self.network.requests = RequestManager::new(&cx.shared.limits);
         // Commits bring parents without notice, so transactions that wait for one would stay.
         self.mempool.solidifier = Solidifier::new(&cx.shared.limits);
-        let mut fetch = Fetch::new(by, target, self.execution.chain.last().index, cx.now);
+        let horizon = cx.horizon_at(target.consensus.start);
+        let mut fetch =
+            Fetch::new(by, (target, horizon), self.execution.chain.last().index, cx.now);
         if let Stage::Fetching(before) = core::mem::take(&mut self.sync.stage) {
             fetch.inherit(before.checkpoints);
         }

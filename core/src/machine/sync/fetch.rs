@@ -18,6 +18,7 @@ use crate::{
     admit::Verified,
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     digest::TxId,
+    epoch::Horizon,
     machine::interface::{By, Source},
     message::{GetCheckpoints, GetCommits},
     time::Time,
@@ -51,6 +52,8 @@ pub(crate) enum SyncRequest {
 pub(crate) struct Fetch {
     pub(crate) by: By,
     pub(crate) target: Target,
+    /// The horizon of the target's epoch.
+    horizon: Horizon,
     /// Parts of the ledger that are neither received nor in flight.
     pub(crate) parts: Vec<u8>,
     pub(crate) parts_open: usize,
@@ -84,7 +87,12 @@ pub(crate) struct PendingCommit {
 }
 
 impl Fetch {
-    pub(crate) fn new(by: By, target: Target, at: CommitIndex, since: Time) -> Self {
+    pub(crate) fn new(
+        by: By,
+        (target, horizon): (Target, Horizon),
+        at: CommitIndex,
+        since: Time,
+    ) -> Self {
         let to = target.record.index;
         let snapshot = target.offer.as_ref().filter(|_| by == By::Snapshot);
         let first = snapshot.map_or(CommitIndex(at.0 + 1), |offer| offer.state.window);
@@ -96,6 +104,7 @@ impl Fetch {
         Self {
             by,
             target,
+            horizon,
             parts,
             parts_open: 0,
             ranges,
@@ -112,13 +121,18 @@ impl Fetch {
         }
     }
 
+    /// The gc round of the target.
+    pub(crate) fn gc_round(&self) -> Round {
+        self.target.consensus.gc_round(self.horizon)
+    }
+
     /// Keeps checkpoints that were received for an earlier offer. Fetching them may take longer
     /// than the time between two snapshots.
     pub(crate) fn inherit(
         &mut self,
         checkpoints: BTreeMap<CheckpointRef, Arc<VerifiedCheckpoint>>,
     ) {
-        let above = self.target.consensus.gc_round();
+        let above = self.gc_round();
         self.checkpoints
             .extend(checkpoints.into_iter().filter(|(reference, _)| reference.round > above));
     }
@@ -197,7 +211,7 @@ impl Fetch {
         let Some(offer) = &self.target.offer else { return true };
         let first = page.commits.first().map(|commit| &commit.record);
         let window = first.filter(|first| first.index == offer.state.window);
-        self.by == By::Commits || window.is_none_or(|first| offer.begins_at(first))
+        self.by == By::Commits || window.is_none_or(|first| offer.begins_at(first, self.horizon))
     }
 
     /// Adds a page of commits. `is_here` tells whether a transaction is attached.
@@ -253,7 +267,7 @@ impl Fetch {
     /// leaders are included, because a leader need not be an ancestor of the next one.
     pub(crate) fn walk_history(&self) -> BTreeSet<CheckpointRef> {
         let consensus = &self.target.consensus;
-        let gc_round = consensus.gc_round();
+        let gc_round = self.gc_round();
         let mut open = consensus.leaders.to_vec();
         open.push(self.target.record.leader);
         let mut seen = BTreeSet::new();
@@ -268,7 +282,7 @@ impl Fetch {
 
     /// Requests, per author, the rounds above the highest received one, and all missing ones below.
     pub(crate) fn checkpoints_request(&self, validators: usize) -> GetCheckpoints {
-        let gc_round = self.target.consensus.gc_round();
+        let gc_round = self.gc_round();
         let mut above = vec![gc_round; validators];
         for reference in self.checkpoints.keys() {
             if let Some(round) = above.get_mut(reference.author.index()) {
@@ -297,7 +311,8 @@ mod tests {
     #[test]
     fn next_commit_is_requested_without_room() {
         let (_, offer, _) = offer();
-        let mut fetch = Fetch::new(By::Commits, offer.into(), CommitIndex(0), Time::ZERO);
+        let mut fetch =
+            Fetch::new(By::Commits, (offer.into(), Horizon::default()), CommitIndex(0), Time::ZERO);
         let asked = fetch.next(&SERVER, CommitIndex(0));
         let Some(SyncRequest::Commits(request)) = asked else { panic!("{asked:?}") };
         assert_eq!((request.from, request.to), (CommitIndex(1), CommitIndex(4)));
@@ -320,7 +335,12 @@ mod tests {
     #[test]
     fn unanswered_requests_are_repeated() {
         let (_, offer, _) = offer();
-        let mut fetch = Fetch::new(By::Snapshot, offer.into(), CommitIndex(0), Time::ZERO);
+        let mut fetch = Fetch::new(
+            By::Snapshot,
+            (offer.into(), Horizon::default()),
+            CommitIndex(0),
+            Time::ZERO,
+        );
         let mut asked = Vec::new();
         while let Some(ask) = fetch.next(&SERVER, CommitIndex(0)) {
             asked.push(ask);

@@ -170,7 +170,7 @@ impl StateSync {
     pub(crate) fn add_checkpoint(&mut self, source: Source, checkpoint: Arc<VerifiedCheckpoint>) {
         let reference = checkpoint.reference();
         if let Stage::Fetching(fetch) = &mut self.stage
-            && reference.round > fetch.target.consensus.gc_round()
+            && reference.round > fetch.gc_round()
             && reference.round <= fetch.target.record.leader.round
             && (fetch.checkpoints.len() as u64) < CHECKPOINTS_MAX
         {
@@ -277,7 +277,7 @@ impl StateSync {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::execution::snapshot_tests::offer;
+    use crate::{epoch::Horizon, machine::execution::snapshot_tests::offer};
 
     /// Two nodes that dial each other at once keep one of two connections. Requests on the other
     /// one are never answered.
@@ -289,7 +289,8 @@ mod tests {
             lowest: CommitIndex(1),
             paused_until: Time::ZERO,
         };
-        let mut fetch = Fetch::new(By::Commits, offer.into(), CommitIndex(0), Time::ZERO);
+        let mut fetch =
+            Fetch::new(By::Commits, (offer.into(), Horizon::default()), CommitIndex(0), Time::ZERO);
         let ask = fetch.next(&server, CommitIndex(0)).unwrap();
         let mut sync =
             StateSync { stage: Stage::Fetching(Box::new(fetch)), ..StateSync::default() };

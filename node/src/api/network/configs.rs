@@ -76,8 +76,10 @@ struct ParamsInfo {
     schemes: Vec<&'static str>,
     /// Minimum balance of an account in base units, as a decimal string.
     dust: String,
-    /// Interval of snapshots, in commits.
+    /// Interval of snapshots, in commits of 50 ms.
     snapshot_every: u32,
+    /// Pause of a round while transactions wait, in ms.
+    round_ms: u8,
 }
 
 /// A validator in a config.
@@ -118,6 +120,7 @@ impl ConfigInfo {
                 schemes: params.schemes.iter().map(|scheme| scheme.name()).collect(),
                 dust: params.dust.to_string(),
                 snapshot_every: params.snapshot_every,
+                round_ms: config.round_time().as_millis(),
             },
             committee: committee.authors().zip(committee.nodes()).map(member).collect(),
             quorum: committee.quorum(),

@@ -82,7 +82,7 @@ impl ValidatorInfo {
 
 /// Estimates the time until the committee reaches `round`, if the load does not change.
 fn seconds_until(round: Round, status: &Status) -> u64 {
-    let limits = RoundLimits::default();
+    let limits = RoundLimits::default().under(&status.epoch.current.config);
     let pause = if status.unordered > 0 { limits.min } else { limits.idle };
     round.since(status.round).unwrap_or(0).saturating_mul(pause.as_millis()).div_ceil(1_000)
 }

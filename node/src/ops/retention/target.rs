@@ -23,6 +23,8 @@ pub(super) struct StoredHistory {
     pub(super) transactions: u64,
     /// Ledger time between the oldest commit and the last one.
     pub(super) age: Span,
+    /// Rounds after its anchor in which a transaction can be ordered, at most.
+    pub(super) order_lag: u64,
 }
 
 impl StoredHistory {
@@ -36,6 +38,7 @@ impl StoredHistory {
             first,
             transactions: status.next.0.saturating_sub(first.0),
             age: oldest.map(|record| status.committed.1.since(record.time)).unwrap_or_default(),
+            order_lag: status.epoch.current.config.round_time().scale(ORDER_LAG),
         }
     }
 
@@ -64,7 +67,7 @@ impl StoredHistory {
         let mut target = self.lowest.0 + 1;
         for (anchor, size) in log {
             // A transaction stays while a stored commit could have ordered it.
-            let commits = anchor.0.saturating_add(ORDER_LAG + 1).saturating_sub(target);
+            let commits = anchor.0.saturating_add(self.order_lag + 1).saturating_sub(target);
             if commits >= items {
                 break;
             }
@@ -86,6 +89,7 @@ mod tests {
             lowest: CommitIndex(1),
             committed: CommitIndex(100_001),
             transactions: anchors.end - anchors.start,
+            order_lag: ORDER_LAG,
             ..StoredHistory::default()
         };
         history.target(100_000_000, 1_000_000_000, anchors.map(|at| (CommitIndex(at), size))).0

@@ -8,7 +8,7 @@ use weft_core::{epoch::ConfigChange, time::Span};
 use self::setting::NetworkSetting;
 use crate::{
     failure::{Exit, Failure},
-    governance::{ProposalArgs, obstacles::too_old, overview},
+    governance::{GovernorSession, ProposalArgs, obstacles::too_old, overview},
     output::Output,
     target::Target,
 };
@@ -49,9 +49,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             proposal.run(node, output, |session| upgrade(&session.info)).await
         }
         Some(Action::Set { setting, proposal }) => {
-            proposal
-                .run(node, output, |session| setting.change(&session.base().params, session.kind))
-                .await
+            let change = |session: &GovernorSession| {
+                setting.change(&session.base().params, session.info.config.decoded(), session.kind)
+            };
+            proposal.run(node, output, change).await
         }
     }
 }

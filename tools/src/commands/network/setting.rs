@@ -3,13 +3,16 @@
 use clap::value_parser;
 use weft_core::{
     address::{Address, NetworkKind},
-    epoch::{ConfigChange, Governors},
+    epoch::{ConfigChange, Governors, NetworkConfig, PROTOCOL_ROUND_TIME},
     keys::Scheme,
-    params::{Params, WORK_BITS_MAX},
+    params::{Params, RoundTime, WORK_BITS_MAX},
     units::Amount,
 };
 
-use crate::{failure::Failure, labels};
+use crate::{
+    failure::{Exit, Failure},
+    labels,
+};
 
 #[derive(Debug, clap::Subcommand)]
 #[command(rename_all = "snake_case")]
@@ -33,8 +36,13 @@ pub(super) enum NetworkSetting {
     },
     /// Set the interval of snapshots
     SnapshotEvery {
-        /// Number of commits; a multiple of 16
+        /// Number of commits of 50 ms; a multiple of 16
         commits: u32,
+    },
+    /// Set the pause of a round while transactions wait; needs protocol 3
+    RoundMs {
+        /// 5 to 50 ms, or the word `auto` for the default of the committee's size
+        millis: String,
     },
     /// Set the accounts that approve proposals
     Governors {
@@ -53,10 +61,12 @@ pub(super) enum NetworkSetting {
 }
 
 impl NetworkSetting {
-    /// The change that applies this setting and keeps all other `params`.
+    /// The change that applies this setting and keeps all other `params`. `in_force` is the
+    /// current config.
     pub(super) fn change(
         self,
         params: &Params,
+        in_force: &NetworkConfig,
         kind: NetworkKind,
     ) -> Result<ConfigChange, Failure> {
         let mut params = params.clone();
@@ -75,17 +85,35 @@ impl NetworkSetting {
                         .next("propose an allowed value, such as 256")
                 })?;
             }
+            Self::RoundMs { millis } => {
+                return round_time(&millis, in_force).map(ConfigChange::RoundTime);
+            }
             Self::Governors { accounts, required } => {
                 return governors(&accounts, required, kind).map(ConfigChange::Governors);
             }
             Self::Members { .. } => {
-                let cause = "cannot set members or nodes: protocol 2 admits every account and node";
+                let cause =
+                    "cannot set members or nodes: the protocol admits every account and node";
                 return Err(Failure::usage(cause)
                     .next("restrict peers with a firewall, and readers with api.readers=tokens"));
             }
         }
         Ok(ConfigChange::Params(params))
     }
+}
+
+fn round_time(text: &str, in_force: &NetworkConfig) -> Result<Option<RoundTime>, Failure> {
+    let digits = text.strip_suffix("ms").unwrap_or(text).trim();
+    let time = digits.parse().ok().and_then(RoundTime::from_millis);
+    if time.is_none() && !text.eq_ignore_ascii_case("auto") {
+        let cause = format!("invalid round_ms {text:?}: allowed is 5 to 50");
+        return Err(Failure::usage(cause).next("propose a whole number of ms, or `auto`"));
+    }
+    if in_force.protocol < PROTOCOL_ROUND_TIME {
+        let cause = format!("round_ms needs protocol 3, but {} is in force", in_force.protocol);
+        return Err(Failure::new(Exit::Refused, cause).next("run `weft network upgrade` first"));
+    }
+    Ok(time)
 }
 
 fn governors(

@@ -50,7 +50,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "I4 no stale transaction is ordered",
         package: "core",
         function: "transactions",
-        change: Swap("ORDER_LAG", "u64::MAX"),
+        change: Swap("is_stale ||", "(is_stale && false) ||"),
         tests: CONSENSUS,
     },
     Mutant {
@@ -154,7 +154,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "I10 a joiner has every transaction that can still affect ordering",
         package: "core",
         function: "is_before_window",
-        change: Swap("KEEP_ROUNDS", "1"),
+        change: Swap("horizon.keep_rounds(last)", "horizon.keep_rounds(last).min(1)"),
         tests: CORE,
     },
     Mutant {

@@ -19,7 +19,7 @@ use super::{Engine, pending::Blockers};
 use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     digest::TxId,
-    params::ORDER_LAG,
+    epoch::Horizon,
     units::Round,
 };
 
@@ -77,7 +77,7 @@ impl Engine {
         for tip in &checkpoint.checkpoint().tips {
             match anchor_of(tip) {
                 None => drop(blockers.tips.insert(*tip)),
-                Some(anchor) if is_fitting(anchor, reference.round) => {}
+                Some(anchor) if is_fitting(anchor, reference.round, self.horizon) => {}
                 Some(_) => blockers.blocked_until = Some(reference.round),
             }
         }
@@ -110,7 +110,8 @@ impl Engine {
     /// Notes that `tip` was attached with an anchor of round `anchor`. Returns the checkpoints that
     /// are accepted now.
     pub(crate) fn handle_tip(&mut self, tip: &TxId, anchor: Round) -> Vec<Arc<VerifiedCheckpoint>> {
-        let complete = self.pending.handle_tip(tip, |round| is_fitting(anchor, round));
+        let complete =
+            self.pending.handle_tip(tip, |round| is_fitting(anchor, round, self.horizon));
         self.accept(complete)
     }
 
@@ -183,6 +184,6 @@ impl Engine {
 
 /// Whether a checkpoint of `round` may cite a transaction with an anchor of round `anchor`
 /// (docs/PROTOCOL.md section 10).
-const fn is_fitting(anchor: Round, round: Round) -> bool {
-    anchor.is_within(ORDER_LAG, round)
+fn is_fitting(anchor: Round, round: Round, horizon: Horizon) -> bool {
+    anchor.is_within(horizon.anchor_lag(round), round)
 }

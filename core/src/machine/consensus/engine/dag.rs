@@ -177,6 +177,14 @@ impl Dag {
         self.nodes.values().map(|node| &node.checkpoint)
     }
 
+    /// The checkpoints from `round` on, lower rounds first.
+    pub(super) fn iter_from(
+        &self,
+        round: Round,
+    ) -> impl DoubleEndedIterator<Item = &Arc<VerifiedCheckpoint>> {
+        self.nodes.range(slot_start(round, Author(0))..).map(|(_, node)| &node.checkpoint)
+    }
+
     /// Adds a checkpoint whose references are all accepted, or at or below the gc round.
     pub(super) fn accept(&mut self, checkpoint: Arc<VerifiedCheckpoint>, schedule: &Schedule) {
         let reference = checkpoint.reference();

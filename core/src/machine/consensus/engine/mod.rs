@@ -40,8 +40,9 @@ use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     committee::{Author, Committee},
     digest::TxId,
+    epoch::Horizon,
     machine::{dag::Orderable, interface::RoundLimits},
-    params::{KEEP_ROUNDS, SCHEDULE_LEADERS},
+    params::SCHEDULE_LEADERS,
     time::{Span, Time},
     tx::NetworkId,
     units::Round,
@@ -82,6 +83,7 @@ pub(crate) struct Engine {
     decider: Decider,
     linearizer: Linearizer,
     pacemaker: Pacemaker,
+    horizon: Horizon,
     /// The fields `decided`, `rotation` and `own_last` are outdated here: see [`Self::state`].
     state: ConsensusState,
     /// Accepted checkpoints with tips that are not sequenced. While there is one, rounds are short.
@@ -97,11 +99,11 @@ impl Engine {
         committee: Arc<Committee>,
         own: Option<Author>,
         network: NetworkId,
-        pacemaker: RoundLimits,
+        (rounds, horizon): (RoundLimits, Horizon),
         state: ConsensusState,
         mut checkpoints: Vec<Arc<VerifiedCheckpoint>>,
     ) -> Self {
-        let gc_round = state.gc_round();
+        let gc_round = state.gc_round(horizon);
         let schedule = Schedule::new(network, committee.clone(), state.rotation.clone());
         let mut dag = Dag::new(committee, own, state.own_last, state.start, gc_round);
         checkpoints.sort_unstable_by_key(|checkpoint| checkpoint.reference());
@@ -116,8 +118,8 @@ impl Engine {
         let with_tips = dag.iter().filter(has_tips).map(|one| one.reference());
         let unsequenced = with_tips.filter(|one| !linearizer.contains(one)).collect();
         let decider = Decider::new(state.decided);
-        let pacemaker = Pacemaker::new(pacemaker, &dag);
-        let pending = Pending::default();
+        let pacemaker = Pacemaker::new(rounds, &dag);
+        let pending = Pending::new(horizon.round_time);
         Self {
             dag,
             pending,
@@ -125,6 +127,7 @@ impl Engine {
             decider,
             linearizer,
             pacemaker,
+            horizon,
             state,
             unsequenced,
             versions_max: 1,
@@ -154,7 +157,7 @@ impl Engine {
     /// Lowest anchor round of transactions that can still affect the order.
     pub(crate) fn lowest_useful_round(&self) -> Round {
         let last = self.last_leader_round();
-        Round::new(last.epoch(), last.count().saturating_sub(KEEP_ROUNDS))
+        Round::new(last.epoch(), last.count().saturating_sub(self.horizon.keep_rounds(last)))
     }
 
     /// Highest round whose slot is decided and processed.
@@ -204,6 +207,14 @@ impl Engine {
     /// All accepted checkpoints above the gc round, lower rounds first.
     pub(crate) fn accepted(&self) -> impl Iterator<Item = &Arc<VerifiedCheckpoint>> {
         self.dag.iter()
+    }
+
+    /// The accepted checkpoints from `round` on, lower rounds first.
+    pub(crate) fn accepted_from(
+        &self,
+        round: Round,
+    ) -> impl DoubleEndedIterator<Item = &Arc<VerifiedCheckpoint>> {
+        self.dag.iter_from(round)
     }
 
     /// The ordered checkpoints above the gc round: the same on all nodes after the same leader.
@@ -266,7 +277,7 @@ impl Engine {
         assert_eq!(round.0, self.decider.decided().0 + 1, "leaders are taken in order");
         let Subdag { checkpoints, slots } =
             self.linearizer.linearize(&self.dag, &reference, self.gc_round());
-        let transactions = order::transactions(&checkpoints, round, lookup);
+        let transactions = order::transactions(&checkpoints, round, self.horizon, lookup);
         let later = self.state.time + Span::from_millis(1);
         let time = order::median_time(&self.dag, leader).map_or(later, |time| time.max(later));
         for (round, author) in slots {
@@ -291,7 +302,7 @@ impl Engine {
     }
 
     fn forget(&mut self) -> Vec<Arc<VerifiedCheckpoint>> {
-        let gc_round = self.state.gc_round();
+        let gc_round = self.state.gc_round(self.horizon);
         let kept = slot_start(Round(gc_round.0 + 1), Author(0));
         self.state.leaders.retain(|leader| *leader >= kept);
         self.unsequenced = self.unsequenced.split_off(&kept);
@@ -339,6 +350,7 @@ impl Engine {
 
     /// The references of an own checkpoint of `round`.
     pub(crate) fn references(&self, round: Round) -> Vec<CheckpointRef> {
-        select::references(&self.dag, round, &self.state.convicted)
+        let lag = self.horizon.round_time.ref_lag();
+        select::references(&self.dag, round, lag, &self.state.convicted)
     }
 }

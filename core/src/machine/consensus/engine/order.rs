@@ -14,8 +14,8 @@ use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     committee::{Author, Committee},
     digest::TxId,
+    epoch::Horizon,
     machine::dag::Orderable,
-    params::ORDER_LAG,
     time::Time,
     units::Round,
 };
@@ -81,6 +81,7 @@ fn distance(from: Author, author: Author, committee: &Committee) -> usize {
 pub(super) fn transactions(
     checkpoints: &[Arc<VerifiedCheckpoint>],
     leader_round: Round,
+    horizon: Horizon,
     lookup: &dyn Fn(&TxId) -> Option<Orderable>,
 ) -> Vec<TxId> {
     let mut seen = BTreeSet::new();
@@ -95,7 +96,7 @@ pub(super) fn transactions(
                 continue;
             }
             let Some(vertex) = lookup(&id).filter(|vertex| !vertex.ordered) else { continue };
-            let is_stale = vertex.anchor_round.is_older(ORDER_LAG, leader_round);
+            let is_stale = horizon.is_stale(vertex.anchor_round, leader_round);
             if is_stale || !seen.insert(id) {
                 continue;
             }

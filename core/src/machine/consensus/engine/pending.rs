@@ -22,13 +22,9 @@ use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     committee::Author,
     digest::TxId,
-    params::GC_DEPTH,
+    params::RoundTime,
     units::Round,
 };
-
-/// Limit of pending checkpoints per author. An honest author has one in each round that counts, and
-/// may be as many rounds ahead.
-const PER_AUTHOR: u64 = 2 * GC_DEPTH;
 
 /// Limit of all pending checkpoints, in bytes.
 const BYTES_MAX: usize = 64 << 20;
@@ -65,9 +61,16 @@ pub(super) struct Pending {
     by_ref: BTreeMap<CheckpointRef, BTreeSet<CheckpointRef>>,
     by_tip: BTreeMap<TxId, BTreeSet<CheckpointRef>>,
     bytes: usize,
+    /// Limit of pending checkpoints per author. An honest author has one in each round that counts,
+    /// and may be as many rounds ahead.
+    per_author_max: u64,
 }
 
 impl Pending {
+    pub(super) fn new(round_time: RoundTime) -> Self {
+        Self { per_author_max: 2 * round_time.gc_depth(), ..Self::default() }
+    }
+
     pub(super) fn get(&self, reference: &CheckpointRef) -> Option<&Arc<VerifiedCheckpoint>> {
         self.checkpoints.get(reference).map(|entry| &entry.checkpoint)
     }
@@ -152,7 +155,7 @@ impl Pending {
 
     fn enforce_limits(&mut self, author: Author) {
         while let Some(of_author) = self.by_author.get(&author)
-            && of_author.len() as u64 > PER_AUTHOR
+            && of_author.len() as u64 > self.per_author_max
         {
             let highest = of_author.iter().rev().copied();
             let Some(dropped) = self.least_needed(highest) else { break };

@@ -16,7 +16,7 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::dag::{Dag, Node};
-use crate::{checkpoint::CheckpointRef, committee::Author, params::REF_LAG, units::Round};
+use crate::{checkpoint::CheckpointRef, committee::Author, units::Round};
 
 static NO_AUTHORS: BTreeSet<Author> = BTreeSet::new();
 
@@ -42,10 +42,12 @@ pub(super) fn has_quorum(dag: &Dag, round: Round, left_out: &BTreeSet<Author>) -
     before == dag.start() || weight >= dag.committee().quorum()
 }
 
-/// The references of an own checkpoint of `round`.
+/// The references of an own checkpoint of `round`. Those to other authors reach back at most `lag`
+/// rounds.
 pub(super) fn references(
     dag: &Dag,
     round: Round,
+    lag: u64,
     convicted: &BTreeSet<Author>,
 ) -> Vec<CheckpointRef> {
     let own_last = dag.own_last().map(|(last, _)| last).filter(|last| last.round < round);
@@ -57,12 +59,15 @@ pub(super) fn references(
         .committee()
         .authors()
         .filter(|author| Some(*author) != dag.own() && !left_out.contains(author));
-    own_last.into_iter().chain(others.filter_map(|author| newest(dag, round, author))).collect()
+    own_last
+        .into_iter()
+        .chain(others.filter_map(|author| newest(dag, round, lag, author)))
+        .collect()
 }
 
 /// The newest checkpoint below `round` that the own causal history lacks.
-fn newest(dag: &Dag, round: Round, author: Author) -> Option<CheckpointRef> {
-    let lowest = round.0.saturating_sub(REF_LAG).max(dag.newest_ancestor(author).0 + 1);
+fn newest(dag: &Dag, round: Round, lag: u64, author: Author) -> Option<CheckpointRef> {
+    let lowest = round.0.saturating_sub(lag).max(dag.newest_ancestor(author).0 + 1);
     let rounds = lowest.max(dag.gc_round().0 + 1)..round.0;
     rounds.rev().find_map(|round| dag.first(Round(round), author))
 }

@@ -14,8 +14,8 @@ use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     committee::{Author, VALIDATORS_MAX},
     digest::{DIGEST_BYTES, Domain, digest},
-    epoch::Handover,
-    params::GC_DEPTH,
+    epoch::{Handover, Horizon},
+    params::RoundTime,
     time::Time,
     units::Round,
 };
@@ -64,8 +64,16 @@ impl ConsensusState {
     }
 
     /// Highest round of garbage-collected checkpoints.
-    pub(crate) fn gc_round(&self) -> Round {
-        Round(self.last_leader_round().0.saturating_sub(GC_DEPTH)).max(self.start)
+    pub(crate) fn gc_round(&self, horizon: Horizon) -> Round {
+        let depth = horizon.round_time.gc_depth();
+        Round(self.last_leader_round().0.saturating_sub(depth)).max(self.start)
+    }
+
+    /// The state with the last leader alone. The commit records name the earlier leaders.
+    pub(crate) fn abridged(&self) -> Self {
+        let leaders = Vec::from_iter(self.leaders.last().copied());
+        let (rotation, convicted) = (self.rotation.clone(), self.convicted.clone());
+        Self { leaders, rotation, convicted, ..*self }
     }
 }
 
@@ -106,7 +114,7 @@ impl Decode for ConsensusState {
         let invalid = |rule| DecodeError::NotCanonical { field: "consensus state", rule };
         let decided = Round::decode(reader)?;
         let start = if decided.epoch() > 0 { Round::decode(reader)? } else { Round::ZERO };
-        let leaders_max = usize::try_from(GC_DEPTH).unwrap_or(usize::MAX);
+        let leaders_max = usize::try_from(RoundTime::MIN.gc_depth()).unwrap_or(usize::MAX);
         let leaders: Vec<CheckpointRef> = reader.list("leaders", leaders_max)?;
         let count = reader.u64()?;
         let time = Time::from_millis(reader.u64()?);

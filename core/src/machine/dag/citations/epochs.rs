@@ -1,12 +1,12 @@
 //! Citations across epochs: all start anew, since checkpoints above the last leader order nothing.
 
 use super::{CitationTracker, Entry};
-use crate::{committee::Author, units::Round};
+use crate::{committee::Author, epoch::Horizon, units::Round};
 
 impl CitationTracker {
-    /// Continues in the first `round` of an epoch as one of `validators`, with nothing cited.
-    pub(crate) fn enter_epoch(&mut self, own: Author, validators: u16, round: Round) {
-        let empty = Self::new(own, validators, self.count_max, self.entries.hasher());
+    /// Continues in the first `round` of an epoch, with nothing cited.
+    pub(crate) fn enter_epoch(&mut self, place: (Author, u16), horizon: Horizon, round: Round) {
+        let empty = Self::new(place, horizon, self.count_max, self.entries.hasher());
         let Self { mut entries, by_anchor, .. } = core::mem::replace(self, Self { round, ..empty });
         for (_, id) in &by_anchor {
             let Some(entry) = entries.remove(id) else { continue };

@@ -5,9 +5,10 @@ use alloc::{vec, vec::Vec};
 use proptest::{collection::vec as many, prelude::*};
 
 use super::*;
-use crate::digest::KeyId;
+use crate::{digest::KeyId, params::ORDER_LAG};
 
 const ANCHOR: Round = Round(100);
+const CITE_LAG: u64 = ORDER_LAG - CITE_MARGIN;
 
 /// An id that is assigned to validator `share`, for up to 256 validators.
 fn id(share: u8, number: u8) -> TxId {
@@ -30,8 +31,12 @@ fn equal_weight(_: &Address) -> u64 {
 }
 
 fn new_tracker(own: u16, validators: u16) -> CitationTracker {
-    let mut tracker =
-        CitationTracker::new(Author(own), validators, usize::MAX, IdHasher::from_seed([0; 32]));
+    let mut tracker = CitationTracker::new(
+        (Author(own), validators),
+        Horizon::default(),
+        usize::MAX,
+        IdHasher::from_seed([0; 32]),
+    );
     tracker.enter_round(ANCHOR);
     tracker
 }
@@ -148,8 +153,8 @@ fn an_old_transaction_is_no_longer_cited_and_later_dropped() {
     assert!(tracker.has_citable_tips());
     tracker.enter_round(Round(601));
     assert!(!tracker.has_citable_tips());
-    assert_eq!(tracker.drop_stale(Round(700)), []);
-    assert_eq!(tracker.drop_stale(Round(701)), [id(0, 0)]);
+    assert_eq!(tracker.drop_stale(Round(700), Horizon::default()), []);
+    assert_eq!(tracker.drop_stale(Round(701), Horizon::default()), [id(0, 0)]);
     assert!(tracker.is_empty());
 }
 
@@ -298,8 +303,8 @@ fn apply(tracker: &mut CitationTracker, naive: &mut Naive, attached: &mut Vec<Tx
         }
         Step::Drop { behind } => {
             let leader = naive.round.saturating_sub(behind);
-            let mut dropped = tracker.drop_stale(Round(leader));
-            let mut stale = naive.drop_stale(leader);
+            let mut dropped = tracker.drop_stale(Round(leader), Horizon::default());
+            let mut stale = naive.drop_stale(leader, Horizon::default());
             dropped.sort_unstable();
             stale.sort_unstable();
             assert_eq!(dropped, stale);
@@ -311,7 +316,8 @@ fn apply(tracker: &mut CitationTracker, naive: &mut Naive, attached: &mut Vec<Tx
 /// are dropped first, and those at or below the own round never.
 #[test]
 fn transactions_with_future_anchors_are_limited() {
-    let mut tracker = CitationTracker::new(Author(0), 1, 4, IdHasher::from_seed([0; 32]));
+    let mut tracker =
+        CitationTracker::new((Author(0), 1), Horizon::default(), 4, IdHasher::from_seed([0; 32]));
     tracker.enter_round(Round(10));
     for (byte, anchor) in [(1, 10), (2, 1 << 40), (3, 9), (4, 50), (5, 60), (6, 10), (7, 10)] {
         tracker.add(citable(TxId([byte; 32]), [TxId::ZERO; 2], Round(anchor)));
@@ -337,7 +343,7 @@ proptest! {
         (own, n) in (1_u16..6).prop_flat_map(|n| (0..n, Just(n))),
     ) {
         let hasher = IdHasher::from_seed([0; 32]);
-        let mut tracker = CitationTracker::new(Author(own), n, usize::MAX, hasher);
+        let mut tracker = CitationTracker::new((Author(own), n), Horizon::default(), usize::MAX, hasher);
         let mut naive = Naive::default();
         let mut attached = vec![];
         for step in steps {

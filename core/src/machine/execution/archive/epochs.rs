@@ -7,10 +7,12 @@ use super::{super::ledger::governance::open_proposals, Archive};
 use crate::{
     commit::Certificate,
     digest::TxId,
-    epoch::{EpochProof, Handover, NetworkConfig, OpenProposal},
+    epoch::{EpochProof, Handover, Horizons, NetworkConfig, OpenProposal},
     genesis::Genesis,
     machine::interface::{Epoch, Records, Tables},
+    params::ORDER_LAG,
     time::Time,
+    units::Round,
 };
 
 /// Reason why a node has no proof for a verifier.
@@ -39,6 +41,17 @@ impl Archive<'_> {
     pub fn handovers_after(&self, epoch: u32) -> impl Iterator<Item = Handover> {
         let after = |epoch| self.with_tables(|tables| tables.handover_after(epoch));
         iter::successors(after(epoch), move |last| after(last.config.number))
+    }
+
+    /// The horizons of all known epochs. Reads each handover.
+    pub fn horizons(&self) -> Horizons {
+        self.with_tables(|tables| tables.horizons())
+    }
+
+    /// Whether no leader from `round` on can order a transaction with this anchor.
+    pub fn is_stale(&self, anchor: Round, round: Round) -> bool {
+        // The shortest limit needs no reads.
+        anchor.is_older(ORDER_LAG, round) && self.horizons().at(round).is_stale(anchor, round)
     }
 
     /// The proposals that are open at the ledger time `time` under `config`, oldest first.

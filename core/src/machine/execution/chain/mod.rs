@@ -10,7 +10,7 @@
 
 mod records;
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 pub(crate) use self::records::{Leaves, Node};
 pub use self::records::{Place, Verdict};
@@ -19,17 +19,14 @@ use crate::{
     checkpoint::{CheckpointRef, Vote},
     commit::{CommitRecord, Leaf, Mountain, Placed, merkle},
     digest::{CommitId, DIGEST_BYTES},
+    epoch::NetworkConfig,
     genesis::Genesis,
     machine::interface::{StateKey, Table, Tables},
-    params::{LEAVES_MAX, ORDER_LAG, STATE_ROOT_EVERY},
+    params::{LEAVES_MAX, ORDER_LAG, RoundTime, STATE_ROOT_EVERY},
     time::{Span, Time},
     tx::{CommitRef, NetworkId},
-    units::CommitIndex,
+    units::{CommitIndex, Round},
 };
-
-/// Number of leader rounds whose records are valid anchors, kept in memory. Transactions with an
-/// older anchor can no longer be ordered.
-const ANCHOR_ROUNDS: u64 = ORDER_LAG + 1;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Head {
@@ -48,6 +45,7 @@ struct Head {
 pub(crate) struct Chain {
     network: NetworkId,
     snapshot_every: u64,
+    round_time: RoundTime,
     head: Head,
     anchors: BTreeMap<CommitIndex, CommitRef>,
 }
@@ -66,24 +64,52 @@ pub(crate) struct RecordContent<'a> {
 }
 
 impl Chain {
-    /// The stored chain, or the genesis alone.
-    pub(crate) fn restore(genesis: &Genesis, tables: &Tables<'_>) -> Self {
+    /// The stored chain, or the genesis alone, with the config of its last commit.
+    pub(crate) fn restore(genesis: &Genesis, tables: &Tables<'_>) -> (Self, Arc<NetworkConfig>) {
         let commit = genesis.commit();
+        let head = tables.read_state(StateKey::ChainHead).unwrap_or_else(|| Head::genesis(genesis));
+        let epoch = tables.epoch(head.last.round.epoch(), genesis);
+        let config = epoch.expect("a handover precedes its commits").config;
         let mut chain = Self {
             network: genesis.network(),
-            snapshot_every: genesis.params.snapshot_every.into(),
-            head: tables.read_state(StateKey::ChainHead).unwrap_or_else(|| Head::genesis(genesis)),
+            snapshot_every: config.snapshot_every(),
+            round_time: config.round_time(),
+            head,
             anchors: [(commit.index, commit)].into(),
         };
         let mut index = chain.head.last.index;
         while let Some(record) = chain.record(index, tables) {
             chain.anchors.insert(index, record.reference());
-            if record.leader.round.is_older(ANCHOR_ROUNDS, chain.head.last.round) {
+            if record.leader.round.is_older(chain.anchor_rounds(), chain.head.last.round) {
                 break;
             }
             index = CommitIndex(index.0 - 1);
         }
-        chain
+        (chain, config)
+    }
+
+    /// Number of leader rounds whose records are valid anchors, kept in memory. Transactions with
+    /// an older anchor can no longer be ordered.
+    const fn anchor_rounds(&self) -> u64 {
+        self.round_time.scale(ORDER_LAG) + 1
+    }
+
+    /// The leaders of the stored commits above `round`, ascending. `None` unless `last` is the
+    /// leader of the last commit: during state sync, the chain is ahead of consensus.
+    pub(crate) fn leaders_above(
+        round: Round,
+        last: Option<&CheckpointRef>,
+        tables: &Tables<'_>,
+    ) -> Option<Vec<CheckpointRef>> {
+        let head: Head = tables.read_state(StateKey::ChainHead)?;
+        let read = |index: u64| tables.read::<CommitRecord>(Table::Commit, &index.to_be_bytes());
+        let newest_first = (1..=head.last.index.0).rev().map_while(read).map(|one| one.leader);
+        let mut leaders = newest_first.take_while(|leader| leader.round > round).peekable();
+        leaders.peek().filter(|newest| Some(*newest) == last)?;
+        let mut leaders = Vec::from_iter(leaders);
+        leaders.dedup();
+        leaders.reverse();
+        Some(leaders)
     }
 
     /// Writes the mountain nodes of the genesis, which is commit 0. The caller does this once.
@@ -117,9 +143,9 @@ impl Chain {
         Vote { index: self.head.last.index, id: self.head.id }
     }
 
-    /// Sets the interval of snapshots for the next records.
-    pub(crate) fn set_snapshot_every(&mut self, commits: u32) {
-        self.snapshot_every = commits.into();
+    /// Sets the intervals for the next records.
+    pub(crate) fn set_config(&mut self, config: &NetworkConfig) {
+        (self.snapshot_every, self.round_time) = (config.snapshot_every(), config.round_time());
     }
 
     /// Whether `anchor` names a recent commit of this chain.
@@ -177,7 +203,7 @@ impl Chain {
     ) {
         let after = |every: u64| CommitIndex((record.index.0 / every + 1) * every);
         if record.state_root.is_some() {
-            self.head.state_root_from = after(STATE_ROOT_EVERY);
+            self.head.state_root_from = after(self.round_time.scale(STATE_ROOT_EVERY));
         }
         if record.window_root.is_some() {
             self.head.window_root_from = after(self.snapshot_every);
@@ -190,7 +216,7 @@ impl Chain {
         self.head.time = record.time;
         self.write(record, leaves, tables);
         self.anchors.insert(record.index, self.head.last);
-        let oldest = self.head.last.round.count().saturating_sub(ANCHOR_ROUNDS);
+        let oldest = self.head.last.round.count().saturating_sub(self.anchor_rounds());
         while let Some(first) =
             self.anchors.first_entry().filter(|a| a.get().round.count() < oldest)
         {

@@ -70,7 +70,8 @@ pub(crate) fn offer() -> (CommitRecord, Offer, Committee) {
 }
 
 fn is_valid(offer: &Offer, first: &CommitRecord, committee: &Committee) -> bool {
-    offer.is_certified(committee, NETWORK, &DeviceVerifier) && offer.begins_at(first)
+    offer.is_certified(committee, NETWORK, &DeviceVerifier)
+        && offer.begins_at(first, Horizon::default())
 }
 
 #[test]
@@ -99,8 +100,10 @@ fn foreign_committee_and_short_window_are_rejected() {
     assert!(!offer.is_certified(&foreign.unwrap(), NETWORK, &DeviceVerifier));
     // The leader of the offer can still reach this commit.
     let late = CommitRecord {
-        leader: CheckpointRef { round: Round(1_400 - KEEP_ROUNDS), ..first.leader },
+        leader: CheckpointRef { round: Round(1_400 - crate::params::KEEP_ROUNDS), ..first.leader },
         ..first.clone()
     };
-    assert!(offer.begins_at(&first) && !offer.begins_at(&late));
+    assert!(
+        offer.begins_at(&first, Horizon::default()) && !offer.begins_at(&late, Horizon::default())
+    );
 }

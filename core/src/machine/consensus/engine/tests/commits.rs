@@ -202,6 +202,6 @@ fn stale_transactions_are_not_ordered() {
         let anchor_round = Round(u64::from(id.0[0]));
         Some(Orderable { parents: [TxId::ZERO; 2], anchor_round, ordered: false })
     };
-    let order = order::transactions(&[one], Round(ORDER_LAG + 2), &lookup);
+    let order = order::transactions(&[one], Round(ORDER_LAG + 2), Horizon::default(), &lookup);
     assert_eq!(order, [id(2), id(3)]);
 }

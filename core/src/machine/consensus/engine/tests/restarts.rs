@@ -9,7 +9,7 @@ fn restarted(node: &Engine) -> Engine {
     let state = ConsensusState::from_bytes(&node.state().to_bytes()).unwrap();
     let mut all: Vec<_> = node.accepted().cloned().collect();
     all.reverse();
-    let (own, limits) = (node.dag.own(), RoundLimits::default());
+    let (own, limits) = (node.dag.own(), (RoundLimits::default(), Horizon::default()));
     Engine::restore(committee(4), own, NETWORK, limits, state, all)
 }
 
