@@ -12,17 +12,23 @@
 //! and the cycles cuts, without end. So a node waits for a random backoff first, and does not act
 //! if the fault has ended by then.
 //!
+//! A small committee is one node of the tree (`mesh`).
+//!
 //! Invariant: only attached transactions are broadcast. Remembered announcements and the
 //! announcements collected per link are limited.
 //!
 //! Left out on purpose: requests for missing ancestors (`requests`). Announcements that are lost
 //! for good are replaced by the periodic frontier.
 
+mod mesh;
+
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     vec::Vec,
 };
 use core::mem;
+
+pub(crate) use self::mesh::Mesh;
 
 use crate::{
     admit::Verified,
@@ -42,6 +48,8 @@ struct Link {
     announcements: Vec<TxId>,
     /// Number of remembered transactions that this link announced first.
     announced_count: usize,
+    /// A recent transaction that entered the mesh over this link, and its time.
+    probe: Option<(TxId, Time)>,
 }
 
 #[derive(Debug)]
@@ -115,7 +123,13 @@ impl Gossip {
     pub(crate) fn handle_connect(&mut self, peer: NodeId) {
         self.links.insert(
             peer,
-            Link { eager: true, prune_from: None, announcements: Vec::new(), announced_count: 0 },
+            Link {
+                eager: true,
+                prune_from: None,
+                announcements: Vec::new(),
+                announced_count: 0,
+                probe: None,
+            },
         );
     }
 
@@ -128,18 +142,24 @@ impl Gossip {
     pub(crate) fn broadcast(
         &mut self,
         now: Time,
-        from: Option<NodeId>,
-        is_new: bool,
+        (from, is_new): (Option<NodeId>, bool),
         tx: &Verified,
         first_of_body: bool,
+        mesh: Mesh<'_>,
         out: &mut Outbox,
     ) -> Time {
         self.handle_arrival(&tx.id());
+        let enters_mesh = !from.is_some_and(|from| mesh.contains(&from));
         for (peer, link) in &mut self.links {
             if from == Some(*peer) {
+                let is_old = |(_, since)| now.since(since) > self.graft_delay;
+                if enters_mesh && is_new && link.probe.is_none_or(is_old) {
+                    link.probe = Some((tx.id(), now));
+                }
                 continue;
             }
-            if link.eager && is_new {
+            let is_eager = if mesh.contains(peer) { enters_mesh } else { link.eager };
+            if is_eager && is_new {
                 out.send(*peer, gossip_message(tx, first_of_body));
                 continue;
             }
@@ -183,11 +203,13 @@ impl Gossip {
     pub(crate) fn handle_repeated(
         &mut self,
         now: Time,
-        from: NodeId,
+        (from, id): (NodeId, TxId),
+        mesh: Mesh<'_>,
         random: u64,
         out: &mut Outbox,
     ) {
-        let eager = self.links.values().filter(|link| link.eager).count();
+        let Some(from) = self.redundant_link(from, id, mesh) else { return };
+        let eager = self.tree_degree(mesh);
         let backoff_max = self.backoff_max();
         let Some(link) = self.links.get_mut(&from).filter(|link| link.eager) else { return };
         if eager < 2 || (eager <= EAGER_FEW && now < self.ignore_repeats_until) {
@@ -353,98 +375,4 @@ fn gossip_message(tx: &Verified, first_of_body: bool) -> Message {
 }
 
 #[cfg(test)]
-mod tests {
-    use alloc::vec;
-
-    use super::*;
-    use crate::machine::interface::ToNet;
-
-    const ALICE: NodeId = NodeId([1; 32]);
-    const BOB: NodeId = NodeId([2; 32]);
-
-    fn at(ms: u64) -> Time {
-        Time::from_millis(ms)
-    }
-
-    fn between_alice_and_bob() -> Gossip {
-        let mut gossip = Gossip::new(&Limits::default());
-        gossip.handle_connect(ALICE);
-        gossip.handle_connect(BOB);
-        gossip
-    }
-
-    fn sent(out: Outbox) -> Vec<(NodeId, &'static str)> {
-        let sent = out.messages.into_iter().map(|message| match message {
-            ToNet::Send { to, message } => (to, message.name()),
-            other => panic!("{other:?}"),
-        });
-        sent.collect()
-    }
-
-    #[test]
-    fn a_redundant_link_is_pruned_after_a_backoff_and_the_last_link_stays() {
-        let mut gossip = between_alice_and_bob();
-        let mut out = Outbox::default();
-        // Half of the longest backoff of 2 s.
-        gossip.handle_repeated(at(0), ALICE, 512, &mut out);
-        gossip.handle_repeated(at(999), ALICE, 0, &mut out);
-        assert!(out.is_empty() && gossip.is_eager(&ALICE));
-        gossip.handle_repeated(at(1_000), ALICE, 0, &mut out);
-        assert!(!gossip.is_eager(&ALICE));
-        for ms in 2_000..9_000 {
-            gossip.handle_repeated(at(ms), BOB, 0, &mut out);
-        }
-        assert_eq!(sent(out), [(ALICE, "prune")]);
-        assert!(gossip.is_eager(&BOB));
-    }
-
-    #[test]
-    fn a_cycle_that_another_node_cut_is_not_cut_again() {
-        let mut gossip = between_alice_and_bob();
-        gossip.handle_connect(NodeId([3; 32]));
-        let mut out = Outbox::default();
-        gossip.handle_repeated(at(0), ALICE, 512, &mut out);
-        gossip.handle_prune(at(900), &BOB);
-        // In flight since before the cut, and then a new backoff.
-        gossip.handle_repeated(at(1_000), ALICE, 512, &mut out);
-        gossip.handle_repeated(at(1_200), ALICE, 512, &mut out);
-        assert!(out.is_empty() && gossip.is_eager(&ALICE));
-    }
-
-    #[test]
-    fn missed_transactions_are_requested_and_an_outage_grafts_one_link() {
-        let mut gossip = between_alice_and_bob();
-        gossip.handle_prune(at(0), &ALICE);
-        gossip.handle_prune(at(0), &BOB);
-        let mut grafts = Vec::new();
-        for second in 1..=3 {
-            let (now, id) = (second * 1_000, TxId([u8::try_from(second).unwrap(); 32]));
-            gossip.handle_announcement(at(now), BOB, id);
-            gossip.handle_announcement(at(now), ALICE, id);
-            let mut out = Outbox::default();
-            assert!(gossip.take_missed(at(now + 249), 512, &mut out).is_empty());
-            // Half of the longest backoff of 2 s.
-            let missed = gossip.take_missed(at(now + 250), 512, &mut out);
-            assert_eq!(missed[&id].0, [BOB, ALICE]);
-            grafts.push(sent(out));
-        }
-        let [first, second, third] = &grafts[..] else { panic!("three seconds") };
-        assert_eq!((first, third), (&vec![], &vec![]));
-        let [(peer, "graft")] = second[..] else { panic!("{second:?}") };
-        assert!(gossip.is_eager(&peer));
-    }
-
-    #[test]
-    fn announcements_are_limited_per_peer() {
-        let limits = Limits { announced_per_peer: 2, announced_max: 3, ..Limits::default() };
-        let mut gossip = Gossip::new(&limits);
-        gossip.handle_connect(ALICE);
-        gossip.handle_connect(BOB);
-        let mut taken =
-            |from, byte| gossip.handle_announcement(at(0), from, TxId([byte; 32])).is_some();
-        assert_eq!([1, 2, 3].map(|byte| taken(ALICE, byte)), [true, true, false]);
-        assert_eq!([4, 5].map(|byte| taken(BOB, byte)), [true, false]);
-        gossip.handle_arrival(&TxId([1; 32]));
-        assert!(gossip.handle_announcement(at(0), ALICE, TxId([6; 32])).is_some());
-    }
-}
+mod tests;

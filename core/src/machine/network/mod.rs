@@ -11,7 +11,7 @@ use core::net::SocketAddr;
 use rand_chacha::rand_core::Rng as _;
 
 pub(crate) use self::{
-    gossip::Gossip,
+    gossip::{Gossip, Mesh},
     peers::Peers,
     requests::{Item, RequestContext, RequestManager},
     serve::Server,
@@ -108,8 +108,8 @@ impl Network {
             Source::Gossip(_) => cx.now.since(since) <= cx.shared.limits.graft_delay,
             Source::Local => true,
         };
-        let (now, from) = (cx.now, source.peer());
-        let flush = self.gossip.broadcast(now, from, is_new, tx, first_of_body, cx.out);
+        let (origin, mesh) = ((source.peer(), is_new), Mesh::of(cx.shared));
+        let flush = self.gossip.broadcast(cx.now, origin, tx, first_of_body, mesh, cx.out);
         cx.timers.set(Timer::Announce, flush);
     }
 

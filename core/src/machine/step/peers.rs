@@ -12,7 +12,7 @@ use super::super::{
     epochs::{ReportAnswer, Reports},
     execution::Archive,
     interface::{Context, Fault, RequestId, Ticket, Timer},
-    network::{Item, Server},
+    network::{Item, Mesh, Server},
     sync::{Objects, Page},
 };
 use crate::{
@@ -33,7 +33,8 @@ impl Components {
             return;
         }
         if self.mempool.contains(&id) || self.dag.position(&id, cx.reads).is_some() {
-            self.network.gossip.handle_repeated(cx.now, from, cx.random.next_u64(), cx.out);
+            let (mesh, random) = (Mesh::of(cx.shared), cx.random.next_u64());
+            self.network.gossip.handle_repeated(cx.now, (from, id), mesh, random, cx.out);
         } else if !self.dag.tangle.is_redundant(&id) && !self.mempool.scheduler.has_rejected(&id) {
             // The mempool dropped it: request it again, with what it lacked.
             self.network.request(Item::Ancestors(id), from, cx);

@@ -1,0 +1,95 @@
+//! Tests of pruning, repair and limits of the broadcast tree.
+
+use alloc::vec;
+
+use super::*;
+use crate::machine::interface::ToNet;
+
+const ALICE: NodeId = NodeId([1; 32]);
+const BOB: NodeId = NodeId([2; 32]);
+
+fn at(ms: u64) -> Time {
+    Time::from_millis(ms)
+}
+
+fn between_alice_and_bob() -> Gossip {
+    let mut gossip = Gossip::new(&Limits::default());
+    gossip.handle_connect(ALICE);
+    gossip.handle_connect(BOB);
+    gossip
+}
+
+fn sent(out: Outbox) -> Vec<(NodeId, &'static str)> {
+    let sent = out.messages.into_iter().map(|message| match message {
+        ToNet::Send { to, message } => (to, message.name()),
+        other => panic!("{other:?}"),
+    });
+    sent.collect()
+}
+
+#[test]
+fn a_redundant_link_is_pruned_after_a_backoff_and_the_last_link_stays() {
+    let mut gossip = between_alice_and_bob();
+    let mut out = Outbox::default();
+    // Half of the longest backoff of 2 s.
+    gossip.handle_repeated(at(0), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
+    gossip.handle_repeated(at(999), (ALICE, TxId::ZERO), Mesh::default(), 0, &mut out);
+    assert!(out.is_empty() && gossip.is_eager(&ALICE));
+    gossip.handle_repeated(at(1_000), (ALICE, TxId::ZERO), Mesh::default(), 0, &mut out);
+    assert!(!gossip.is_eager(&ALICE));
+    for ms in 2_000..9_000 {
+        gossip.handle_repeated(at(ms), (BOB, TxId::ZERO), Mesh::default(), 0, &mut out);
+    }
+    assert_eq!(sent(out), [(ALICE, "prune")]);
+    assert!(gossip.is_eager(&BOB));
+}
+
+#[test]
+fn a_cycle_that_another_node_cut_is_not_cut_again() {
+    let mut gossip = between_alice_and_bob();
+    gossip.handle_connect(NodeId([3; 32]));
+    let mut out = Outbox::default();
+    gossip.handle_repeated(at(0), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
+    gossip.handle_prune(at(900), &BOB);
+    // In flight since before the cut, and then a new backoff.
+    gossip.handle_repeated(at(1_000), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
+    gossip.handle_repeated(at(1_200), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
+    assert!(out.is_empty() && gossip.is_eager(&ALICE));
+}
+
+#[test]
+fn missed_transactions_are_requested_and_an_outage_grafts_one_link() {
+    let mut gossip = between_alice_and_bob();
+    gossip.handle_prune(at(0), &ALICE);
+    gossip.handle_prune(at(0), &BOB);
+    let mut grafts = Vec::new();
+    for second in 1..=3 {
+        let (now, id) = (second * 1_000, TxId([u8::try_from(second).unwrap(); 32]));
+        gossip.handle_announcement(at(now), BOB, id);
+        gossip.handle_announcement(at(now), ALICE, id);
+        let mut out = Outbox::default();
+        assert!(gossip.take_missed(at(now + 249), 512, &mut out).is_empty());
+        // Half of the longest backoff of 2 s.
+        let missed = gossip.take_missed(at(now + 250), 512, &mut out);
+        assert_eq!(missed[&id].0, [BOB, ALICE]);
+        grafts.push(sent(out));
+    }
+    let [first, second, third] = &grafts[..] else { panic!("three seconds") };
+    assert_eq!((first, third), (&vec![], &vec![]));
+    let [(peer, "graft")] = second[..] else { panic!("{second:?}") };
+    assert!(gossip.is_eager(&peer));
+}
+
+#[test]
+fn announcements_are_limited_per_peer() {
+    let limits = Limits { announced_per_peer: 2, announced_max: 3, ..Limits::default() };
+    let mut gossip = Gossip::new(&limits);
+    gossip.handle_connect(ALICE);
+    gossip.handle_connect(BOB);
+    let mut taken =
+        |from, byte| gossip.handle_announcement(at(0), from, TxId([byte; 32])).is_some();
+    assert_eq!([1, 2, 3].map(|byte| taken(ALICE, byte)), [true, true, false]);
+    assert_eq!([4, 5].map(|byte| taken(BOB, byte)), [true, false]);
+    gossip.handle_arrival(&TxId([1; 32]));
+    assert!(gossip.handle_announcement(at(0), ALICE, TxId([6; 32])).is_some());
+}
