@@ -162,7 +162,7 @@ macro_rules! identifiers {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+                write_hex(&self.0, f)
             }
         }
 
@@ -241,6 +241,13 @@ impl From<KeyId> for NodeId {
 pub struct ParseIdError {
     /// Number of digits of this kind of id.
     digits: usize,
+}
+
+/// Writes two lowercase digits per byte in one call. Events and pages contain thousands of ids.
+fn write_hex<const BYTES: usize>(bytes: &[u8; BYTES], f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let digit = |nibble: u8| if nibble < 10 { b'0' + nibble } else { b'a' - 10 + nibble };
+    let pairs = bytes.map(|byte| [digit(byte >> 4), digit(byte & 15)]);
+    f.write_str(core::str::from_utf8(pairs.as_flattened()).map_err(|_| fmt::Error)?)
 }
 
 fn parse_hex<const BYTES: usize>(text: &str) -> Result<[u8; BYTES], ParseIdError> {

@@ -107,8 +107,8 @@ impl Components {
     /// Whether a queued transaction can still be attached: meanwhile it may have arrived on another
     /// way, or its parents may have expired.
     fn is_still_ready(&mut self, ready: &ReadyTx, cx: &mut Context<'_>) -> bool {
-        let ReadyTx { tx, source, .. } = ready;
-        if self.sync.is_active() || self.dag.position(&tx.id(), cx.reads).is_some() {
+        let ReadyTx { tx, source, absent_below, .. } = ready;
+        if self.sync.is_active() || self.dag.find(&tx.id(), *absent_below, cx.reads).is_some() {
             self.finish_early(*source, tx, Position::ZERO, cx);
             return false;
         }

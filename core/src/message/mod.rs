@@ -254,7 +254,7 @@ fn rest(reader: &mut Reader<'_>, field: &'static str, limit: usize) -> Result<By
     if actual > limit {
         return Err(DecodeError::TooLong { field, limit, actual });
     }
-    Ok(Bytes::copy_from_slice(reader.rest()))
+    reader.bytes(field, actual)
 }
 
 /// Identifies the sender's network and listen address.

@@ -73,7 +73,7 @@ fn scan_stored(
             }
             work += 1;
             let bytes = store.sealed_body(&leaf.body).ok_or(MissingCommit(commit))?;
-            let body = SealedBody::from_bytes(&bytes).map_err(|_| MissingCommit(commit))?.body;
+            let body = SealedBody::from_shared(&bytes).map_err(|_| MissingCommit(commit))?.body;
             let Payload::Data(data) = body.payload else { continue };
             let Some(keys) = final_keys(&data, body.time, clock) else {
                 return Ok(Scanned { batch, progress: progress(position), is_deferred: true });
