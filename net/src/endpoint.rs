@@ -3,8 +3,8 @@
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use quinn::{
-    Connection, Endpoint, EndpointConfig, IdleTimeout, Incoming, ServerConfig, TokioRuntime,
-    TransportConfig, VarInt,
+    AckFrequencyConfig, Connection, Endpoint, EndpointConfig, IdleTimeout, Incoming, ServerConfig,
+    TokioRuntime, TransportConfig, VarInt,
     crypto::rustls::{HandshakeData, QuicServerConfig},
 };
 use quinn_proto::HashedConnectionIdGenerator;
@@ -28,6 +28,10 @@ const INCOMING_MAX: usize = 1_024;
 /// Initial round-trip time, before a measurement exists. Shorter than quinn's default, so that a
 /// lost first packet is resent soon.
 const FIRST_RTT: Duration = Duration::from_millis(100);
+
+/// Number of packets that a peer may receive before the peer must acknowledge them at once. Each
+/// acknowledgement costs a system call on both ends. Reordered packets are still reported at once.
+const UNACKNOWLEDGED_PACKETS_MAX: VarInt = VarInt::from_u32(10);
 
 /// Opens the socket for both directions.
 pub(crate) fn open(
@@ -82,6 +86,8 @@ pub(crate) fn transport(config: &NetConfig) -> TransportConfig {
     let streams = requests_accepted(config.requests_max).saturating_add(2);
     let streams = u32::try_from(streams).unwrap_or(u32::MAX);
     let idle = IdleTimeout::try_from(config.idle_time).unwrap_or(VarInt::MAX.into());
+    let mut acks = AckFrequencyConfig::default();
+    acks.ack_eliciting_threshold(UNACKNOWLEDGED_PACKETS_MAX);
     let mut transport = TransportConfig::default();
     transport
         // The control stream, the accepted requests, and one more that reveals a peer over its
@@ -95,6 +101,7 @@ pub(crate) fn transport(config: &NetConfig) -> TransportConfig {
         .stream_receive_window(VarInt::from_u32(config.receive_window_bytes / 8 * 5))
         .send_window(config.send_window_bytes.into())
         .datagram_receive_buffer_size(None)
+        .ack_frequency_config(Some(acks))
         .initial_rtt(FIRST_RTT);
     transport
 }

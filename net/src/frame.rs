@@ -3,7 +3,9 @@
 //! Without I/O: bytes in, frames out. Invariant: a decoder buffers at most one frame, and rejects a
 //! length over [`FRAME_BYTES_MAX`] before it buffers any byte of the body.
 
-use bytes::{Buf as _, Bytes, BytesMut};
+use std::mem;
+
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     machine::Fault,
@@ -65,18 +67,19 @@ impl FrameDecoder {
         loop {
             let wanted = self.body.unwrap_or(FRAME_HEADER_BYTES);
             let missing = wanted.saturating_sub(self.buffered.len()).min(input.len());
-            self.buffered.extend_from_slice(&input.split_to(missing));
+            self.buffered.put(input.take(missing));
             if self.buffered.len() < wanted {
                 return Ok(None);
             }
             if self.body.take().is_some() {
-                return Ok(Some(self.buffered.split().freeze()));
+                return Ok(Some(mem::take(&mut self.buffered).freeze()));
             }
             let actual = self.buffered.get_u32_le() as usize;
             if actual > FRAME_BYTES_MAX {
                 return Err(FrameTooLong { actual });
             }
-            self.buffered.reserve(actual);
+            // Each frame has its own allocation, because a message keeps its frame alive.
+            self.buffered = BytesMut::with_capacity(actual);
             self.body = Some(actual);
         }
     }

@@ -144,7 +144,7 @@ impl FrameReader {
         kind: StreamKind,
     ) -> Result<Option<(Message, usize)>, StreamError> {
         let Some(frame) = self.frame().await? else { return Ok(None) };
-        let message = Message::from_bytes(&frame)?;
+        let message = Message::from_shared(&frame)?;
         // Hello belongs on the control stream, but only as its first message, which `handshake`
         // reads.
         if !message.belongs_on(kind) || matches!(message, Message::Hello(_)) {
