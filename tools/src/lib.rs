@@ -45,7 +45,15 @@ use output::Output;
 
 /// Runs the program `weft` with the arguments of this process and returns its exit code.
 pub fn main() -> ExitCode {
-    program::run(|cli: &Cli| cli.json, async |cli, output| run(cli.command, output).await)
+    let command = async |cli: Cli, output| run(cli.command, output).await;
+    program::run_on_threads(|cli: &Cli| cli.json, worker_threads, command)
+}
+
+/// A node on at most two cores gets one worker thread: the checks and the machine need the other
+/// core, and a second worker only adds context switches.
+fn worker_threads(cli: &Cli) -> Option<usize> {
+    let has_few_cores = || std::thread::available_parallelism().is_ok_and(|cores| cores.get() <= 2);
+    (matches!(cli.command, Command::Node(_)) && has_few_cores()).then_some(1)
 }
 
 async fn run(command: Command, output: Output) -> Result<(), Failure> {

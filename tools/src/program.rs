@@ -16,6 +16,15 @@ pub fn run<A: Parser>(
     is_json: impl FnOnce(&A) -> bool,
     command: impl AsyncFnOnce(A, Output) -> Result<(), Failure>,
 ) -> ExitCode {
+    run_on_threads(is_json, |_| None, command)
+}
+
+/// Like [`run`]. `threads` returns the number of worker threads, or `None` for one per core.
+pub(crate) fn run_on_threads<A: Parser>(
+    is_json: impl FnOnce(&A) -> bool,
+    threads: impl FnOnce(&A) -> Option<usize>,
+    command: impl AsyncFnOnce(A, Output) -> Result<(), Failure>,
+) -> ExitCode {
     let args = match A::try_parse() {
         Ok(args) => args,
         Err(error) => {
@@ -28,7 +37,7 @@ pub fn run<A: Parser>(
         }
     };
     let is_json = is_json(&args);
-    match block_on(command(args, Output::new(is_json))) {
+    match block_on(threads(&args), command(args, Output::new(is_json))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => failure.report(is_json),
     }
@@ -42,8 +51,15 @@ fn expected_form(cause: &(dyn Error + 'static)) -> Option<&'static str> {
     cause.is::<ParseIntError>().then_some("a whole number without separator or unit")
 }
 
-fn block_on(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+fn block_on(
+    threads: Option<usize>,
+    command: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if let Some(threads) = threads {
+        builder.worker_threads(threads);
+    }
+    let runtime = builder.enable_all().build();
     let runtime =
         runtime.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
     let result = runtime.block_on(command);
