@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      held by the process that has the store open
-//! format    the line `weft-store 4`, or `weft-store 5` once the store has data of protocol 2
+//! format    the line `weft-store 4`; 5 with data of protocol 2, 6 with data of protocol 3
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -15,7 +15,7 @@ use std::{
     fs::{self, File, TryLockError},
     io::{self, Write as _},
     path::{Path, PathBuf},
-    sync::atomic::{AtomicBool, Ordering},
+    sync::atomic::{AtomicU8, Ordering},
 };
 
 use weft_core::machine::Batch;
@@ -23,10 +23,15 @@ use weft_core::machine::Batch;
 use crate::StoreError;
 
 /// The format of a new store. Any change of a record needs a new one.
-const FORMAT: &str = "weft-store 4";
+const FORMAT: u8 = 4;
 /// The same records, and further ones that programs of protocol 1 cannot read. A store gets this
 /// format as late as possible, so that an operator can return to such a program until then.
-const FORMAT_EPOCHS: &str = "weft-store 5";
+const FORMAT_EPOCHS: u8 = 5;
+/// The same records, and configs and consensus states that programs of protocol 2 cannot read.
+pub(crate) const FORMAT_ROUND_TIME: u8 = 6;
+
+/// Number of characters of an unknown format that an error shows.
+const SHOWN_MAX: usize = 24;
 
 const LOCK: &str = "lock";
 const FORMAT_FILE: &str = "format";
@@ -37,7 +42,7 @@ const FORMAT_NEW: &str = "format.new";
 #[derive(Debug)]
 pub(crate) struct Directory {
     path: PathBuf,
-    has_epochs: AtomicBool,
+    format: AtomicU8,
     _lock: File,
 }
 
@@ -60,16 +65,27 @@ impl Directory {
             }
             Err(error) => return Err(failed(&path.join(FORMAT_FILE))(error)),
         };
-        let has_epochs = AtomicBool::new(format == FORMAT_EPOCHS);
-        Ok(Self { path: path.to_path_buf(), has_epochs, _lock: lock })
+        Ok(Self { path: path.to_path_buf(), format: AtomicU8::new(format), _lock: lock })
     }
 
     /// Raises the format durably if `batch` needs that. The single writer calls this first.
     pub(crate) fn raise_format_for(&self, batch: &Batch) -> io::Result<()> {
-        if !self.has_epochs.load(Ordering::Relaxed) && batch.needs_epochs() {
-            write_format(&self.path, FORMAT_EPOCHS)?;
-            self.has_epochs.store(true, Ordering::Relaxed);
-            tracing::info!(format = FORMAT_EPOCHS, "the store now needs a program of protocol 2");
+        let format = self.format.load(Ordering::Relaxed);
+        if format < FORMAT_ROUND_TIME && batch.needs_round_time() {
+            self.raise_format(FORMAT_ROUND_TIME)
+        } else if format < FORMAT_EPOCHS && batch.needs_epochs() {
+            self.raise_format(FORMAT_EPOCHS)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Raises the format durably, unless it is `format` already.
+    pub(crate) fn raise_format(&self, format: u8) -> io::Result<()> {
+        if self.format.load(Ordering::Relaxed) < format {
+            write_format(&self.path, format)?;
+            self.format.store(format, Ordering::Relaxed);
+            tracing::info!(format, "store format raised: older programs refuse this store");
         }
         Ok(())
     }
@@ -98,18 +114,21 @@ fn lock(dir: &Path) -> Result<File, StoreError> {
     }
 }
 
-fn known_format(dir: &Path, found: &[u8]) -> Result<&'static str, StoreError> {
+fn known_format(dir: &Path, found: &[u8]) -> Result<u8, StoreError> {
     let actual = String::from_utf8_lossy(found);
     let actual = actual.lines().next().unwrap_or_default();
-    if let Some(known) = [FORMAT, FORMAT_EPOCHS].into_iter().find(|known| *known == actual) {
+    if let Some(known) = (FORMAT..=FORMAT_ROUND_TIME).find(|known| format_line(*known) == actual) {
         return Ok(known);
     }
     Err(StoreError::Format {
         dir: dir.to_path_buf(),
-        expected: FORMAT_EPOCHS.to_owned(),
-        // Truncated, so that the message stays readable.
-        actual: actual.chars().take(2 * FORMAT.len()).collect(),
+        expected: format_line(FORMAT_ROUND_TIME),
+        actual: actual.chars().take(SHOWN_MAX).collect(),
     })
+}
+
+fn format_line(format: u8) -> String {
+    format!("weft-store {format}")
 }
 
 fn empty(dir: &Path) -> Result<(), StoreError> {
@@ -124,10 +143,10 @@ fn empty(dir: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-fn write_format(dir: &Path, format: &str) -> io::Result<()> {
+fn write_format(dir: &Path, format: u8) -> io::Result<()> {
     let new = dir.join(FORMAT_NEW);
     let mut file = File::create(&new)?;
-    writeln!(file, "{format}")?;
+    writeln!(file, "{}", format_line(format))?;
     file.sync_all()?;
     fs::rename(new, dir.join(FORMAT_FILE))?;
     sync_directory(dir)
@@ -177,7 +196,7 @@ mod tests {
 
     #[test]
     fn rejects_another_format_without_changes() {
-        let others = ["weft-store 3\n", "weft-store 6\n", "weft-store 44", "", "something else"];
+        let others = ["weft-store 3\n", "weft-store 7\n", "weft-store 44", "", "something else"];
         for found in others {
             let temp = tempfile::tempdir().unwrap();
             fs::write(temp.path().join("format"), found).unwrap();

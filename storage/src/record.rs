@@ -50,6 +50,11 @@ pub(crate) const READINGS: [u8; 1] = *b"s";
 /// Key prefix of all bodies by issuer.
 pub(crate) const ISSUED: [u8; 1] = *b"i";
 
+/// Capacity that suffices for each key, in bytes.
+const KEY_BYTES: usize = 80;
+/// Length of the value of a log entry, in bytes.
+const LOG_VALUE_BYTES: usize = 205;
+
 /// A log entry with fields that only the store needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LogRecord {
@@ -63,7 +68,7 @@ pub(crate) struct LogRecord {
 impl LogRecord {
     pub(crate) fn value(&self) -> Vec<u8> {
         let LogEntry { position: _, id, attachment, body, bytes, is_own } = &self.entry;
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(LOG_VALUE_BYTES);
         id.encode(&mut out);
         attachment.encode(&mut out);
         body.encode(&mut out);
@@ -191,7 +196,10 @@ pub(crate) fn last_position(key: &[u8]) -> Result<Position, DecodeError> {
 }
 
 fn key(tag: &[u8; 1], fields: &[&[u8]]) -> Vec<u8> {
-    [tag.as_slice(), &fields.concat()].concat()
+    let mut key = Vec::with_capacity(KEY_BYTES);
+    key.extend_from_slice(tag);
+    fields.iter().for_each(|field| key.extend_from_slice(field));
+    key
 }
 
 #[cfg(test)]

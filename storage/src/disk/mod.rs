@@ -18,6 +18,7 @@ mod extent;
 pub(crate) mod failure;
 mod prune;
 mod read;
+mod record_cache;
 mod space;
 mod sweep;
 
@@ -29,24 +30,29 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, OnceLock},
 };
 
-use fjall::{Database, Keyspace, OwnedWriteBatch};
+use fjall::{Database, Guard, Keyspace, OwnedWriteBatch, PersistMode};
 use weft_core::{
     codec::{Encode as _, encode_list},
     digest::BodyId,
-    machine::{Attached, Batch, LogEntry},
+    epoch::{Handover, PROTOCOL_ROUND_TIME},
+    machine::{Attached, Batch, LogEntry, Table},
     tx::Body,
     units::Position,
 };
 
 use self::{
     damage::Damage, database::open_database, entries::Entries, extent::Extent, read::ReadError,
+    record_cache::RecordCache,
 };
 use crate::{
     StoreError, Totals,
-    directory::Directory,
+    directory::{Directory, FORMAT_ROUND_TIME},
     record::{self, LogRecord},
     witness::Witness,
 };
+
+/// Number of records for the first attachment of a reading.
+const RECORDS_PER_ATTACHMENT: usize = 5;
 
 /// Operator settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,6 +109,7 @@ struct Disk {
     /// down until the database merges them away.
     extent: Mutex<Extent>,
     entries: Entries,
+    record_cache: Mutex<RecordCache>,
     failure: OnceLock<String>,
     damage: Damage,
     /// Dropped last.
@@ -127,23 +134,39 @@ impl FjallStore {
             witness: Mutex::new(witness),
             extent: Mutex::default(),
             entries: Entries::default(),
+            record_cache: Mutex::default(),
             failure: OnceLock::new(),
             damage: Damage::default(),
             directory,
         };
         let lost = disk.check(journal_bytes)?;
+        disk.raise_format_for_stored()?;
         Ok(Opened { store: Self { disk: Arc::new(disk), request: None }, lost })
     }
 }
 
 impl Disk {
+    /// A program of protocol 2 stores the handover to protocol 3 in its own format, and stops.
+    fn raise_format_for_stored(&self) -> Result<(), StoreError> {
+        let newest = self.records.prefix(record::of_table(Table::Handover, &[])).next_back();
+        let newest = newest.map(Guard::value).transpose();
+        let newest = newest.map_err(|error| self.stop_reading(&error.into()))?;
+        if newest.and_then(|bytes| Handover::protocol_of(&bytes)) < Some(PROTOCOL_ROUND_TIME) {
+            return Ok(());
+        }
+        let raised = self.directory.raise_format(FORMAT_ROUND_TIME);
+        raised.map_err(|error| self.stop_writing("the format file was not written", &error))
+    }
+
     fn write(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         let mut witness = lock(&self.witness);
         self.stopped()?;
         let raised = self.directory.raise_format_for(batch);
         raised.map_err(|error| self.stop_writing("the format file was not written", &error))?;
         let mut extent = *lock(&self.extent);
-        let mut records = self.database.batch();
+        let capacity = RECORDS_PER_ATTACHMENT * batch.attached.len() + batch.records.iter().count();
+        let mut records = OwnedWriteBatch::with_capacity(self.database.clone(), capacity)
+            .durability(Some(PersistMode::Buffer));
         let drops = batch.drop_below.filter(|below| *below > extent.floor());
         let mut adopted = BTreeSet::new();
         if let Some(below) = drops {
@@ -168,14 +191,19 @@ impl Disk {
             encode_list(addresses, &mut value);
             records.insert(&self.records, record::ADDRESSES, value);
         }
+        let mut cache = lock(&self.record_cache);
         for (table, key, value) in batch.records.iter() {
             let key = record::of_table(table, key);
+            if RecordCache::covers(table) && !cache.write(&key, value) {
+                continue;
+            }
             match value {
                 Some(value) => records.insert(&self.records, key, &value[..]),
                 None => records.remove(&self.records, key),
             }
         }
         records.commit().map_err(|error| self.stop_writing("a batch was not written", &error))?;
+        drop(cache);
         *lock(&self.extent) = extent;
         if durable { self.sync(&mut witness, extent.totals) } else { Ok(()) }
     }

@@ -18,7 +18,7 @@ use weft_core::{
     units::{Position, Sequence},
 };
 
-use super::{Disk, FjallStore, lock};
+use super::{Disk, FjallStore, RecordCache, lock};
 use crate::{
     ATTACHMENTS_LISTED_MAX, Space, Stats, Store, StoreError, Totals,
     record::{self, LogRecord},
@@ -101,7 +101,8 @@ impl Disk {
     fn try_sealed_body(&self, at: &Snapshot, id: &BodyId) -> Read<Option<Bytes>> {
         let Some(value) = at.get(&self.records, record::body(id))? else { return Ok(None) };
         let (_, sealed) = record::split_placed(&value)?;
-        Ok(Some(Bytes::copy_from_slice(sealed)))
+        let start = value.len() - sealed.len();
+        Ok(Some(Bytes::from_owner(value).slice(start..)))
     }
 
     /// The floor of the log. Read before a snapshot is taken, so it is never above the snapshot's
@@ -171,8 +172,8 @@ impl Disk {
         Ok(addresses)
     }
 
-    fn try_record(&self, table: Table, key: &[u8]) -> Read<Option<Bytes>> {
-        let found = self.records.get(record::of_table(table, key))?;
+    fn try_record(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        let found = self.records.get(key)?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 
@@ -231,7 +232,10 @@ impl Reads for FjallStore {
     }
 
     fn record(&self, table: Table, key: &[u8]) -> Option<Bytes> {
-        self.answer(self.disk.try_record(table, key))
+        let key = record::of_table(table, key);
+        let load = || self.disk.try_record(&key);
+        let is_cached = self.request.is_none() && RecordCache::covers(table);
+        self.answer(if is_cached { lock(&self.disk.record_cache).read(&key, load) } else { load() })
     }
 
     fn records(&self, table: Table, from: &[u8], limit: usize) -> Vec<(Vec<u8>, Bytes)> {

@@ -1,13 +1,15 @@
-//! The format mark: raised before the first data of protocol 2, and not earlier.
+//! The format mark: raised before the first data of a newer protocol, and not earlier.
 
 use std::{fs, path::Path};
 
 use weft_core::{
     codec::Encode,
     digest::{BodyId, TxId},
-    epoch::NetworkState,
+    epoch::{NetworkConfig, NetworkState},
+    genesis::Genesis,
     machine::{Batch, Reads as _, Table},
     object::Object,
+    params::Params,
     tx::{Body, GovernanceApproval, Payload},
     units::Amount,
 };
@@ -56,6 +58,22 @@ fn each_kind_of_governance_data_raises_the_format() {
         for (table, key, value) in batch.records.iter() {
             assert_eq!(opened.store.record(table, key).as_ref(), value);
         }
+    }
+}
+
+/// A handover begins with its config.
+#[test]
+fn a_handover_to_protocol_3_raises_the_format_whichever_program_stored_it() {
+    let mut config = NetworkConfig::genesis(&Genesis::without_finality("format", Params::dev()));
+    let dir = tempfile::tempdir().unwrap();
+    for (protocol, expected) in [(2, "weft-store 5\n"), (3, "weft-store 6\n")] {
+        config.protocol = protocol;
+        let batch = record(Table::Handover, &protocol.to_be_bytes(), &config);
+        open(dir.path()).unwrap().store.commit(&batch, true).unwrap();
+        assert_eq!(format(dir.path()), expected);
+        fs::write(dir.path().join("format"), "weft-store 5\n").unwrap();
+        open(dir.path()).unwrap();
+        assert_eq!(format(dir.path()), expected);
     }
 }
 

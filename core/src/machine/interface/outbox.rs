@@ -12,6 +12,7 @@ use crate::{
     commit::{Certificate, CommitRecord, Leaf},
     committee::Author,
     digest::{KeyId, NodeId, TxId},
+    epoch::{Handover, PROTOCOL_ROUND_TIME},
     keys::PublicKey,
     message::{Message, PeerAddress},
     object::Object,
@@ -79,6 +80,14 @@ impl Batch {
                 (Table::State, key, Some(_)) => key == StateKey::Closing.to_bytes(),
                 _ => false,
             })
+    }
+
+    /// Whether the batch writes a handover to protocol 3 or later. Programs of protocol 2 cannot
+    /// read the data that follows.
+    pub fn needs_round_time(&self) -> bool {
+        let handovers = self.records.iter().filter(|(table, ..)| *table == Table::Handover);
+        handovers.filter_map(|(.., bytes)| Handover::protocol_of(bytes?)).max()
+            >= Some(PROTOCOL_ROUND_TIME)
     }
 
     /// Whether there is nothing to write.
