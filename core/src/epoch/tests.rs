@@ -19,9 +19,10 @@ use crate::{
     digest::NodeId,
     genesis::Genesis,
     keys::{DeviceKey, DeviceVerifier, PublicKey, Scheme, Sign as _},
-    params::{Params, WORK_BITS_MAX},
+    params::{Params, RoundTime, WORK_BITS_MAX},
     proof::{Proof, tests::proof},
-    tx::{Body, SealedBody},
+    time::Time,
+    tx::{Body, GovernanceProposal, Payload, SealedBody},
     units::Round,
 };
 
@@ -207,5 +208,52 @@ fn governors_pass_admission_under_all_parameters() {
         };
         assert_eq!(refusal(&config), Some(code));
         assert_eq!(refusal(&NetworkConfig { governors: governors.clone(), ..config }), None);
+    }
+}
+
+#[test]
+fn round_time_changes_one_byte_and_only_if_a_proposal_sets_it() {
+    let first = NetworkConfig::genesis(&genesis());
+    let set = [ConfigChange::RoundTime(RoundTime::from_millis(20))];
+    let upgraded = first.changed(None, &[ConfigChange::Protocol(3)]).unwrap();
+    assert!(first.changed(Some(&upgraded), &set).is_err(), "protocol 3 is not in force");
+    let fixed = upgraded.changed(None, &set).unwrap();
+    assert_eq!([&first, &upgraded, &fixed].map(|one| one.round_time().as_millis()), [50, 5, 20]);
+    assert_eq!(upgraded.to_bytes(), [&[1, 0, 0, 0, 3, 0], &first.to_bytes()[6..]].concat());
+    let mut bytes = fixed.to_bytes();
+    assert_eq!(bytes, [&[2, 0, 0, 20, 3, 0], &first.to_bytes()[6..]].concat());
+    assert_eq!(set[0].to_bytes(), [6, 20]);
+    for (millis, protocol) in (0..=u8::MAX).flat_map(|millis| [(millis, 2), (millis, 3)]) {
+        (bytes[3], bytes[4]) = (millis, protocol);
+        let is_valid = millis == 0 || (protocol == 3 && (5..=50).contains(&millis));
+        let again = NetworkConfig::from_bytes(&bytes).map(|config| config.to_bytes());
+        assert_eq!(again.ok(), is_valid.then(|| bytes.clone()));
+    }
+}
+
+#[test]
+fn large_committee_needs_a_longer_round_time() {
+    let config = NetworkConfig { protocol: 3, ..NetworkConfig::genesis(&genesis()) };
+    let add = |byte| {
+        let key = PublicKey::new(Scheme::MlDsa44, vec![byte; 1_312].into()).unwrap();
+        ConfigChange::Add(Validator { key, weight: 1 })
+    };
+    let large = config.changed(None, &Vec::from_iter((0..7).map(add))).unwrap();
+    let error = large.changed(None, &[ConfigChange::RoundTime(Some(RoundTime::MIN))]).unwrap_err();
+    assert_eq!(error.to_string(), "round_ms is 5, allowed is 6 to 50");
+}
+
+/// Programs of protocol 2 cannot decode the change, so no node may relay it to them.
+#[test]
+fn proposal_of_a_round_time_is_malformed_before_protocol_3() {
+    let genesis = genesis();
+    let changes = vec![ConfigChange::RoundTime(None)];
+    let payload = Payload::GovernanceProposal(GovernanceProposal { deadline: Time::ZERO, changes });
+    let body = Body { network: genesis.network(), payload, ..PROOF.body.clone() };
+    let tx = SealedBody { body, seal: PROOF.signed.clone().unwrap().seal }.attach(PROOF.attachment);
+    for protocol in 1..=3 {
+        let config = NetworkConfig { protocol, ..NetworkConfig::genesis(&genesis) };
+        let parsed = Candidate::parse(tx.to_bytes().into(), &Rules::new(&genesis).under(&config));
+        assert_eq!(matches!(parsed, Err(Refusal::Malformed(_))), protocol < 3);
     }
 }

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use weft_core::{digest::TxId, machine::Reads as _, params::ORDER_LAG, units::Round};
+use weft_core::{
+    digest::TxId,
+    machine::{Archive, Reads as _},
+    units::Round,
+};
 
 use super::{Rule, Violation, durability::is_whole, expect};
 use crate::world::Node;
@@ -19,6 +23,7 @@ pub fn parents_first(node: &Node) -> Result<(), Violation> {
             })?;
         }
     }
+    let horizons = Archive::new(node.store()).horizons();
     // Below the retention floor there are no entries to check.
     for (id, round) in leaders.iter().filter(|_| is_whole(node)) {
         let missing =
@@ -26,7 +31,8 @@ pub fn parents_first(node: &Node) -> Result<(), Violation> {
         let entry = node.store().entry(id).ok_or_else(missing)?;
         for parent in entry.attachment.transactions() {
             let stale = |entry: weft_core::machine::LogEntry| {
-                entry.attachment.anchor.round.count() + ORDER_LAG < round.count()
+                let lag = horizons.at(*round).anchor_lag(*round);
+                entry.attachment.anchor.round.count() + lag < round.count()
             };
             let first = leaders.get(&parent).is_some_and(|of_parent| of_parent <= round);
             let holds = first || node.store().entry(&parent).is_some_and(stale);

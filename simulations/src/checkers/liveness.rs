@@ -2,7 +2,6 @@
 
 use weft_core::{
     machine::{Archive, Reads as _},
-    params::ORDER_LAG,
     units::Round,
 };
 
@@ -16,10 +15,10 @@ pub fn acknowledged_are_ordered<'a>(
 ) -> Result<(), Violation> {
     let archive = Archive::new(node.store());
     let last = node.events().commits.last().map_or(Round::ZERO, |last| last.record.leader.round);
+    let lag = archive.horizons().at(last).anchor_lag(last);
     for id in all.flat_map(|other| &other.events().acknowledged) {
         let entry = node.store().entry(id);
-        let stale =
-            entry.is_some_and(|e| e.attachment.anchor.round.count() + ORDER_LAG < last.count());
+        let stale = entry.is_some_and(|e| e.attachment.anchor.round.count() + lag < last.count());
         let holds = archive.place(id).is_some() || stale || !is_whole(node);
         expect(Rule::C7Liveness, holds, || {
             let state = if entry.is_some() { "not ordered" } else { "not even attached" };

@@ -29,8 +29,8 @@ const LOAD: Span = Span::from_secs(10);
 /// Time after the load within which each goal must be reached.
 const PATIENCE: Span = Span::from_secs(120);
 
-/// The version to which networks upgrade. Its rules are those of the newest version.
-const PROTOCOL_NEXT: u16 = PROTOCOL_NEWEST + 1;
+/// The version to which networks upgrade.
+const PROTOCOL_NEXT: u16 = PROTOCOL_NEWEST;
 
 /// Sets the limits that differ from those of a node.
 pub(super) const fn adjust(limits: &mut Limits) {
@@ -67,6 +67,7 @@ pub(super) fn draw(seed: u64) -> Plan {
     }
     draft.proposals(validators, recovers);
     draft.crashes_in_transitions();
+    draft.round_times();
     draft.plan.faults.sort_by_key(|planned| planned.after);
     draft.plan
 }
@@ -116,7 +117,7 @@ impl Draft {
         }
         if self.dice.chance(25) {
             let (node, upgraded) = (self.dice.index(nodes), self.time());
-            let old = if self.dice.chance(30) { 1 } else { PROTOCOL_NEWEST };
+            let old = if self.dice.chance(30) { 1 } else { PROTOCOL_NEXT - 1 };
             self.add(Span::default(), Fault::Install(node, old));
             self.add(upgraded, Fault::Install(node, PROTOCOL_NEXT));
         }

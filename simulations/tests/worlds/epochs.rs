@@ -2,7 +2,9 @@
 
 mod boundary;
 mod late_nodes;
+mod mesh;
 mod recovery;
+mod round_time;
 mod upgrade;
 
 use std::sync::Arc;

@@ -41,7 +41,7 @@ fn start_all(world: &mut World, nodes: &[usize]) {
 }
 
 /// Event counts of a run.
-pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 5] {
+pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 6] {
     let chain = world.handovers();
     let count = |is: fn(&Handover) -> bool| chain.iter().filter(|one| is(one)).count() as u64;
     let newest = chain.last().map_or(0, |last| u64::from(last.config.number));
@@ -52,6 +52,7 @@ pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 5] {
         ("epochs", chain.len() as u64),
         ("epochs with one validator", count(|one| one.config.committee.len() == 1)),
         ("epochs after an upgrade", count(|one| one.config.protocol == PROTOCOL_NEXT)),
+        ("epochs with a fixed round time", count(|one| one.config.fixed_round_time.is_some())),
         ("pending configs replaced", newest - chain.len() as u64),
         ("recoveries", count(is_recovery)),
     ]

@@ -4,7 +4,7 @@ use weft_core::time::Span;
 
 use super::{Draft, PROTOCOL_NEXT};
 use crate::{
-    kernel::random::Dice,
+    kernel::random::{Dice, Seed},
     world::{
         faults::Fault,
         operators::{Change, NOBODY, Proposal},
@@ -46,6 +46,23 @@ impl Draft {
         }
         for node in roles.removed {
             self.add(Span::default(), Fault::Retire(node));
+        }
+    }
+
+    /// Upgrades a quarter of the networks at the start, and changes their round time later.
+    pub(super) fn round_times(&mut self) {
+        self.dice = Seed::new(self.plan.seed).dice("round times", 0);
+        if !self.dice.chance(25) {
+            return;
+        }
+        let mut changes = vec![(Span::default(), Change::Protocol(PROTOCOL_NEXT))];
+        for _ in 0..self.dice.below(3) {
+            let millis = *self.dice.pick(&[0, 17, 50, 50]).unwrap_or(&0);
+            changes.push((self.time(), Change::RoundMs(millis)));
+        }
+        for (after, change) in changes {
+            let (changes, faulty) = (vec![change], self.faulty.clone());
+            self.add(after, Fault::Propose(Proposal { changes, faulty, ..Proposal::default() }));
         }
     }
 }

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 use weft_core::{
     address::Address,
     committee::Validator,
-    epoch::{ConfigChange, Governors, NetworkConfig},
+    epoch::{ConfigChange, Governors, NetworkConfig, PROTOCOL_ROUND_TIME},
     keys::Sign as _,
-    params::Params,
+    params::{Params, RoundTime},
     time::Span,
     tx::{GovernanceProposal, Payload},
     units::Amount,
@@ -51,6 +51,8 @@ pub enum Change {
     },
     /// Sets the protocol version.
     Protocol(u16),
+    /// Sets the round time in ms. Zero selects the default.
+    RoundMs(u8),
     /// Lets this many of the accounts of these nodes decide. Without nodes the validators decide.
     Governors(u8, Vec<usize>),
 }
@@ -62,12 +64,13 @@ impl Proposal {
             Change::Add(node, _) | Change::Weight(node, _) => vec![*node],
             Change::Replace(old, new) => vec![*old, *new],
             Change::Governors(_, nodes) => nodes.clone(),
-            Change::Params { .. } | Change::Protocol(_) => Vec::new(),
+            Change::Params { .. } | Change::Protocol(_) | Change::RoundMs(_) => Vec::new(),
         });
         named.chain(self.faulty.iter().copied()).filter(|node| *node != NOBODY).collect()
     }
 
-    /// The payload, unless the faulty nodes would weigh too much. An invalid proposal is made.
+    /// The payload, unless the faulty nodes would weigh too much, or the protocol in force lacks a
+    /// change. Any other invalid proposal is made.
     pub(super) fn payload(
         &self,
         world: &World,
@@ -79,8 +82,11 @@ impl Proposal {
             let places = self.faulty.iter().map(|node| next.committee.author_of(&world.id(*node)));
             next.committee.weigh(places.flatten()) > next.committee.faulty()
         });
+        // Nodes reject a change of a later protocol as malformed.
+        let is_early = config.protocol < PROTOCOL_ROUND_TIME
+            && self.changes.iter().any(|change| matches!(change, Change::RoundMs(_)));
         let proposal = GovernanceProposal { deadline: world.now + self.deadline, changes };
-        (!is_unsafe).then_some(Payload::GovernanceProposal(proposal))
+        (!is_unsafe && !is_early).then_some(Payload::GovernanceProposal(proposal))
     }
 }
 
@@ -101,6 +107,7 @@ impl Change {
                 ConfigChange::Params(Params { work_bits, schemes, dust, snapshot_every })
             }
             Self::Protocol(protocol) => ConfigChange::Protocol(protocol),
+            Self::RoundMs(millis) => ConfigChange::RoundTime(RoundTime::from_millis(millis)),
             Self::Governors(_, ref nodes) if nodes.is_empty() => {
                 ConfigChange::Governors(Governors::Validators)
             }

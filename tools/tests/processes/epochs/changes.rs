@@ -81,6 +81,8 @@ fn invalid_proposals_are_not_posted() {
         ("network set work_bits 4", 2, "changes nothing"),
         ("network set schemes ml-dsa-65", 2, "which a validator uses"),
         ("network set snapshot_every 17", 2, "multiple of 16"),
+        ("network set round_ms 4", 2, "allowed is 5 to 50"),
+        ("network set round_ms 20", 4, "needs protocol 3"),
         ("network set governors nobody", 2, "\"nobody\""),
         ("network set nodes members", 2, "admits every account and node"),
     ] {

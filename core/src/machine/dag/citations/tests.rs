@@ -304,7 +304,7 @@ fn apply(tracker: &mut CitationTracker, naive: &mut Naive, attached: &mut Vec<Tx
         Step::Drop { behind } => {
             let leader = naive.round.saturating_sub(behind);
             let mut dropped = tracker.drop_stale(Round(leader), Horizon::default());
-            let mut stale = naive.drop_stale(leader, Horizon::default());
+            let mut stale = naive.drop_stale(leader);
             dropped.sort_unstable();
             stale.sort_unstable();
             assert_eq!(dropped, stale);
