@@ -2,7 +2,7 @@
 //!
 //! Each transaction approves the one attached [`WIDTH`] transactions before it and its successor.
 //! So every transaction is approved, and the DAG keeps a constant width. The tips of a node replace
-//! these parents regularly, because an anchor is valid for 600 rounds only.
+//! these parents regularly, because an anchor becomes stale.
 
 use weft_client::host::Tips;
 use weft_core::{

@@ -3,28 +3,18 @@
 use std::path::Path;
 
 use clap::value_parser;
-use tokio::time::{Duration, Instant, sleep};
 use weft_client::host::NodeClient;
-use weft_core::message::PeerAddress;
+use weft_core::{epoch::PROTOCOL_NEWEST, message::PeerAddress};
 
 use crate::{
-    process::{ChildProcess, free_ports, spawn},
+    process::{ChildProcess, spawn},
     usage::{Usage, memory_bytes},
     workload::ReadingSize,
 };
-use weft_cli::{
-    failure::Failure,
-    network::{Network, Plan},
-};
+use weft_cli::{failure::Failure, network::Network};
 
 /// Proof of work for a small transaction. Low, because benchmarks do not measure it.
 pub(super) const WORK_BITS: u8 = 4;
-
-/// How long to wait until the nodes are connected.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(60);
-
-/// Polling interval for the state of a node.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Arguments of benchmarks that start several nodes.
 #[derive(Debug, clap::Args)]
@@ -47,6 +37,17 @@ pub(super) struct ClusterArgs {
         value_parser = value_parser!(u32).range(100..=1_000_000),
     )]
     pub(super) count: u32,
+    /// Protocol version of the network
+    #[arg(
+        long,
+        value_name = "VERSION",
+        default_value_t = PROTOCOL_NEWEST,
+        value_parser = value_parser!(u16).range(1..=i64::from(PROTOCOL_NEWEST)),
+    )]
+    pub(super) protocol: u16,
+    /// Pause of a round under load, from protocol 3 on [default: by the number of nodes]
+    #[arg(long, value_name = "MS", value_parser = value_parser!(u8).range(5..=50))]
+    pub(super) round_ms: Option<u8>,
 }
 
 /// Nodes that run as child processes. Killed when dropped.
@@ -93,46 +94,6 @@ impl ClusterNode {
 }
 
 impl Cluster {
-    /// Starts a new network of `count` nodes with all files in `dir`. `settings` have the form
-    /// `SECTION.KEY=VALUE`. Returns when all nodes are ready and connected.
-    pub(super) async fn start(
-        dir: &Path,
-        count: u16,
-        settings: &[String],
-    ) -> Result<Self, Failure> {
-        let ports = free_ports(count)?;
-        let plan = Plan { label: "bench", work_bits: WORK_BITS };
-        let network = Network::open_or_make(dir, &plan, &ports)?;
-        let mut nodes = Vec::new();
-        for index in 0..network.members.len() {
-            network.write_config(index)?;
-            let set = settings.iter().flat_map(|set| ["--set".to_owned(), set.clone()]);
-            let log = network.dir().join(format!("node{index}.log"));
-            nodes.push(ClusterNode::start(&network, index, set, &log).await?);
-        }
-        let cluster = Self { network, nodes };
-        cluster.meet().await?;
-        Ok(cluster)
-    }
-
-    async fn meet(&self) -> Result<(), Failure> {
-        let until = Instant::now() + CONNECT_TIME_MAX;
-        for node in &self.nodes {
-            while node.client.peers().await?.len() + 1 < self.nodes.len()
-                || !node.client.readiness().await?.ready
-            {
-                if Instant::now() > until {
-                    let seconds = CONNECT_TIME_MAX.as_secs();
-                    let cause = format!("the nodes did not connect within {seconds} s");
-                    return Err(Failure::failed(cause)
-                        .next("check their logs in the folder of the benchmark"));
-                }
-                sleep(POLL_INTERVAL).await;
-            }
-        }
-        Ok(())
-    }
-
     /// Takes a sample of each node.
     pub(super) async fn read(&self) -> Result<Vec<NodeSample>, Failure> {
         let mut readings = Vec::new();
@@ -178,6 +139,11 @@ impl Metrics {
         self.values(name).map(|(_, value)| value).sum()
     }
 
+    /// Value of the metric `name` with exactly these labels; zero if the metric is absent.
+    pub(super) fn with_labels(&self, name: &str, labels: &str) -> f64 {
+        self.values(name).find(|(found, _)| *found == labels).map_or(0.0, |(_, value)| value)
+    }
+
     /// Labels and value of each line of the metric `name`.
     pub(super) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
         self.0.lines().filter_map(move |line| {
@@ -201,6 +167,7 @@ mod tests {
         assert_eq!(metrics.sum("weft_a_total"), 5.0);
         assert_eq!(metrics.sum("weft_b"), 0.5);
         assert_eq!(metrics.sum("weft_c"), 0.0);
+        assert_eq!(metrics.with_labels("weft_a_total", "{kind=\"y\"}"), 3.0);
         let labels: Vec<_> = metrics.values("weft_a_total").map(|(labels, _)| labels).collect();
         assert_eq!(labels, ["{kind=\"x\"}", "{kind=\"y\"}"]);
     }

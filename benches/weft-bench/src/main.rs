@@ -24,6 +24,7 @@ mod process;
 mod report;
 mod stats;
 mod sync;
+mod testnet;
 mod usage;
 mod workload;
 

@@ -7,9 +7,9 @@ use weft_cli::{failure::Failure, output::Output};
 use super::{
     Measured,
     load::{Finality, Load},
-    testnet::Testnet,
 };
 use crate::stats::{Latencies, hundredths};
+use crate::testnet::Testnet;
 
 /// Load without a change, for each planned change. This part of the run is the bound.
 const STEADY_PER_CHANGE: Duration = Duration::from_millis(500);

@@ -4,8 +4,9 @@ use serde_json::json;
 use tokio::time::{Duration, Instant, sleep};
 use weft_cli::{failure::Failure, output::Output};
 
-use super::{Measured, load::Load, testnet::Testnet};
+use super::{Measured, load::Load};
 use crate::stats::Latencies;
+use crate::testnet::Testnet;
 
 /// A short wait before a recovery. After 30 s, validators that all answer resume by themselves.
 pub(super) const RECOVERY_AFTER: &str = "machine.recovery_after=5s";

@@ -22,7 +22,7 @@ use weft_client::host::{
 };
 use weft_core::{codec::Encode as _, digest::BodyId, genesis::Genesis, tx::SealedBody};
 
-use super::testnet::Testnet;
+use crate::testnet::Testnet;
 use crate::{
     attach::Attacher,
     load::{Sender, error_code},

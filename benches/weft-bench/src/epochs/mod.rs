@@ -7,15 +7,15 @@
 mod changes;
 mod disks;
 mod load;
-mod testnet;
 mod upgrade;
 
 use clap::value_parser;
 use serde_json::Value;
 use weft_cli::{failure::Failure, output::Output};
 
-use self::{load::Load, testnet::Testnet};
+use self::load::Load;
 use crate::process::{Folder, FolderArgs};
+use crate::testnet::Testnet;
 
 /// Arguments of both benchmarks.
 #[derive(Debug, clap::Args)]
@@ -62,7 +62,7 @@ pub(crate) async fn committee(args: CommitteeArgs, output: Output) -> Result<(),
     let folder = folder.create("committee")?;
     let loses_disks = args.recover || args.replace_disks.is_some();
     let followers = u16::from(!loses_disks);
-    let mut net = Testnet::start(folder.path(), nodes, followers, disks::RECOVERY_AFTER).await?;
+    let mut net = Testnet::start(folder.path(), nodes, followers, &[disks::RECOVERY_AFTER]).await?;
     // An emptied disk can hold the only copy of an acknowledged reading. Node 0 keeps its disk.
     let load = Load::start(&net, if loses_disks { 1 } else { nodes.into() }, rate).await?;
     let measured = match args.replace_disks {
@@ -75,7 +75,7 @@ pub(crate) async fn committee(args: CommitteeArgs, output: Output) -> Result<(),
 
 pub(crate) async fn upgrade(args: NetworkArgs, output: Output) -> Result<(), Failure> {
     let folder = args.folder.create("upgrade")?;
-    let mut net = Testnet::start(folder.path(), args.nodes, 1, upgrade::OLD_PROGRAM).await?;
+    let mut net = Testnet::start(folder.path(), args.nodes, 1, &[upgrade::OLD_PROGRAM]).await?;
     let load = Load::start(&net, args.nodes.into(), args.rate).await?;
     let measured = upgrade::run(&mut net, &load, output).await?;
     finish(measured, load, net, &folder, output).await

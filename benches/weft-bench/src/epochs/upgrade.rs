@@ -7,7 +7,8 @@ use tokio::time::{Duration, sleep};
 use weft_cli::{failure::Failure, output::Output};
 use weft_core::epoch::PROTOCOL_NEWEST;
 
-use super::{Measured, load::Load, testnet::Testnet};
+use super::{Measured, load::Load};
+use crate::testnet::Testnet;
 
 pub(super) const OLD_PROGRAM: &str = "machine.protocol_max=1";
 /// Load before each restart.
@@ -18,7 +19,7 @@ pub(super) async fn run(
     load: &Load,
     output: Output,
 ) -> Result<Measured, Failure> {
-    net.setting = format!("machine.protocol_max={PROTOCOL_NEWEST}");
+    net.settings = vec![format!("machine.protocol_max={PROTOCOL_NEWEST}")];
     let count = net.validators.len();
     for node in 0..count {
         sleep(STEADY_TIME).await;

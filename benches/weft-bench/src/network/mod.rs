@@ -14,6 +14,7 @@ mod report;
 use std::time::Duration;
 
 use clap::value_parser;
+use tokio::time::sleep;
 
 pub(crate) use self::report::text;
 use self::report::{Step, Summary};
@@ -23,6 +24,7 @@ use crate::{
     generator::{Injector, LoadMode, scheduled_within, send_load},
     issuers::Issuers,
     process::FolderArgs,
+    testnet::Testnet,
     workload::{ISSUERS, Workload},
 };
 use weft_benches::cpu::process_time;
@@ -59,7 +61,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let folder = args.folder.create("network")?;
     let bytes = args.cluster.size.bytes();
-    let cluster = Cluster::start(&folder.path().join("net"), args.cluster.nodes, &[]).await?;
+    let cluster = Testnet::cluster(&folder.path().join("net"), &args.cluster, &[]).await?;
     let genesis = &cluster.network.genesis;
     output.note(&format!("measuring bare libraries on {BOUND_READINGS} readings"));
     let bound = {
@@ -85,7 +87,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         output.note(&format!("sending {rate:.0} transactions per second for {} s", args.seconds));
         steps.push(bench.step(part, count, LoadMode::PerSecond(rate)).await?);
     }
-    let value = Summary { nodes: args.cluster.nodes, bytes, bound, steps }.value();
+    let idle = bench.idle_load(Duration::from_secs(args.seconds.into()) / 2).await?;
+    let value = Summary { nodes: args.cluster.nodes, bytes, bound, steps, idle }.value();
     output.show(&value, || text(&value))?;
     drop(bench);
     folder.remove_if_temporary();
@@ -114,6 +117,17 @@ impl Bench {
         send_load(&self.cluster, &mut self.injectors, bodies, LoadMode::Window(WINDOW))
             .await
             .map(drop)
+    }
+
+    /// CPU load of the busiest node during `time` without transactions, as a part of one core.
+    async fn idle_load(&self, time: Duration) -> Result<f64, Failure> {
+        // The last certificates, the index and a compaction end first.
+        sleep(time / 4).await;
+        let before = self.cluster.read().await?;
+        sleep(time).await;
+        let samples = self.cluster.read().await?.into_iter().zip(before);
+        let used = samples.map(|(after, before)| after.usage.cpu.saturating_sub(before.usage.cpu));
+        Ok(used.max().unwrap_or_default().div_duration_f64(time))
     }
 
     /// Sends `count` readings and waits until they are final. `part`: percentage of the saturation

@@ -16,6 +16,24 @@ use crate::{
 const HANDLING: &str = "weft_group_handling_seconds_sum";
 const WRITING: [&str; 2] = ["weft_commit_buffered_seconds_sum", "weft_commit_durable_seconds_sum"];
 
+/// Histogram of store commits with a disk sync.
+const SYNC_BUCKETS: &str = "weft_commit_durable_seconds_bucket";
+
+/// Columns of the table: heading, and field of a step.
+const COLUMNS: [(&str, &str); 11] = [
+    ("final/s", "final_per_second"),
+    ("p50 ms", "p50_ms"),
+    ("p99 ms", "p99_ms"),
+    ("CPU us", "cpu_us"),
+    ("ratio", "ratio"),
+    ("checks", "cpu_in_checks"),
+    ("wire", "wire_ratio"),
+    ("received", "deliveries"),
+    ("rounds/s", "rounds_per_second"),
+    ("sync ms", "sync_ms_max"),
+    ("load us", "generator_us"),
+];
+
 /// Result of one rate.
 pub(super) struct Step {
     /// Rate in percent of the saturation throughput.
@@ -59,6 +77,26 @@ impl Step {
         sent / (self.result.bytes as f64 / self.result.sent.max(1) as f64)
     }
 
+    /// Number of times that a node received each transaction.
+    fn deliveries(&self) -> f64 {
+        let (name, kind) = ("weft_received_messages_total", "{kind=\"transaction\"}");
+        self.each(self.grown(|sample| sample.metrics.with_labels(name, kind)))
+    }
+
+    fn rounds_per_second(&self) -> f64 {
+        self.each(self.grown(|sample| sample.metrics.sum("weft_consensus_round")))
+            * self.per_second()
+    }
+
+    /// Upper bound of the histogram bucket with the longest synced store commit, in ms.
+    fn sync_ms_max(&self) -> Option<f64> {
+        let count = |labels| self.grown(|sample| sample.metrics.with_labels(SYNC_BUCKETS, labels));
+        let total = count("{le=\"+Inf\"}");
+        let mut buckets = self.after.first()?.metrics.values(SYNC_BUCKETS);
+        let (labels, _) = buckets.find(|(labels, _)| count(labels) >= total)?;
+        Some((labels.split('"').nth(1)?.parse::<f64>().ok()? * 1e3).ceil())
+    }
+
     fn value(&self, bound: &Split) -> Value {
         let offered = match self.mode {
             LoadMode::Window(_) => None,
@@ -85,6 +123,10 @@ impl Step {
             "machine_wall_us": { "handling": tenths(metric(HANDLING)), "writing": tenths(writing) },
             "ratio": hundredths(self.cpu_us() / bound.sum()),
             "wire_ratio": hundredths(self.wire_ratio()),
+            "cpu_in_checks": hundredths(self.cpu_us() / bound.aws_lc_check_us()),
+            "deliveries": hundredths(self.deliveries()),
+            "rounds_per_second": self.rounds_per_second().round(),
+            "sync_ms_max": self.sync_ms_max(),
             "generator_us": tenths(generator),
             "memory_mib": memory.collect::<Vec<_>>(),
         })
@@ -98,6 +140,8 @@ pub(super) struct Summary {
     pub(super) bound: Split,
     /// Results of all rates, saturation first.
     pub(super) steps: Vec<Step>,
+    /// CPU load of the busiest node without transactions, as a part of one core.
+    pub(super) idle: f64,
 }
 
 impl Summary {
@@ -107,6 +151,8 @@ impl Summary {
             "event": "network", "nodes": self.nodes, "bytes": self.bytes,
             "cores": cores(),
             "bound_us": tenths(self.bound.sum()), "bound_split_us": by_name(&STAGES, stage),
+            "check_us": tenths(self.bound.aws_lc_check_us()),
+            "idle_percent": hundredths(self.idle * 100.0),
             "knee_per_second": self.steps.first().map(|knee| knee.per_second().round()),
             "steps": self.steps.iter().map(|step| step.value(&self.bound)).collect::<Vec<_>>(),
         })
@@ -117,22 +163,19 @@ impl Summary {
 pub(crate) fn text(value: &Value) -> String {
     let mut text = format!(
         "{} nodes on {} cores, readings of {} bytes; saturation at {} transactions/s\n\
-         lower bound {} us of CPU time: {}\n\n\
-         {:<12}{:>9}{:>9}{:>9}{:>9}{:>8}{:>8}{:>11}  CPU split, us\n",
+         lower bound {} us of CPU time: {}\n\
+         signature check from bytes {} us; idle node {} % of a core\n\n\
+         {:<11}{}  CPU split, us\n",
         value["nodes"],
         value["cores"],
         value["bytes"],
         value["knee_per_second"],
         value["bound_us"],
         split(&value["bound_split_us"], &STAGES),
+        value["check_us"],
+        value["idle_percent"],
         "rate",
-        "final/s",
-        "p50 ms",
-        "p99 ms",
-        "CPU us",
-        "ratio",
-        "wire",
-        "generator",
+        COLUMNS.map(|(heading, _)| format!("{heading:>9}")).concat()
     );
     for step in value["steps"].as_array().into_iter().flatten() {
         let rate = match (&step["knee_percent"], &step["offered_per_second"]) {
@@ -145,20 +188,17 @@ pub(crate) fn text(value: &Value) -> String {
             figure => figure.to_string(),
         };
         text.push_str(&format!(
-            "{rate:<12}{:>9}{:>9}{:>9}{:>9}{:>8}{:>8}{:>11}  {}\n",
-            shown("final_per_second"),
-            shown("p50_ms"),
-            shown("p99_ms"),
-            shown("cpu_us"),
-            shown("ratio"),
-            shown("wire_ratio"),
-            shown("generator_us"),
+            "{rate:<11}{}  {}\n",
+            COLUMNS.map(|(_, field)| format!("{:>9}", shown(field))).concat(),
             split(&step["cpu_split_us"], &GROUPS),
         ));
     }
     text.push_str(
         "\nCPU us: per final transaction and node; ratio: to the lower bound; \
-         wire: sent bytes to size\n",
+         checks: to a signature check from bytes\n\
+         wire: sent bytes to size; received: deliveries per transaction; \
+         sync ms: upper bound of the longest synced write\n\
+         load us: CPU time of the load generator per transaction\n",
     );
     text
 }

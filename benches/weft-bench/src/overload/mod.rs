@@ -37,6 +37,7 @@ use crate::{
     issuers::Issuers,
     network::{WINDOW, open_injectors},
     process::FolderArgs,
+    testnet::Testnet,
     workload::ISSUERS,
 };
 use weft_cli::{failure::Failure, network::ACCOUNTS, output::Output};
@@ -86,7 +87,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let folder = args.folder.create("overload")?;
-    let cluster = Cluster::start(&folder.path().join("net"), args.cluster.nodes, &args.set).await?;
+    let cluster = Testnet::cluster(&folder.path().join("net"), &args.cluster, &args.set).await?;
     let mut bench = Bench::new(cluster, args.cluster.size.bytes(), output).await?;
     let count = args.cluster.count as usize;
     output.note(&format!("measuring the saturation throughput with {count} readings"));

@@ -16,9 +16,10 @@ use weft_cli::{
     program,
 };
 use weft_client::host::NodeClient;
+use weft_core::epoch::PROTOCOL_GENESIS;
 
 use crate::{
-    cluster::{ClusterNode, WORK_BITS},
+    cluster::{Cluster, ClusterArgs, ClusterNode, WORK_BITS},
     process::free_ports,
 };
 
@@ -33,8 +34,8 @@ pub(super) struct Testnet {
     pub(super) nodes: Vec<ClusterNode>,
     /// Indexes of the nodes in the committee.
     pub(super) validators: Vec<usize>,
-    /// A setting of each node that starts, as `SECTION.KEY=VALUE`.
-    pub(super) setting: String,
+    /// The settings of each node that starts, as `SECTION.KEY=VALUE`.
+    pub(super) settings: Vec<String>,
 }
 
 impl Testnet {
@@ -43,7 +44,7 @@ impl Testnet {
         dir: &Path,
         validators: u16,
         followers: u16,
-        setting: &str,
+        settings: &[&str],
     ) -> Result<Self, Failure> {
         let ports = free_ports(validators + followers)?;
         let plan = Plan { label: "bench", work_bits: WORK_BITS };
@@ -51,7 +52,8 @@ impl Testnet {
         Network::open_or_make(dir, &plan, ports.split_at(validators.into()).0)?;
         let network = Network::open_or_make(dir, &plan, &ports)?;
         let validators = (0..validators.into()).collect();
-        let mut net = Self { network, nodes: Vec::new(), validators, setting: setting.to_owned() };
+        let settings = settings.iter().map(|setting| (*setting).to_owned()).collect();
+        let mut net = Self { network, nodes: Vec::new(), validators, settings };
         for index in 0..ports.len() {
             net.network.write_config(index)?;
             net.nodes.push(net.spawn(index).await?);
@@ -62,10 +64,45 @@ impl Testnet {
         Ok(net)
     }
 
+    /// Starts the validators of `args` in `dir`. Returns when all are connected to each other, and
+    /// the protocol and round time of `args` are in force.
+    pub(super) async fn cluster(
+        dir: &Path,
+        args: &ClusterArgs,
+        settings: &[String],
+    ) -> Result<Cluster, Failure> {
+        let protocol = format!("machine.protocol_max={}", args.protocol);
+        let settings = Vec::from_iter(settings.iter().chain([&protocol]).map(String::as_str));
+        let net = Self::start(dir, args.nodes, 0, &settings).await?;
+        for node in &net.nodes {
+            let has_all = async || Ok(node.client.peers().await?.len() + 1 >= net.nodes.len());
+            net.wait_for("the connections", has_all).await?;
+        }
+        if args.protocol > PROTOCOL_GENESIS {
+            net.change(&["network", "upgrade"]).await?;
+        }
+        if let Some(millis) = args.round_ms {
+            net.change(&["network", "set", "round_ms", &millis.to_string()]).await?;
+        }
+        Ok(Cluster { network: net.network, nodes: net.nodes })
+    }
+
+    /// Approves a change, and waits until all nodes have a commit of its epoch.
+    async fn change(&self, command: &[&str]) -> Result<(), Failure> {
+        let epoch = self.epoch().await?;
+        self.approve(command).await?;
+        self.wait_for_end_of(epoch).await?;
+        for node in &self.nodes {
+            let has_commit = async || Ok(node.client.tips().await?.anchor.round.epoch() > epoch);
+            self.wait_for("a commit of the next epoch", has_commit).await?;
+        }
+        Ok(())
+    }
+
     async fn spawn(&self, index: usize) -> Result<ClusterNode, Failure> {
         let log = self.network.dir().join(format!("node{index}.log"));
-        ClusterNode::start(&self.network, index, ["--set".to_owned(), self.setting.clone()], &log)
-            .await
+        let args = self.settings.iter().map(|setting| format!("--set={setting}"));
+        ClusterNode::start(&self.network, index, args, &log).await
     }
 
     pub(super) fn node(&self, index: usize) -> &ClusterNode {
