@@ -1,7 +1,7 @@
 #!/bin/sh
 # Brings what the build needs and this machine lacks. Says nothing and does nothing if all is there.
 #
-#     sh tools/setup.sh          what ./dev needs
+#     sh tools/setup.sh          what ./dev and ./package need
 #     sh tools/setup.sh check    what ./check needs besides
 #
 # A script and not part of xtask: xtask is Rust, and even that does not link without a C compiler.
@@ -41,6 +41,14 @@ if [ -n "$packages" ]; then
     $install >/dev/null
 fi
 
+if ! has cargo; then
+    say "Rust is needed; please type"
+    say "    curl https://sh.rustup.rs -sSf | sh"
+    exit 1
+fi
+
+[ "${1:-}" = check ] || exit 0
+
 # Clients that are not ours, for the tests of gateway and guides; without them those are left out.
 if ! has mosquitto_pub || ! has coap-client-notls || ! has curl || ! has jq; then
     clients="mosquitto-clients libcoap3-bin curl jq"
@@ -67,12 +75,6 @@ if ! python3 -c 'import ensurepip, venv' >/dev/null 2>&1; then
     fi
 fi
 
-if ! has cargo; then
-    say "Rust is needed; please type"
-    say "    curl https://sh.rustup.rs -sSf | sh"
-    exit 1
-fi
-
 components=
 cargo fmt --version >/dev/null 2>&1 || components="rustfmt"
 cargo clippy --version >/dev/null 2>&1 || components="$components clippy"
@@ -86,7 +88,7 @@ if [ -n "$components" ]; then
 fi
 
 # `./check` reads new files in JavaScript with eslint and tsc, which npm brings.
-if [ "${1:-}" = check ] && ! has npm; then
+if ! has npm; then
     if has apt-get && [ "$(id -u)" -eq 0 ]; then
         say "apt-get install nodejs npm"
         export DEBIAN_FRONTEND=noninteractive
@@ -100,7 +102,6 @@ fi
 
 # `./check` counts instructions with valgrind, and builds the verifier for browsers and the client
 # for microcontrollers for these targets; without them it says what it left out. Where there is no way to them, that is found out soon.
-[ "${1:-}" = check ] || exit 0
 if ! has valgrind; then
     if has apt-get && [ "$(id -u)" -eq 0 ]; then
         say "apt-get install valgrind"
