@@ -9,7 +9,8 @@ import { accountLink, commitLink, moment, pill, short, whole } from "./words.js"
  * @property {number} epoch
  * @property {string} id
  * @property {number} protocol
- * @property {{work_bits: number, schemes: string[], dust: string, snapshot_every: number}} params
+ * @property {{work_bits: number, schemes: string[], dust: string, snapshot_every: number,
+ *   round_ms: number}} params
  * @property {{node: string, weight: number}[]} committee
  * @property {number} quorum
  * @property {number} faulty
@@ -70,7 +71,8 @@ export function configFacts(config) {
     ["Proof of work", `${params.work_bits} bits`],
     ["Signatures", params.schemes.join(", ")],
     ["Minimum balance", BigInt(params.dust).toLocaleString("en-US")],
-    ["Snapshots", `every ${whole(params.snapshot_every)} commits`],
+    ["Round time", `${params.round_ms} ms`],
+    ["Snapshots", `every ${whole(Math.ceil(params.snapshot_every * 50 / params.round_ms))} commits`],
     ["Config id", el("code", {}, config.id)],
   ];
 }
