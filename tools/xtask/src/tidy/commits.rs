@@ -28,6 +28,7 @@ const PACKAGES: &[&str] = &[
     "gateway",
     "license",
     "market",
+    "mldsa",
     "net",
     "node",
     "readme",

@@ -5,7 +5,9 @@ use super::{Finding, Repo};
 
 /// Allowed dependencies inside of the workspace. Packages that are not listed may use any.
 const ALLOWED: &[(&str, &[&str])] = &[
-    ("core", &[]),
+    ("mldsa", &[]),
+    // Only its feature `host`.
+    ("core", &["weft-mldsa"]),
     ("formats", &["weft-core"]),
     ("net", &["weft-core"]),
     ("storage", &["weft-core"]),
@@ -19,6 +21,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "weft-core",
             "weft-formats",
+            "weft-mldsa",
             "weft-net",
             "weft-storage",
             "weft-client",
