@@ -4,6 +4,7 @@ use bytes::Bytes;
 use fips204::traits::{SerDes as _, Verifier as _};
 use ml_dsa::{EncodedVerifyingKey, MlDsa44, MlDsa65, MlDsaParams, VerifyingKey};
 use weft_core::keys::{DeviceVerifier, HostVerifier, PublicKey, Scheme, Signature, Verify};
+use weft_mldsa::{Backend, ExpandedKey};
 
 type Accepts = Box<dyn Fn(&[u8], &Signature) -> bool + Send + Sync>;
 
@@ -11,7 +12,8 @@ type Accepts = Box<dyn Fn(&[u8], &Signature) -> bool + Send + Sync>;
 pub(crate) struct Verifiers(Vec<(&'static str, Accepts)>);
 
 impl Verifiers {
-    /// All libraries that support the scheme of `key`: four, and three for scheme 3.
+    /// All libraries that support the scheme of `key`: four and each backend of `weft-mldsa`, or
+    /// three for scheme 3.
     pub(crate) fn of(key: &PublicKey) -> Self {
         let mut members = vec![
             ("DeviceVerifier", ours(DeviceVerifier, key)),
@@ -27,6 +29,14 @@ impl Verifiers {
                 members.push(("fips204", fips204_65(key)));
             }
             Scheme::Dilithium2 => members.push(("ml-dsa", rust_crypto::<MlDsa44>(key, true))),
+        }
+        if let Some(set) = key.scheme().parameter_set() {
+            for backend in Backend::supported() {
+                let key = ExpandedKey::with_backend(backend, set, key.as_bytes()).unwrap();
+                let accepts: Accepts =
+                    Box::new(move |message, signature| key.verify(message, signature.as_bytes()));
+                members.push((backend.name(), accepts));
+            }
         }
         Self(members)
     }

@@ -1,7 +1,8 @@
 //! Signature schemes: all libraries must agree on every signature, otherwise nodes would fork.
 //!
-//! Four independent libraries: those of devices and nodes, and two that only verify here (`ml-dsa`
-//! of RustCrypto and `fips204`). They must agree on
+//! Five independent libraries: libcrux (devices), aws-lc (hosts), `weft-mldsa` (nodes) on each
+//! backend that the CPU supports, and two that only verify here (`ml-dsa` of RustCrypto and
+//! `fips204`). They must agree on
 //!
 //! - published vectors and a golden file (`vectors`, `frozen`);
 //! - 100,000 mutated signatures and every invalid encoding of a hint (`agreement`);
