@@ -18,7 +18,7 @@ use weft_core::{
     digest::NodeId,
     genesis::Genesis,
     ingest::{HeldLimits, QueueLimits},
-    keys::{HostKey, HostVerifier, Scheme, Sign},
+    keys::{HostKey, Scheme, Sign, Verify},
     machine::{History, Input, Limits, Machine, Setup, Status},
     message::Hello,
 };
@@ -50,6 +50,7 @@ use crate::{
         queue::Queue,
         run::{MachineActivity, Runner},
         submit::Submitter,
+        verifier::CachingVerifier,
     },
     recent::Recent,
     stop::{StopSender, StopSignal},
@@ -107,8 +108,9 @@ impl Components {
         stopping: StopSignal,
         cause: watch::Sender<Option<StopCause>>,
     ) -> Result<(JoinHandle<()>, Submitter), StartError> {
-        let mut machine = self.machine(clock).await?;
-        let shared = self.shared_state(clock)?;
+        let verifier = Arc::new(CachingVerifier::new(self.config.ingest.expanded_key_bytes));
+        let mut machine = self.machine(clock, verifier.clone()).await?;
+        let shared = self.shared_state(clock, verifier)?;
         let (status_in, status) = watch::channel(first_status(&mut machine, &shared.feed));
         let limits = queue_limits(&self.config);
         let (submissions_in, submissions) = mpsc::channel(limits.submissions_max);
@@ -156,11 +158,10 @@ impl Components {
         let reattach = tokio::spawn(api::reattach::run(api.clone()));
         let server =
             api::serve::serve(self.api.all, api::router(api), connections, stopping.clone());
-        let server = tokio::spawn(server);
         let watched = Supervisor {
             stopping,
             cause,
-            server,
+            server: tokio::spawn(server),
             reattach,
             retention,
             machine_ended,
@@ -181,13 +182,12 @@ impl Components {
     }
 
     /// Restores the machine from the store. Reads the live transactions.
-    async fn machine(&self, clock: Clock) -> Result<Machine, StartError> {
+    async fn machine(&self, clock: Clock, verify: Arc<dyn Verify>) -> Result<Machine, StartError> {
         let (genesis, store, own) = (self.genesis.clone(), self.store.clone(), self.id);
         let (limits, seed, now) = (limits(&self.config), secret()?, clock.now());
         let key: Option<Arc<dyn Sign>> = Some(self.key.clone());
         let restored = blocking(move || {
-            let (genesis, verify) = (&genesis, Arc::new(HostVerifier));
-            let setup = Setup { genesis, limits, own, key, verify, seed };
+            let setup = Setup { genesis: &genesis, limits, own, key, verify, seed };
             Machine::restore(setup, now, &*store)
         })
         .await;
@@ -206,7 +206,11 @@ impl Components {
         IndexHandle::start(Arc::new(index), self.store.clone(), status)
     }
 
-    fn shared_state(&self, clock: Clock) -> Result<SharedState, StartError> {
+    fn shared_state(
+        &self,
+        clock: Clock,
+        verifier: Arc<CachingVerifier>,
+    ) -> Result<SharedState, StartError> {
         let ingest = &self.config.ingest;
         let queues = queue_limits(&self.config);
         let held =
@@ -216,6 +220,7 @@ impl Components {
             self.genesis.committee.clone(),
             self.store.clone(),
             KeyCache::new(ingest.keys_max),
+            verifier,
             ChecksConfig { seen_max: ingest.seen_max, held },
             secret()?,
         );

@@ -97,6 +97,7 @@ impl Api {
             missing: status.wanted,
             seen_entries: self.checks.seen_entries(),
             keys_cached: self.checks.keys.len(),
+            expanded_keys: self.checks.verifier.stats(),
             submissions: self.submitter.waiting(),
             machine_queue: self.queue.len(),
             subscribers: self.feed.subscribers(),

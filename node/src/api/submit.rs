@@ -19,7 +19,6 @@ use weft_core::{
     admit::{Candidate, Refusal, check_signatures},
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
-    keys::HostVerifier,
     machine::{Archive, LogEntry, SubmitRefusal},
     tx::{Attachment, SealedBody, Transaction, choose_parents},
 };
@@ -284,7 +283,7 @@ impl Api {
             let own = tx.seal.key.clone().map(Arc::new);
             let key = own.or_else(|| checks.keys.find(&id, store));
             let key = key.ok_or(SubmitRefusal::UnknownKey { key: id })?;
-            check_signatures(&tx, &tx.body_id(), &key, &HostVerifier)?;
+            check_signatures(&tx, &tx.body_id(), &key, &*checks.verifier)?;
             Ok(checks.work_bits(&tx))
         })
         .await?

@@ -6,6 +6,7 @@
 
 mod disk;
 mod errors;
+mod expanded_keys;
 mod gauges;
 
 use std::{

@@ -12,7 +12,7 @@ use weft_core::{
     committee::Committee,
     digest::{BodyId, KeyId, NodeId, TxId},
     ingest::{self, Applied, Arrival, Checked, Held, HeldLimits, Memory, NodeState},
-    keys::{HostVerifier, PublicKey},
+    keys::PublicKey,
     machine::{Input, Reads, Source},
     message::Message,
     tx::Transaction,
@@ -20,13 +20,17 @@ use weft_core::{
 };
 use weft_storage::{Store, read_for_client};
 
-use crate::{lock::lock, pipeline::key_cache::KeyCache};
+use crate::{
+    lock::lock,
+    pipeline::{key_cache::KeyCache, verifier::CachingVerifier},
+};
 
 /// The checks of one node, and the state that they read.
 pub(crate) struct Checks {
     checks: ingest::Checks,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) keys: KeyCache,
+    pub(crate) verifier: Arc<CachingVerifier>,
     memory: Mutex<Memory>,
     released: Notify,
 }
@@ -47,12 +51,13 @@ impl Checks {
         committee: Committee,
         store: Arc<dyn Store>,
         keys: KeyCache,
+        verifier: Arc<CachingVerifier>,
         config: ChecksConfig,
         secret: [u8; 32],
     ) -> Self {
         let checks = ingest::Checks::new(rules, committee, secret);
         let memory = Mutex::new(checks.memory(config.seen_max, config.held));
-        Self { checks, store, keys, memory, released: Notify::new() }
+        Self { checks, store, keys, verifier, memory, released: Notify::new() }
     }
 
     /// Runs all checks that need no key, under the rules of the anchor's epoch.
@@ -74,7 +79,7 @@ impl Checks {
 
     /// Runs all checks.
     pub(crate) fn check(&self, arrival: Arrival) -> Checked {
-        self.checks.check(arrival, self, &HostVerifier)
+        self.checks.check(arrival, self, &*self.verifier)
     }
 
     /// Records the result of the checks, in the order of the arrivals.

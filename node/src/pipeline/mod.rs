@@ -3,7 +3,7 @@
 //! ```text
 //!  weft-net ---> ingest ---> queue ---> run (machine thread) ---> store, net, feed
 //!  submit -------^  |
-//!                 checks (weft_core::ingest), key_cache
+//!                 checks (weft_core::ingest), key_cache, verifier
 //! ```
 //! **Invariant: nothing is sent or reported before the data that it depends on is written.** An
 //! acknowledged submission is synced to disk. Every queue is bounded in count and in bytes.
@@ -16,3 +16,4 @@ pub(crate) mod key_cache;
 pub(crate) mod queue;
 pub(crate) mod run;
 pub(crate) mod submit;
+pub(crate) mod verifier;

@@ -206,6 +206,8 @@ impl Config {
         within("machine.take_bytes_per_s", taken, 1 << 16, 1 << 40, TAKE_RULE)?;
         let (protocol, newest) = (self.machine.protocol_max.into(), PROTOCOL_NEWEST.into());
         within("machine.protocol_max", protocol, 1, newest, PROTOCOL_RULE)?;
+        let expanded = self.ingest.expanded_key_bytes;
+        within("ingest.expanded_key_bytes", expanded, 0, 1 << 40, "it must be at most 1 TiB")?;
         within("ingest.held_bytes", held.held_bytes, 1 << 16, 1 << 40, HELD_RULE)?;
         let per_peer = held.held_bytes_per_peer;
         within("ingest.held_bytes_per_peer", per_peer, 1 << 16, held.held_bytes, HELD_RULE)

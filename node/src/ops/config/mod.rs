@@ -275,6 +275,10 @@ pub struct IngestConfig {
     pub seen_max: usize,
     /// Keys in each of the two generations of the key cache, about 1.5 KiB each. Default 8,192.
     pub keys_max: usize,
+    /// Size of the cache of expanded keys, in bytes: 20 KiB per ML-DSA-44 key, 36 KiB per ML-DSA-65
+    /// key. A check without a cached key takes three times as long. 0 disables the cache. Default
+    /// 64 MiB.
+    pub expanded_key_bytes: u64,
     /// Size of all transactions that wait for their signing key, in bytes. The oldest are evicted.
     /// Default 32 MiB.
     pub held_bytes: u64,
@@ -289,6 +293,7 @@ impl Default for IngestConfig {
             batch_max: 256,
             seen_max: 131_072,
             keys_max: 8_192,
+            expanded_key_bytes: 64 << 20,
             held_bytes: 32 << 20,
             held_bytes_per_peer: 4 << 20,
         }

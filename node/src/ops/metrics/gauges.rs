@@ -7,8 +7,9 @@ use prometheus_client::{
     metrics::{family::Family, gauge::Gauge},
     registry::Registry,
 };
+use weft_mldsa::CacheStats;
 
-use super::{Kind, disk::DiskGauges};
+use super::{Kind, disk::DiskGauges, expanded_keys::ExpandedKeyMetrics};
 use crate::ops::retention::DiskUsage;
 
 /// Current values of all gauges.
@@ -31,6 +32,7 @@ pub(crate) struct Gauges {
     pub(crate) missing: usize,
     pub(crate) seen_entries: usize,
     pub(crate) keys_cached: usize,
+    pub(crate) expanded_keys: CacheStats,
     pub(crate) submissions: usize,
     pub(crate) machine_queue: usize,
     pub(crate) subscribers: usize,
@@ -200,6 +202,7 @@ pub(super) struct GaugeMetrics {
     counts: Group,
     sizes: Group,
     disk: DiskGauges,
+    expanded_keys: ExpandedKeyMetrics,
 }
 
 impl GaugeMetrics {
@@ -210,6 +213,7 @@ impl GaugeMetrics {
             counts: Group::register(registry, COUNTS, counts),
             sizes: Group::register(registry, SIZES, sizes),
             disk: DiskGauges::register(registry),
+            expanded_keys: ExpandedKeyMetrics::register(registry),
         }
     }
 
@@ -217,5 +221,6 @@ impl GaugeMetrics {
         self.counts.set(values);
         self.sizes.set(values);
         self.disk.set(&values.disk);
+        self.expanded_keys.set(&values.expanded_keys);
     }
 }
