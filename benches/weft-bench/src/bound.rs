@@ -4,6 +4,8 @@
 //! plain fjall database with the records that any node needs for a transaction: its bytes, an index
 //! by issuer and sequence, and a link from each parent. The result is the median of three stores,
 //! because the time of a merge varies: a single store gives 6 us or 20 us.
+//!
+//! Signatures are checked with expanded keys, as a node checks those of known issuers.
 
 use std::{collections::HashMap, path::Path};
 
@@ -17,6 +19,7 @@ use weft_core::{
     pow::trailing_zero_bits,
     tx::{Attachment, Transaction},
 };
+use weft_mldsa::{ExpandedKey, ParameterSet};
 
 use crate::stats::median;
 use weft_cli::failure::Failure;
@@ -28,17 +31,25 @@ const STORES: usize = 3;
 const BATCH: usize = 256;
 const SYNC_EVERY: usize = 4;
 
+/// Maximum number of readings that aws-lc checks for comparison.
+const AWS_LC_CHECKS_MAX: usize = 5_000;
+
 /// Processing stages of a transaction, in order.
 pub(super) const STAGES: [&str; 5] = ["parse", "hash", "work", "verify", "store"];
 
-/// CPU time per transaction in microseconds, by stage.
+/// CPU time per transaction in microseconds: by stage, and of a check by aws-lc.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Split(pub(super) [f64; STAGES.len()]);
+pub(super) struct Split(pub(super) [f64; STAGES.len()], f64);
 
 impl Split {
     /// Total of all stages.
     pub(super) fn sum(&self) -> f64 {
         self.0.iter().sum()
+    }
+
+    /// A signature check from the bytes of the key by aws-lc, in the same run. Not part of the sum.
+    pub(super) const fn aws_lc_check_us(&self) -> f64 {
+        self.1
     }
 }
 
@@ -78,11 +89,16 @@ pub(super) fn measure_with(
         let all = ids.iter().all(|(_, id)| trailing_zero_bits(id) >= work_bits);
         all.then_some(()).ok_or_else(|| Failure::failed("the readings lack work"))
     })?;
-    let verify = cpu(count, || {
-        let mut both = pieces.iter().zip(&ids);
-        both.try_for_each(|(pieces, (body, _))| pieces.verify(keys, body))
+    let expand = |key: &PublicKey| ExpandedKey::new(ParameterSet::MlDsa44, key.as_bytes());
+    let expanded = keys.iter().filter_map(|(id, key)| Some((*id, expand(key)?))).collect();
+    let signed = || pieces.iter().zip(ids.iter().map(|(body, _)| body));
+    let verify =
+        cpu(count, || signed().try_for_each(|(pieces, body)| pieces.verify(&expanded, body)))?;
+    let sample = count.min(AWS_LC_CHECKS_MAX);
+    let aws_lc = cpu(sample, || {
+        signed().take(sample).try_for_each(|(pieces, body)| pieces.verify_from_bytes(keys, body))
     })?;
-    Ok(Split([parse, hash, work, verify, store]))
+    Ok(Split([parse, hash, work, verify, store], aws_lc))
 }
 
 /// Runs `work` and returns its CPU time divided by `count`, in microseconds.
@@ -187,12 +203,23 @@ impl<'a> Pieces<'a> {
         (body, TxId(hasher.chain(self.nonce).finish()))
     }
 
-    fn verify(&self, keys: &HashMap<KeyId, PublicKey>, body: &[u8; 32]) -> Result<(), Failure> {
+    fn verify(&self, keys: &HashMap<KeyId, ExpandedKey>, body: &[u8; 32]) -> Result<(), Failure> {
+        let is_valid = self.key(keys)?.verify(body, self.signature);
+        is_valid.then_some(()).ok_or_else(|| Failure::failed("a reading has an invalid signature"))
+    }
+
+    fn verify_from_bytes(
+        &self,
+        keys: &HashMap<KeyId, PublicKey>,
+        body: &[u8; 32],
+    ) -> Result<(), Failure> {
         let signature = Bytes::copy_from_slice(self.signature);
         let signature = Signature::new(Scheme::MlDsa44, signature).map_err(Failure::failed)?;
+        HostVerifier.verify(self.key(keys)?, body, &signature).map_err(Failure::failed)
+    }
+
+    fn key<'k, K>(&self, keys: &'k HashMap<KeyId, K>) -> Result<&'k K, Failure> {
         let key = self.issuer.try_into().ok().and_then(|id| keys.get(&KeyId(id)));
-        let key: &PublicKey =
-            key.ok_or_else(|| Failure::failed("the readings have another issuer"))?;
-        HostVerifier.verify(key, body, &signature).map_err(Failure::failed)
+        key.ok_or_else(|| Failure::failed("the readings have another issuer"))
     }
 }

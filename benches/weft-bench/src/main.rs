@@ -22,6 +22,7 @@ mod peer;
 mod pipeline;
 mod process;
 mod report;
+mod signatures;
 mod stats;
 mod sync;
 mod testnet;
@@ -61,6 +62,8 @@ enum Bench {
     Load(load::Args),
     /// Check exactly-once delivery of a gateway that is killed repeatedly
     Gateway(gateway::Args),
+    /// Compare the signature check of a node with aws-lc and Ed25519
+    Signatures(signatures::Args),
     /// Compare the CPU time of a node with bare libraries
     Pipeline(pipeline::Args),
     /// Measure throughput, latency and cost per transaction of a local network
@@ -89,6 +92,7 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.bench {
         Bench::Load(args) => load::run(args, output).await,
         Bench::Gateway(args) => gateway::run(args, output).await,
+        Bench::Signatures(args) => signatures::run(&args, output),
         Bench::Pipeline(args) => pipeline::run(args, output).await,
         Bench::Network(args) => network::run(args, output).await,
         Bench::Overload(args) => overload::run(args, output).await,

@@ -146,6 +146,7 @@ fn report(count: usize, bytes: usize, rounds: &[Round]) -> Value {
         "cores": cores(),
         "bound_us": tenths(median(&|round| round.bound.sum())),
         "bound_split_us": by_name(&STAGES, stage),
+        "aws_lc_check_us": tenths(median(&|round| round.bound.aws_lc_check_us())),
         "node_us": tenths(median(&|round| round.node.cpu_us(count))),
         "node_split_us": by_name(&GROUPS, group),
         "node_per_second": median(&|round| count as f64 / round.node.wall.as_secs_f64()).round(),

@@ -22,6 +22,7 @@ fn help_lists_all_benchmarks_and_exit_codes() {
         "Usage: weft bench",
         "load",
         "gateway",
+        "signatures",
         "pipeline",
         "network",
         "overload",
@@ -45,5 +46,14 @@ fn wrong_arguments_end_with_code_2() {
     for args in [&[][..], &["chess"], &["load", "--rate", "0"]] {
         let (code, text) = run(args);
         assert_eq!(code, Some(2), "{args:?}: {text}");
+    }
+}
+
+#[test]
+fn signatures_reports_each_backend_and_both_ratios() {
+    let (code, text) = run(&["signatures", "--keys", "3", "--rounds", "1"]);
+    assert_eq!(code, Some(0), "{text}");
+    for part in ["3 keys in turn", "\nportable ", " of aws-lc, ", " of Ed25519\n"] {
+        assert!(text.contains(part) && !text.contains("null"), "{part} is missing: {text}");
     }
 }

@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
 use self::machine::Machine;
-use crate::{growth, network, overload, pipeline, sync};
+use crate::{growth, network, overload, pipeline, signatures, sync};
 use weft_cli::{failure::Failure, output::Output, time::now_ms};
 
 #[derive(Debug, clap::Args)]
@@ -54,7 +54,8 @@ struct Bench {
     text: fn(&Value) -> String,
 }
 
-const BENCHES: [Bench; 5] = [
+const BENCHES: [Bench; 6] = [
+    Bench { name: "signatures", short: &["--rounds", "3"], text: signatures::text },
     Bench { name: "pipeline", short: &["--count", "5000", "--rounds", "1"], text: pipeline::text },
     Bench { name: "network", short: &["--count", "4000", "--seconds", "3"], text: network::text },
     Bench { name: "overload", short: &["--count", "4000", "--seconds", "5"], text: overload::text },
