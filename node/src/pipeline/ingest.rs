@@ -243,7 +243,7 @@ fn mark_repeats(batch: &mut [Item]) {
 /// Maps in order, on all cores if the batch is large enough. Woken threads look for more work for
 /// about as long as a few checks take, which a small batch does not repay.
 fn map_parallel<T: Send, U: Send>(items: Vec<T>, map: impl Fn(T) -> U + Sync + Send) -> Vec<U> {
-    const PARALLEL_MIN: usize = 16;
+    const PARALLEL_MIN: usize = 48;
     if items.len() < PARALLEL_MIN {
         return items.into_iter().map(map).collect();
     }
