@@ -60,7 +60,7 @@ struct Args {
 enum Bench {
     /// Measure the latency of a running network at a fixed rate
     Load(load::Args),
-    /// Check exactly-once delivery of a gateway that is killed repeatedly
+    /// Check exactly-once delivery of a gateway that is killed repeatedly, or its throughput
     Gateway(gateway::Args),
     /// Compare the signature check of a node with aws-lc and Ed25519
     Signatures(signatures::Args),

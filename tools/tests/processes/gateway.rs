@@ -187,6 +187,21 @@ fn killed_gateway_delivers_messages_of_many_devices_exactly_once() {
 }
 
 #[test]
+fn throughput_benchmark_finds_each_reading_in_a_verified_proof() {
+    let dir = tempfile::tempdir().unwrap();
+    let bench = ["bench", "gateway", "--json", "--throughput", "--devices", "4", "--seconds", "1"];
+    let report = run(dir.path(), &[&bench[..], &["--rate", "400"]].concat()).ok();
+    let report: Value = serde_json::from_str(&report).unwrap();
+    assert_eq!(report["acknowledged"], 400, "{report}");
+    assert_eq!(report["ack_to_provable"]["count"], 400, "{report}");
+    assert!(report["ack_to_verified"]["count"].as_u64() > Some(0), "{report}");
+    for fault in ["lost", "doubled", "out_of_order"] {
+        assert_eq!(report[fault], 0, "{report}");
+    }
+    run(dir.path(), &["bench", "gateway", "--window", "8"]).fails(2, &["--throughput"]);
+}
+
+#[test]
 fn devices_are_created_listed_disabled_and_get_new_tokens() {
     let dir = tempfile::tempdir().unwrap();
     let weft = |args: &[&str]| run(dir.path(), args);

@@ -2,7 +2,7 @@
 //!
 //! Devices publish with a third-party MQTT client at a fixed rate (open loop). The gateway is a
 //! separate process that gets SIGKILL at regular intervals and starts again. In the end, each
-//! acknowledged message must be on the ledger exactly once.
+//! acknowledged message must be on the ledger exactly once. [`throughput`] is the second mode.
 //!
 //! Invariant: a lost or duplicate message makes the command fail.
 
@@ -10,6 +10,7 @@ mod devices;
 mod ledger;
 mod process;
 mod report;
+mod throughput;
 
 use std::{path::PathBuf, pin::pin, time::Duration};
 
@@ -19,6 +20,7 @@ use weft_core::{address::Address, keys::Sign as _};
 use weft_gateway::device::{Device, Quota, Registrar, Token};
 use weft_node::key_file::Seed;
 
+pub(crate) use self::throughput::text;
 use self::{
     devices::{Fleet, Plan},
     ledger::Ledger,
@@ -37,7 +39,7 @@ pub(crate) struct Args {
         value_parser = value_parser!(u32).range(1..=20_000),
     )]
     devices: u32,
-    /// How long each device sends one message per second, in seconds
+    /// How long each device sends, in seconds; one message per second without --throughput
     #[arg(
         long,
         value_name = "S",
@@ -65,10 +67,15 @@ pub(crate) struct Args {
     #[arg(long, value_name = "SECTION.KEY=VALUE")]
     set: Vec<String>,
     #[command(flatten)]
+    mode: throughput::Args,
+    #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    if args.mode.throughput {
+        return throughput::run(&args, output).await;
+    }
     let node = args.target.client()?;
     let from = node.status().await?.position;
     let files = Files::make(args.dir.as_deref(), now_ms())?;

@@ -91,6 +91,11 @@ impl Process {
         Ok(Self { child, args, log, mqtt_port, written_bytes: 0 })
     }
 
+    /// Process id of the gateway.
+    pub(super) fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// MQTT port of the gateway.
     pub(super) const fn mqtt_port(&self) -> u16 {
         self.mqtt_port

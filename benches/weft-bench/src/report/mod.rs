@@ -9,7 +9,8 @@
 //!
 //! Invariant: results are written after each benchmark, so they survive a failure of the next one.
 //!
-//! Left out on purpose: `load`, `gateway` and `market`, which need a running network, or hours.
+//! Left out on purpose: `load`, `market` and the kills of `gateway`, which need a running network,
+//! or hours.
 
 mod chart;
 mod machine;
@@ -25,7 +26,7 @@ use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
 use self::machine::Machine;
-use crate::{growth, network, overload, pipeline, signatures, sync};
+use crate::{gateway, growth, network, overload, pipeline, signatures, sync};
 use weft_cli::{failure::Failure, output::Output, time::now_ms};
 
 #[derive(Debug, clap::Args)]
@@ -54,13 +55,14 @@ struct Bench {
     text: fn(&Value) -> String,
 }
 
-const BENCHES: [Bench; 6] = [
+const BENCHES: [Bench; 7] = [
     Bench { name: "signatures", short: &["--rounds", "3"], text: signatures::text },
     Bench { name: "pipeline", short: &["--count", "5000", "--rounds", "1"], text: pipeline::text },
     Bench { name: "network", short: &["--count", "4000", "--seconds", "3"], text: network::text },
     Bench { name: "overload", short: &["--count", "4000", "--seconds", "5"], text: overload::text },
     Bench { name: "growth", short: &["--sizes", "5000"], text: growth::text },
     Bench { name: "sync", short: &["--count", "5000", "--busy-seconds", "1"], text: sync::text },
+    Bench { name: "gateway", short: &["--seconds", "3"], text: gateway::text },
 ];
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -84,13 +86,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 /// Runs a benchmark and returns its results.
 fn measure(name: &str, args: &[&str]) -> Result<Vec<Value>, Failure> {
+    let mode: &[&str] = if name == "gateway" { &["--throughput"] } else { &[] };
+    let args = [mode, args].concat();
     let failed = |what: &str| {
         let command = format!("weft bench {name} {}", args.join(" "));
         Failure::failed(format!("weft bench {name} {what}")).next(format!("run {command}"))
     };
     let program = std::env::current_exe().map_err(Failure::failed)?;
     let mut command = Command::new(program);
-    command.args(["--json", name]).args(args).stdin(Stdio::null());
+    command.args(["--json", name]).args(&args).stdin(Stdio::null());
     let ended = command.stderr(Stdio::inherit()).output().map_err(Failure::failed)?;
     if !ended.status.success() {
         return Err(failed(&format!("ended with {}", ended.status)));

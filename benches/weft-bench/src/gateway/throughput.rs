@@ -1,0 +1,155 @@
+//! `weft bench gateway --throughput`: measures acknowledged readings per second, and the time until
+//! they are provable.
+//!
+//! The benchmark starts a node and a gateway. With `--broker`, the same devices publish to a
+//! running broker instead, which gives the figures to compare with.
+//!
+//! Invariant: each acknowledged reading is in exactly one verified proof, in the order of its
+//! device. Otherwise the command fails.
+
+mod audit;
+mod broker;
+mod finality;
+mod load;
+mod protocol;
+mod report;
+
+use std::{
+    net::SocketAddr,
+    pin::pin,
+    time::{Duration, Instant},
+};
+
+use clap::value_parser;
+use serde_json::{Value, json};
+use weft_cli::{
+    failure::Failure,
+    network::{Network, Plan},
+    output::Output,
+    ports::loopback,
+    time::now_ms,
+};
+
+pub(crate) use self::report::text;
+use self::{
+    audit::Audit,
+    broker::Broker,
+    finality::Finality,
+    load::{DeviceLog, Load},
+    protocol::Protocol,
+};
+use super::{
+    process::{Files, Process},
+    register,
+};
+use crate::{
+    cluster::{ClusterNode, WORK_BITS},
+    process::free_ports,
+    stats::tenths,
+    usage::Usage,
+};
+
+/// The default wait of 10 s saves signatures, and excludes a proof within 1 s. `--set` overrides
+/// this setting.
+const BATCH_WAIT: &str = "queue.batch_wait_ms=250";
+
+/// Arguments of the throughput mode.
+#[derive(Debug, clap::Args)]
+#[group(id = "throughput_mode")]
+pub(super) struct Args {
+    /// Start a node too, and measure readings per second and the time until they are provable; sets
+    /// queue.batch_wait_ms=250 and kills nothing
+    #[arg(long, conflicts_with_all = ["messages", "kill_every"])]
+    pub(super) throughput: bool,
+    /// With --throughput: maximum unacknowledged messages per device
+    #[arg(long, value_name = "N", default_value_t = 32, requires = "throughput")]
+    #[arg(value_parser = value_parser!(u32).range(1..=256))]
+    window: u32,
+    /// With --throughput: readings per second of all devices together [default: as fast as they are
+    /// acknowledged]
+    #[arg(long, value_name = "N", requires = "throughput")]
+    #[arg(value_parser = value_parser!(u32).range(1..=1_000_000))]
+    rate: Option<u32>,
+    /// With --throughput: proof of work of the network for a small transaction, in bits
+    #[arg(long, value_name = "BITS", default_value_t = WORK_BITS, requires = "throughput")]
+    #[arg(value_parser = value_parser!(u8).range(..=16))]
+    work_bits: u8,
+    /// With --throughput: send the load to a running broker instead, at mqtt://IP:PORT or
+    /// nats://IP:PORT
+    #[arg(long, value_name = "URL", requires = "throughput")]
+    #[arg(conflicts_with_all = ["set", "dir", "one_by_one", "work_bits"])]
+    broker: Option<Broker>,
+    /// With a NATS broker: number of JetStream streams to create, which the devices share
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "broker")]
+    #[arg(value_parser = value_parser!(u32).range(1..=1_000))]
+    streams: u32,
+}
+
+pub(super) async fn run(args: &super::Args, output: Output) -> Result<(), Failure> {
+    let Args { window, rate, broker, streams, .. } = args.mode;
+    let patience = Duration::from_secs(args.patience.into());
+    let load = Load { devices: args.devices, seconds: args.seconds, window, rate, patience };
+    if let Some(broker) = broker {
+        let value = broker.measure(load, streams).await?;
+        return output.show(&value, || text(&value));
+    }
+    let files = Files::make(args.dir.as_deref(), now_ms())?;
+    output.note(&format!("starting a node and a gateway; files in {}", files.dir().display()));
+    let (value, verdict) = measure(args, load, &files).await?;
+    output.show(&value, || text(&value))?;
+    verdict.map_err(|failure| failure.next(format!("check {}", files.log().display())))?;
+    files.remove_if_temporary();
+    Ok(())
+}
+
+/// Runs the load against a new node and gateway. Returns the report and the result of the audit.
+async fn measure(
+    args: &super::Args,
+    load: Load,
+    files: &Files,
+) -> Result<(Value, Result<(), Failure>), Failure> {
+    let plan = Plan { label: "bench", work_bits: args.mode.work_bits };
+    let network = Network::open_or_make(&files.dir().join("net"), &plan, &free_ports(1)?)?;
+    network.write_config(0)?;
+    let node = ClusterNode::start(&network, 0, [], &files.dir().join("node.log")).await?;
+    let finality = Finality::new(node.client.clone(), &network.genesis);
+    let tokens = register(files, args.devices, !args.one_by_one)?;
+    let settings = [&[BATCH_WAIT.to_owned()], &args.set[..]].concat();
+    let measured = pin!(async {
+        let mut gateway = Process::start(files, node.client.url(), &settings).await?;
+        finality.wait_for_registration(load.patience).await?;
+        let address: SocketAddr = loopback(gateway.mqtt_port());
+        let login = |device: u32| tokens.get(device as usize).map(|token| token.as_str());
+        let processes = [gateway.id(), node.process.id(), std::process::id()];
+        let before = usage(processes)?;
+        let logs = load.run(address, Protocol::Mqtt, login).await?;
+        // The audit waits until the last batches are final, so their CPU time counts too.
+        finality.wait_until_quiet(Instant::now() + load.patience).await;
+        let after = usage(processes)?;
+        let audit = Audit::run(&finality, &logs, load.patience).await?;
+        gateway.check()?;
+        let mut value = report::load_value("weft", load, &logs);
+        report::extend(&mut value, audit.value());
+        report::extend(&mut value, cost(&before, &after, &logs));
+        let network = json!({ "work_bits": args.mode.work_bits, "settings": settings });
+        report::extend(&mut value, network);
+        Ok((value, audit.verdict()))
+    });
+    tokio::select! {
+        measured = measured => measured,
+        failure = finality.follow() => Err(failure),
+    }
+}
+
+fn usage([gateway, node, own]: [u32; 3]) -> Result<[Usage; 3], Failure> {
+    Ok([Usage::of(gateway)?, Usage::of(node)?, Usage::of(own)?])
+}
+
+/// CPU time of gateway, node and load generator per reading.
+fn cost(before: &[Usage; 3], after: &[Usage; 3], logs: &[DeviceLog]) -> Value {
+    let count = logs.iter().map(|log| log.acknowledged.count() as usize).sum();
+    let each = after.iter().zip(before).map(|(after, before)| tenths(after.cpu_us(before, count)));
+    let named = report::PROCESSES.into_iter().zip(each);
+    let cpu: serde_json::Map<_, _> = named.map(|(name, us)| (name.to_owned(), us.into())).collect();
+    json!({ "cpu_us": cpu })
+}

@@ -1,0 +1,138 @@
+//! Finality observer: records when each body becomes provable, and fetches and verifies proofs.
+//!
+//! A body is provable once the node reports a certificate for its commit or a later one. The proofs
+//! of a sample are fetched at that moment, under load, which checks this definition.
+
+use std::{
+    collections::VecDeque,
+    pin::pin,
+    sync::Mutex,
+    time::{Duration, Instant},
+};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tokio::time::sleep;
+use weft_benches::lock;
+use weft_cli::failure::Failure;
+use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
+use weft_core::{
+    codec::Decode as _, digest::TxId, genesis::Genesis, keys::HostVerifier, proof::Proof, tx::Body,
+};
+
+/// One of this many bodies is in the sample.
+const SAMPLE_PERIOD: usize = 32;
+
+/// Time without a new provable body after which the gateway counts as drained.
+const QUIET_TIME: Duration = Duration::from_secs(1);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Body that took effect in a certified commit.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ProvableBody {
+    pub(super) tx: TxId,
+    /// Arrival of the event that reported the certificate.
+    pub(super) certified: Instant,
+    /// Time at which the proof was fetched and verified, for a body of the sample.
+    pub(super) verified: Option<Instant>,
+}
+
+/// Observer of one node.
+pub(super) struct Finality<'a> {
+    node: NodeClient,
+    genesis: &'a Genesis,
+    bodies: Mutex<Vec<ProvableBody>>,
+}
+
+impl<'a> Finality<'a> {
+    pub(super) const fn new(node: NodeClient, genesis: &'a Genesis) -> Self {
+        Self { node, genesis, bodies: Mutex::new(Vec::new()) }
+    }
+
+    /// Follows the events of the node. Returns only on an error.
+    pub(super) async fn follow(&self) -> Failure {
+        let kinds = EventKinds { attached: false, ..EventKinds::ALL };
+        let filter = EventFilter { kinds, ..EventFilter::default() };
+        let mut events = pin!(self.node.events_after_commit(filter, 0));
+        let (mut uncertified, mut samples) = (VecDeque::new(), FuturesUnordered::new());
+        loop {
+            let event = tokio::select! {
+                event = events.next() => event,
+                Some(sampled) = samples.next() => match sampled {
+                    Ok(()) => continue,
+                    Err(failure) => return failure,
+                },
+            };
+            match event {
+                Some(Ok(NodeEvent::Committed(committed))) if committed.outcome.is_applied() => {
+                    uncertified.push_back((committed.commit, committed.id));
+                }
+                Some(Ok(NodeEvent::Certified(index))) => {
+                    let (mut bodies, certified) = (lock(&self.bodies), Instant::now());
+                    while let Some((_, tx)) = uncertified.pop_front_if(|(of, _)| *of <= index) {
+                        // The first body is the registration of the gateway.
+                        if bodies.len() % SAMPLE_PERIOD == 1 {
+                            samples.push(self.sample(bodies.len(), tx));
+                        }
+                        bodies.push(ProvableBody { tx, certified, verified: None });
+                    }
+                }
+                Some(Ok(_)) => {}
+                Some(Err(error)) => return error.into(),
+                None => return Failure::failed("the node's events ended"),
+            }
+        }
+    }
+
+    /// Waits until the first body is provable, which registers the account of the gateway.
+    pub(super) async fn wait_for_registration(&self, patience: Duration) -> Result<(), Failure> {
+        let deadline = Instant::now() + patience;
+        while lock(&self.bodies).is_empty() {
+            if Instant::now() > deadline {
+                let cause = format!("the gateway did not register in {} s", patience.as_secs());
+                return Err(Failure::failed(cause).next("check its log, or raise --patience"));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until no body has become provable for [`QUIET_TIME`], or until `deadline`.
+    pub(super) async fn wait_until_quiet(&self, deadline: Instant) {
+        let start = Instant::now();
+        loop {
+            let last = lock(&self.bodies).last().map_or(start, |body| body.certified.max(start));
+            if last.elapsed() >= QUIET_TIME || Instant::now() > deadline {
+                return;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns the provable bodies in ledger order, without the first `skipped` ones.
+    pub(super) fn bodies(&self, skipped: usize) -> Vec<ProvableBody> {
+        lock(&self.bodies).iter().skip(skipped).copied().collect()
+    }
+
+    /// Fetches the proof of `tx`, verifies it with the genesis, and returns the proven body.
+    pub(super) async fn prove(&self, tx: TxId) -> Result<Body, Failure> {
+        let invalid = |cause: String| Failure::failed(format!("invalid proof of {tx}: {cause}"));
+        let proof = Proof::from_bytes(&self.node.proof(tx).await?);
+        let proof = proof.map_err(|error| invalid(error.to_string()))?;
+        let (committee, network) = (&self.genesis.committee, self.genesis.network());
+        let proven = proof.verify(committee, network, &HostVerifier, None);
+        let proven = proven.map_err(|error| invalid(error.to_string()))?;
+        if proven.tx != tx {
+            return Err(invalid(format!("the proof is of {}", proven.tx)));
+        }
+        Ok(proof.body)
+    }
+
+    async fn sample(&self, index: usize, tx: TxId) -> Result<(), Failure> {
+        self.prove(tx).await?;
+        if let Some(body) = lock(&self.bodies).get_mut(index) {
+            body.verified = Some(Instant::now());
+        }
+        Ok(())
+    }
+}
