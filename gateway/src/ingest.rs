@@ -5,11 +5,14 @@
 //! once it is stored durably.
 
 use std::{
+    future::poll_fn,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, OnceLock, PoisonError, RwLock},
+    task::{Context, Poll, ready},
     time::{Duration, SystemTime},
 };
 
+use futures_util::FutureExt as _;
 use tokio::{
     sync::{Mutex as AsyncMutex, mpsc, oneshot, watch},
     time::{sleep, timeout},
@@ -72,10 +75,28 @@ pub(crate) struct Submission {
 #[derive(Debug)]
 pub(crate) struct Pending(oneshot::Receiver<Result<Accepted, Refusal>>);
 
-impl Pending {
-    /// Waits for the result.
-    pub(crate) async fn accepted(self) -> Result<Accepted, Refusal> {
-        self.0.await.unwrap_or(Err(Refusal::Storage))
+/// Space in the queue for a number of messages.
+#[derive(Debug)]
+pub(crate) struct Reservation<'a>(mpsc::PermitIterator<'a, Incoming>);
+
+impl Submission {
+    /// Returns the payload size, in bytes.
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.incoming.payload_bytes
+    }
+}
+
+impl Reservation<'_> {
+    /// Whether no further message fits.
+    pub(crate) fn is_used_up(&self) -> bool {
+        self.0.len() == 0
+    }
+
+    /// Passes a message to the writer. Fails if the reservation is used up.
+    pub(crate) fn submit(&mut self, submission: Submission) -> Result<Pending, Refusal> {
+        let Submission { incoming, pending } = submission;
+        self.0.next().ok_or(Refusal::Storage)?.send(Incoming { is_admitted: true, ..incoming });
+        Ok(pending)
     }
 }
 
@@ -164,30 +185,28 @@ impl Ingest {
         Ok(pending)
     }
 
-    /// Passes a message to the writer once the queue has space, without a timeout: for senders
-    /// under backpressure. The queue may exceed its limit by the messages that the writer currently
-    /// holds.
-    pub(crate) async fn submit_when_room(
-        &self,
-        submission: Submission,
-    ) -> Result<Pending, Refusal> {
-        let Submission { mut incoming, pending } = submission;
-        let next_waiter = self.next_waiter.lock().await;
-        while !self.has_room(incoming.payload_bytes) {
+    /// Waits without a timeout until the queue has space, for senders under backpressure. Reserves
+    /// space for all messages with these payload `sizes` if they fit, otherwise for the first.
+    /// `None` if the writer has stopped. The queue may exceed its limit by the messages that the
+    /// writer currently holds.
+    pub(crate) async fn reserve(&self, sizes: Vec<u64>) -> Option<Reservation<'_>> {
+        let _next_waiter = self.next_waiter.lock().await;
+        let count = loop {
+            if self.has_room(&sizes) {
+                break sizes.len();
+            }
+            if self.has_room(sizes.get(..1)?) {
+                break 1;
+            }
             sleep(ROOM_PERIOD).await;
-        }
-        let permit = self.queue.reserve().await.map_err(|_| Refusal::Storage)?;
-        drop(next_waiter);
-        incoming.is_admitted = true;
-        permit.send(incoming);
-        Ok(pending)
+        };
+        self.queue.reserve_many(count).await.ok().map(Reservation)
     }
 
-    /// Whether the queue has space for one more message, after those on their way to the writer.
-    fn has_room(&self, bytes: u64) -> bool {
+    /// Whether the queue has space for more messages, after those on their way to the writer.
+    fn has_room(&self, sizes: &[u64]) -> bool {
         let coming = self.queue.max_capacity() - self.queue.capacity();
-        let backlog = lock(&self.backlog);
-        backlog.has_room(coming + 1, bytes)
+        lock(&self.backlog).has_room(coming + sizes.len(), sizes.iter().sum())
     }
 
     /// Validates and decodes a message, independently of the queue.
@@ -230,13 +249,22 @@ impl Ingest {
     }
 
     /// Waits for the result of the writer and counts it.
-    pub(crate) async fn accepted(&self, pending: Pending) -> Result<Accepted, Refusal> {
-        let result = pending.accepted().await;
+    pub(crate) async fn accepted(&self, mut pending: Pending) -> Result<Accepted, Refusal> {
+        poll_fn(|context| self.poll_accepted(&mut pending, context)).await
+    }
+
+    /// Polls the result of the writer and counts it.
+    pub(crate) fn poll_accepted(
+        &self,
+        pending: &mut Pending,
+        context: &mut Context<'_>,
+    ) -> Poll<Result<Accepted, Refusal>> {
+        let result = ready!(pending.0.poll_unpin(context)).unwrap_or(Err(Refusal::Storage));
         match &result {
             Ok(accepted) => self.metrics.accepted(accepted),
             Err(refusal) => self.metrics.refused(refusal),
         }
-        result
+        Poll::Ready(result)
     }
 
     /// Reloads the registry whenever its file changes.

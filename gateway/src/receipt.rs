@@ -84,6 +84,9 @@ impl Receipt {
 /// Invariant: publishing never blocks. A device that does not read loses messages, and can request
 /// receipts by HTTP.
 pub(crate) trait Downlink: Send + Sync {
+    /// Whether a connection of the device has a subscription. Otherwise no receipt is encoded.
+    fn has_subscriber(&self, device: &DeviceName) -> bool;
+
     /// Publishes `payload` to the device's connections that subscribed to `topic`.
     fn publish(&self, device: &DeviceName, topic: &str, payload: Bytes);
 }

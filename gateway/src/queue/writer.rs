@@ -86,8 +86,16 @@ pub(crate) struct Writer {
 struct Group {
     entries: Vec<(Entry, bool)>,
     bytes: u64,
-    usage: HashMap<DeviceName, Usage>,
+    devices: HashMap<DeviceName, DeviceUsage>,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
+}
+
+/// Usage of a device, read once per group.
+#[derive(Clone, Copy)]
+struct DeviceUsage {
+    usage: Usage,
+    /// Proof of work of the day, in tries.
+    work: u64,
 }
 
 impl Writer {
@@ -142,7 +150,7 @@ impl Writer {
             let result = self.admit(entry, admission, &mut group, &mut writes);
             group.answers.push((message.answer, result));
         }
-        for (device, usage) in &group.usage {
+        for (device, DeviceUsage { usage, .. }) in &group.devices {
             writes.set_usage(device, *usage);
         }
         let written = writes.commit(None);
@@ -150,7 +158,7 @@ impl Writer {
             tracing::error!(%error, "cannot write to the queue; messages are refused");
         } else {
             // Published before the sender can report the next stage.
-            group.entries.iter().for_each(|(entry, _)| self.publish_accepted(entry));
+            self.publish_accepted(&group.entries);
             let mut backlog = self.backlog();
             for (entry, is_batched) in &group.entries {
                 backlog.add(entry, *is_batched);
@@ -158,17 +166,26 @@ impl Writer {
             drop(backlog);
             self.wakeup.notify_one();
         }
-        for (answer, result) in group.answers {
+        // Newest first: a connection waits for its oldest message, so it wakes once and finds the
+        // results of all its messages.
+        for (answer, result) in group.answers.into_iter().rev() {
             let result = if written.is_ok() { result } else { Err(Refusal::Storage) };
             // The sender may have disconnected. The message is stored anyway.
             let _ = answer.send(result);
         }
     }
 
-    fn publish_accepted(&self, entry: &Entry) {
-        let (device, messages) = (entry.device.clone(), vec![entry.id]);
-        let receipt = Receipt { device, messages, stage: Stage::Accepted };
-        self.downlink.publish(&receipt.device, &receipt.topic(), receipt.to_json().into());
+    fn publish_accepted(&self, entries: &[(Entry, bool)]) {
+        for run in entries.chunk_by(|(one, _), (next, _)| one.device == next.device) {
+            if !run.first().is_some_and(|(entry, _)| self.downlink.has_subscriber(&entry.device)) {
+                continue;
+            }
+            for (entry, _) in run {
+                let (device, messages) = (entry.device.clone(), vec![entry.id]);
+                let receipt = Receipt { device, messages, stage: Stage::Accepted };
+                self.downlink.publish(&receipt.device, &receipt.topic(), receipt.to_json().into());
+            }
+        }
     }
 
     /// Checks one message: repeats first, then quotas, then space in the queue.
@@ -187,10 +204,9 @@ impl Writer {
         if let Some(id) = self.dedup.find(delivery, at).map_err(|_| Refusal::Storage)? {
             return Ok(Accepted { id, is_repeat: true, at });
         }
-        let usage = self.usage(&entry.device, at, group)?;
+        let DeviceUsage { usage, work } = self.usage(&entry.device, at, group)?;
         let usage = charge(&entry.device, usage, settings, payload_bytes, at)?;
-        let work = self.store.work(&entry.device, at.as_millis() / DAY_MS);
-        if work.map_err(|_| Refusal::Storage)? >= settings.quota.work_per_day {
+        if work >= settings.quota.work_per_day {
             return Err(quota_exceeded(&entry.device, "work", at));
         }
         let bytes = group.bytes + entry.bytes();
@@ -201,18 +217,21 @@ impl Writer {
         writes.add_message(&entry);
         self.dedup.add(delivery, id, at, writes);
         self.next_id += 1;
-        group.usage.insert(entry.device.clone(), Usage { last: self.clock.date(at), ..usage });
+        let usage = Usage { last: self.clock.date(at), ..usage };
+        group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
         group.bytes = bytes;
         group.entries.push((entry, settings.batch));
         Ok(Accepted { id, is_repeat: false, at })
     }
 
-    fn usage(&self, device: &DeviceName, now: Time, group: &Group) -> Result<Usage, Refusal> {
-        let usage = match group.usage.get(device) {
-            Some(usage) => *usage,
-            None => self.store.usage(device).map_err(|_| Refusal::Storage)?,
-        };
-        Ok(usage.on(now.as_millis() / DAY_MS))
+    fn usage(&self, device: &DeviceName, now: Time, group: &Group) -> Result<DeviceUsage, Refusal> {
+        if let Some(known) = group.devices.get(device) {
+            return Ok(*known);
+        }
+        let day = now.as_millis() / DAY_MS;
+        let usage = self.store.usage(device).map_err(|_| Refusal::Storage)?.on(day);
+        let work = self.store.work(device, day).map_err(|_| Refusal::Storage)?;
+        Ok(DeviceUsage { usage, work })
     }
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {

@@ -107,6 +107,52 @@ async fn a_full_queue_applies_backpressure_and_still_answers_pings() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_burst_above_the_free_space_is_acknowledged_as_far_as_it_fits() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let mut config = network.config(&unreachable_node());
+    config.queue.messages_max = 3;
+    let gateway = network.gateway_with(config).await;
+    let mut device = link(&gateway, "a", &token).await;
+    // The second message is refused, so it needs no space.
+    let topic = |id| if id == 2 { "up/b/n" } else { "up/a/n" };
+    let burst = (1..=60).flat_map(|id| publish(topic(id), id, b"1"));
+    device.write_all(&burst.collect::<Vec<_>>()).await.unwrap();
+    for id in 1..=4 {
+        assert_eq!(read(&mut device).await, puback(id));
+    }
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_subscriber_gets_the_receipt_of_each_message_of_a_burst() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let gateway = network.gateway(&unreachable_node()).await;
+    let mut device = link(&gateway, "a", &token).await;
+    let subscribe = packet(0x82, &[&[0, 1], &text("dn/a/rcpt")[..], &[0]].concat());
+    device.write_all(&subscribe).await.unwrap();
+    assert_eq!(read(&mut device).await, [0x90, 3, 0, 1, 0]);
+    let burst = (1..=300).flat_map(|id| publish("up/a/n", id, b"1"));
+    device.write_all(&burst.collect::<Vec<_>>()).await.unwrap();
+    let (mut acknowledged, mut receipts) = (0, 0);
+    while acknowledged < 300 || receipts < 300 {
+        let [first, length] = read(&mut device).await;
+        let mut body = vec![0; length.into()];
+        device.read_exact(&mut body).await.unwrap();
+        if first == 0x40 {
+            acknowledged += 1;
+            assert_eq!(packet(first, &body), puback(acknowledged));
+        } else {
+            let expected = format!(r#"{{"state":"accepted","messages":["{receipts:016x}"]}}"#);
+            assert_eq!(packet(first, &body), publish("dn/a/rcpt", 0, expected.as_bytes()));
+            receipts += 1;
+        }
+    }
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_the_message_that_is_too_long_is_refused() {
     let network = TestNetwork::new();
     let token = network.device("a");

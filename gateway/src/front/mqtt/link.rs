@@ -79,15 +79,23 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
         }
     }
 
-    /// Writes a packet. Omits one that exceeds the client's limit (MQTT-3.1.2-25).
+    /// Writes a packet, after the buffered ones.
     pub(super) async fn send(&mut self, sent: Outbound) -> Result<(), CloseReason> {
+        self.buffer(sent).await?;
+        self.flush().await
+    }
+
+    /// Adds a packet to the next write. Omits one that exceeds the client's limit (MQTT-3.1.2-25).
+    /// A full buffer is written first.
+    pub(super) async fn buffer(&mut self, sent: Outbound) -> Result<(), CloseReason> {
         let packet = if self.is_v5 { Some(v5::sent(sent)) } else { v3::sent(sent) };
         let Some(packet) = packet else { return Ok(()) };
-        match timeout(WRITE_TIME, self.io.send(packet)).await {
-            Ok(Ok(()) | Err(EncodeError::OverMaxPacketSize { .. })) => Ok(()),
-            Ok(Err(_)) => Err("connection lost"),
-            Err(_) => Err("write timeout"),
-        }
+        write(self.io.feed(packet)).await
+    }
+
+    /// Writes the buffered packets.
+    pub(super) async fn flush(&mut self) -> Result<(), CloseReason> {
+        write(self.io.flush()).await
     }
 
     /// Tells the client why the gateway closes the connection.
@@ -99,6 +107,14 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
     /// Whether refusals have reason codes: with MQTT 5 and QoS 1 or 2.
     pub(super) const fn is_v5(&self) -> bool {
         self.is_v5
+    }
+}
+
+async fn write(written: impl Future<Output = Result<(), EncodeError>>) -> Result<(), CloseReason> {
+    match timeout(WRITE_TIME, written).await {
+        Ok(Ok(()) | Err(EncodeError::OverMaxPacketSize { .. })) => Ok(()),
+        Ok(Err(_)) => Err("connection lost"),
+        Err(_) => Err("write timeout"),
     }
 }
 

@@ -23,6 +23,7 @@ mod state;
 mod topics;
 mod v3;
 mod v5;
+mod window;
 mod wire;
 
 use std::{
@@ -73,6 +74,8 @@ struct Connection {
     /// Distinguishes connections of the same client.
     number: u64,
     down: mpsc::Sender<DownlinkMessage>,
+    /// Whether the session has a subscription. True until the stored session is read.
+    is_subscribed: bool,
     /// Set when the same client connects again.
     taken_over: watch::Sender<bool>,
 }
@@ -143,7 +146,7 @@ impl Connections {
         let number = self.numbers.fetch_add(1, Ordering::Relaxed);
         let (down, from_others) = mpsc::channel(DOWN_MAX);
         let (taken_over, taken_over_signal) = watch::channel(false);
-        let connection = Connection { number, down, taken_over };
+        let connection = Connection { number, down, is_subscribed: true, taken_over };
         let key = (device, client);
         let older = self.list().insert(key.clone(), connection);
         self.metrics.connected(1);
@@ -163,6 +166,16 @@ impl Connections {
     }
 }
 
+impl Registration<'_> {
+    /// Sets whether the connection receives downlink messages.
+    fn set_subscribed(&self, is_subscribed: bool) {
+        let mut list = self.connections.list();
+        if let Some(own) = list.get_mut(&self.key).filter(|found| found.number == self.number) {
+            own.is_subscribed = is_subscribed;
+        }
+    }
+}
+
 impl Drop for Registration<'_> {
     fn drop(&mut self) {
         self.connections.metrics.connected(-1);
@@ -174,19 +187,28 @@ impl Drop for Registration<'_> {
 }
 
 impl Downlink for Connections {
+    fn has_subscriber(&self, device: &DeviceName) -> bool {
+        subscribers(&self.list(), device).next().is_some()
+    }
+
     fn publish(&self, device: &DeviceName, topic: &str, payload: Bytes) {
-        let list = self.list();
-        let first = (device.clone(), String::new());
-        for ((of, _), connection) in list.range(first..) {
-            if of != device {
-                break;
-            }
+        for connection in subscribers(&self.list(), device) {
             let down = DownlinkMessage { topic: topic.to_owned(), payload: payload.clone() };
             if connection.down.try_send(down).is_err() {
                 self.metrics.receipt_lost();
             }
         }
     }
+}
+
+/// Returns the connections of `device` that have a subscription.
+fn subscribers<'a>(
+    list: &'a BTreeMap<ConnectionKey, Connection>,
+    device: &'a DeviceName,
+) -> impl Iterator<Item = &'a Connection> {
+    let own = list.range((device.clone(), String::new())..);
+    let own = own.take_while(move |((of, _), _)| of == device);
+    own.map(|(_, connection)| connection).filter(|connection| connection.is_subscribed)
 }
 
 impl ConnectionHandler for Mqtt {
@@ -197,5 +219,27 @@ impl ConnectionHandler for Mqtt {
         if let Err(reason) = session::run(self, io, is_local, stop).await {
             tracing::debug!(reason, "connection closed");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_connections_with_a_subscription_get_downlink_messages() {
+        let dir = tempfile::tempdir().unwrap();
+        let current = Arc::new(CurrentStore::open(dir.path().to_owned()).unwrap());
+        let connections = Connections::new(current, Arc::new(Metrics::new()), Clock::default());
+        let [device, other]: [DeviceName; 2] = ["a", "ab"].map(|name| name.parse().unwrap());
+        let publisher = connections.register(device.clone(), "1".to_owned()).await;
+        let listener = connections.register(device.clone(), "2".to_owned()).await;
+        let _other = connections.register(other, "1".to_owned()).await;
+        publisher.set_subscribed(false);
+        assert!(connections.has_subscriber(&device), "a stored session may have filters");
+        connections.publish(&device, "dn/a/rcpt", Bytes::new());
+        assert_eq!((publisher.down.len(), listener.down.len()), (0, 1));
+        listener.set_subscribed(false);
+        assert!(!connections.has_subscriber(&device));
     }
 }

@@ -14,7 +14,7 @@ use rmqtt_codec::{
 use super::readers::ReadingMessage;
 use crate::{
     decode::{Declared, FormatError},
-    upload::Refusal,
+    upload::{MessageId, Refusal},
 };
 
 /// First packet of a connection.
@@ -135,7 +135,7 @@ pub(super) enum Outbound {
     Acknowledged {
         id: NonZeroU16,
         is_exact: bool,
-        receipt: String,
+        receipt: MessageId,
     },
     /// Negative acknowledgement. Version 3.1.1 has no reason codes, so it sends a normal
     /// acknowledgement, which ends the retransmission (MQTT-3.3.5-2).

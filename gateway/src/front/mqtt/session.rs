@@ -1,36 +1,36 @@
 //! MQTT session handler: serves one connection from CONNECT to its end.
 //!
 //! Invariants: messages are submitted and answered in the order of their arrival. With
-//! [`UNACKNOWLEDGED_MAX`] unanswered messages, the connection is not read, so that TCP applies
-//! backpressure.
+//! a full [`ReceiveWindow`], the connection is not read, so that TCP applies backpressure.
 
-use std::{convert::Infallible, mem, num::NonZeroU16, time::Duration};
+use std::time::Duration;
 
-use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesOrdered};
+use futures_util::FutureExt as _;
 use rmqtt_codec::types::QoS;
 use serde_json::json;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    sync::{oneshot, watch},
+    sync::watch,
     time::{Instant, timeout},
 };
 use weft_core::time::Time;
 
 use super::{
-    Connections, Mqtt, Registration, UNACKNOWLEDGED_MAX,
+    Connections, DownlinkMessage, Mqtt, Registration,
     acks::{AckTracker, SEEN_TIME},
     link::{CloseReason, Link, keep_alive_expired},
     packets::{ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish},
     readers,
     state::ClientState,
     topics,
+    window::{PublishHead, PublishResult, ReceiveWindow},
 };
 use crate::{
     device::{DeviceName, TokenHash},
     front::listen::wait_until_set,
     ingest::{Ingest, Submission},
     receipt::Downlink as _,
-    upload::{Accepted, Delivery, PacketDelivery, Refusal, Upload, delivery_key},
+    upload::{Delivery, PacketDelivery, Refusal, Upload, delivery_key},
 };
 
 /// Timeout for CONNECT.
@@ -52,22 +52,11 @@ struct Session<'a> {
     client: String,
     state: ClientState<'a>,
     acks: AckTracker,
-    /// Closed once the previous message was submitted, which keeps the order.
-    previous: oneshot::Receiver<Infallible>,
+    window: ReceiveWindow<'a>,
+    registration: Registration<'a>,
     /// Number of logged refusals.
     logged: u8,
 }
-
-/// Result of a message, with the fields of its response.
-struct PublishResult {
-    id: Option<NonZeroU16>,
-    is_exact: bool,
-    topic: String,
-    result: Result<Accepted, Refusal>,
-}
-
-/// Unanswered messages in order.
-type PendingResults<'a> = FuturesOrdered<BoxFuture<'a, PublishResult>>;
 
 /// Serves an MQTT connection until it ends.
 pub(super) async fn run<Io>(
@@ -100,7 +89,7 @@ where
     // MQTT-3.1.3-6: a client without an identifier gets a unique one.
     let assigned = client.is_empty().then(|| mqtt.connections.new_client_id());
     let client = assigned.clone().unwrap_or(client);
-    let mut registration = mqtt.connections.register(device.clone(), client.clone()).await;
+    let registration = mqtt.connections.register(device.clone(), client.clone()).await;
     let state =
         ClientState::open(&mqtt.connections, device.clone(), &client, is_clean, expiry_s).await;
     let (state, is_present) = match state {
@@ -110,6 +99,7 @@ where
             return Err("cannot store the session");
         }
     };
+    registration.set_subscribed(state.has_filters());
     link.send(Outbound::ConnectAccepted { assigned, is_present }).await?;
     let mut session = Session {
         ingest: &mqtt.ingest,
@@ -119,63 +109,55 @@ where
         client,
         state,
         acks: AckTracker::default(),
-        previous: oneshot::channel().1,
+        window: ReceiveWindow::new(&mqtt.ingest),
+        registration,
         logged: 0,
     };
-    let mut pending = PendingResults::new();
-    let served =
-        session.serve(&mut link, &mut registration, &mut pending, keep_alive, changes, &mut stop);
-    let ended = served.await;
-    session.finish(&mut link, pending, ended, will).await;
+    let ended = session.serve(&mut link, keep_alive, changes, &mut stop).await;
+    session.finish(&mut link, ended, will).await;
     ended.map(drop)
 }
 
-impl<'a> Session<'a> {
+impl Session<'_> {
     /// Serves packets. Returns `Ok` if the device sent DISCONNECT.
     async fn serve<Io: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         link: &mut Link<Io>,
-        registration: &mut Registration<'_>,
-        pending: &mut PendingResults<'a>,
         keep_alive: u16,
         mut changes: watch::Receiver<u64>,
         stop: &mut watch::Receiver<bool>,
     ) -> Result<ClientDisconnect, CloseReason> {
         let mut last_received = Instant::now();
         loop {
-            let is_reading = pending.len() < UNACKNOWLEDGED_MAX.into();
+            let is_reading = !self.window.is_full();
             let idle = keep_alive_expired(keep_alive, last_received);
             let reason = tokio::select! {
-                Some(answer) = pending.next(), if !pending.is_empty() => {
+                Some(results) = self.window.next() => {
                     if !is_reading {
                         // The connection was not read meanwhile, so the device counts as alive.
                         last_received = Instant::now();
                         self.acks.resume(last_received);
                     }
-                    self.send_result(link, answer).await?;
+                    self.send_results(link, results).await?;
                     continue;
                 }
                 received = link.next(), if is_reading => {
                     last_received = Instant::now();
-                    let received = received?;
-                    self.record_confirmed_acks(&received, last_received);
-                    match received {
-                        Inbound::Publish(message) => {
-                            pending.push_back(self.submit(message));
-                            continue;
-                        }
-                        Inbound::Disconnect(disconnect) => return Ok(disconnect),
-                        Inbound::Alias => DisconnectReason::TopicAlias,
-                        Inbound::Malformed => DisconnectReason::Malformed,
-                        Inbound::Other => DisconnectReason::ProtocolError,
-                        other => {
+                    match self.receive(link, received?, last_received)? {
+                        None => continue,
+                        Some(Inbound::Disconnect(disconnect)) => return Ok(disconnect),
+                        Some(Inbound::Alias) => DisconnectReason::TopicAlias,
+                        Some(Inbound::Malformed) => DisconnectReason::Malformed,
+                        Some(Inbound::Other) => DisconnectReason::ProtocolError,
+                        Some(other) => {
                             self.handle_control(link, other).await?;
                             continue;
                         }
                     }
                 }
-                Some(down) = registration.down.recv() => {
-                    self.forward(link, down.topic, down.payload).await?;
+                Some(down) = self.registration.down.recv() => {
+                    self.forward(link, down).await?;
+                    self.flush(link).await?;
                     continue;
                 }
                 changed = changes.changed() => {
@@ -184,11 +166,33 @@ impl<'a> Session<'a> {
                     }
                     DisconnectReason::NotAuthorized
                 }
-                () = wait_until_set(&mut registration.taken_over) => DisconnectReason::TakenOver,
+                () = wait_until_set(&mut self.registration.taken_over) => {
+                    DisconnectReason::TakenOver
+                }
                 () = wait_until_set(stop) => DisconnectReason::ShuttingDown,
                 () = idle, if is_reading => DisconnectReason::KeepAliveTimeout,
             };
             return link.close(reason).await;
+        }
+    }
+
+    /// Adds a PUBLISH to the window, with those that have already arrived after it. Returns the
+    /// first packet of another kind.
+    fn receive<Io: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        link: &mut Link<Io>,
+        mut received: Inbound,
+        now: Instant,
+    ) -> Result<Option<Inbound>, CloseReason> {
+        loop {
+            self.record_confirmed_acks(&received, now);
+            let Inbound::Publish(message) = received else { return Ok(Some(received)) };
+            self.submit(message);
+            if self.window.is_full() {
+                return Ok(None);
+            }
+            let Some(next) = link.next().now_or_never() else { return Ok(None) };
+            received = next?;
         }
     }
 
@@ -201,22 +205,24 @@ impl<'a> Session<'a> {
     async fn finish<Io: AsyncRead + AsyncWrite + Unpin>(
         mut self,
         link: &mut Link<Io>,
-        mut pending: PendingResults<'a>,
         ended: Result<ClientDisconnect, CloseReason>,
         will: Option<Publish>,
     ) {
         // After a DISCONNECT, the device can still receive responses.
         let mut is_listening = ended.is_ok();
         let submitted = async {
-            while let Some(answer) = pending.next().await {
-                is_listening = is_listening && self.send_result(link, answer).await.is_ok();
+            while let Some(results) = self.window.next().await {
+                is_listening = is_listening && self.send_results(link, results).await.is_ok();
             }
         };
         let _ = timeout(FINISH_TIME, submitted).await;
+        // Drops the messages that found no space. The device has no acknowledgement for them.
+        self.window = ReceiveWindow::new(self.ingest);
         // MQTT-3.1.2-8: a will is due unless the device sent DISCONNECT.
         let is_due = ended.map_or(true, |disconnect| disconnect.with_will);
         if let Some(will) = will.filter(|_| is_due) {
-            let _ = timeout(FINISH_TIME, self.submit(will)).await;
+            self.submit(will);
+            let _ = timeout(FINISH_TIME, self.window.next()).await;
         }
         self.state.close(ended.ok().and_then(|disconnect| disconnect.expiry_s)).await;
     }
@@ -231,29 +237,12 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Submits a message after the previous one. The result is ready once the message is stored
-    /// durably.
-    fn submit(&mut self, message: Publish) -> BoxFuture<'a, PublishResult> {
+    /// Decodes a message and adds it to the window.
+    fn submit(&mut self, message: Publish) {
         let (id, is_exact) = (message.id, message.qos == QoS::ExactlyOnce);
-        let topic = message.topic.clone();
+        let head = PublishHead { id, is_exact, topic: message.topic.clone() };
         let submission = self.submission(message);
-        let (done, next) = oneshot::channel();
-        let previous = mem::replace(&mut self.previous, next);
-        let ingest = self.ingest;
-        Box::pin(async move {
-            // Nothing is ever sent on this channel; its closing is the signal.
-            let _ = previous.await;
-            let submitted = match submission {
-                Ok(submission) => ingest.submit_when_room(submission).await,
-                Err(refusal) => Err(refusal),
-            };
-            drop(done);
-            let result = match submitted {
-                Ok(pending) => ingest.accepted(pending).await,
-                Err(refusal) => Err(refusal),
-            };
-            PublishResult { id, is_exact, topic, result }
-        })
+        self.window.push(head, submission);
     }
 
     fn submission(&self, message: Publish) -> Result<Submission, Refusal> {
@@ -284,22 +273,37 @@ impl<'a> Session<'a> {
         })
     }
 
-    async fn send_result<Io: AsyncRead + AsyncWrite + Unpin>(
+    /// Answers messages with one write.
+    async fn send_results<Io: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         link: &mut Link<Io>,
-        answer: PublishResult,
+        results: Vec<PublishResult>,
     ) -> Result<(), CloseReason> {
-        let PublishResult { id, is_exact, topic, result } = answer;
-        let refusal = match result {
-            Ok(accepted) => {
-                let Some(id) = id else { return Ok(()) };
-                let receipt = accepted.id.to_string();
-                link.send(Outbound::Acknowledged { id, is_exact, receipt }).await?;
-                self.acks.record(accepted.id, Instant::now());
-                return Ok(());
+        let mut highest = None;
+        for (head, result) in results {
+            match (result, head.id) {
+                (Ok(accepted), Some(id)) => {
+                    let (is_exact, receipt) = (head.is_exact, accepted.id);
+                    link.buffer(Outbound::Acknowledged { id, is_exact, receipt }).await?;
+                    highest = highest.max(Some(accepted.id));
+                }
+                (Ok(_), None) => {}
+                (Err(refusal), _) => self.refuse(link, head, refusal).await?,
             }
-            Err(refusal) => refusal,
-        };
+        }
+        self.flush(link).await?;
+        if let Some(highest) = highest {
+            self.acks.record(highest, Instant::now());
+        }
+        Ok(())
+    }
+
+    async fn refuse<Io: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        link: &mut Link<Io>,
+        PublishHead { id, is_exact, topic }: PublishHead,
+        refusal: Refusal,
+    ) -> Result<(), CloseReason> {
         // A message that may be accepted later is not acknowledged, so that the device retransmits
         // it.
         match refusal {
@@ -314,7 +318,7 @@ impl<'a> Session<'a> {
             self.publish_refused(&topic, &refusal);
         }
         let Some(id) = id else { return Ok(()) };
-        link.send(Outbound::Refused { id, is_exact, refusal }).await
+        link.buffer(Outbound::Refused { id, is_exact, refusal }).await
     }
 
     /// Publishes a `refused` receipt, for messages without a reason code.
@@ -349,12 +353,14 @@ impl<'a> Session<'a> {
                 let Ok(granted) = self.state.subscribe(filters).await else {
                     return link.close(DisconnectReason::Unavailable).await;
                 };
+                self.registration.set_subscribed(self.state.has_filters());
                 link.send(Outbound::Subscribed(id, granted)).await
             }
             Inbound::Unsubscribe { id, filters } => {
                 if self.state.unsubscribe(&filters).await.is_err() {
                     return link.close(DisconnectReason::Unavailable).await;
                 }
+                self.registration.set_subscribed(self.state.has_filters());
                 link.send(Outbound::Unsubscribed(id, filters.len())).await
             }
             Inbound::Ping => link.send(Outbound::Pong).await,
@@ -366,14 +372,26 @@ impl<'a> Session<'a> {
         }
     }
 
-    async fn forward<Io: AsyncRead + AsyncWrite + Unpin>(
-        &self,
+    /// Writes the buffered packets and all queued receipts, so that the next messages find space
+    /// for their receipts.
+    async fn flush<Io: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
         link: &mut Link<Io>,
-        topic: String,
-        payload: bytes::Bytes,
+    ) -> Result<(), CloseReason> {
+        for _ in 0..self.registration.down.len() {
+            let Ok(down) = self.registration.down.try_recv() else { break };
+            self.forward(link, down).await?;
+        }
+        link.flush().await
+    }
+
+    async fn forward<Io: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        link: &mut Link<Io>,
+        DownlinkMessage { topic, payload }: DownlinkMessage,
     ) -> Result<(), CloseReason> {
         if self.state.matches(&topic) {
-            return link.send(Outbound::Publish { topic, payload }).await;
+            return link.buffer(Outbound::Publish { topic, payload }).await;
         }
         Ok(())
     }

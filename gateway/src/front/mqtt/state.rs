@@ -69,6 +69,11 @@ impl<'a> ClientState<'a> {
         self.client
     }
 
+    /// Whether the session has a subscription.
+    pub(super) const fn has_filters(&self) -> bool {
+        !self.session.filters.is_empty()
+    }
+
     /// Whether a filter of the session matches `topic`.
     pub(super) fn matches(&self, topic: &str) -> bool {
         self.session.filters.iter().any(|filter| topics::matches(filter, topic))

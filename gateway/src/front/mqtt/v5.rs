@@ -114,7 +114,7 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
             _ => ConnectAckReason::ServerUnavailable,
         }))),
         Outbound::Acknowledged { id, is_exact, receipt } => {
-            let properties = vec![("receipt".into(), receipt.into())];
+            let properties = vec![("receipt".into(), receipt.to_string().into())];
             let ack = PublishAck { packet_id: id, properties, ..puback(id) };
             if is_exact { Packet::PublishReceived(ack) } else { Packet::PublishAck(ack) }
         }

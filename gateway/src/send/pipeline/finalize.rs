@@ -139,8 +139,10 @@ impl DeliveryPipeline {
     }
 
     fn publish(&self, receipt: &Receipt) {
-        let (device, topic) = (&receipt.device, receipt.topic());
-        self.sender.downlink.publish(device, &topic, receipt.to_json().into());
+        let (downlink, device) = (&self.sender.downlink, &receipt.device);
+        if downlink.has_subscriber(device) {
+            downlink.publish(device, &receipt.topic(), receipt.to_json().into());
+        }
     }
 }
 
