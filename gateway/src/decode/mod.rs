@@ -102,13 +102,12 @@ fn decode_undeclared(
     if let Ok(sealed) = SealedBody::from_bytes(payload) {
         return sealed::check(sealed, network);
     }
-    if let Ok(senml) = senml::decode_cbor(payload, now) {
+    if let Some(senml) = senml::detect_cbor(payload, now) {
         return Ok(senml);
     }
-    let structured = charset::to_utf8(payload, None).ok().and_then(|text| {
-        let senml = senml::decode_json(&text, now).ok();
-        senml.or_else(|| json::decode_structure(&text))
-    });
+    let structured = charset::to_utf8(payload, None)
+        .ok()
+        .and_then(|text| senml::detect_json(&text, now).or_else(|| json::decode_structure(&text)));
     let as_sent = || Decoded::untimed(detect_content_type(payload), payload);
     Ok(structured.unwrap_or_else(as_sent))
 }

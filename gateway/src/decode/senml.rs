@@ -16,6 +16,19 @@ pub(super) fn decode_cbor(payload: &[u8], now: Time) -> Result<Decoded, FormatEr
     encode(&Pack::from_cbor(payload, now).map_err(|error| refuse("", error))?)
 }
 
+/// Decodes text that may be a pack. Formats no error, which would cost more than storing a reading.
+pub(super) fn detect_json(text: &str, now: Time) -> Option<Decoded> {
+    if !text.trim_ascii_start().starts_with('[') {
+        return None;
+    }
+    encode(&Pack::from_json(text, now).ok()?).ok()
+}
+
+/// Decodes bytes that may be a pack in CBOR. Formats no error either.
+pub(super) fn detect_cbor(payload: &[u8], now: Time) -> Option<Decoded> {
+    encode(&Pack::from_cbor(payload, now).ok()?).ok()
+}
+
 fn encode(pack: &Pack) -> Result<Decoded, FormatError> {
     let (bytes, time) = (pack.to_cbor(), pack.absolute_time());
     if bytes.len() > RESOLVED_BYTES_MAX {
@@ -60,6 +73,19 @@ mod tests {
         assert_eq!(hex(pack), hex(resolved));
         let Decoded::Reading { time, .. } = decode_json(pack, NOW).unwrap() else { panic!() };
         assert_eq!(time, Some(Time::from_millis(1_276_020_076_001)));
+    }
+
+    #[test]
+    fn detection_agrees_with_decoding() {
+        let pack = r#"[{"n":"a","v":1}]"#;
+        for text in [pack, &format!(" \r\n\t{pack}"), r#"{"n":"a","v":1}"#, "[1]", "[", ""] {
+            let decoded = decode_json(text, NOW).ok();
+            assert_eq!(decoded.is_some(), text.contains(pack), "{text:?}");
+            assert_eq!(detect_json(text, NOW), decoded, "{text:?}");
+        }
+        let Decoded::Reading { bytes, .. } = decode_json(pack, NOW).unwrap() else { panic!() };
+        assert_eq!(detect_cbor(&bytes, NOW), Some(decode_cbor(&bytes, NOW).unwrap()));
+        assert_eq!(detect_cbor(pack.as_bytes(), NOW), None);
     }
 
     #[test]

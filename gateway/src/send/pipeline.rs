@@ -83,7 +83,7 @@ pub(super) struct DeliveryPipeline {
 struct InFlightBody {
     id: BodyId,
     sealed: SealedBody,
-    outgoing: Outgoing,
+    outgoing: Arc<Outgoing>,
     /// Permit, held until the body is final.
     _permit: Option<OwnedSemaphorePermit>,
 }
@@ -125,7 +125,7 @@ impl DeliveryPipeline {
             devices.entry(device).or_default().push(InFlightBody {
                 id,
                 sealed,
-                outgoing,
+                outgoing: Arc::new(outgoing),
                 _permit: permit,
             });
         }

@@ -3,7 +3,7 @@
 //!
 //! Invariant: a body and its sequence are stored durably before the body is submitted.
 
-use std::sync::atomic::Ordering;
+use std::sync::{Arc, atomic::Ordering};
 
 use tokio::sync::OwnedSemaphorePermit;
 use weft_core::{
@@ -96,6 +96,7 @@ impl DeliveryPipeline {
                 (sealed, Outgoing { sequence: Some(sequence), sealed: bytes, entries })
             }
         };
+        let outgoing = Arc::new(outgoing);
         Ok(Some(InFlightBody { id: sealed.body.id(), sealed, outgoing, _permit: Some(permit) }))
     }
 
