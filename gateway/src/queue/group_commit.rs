@@ -3,7 +3,7 @@
 //! A sync takes milliseconds, independent of the amount of data. Callers that arrive during a sync
 //! wait for the next one, which one of them runs for all.
 //!
-//! Invariant: a caller that receives `Ok` had written its data before that sync began. After the
+//! Invariant: a caller that receives `Ok` had queued its data before that sync began. After the
 //! first failure there are no further syncs, because any part of the written data may be missing on
 //! disk.
 

@@ -16,11 +16,12 @@
 
 use std::{
     collections::HashSet,
+    mem,
     path::Path,
     sync::{Mutex, MutexGuard},
 };
 
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, GenesisId},
@@ -60,9 +61,11 @@ pub(crate) struct Store {
     pub(super) database: Database,
     pub(super) records: Keyspace,
     /// One above the highest sequence that was ever in `b`. Locked while a batch that may raise it
-    /// is written.
+    /// is queued.
     next_sequence: Mutex<Sequence>,
     deliveries: Mutex<DeliveryIndex>,
+    /// Batches of the next group commit, in order. Each has a thread that waits for it.
+    unwritten: Mutex<Vec<OwnedWriteBatch>>,
     pub(super) old_receipts: u64,
     pub(super) synced: GroupCommit,
 }
@@ -141,8 +144,8 @@ impl Store {
         let deliveries = Mutex::new(DeliveryIndex::of(deliveries.collect::<Result<_, _>>()?));
         let next_sequence = Mutex::new(Sequence(counter(&records, NEXT_SEQUENCE)?));
         let old_receipts = counter(&records, OLD_RECEIPTS)?;
-        let synced = GroupCommit::default();
-        Ok(Self { database, records, next_sequence, deliveries, old_receipts, synced })
+        let (unwritten, synced) = (Mutex::default(), GroupCommit::default());
+        Ok(Self { database, records, next_sequence, deliveries, unwritten, old_receipts, synced })
     }
 
     pub(super) fn sequence(&self) -> MutexGuard<'_, Sequence> {
@@ -300,7 +303,17 @@ impl Store {
         WriteBatch::new(self)
     }
 
-    pub(super) fn sync(&self) -> Result<(), StoreError> {
+    /// Adds a batch to the next group commit.
+    pub(super) fn enqueue(&self, batch: OwnedWriteBatch) {
+        lock(&self.unwritten).push(batch);
+    }
+
+    /// Writes the queued batches in order, and syncs them. One thread writes for all, because the
+    /// database locks its journal for each batch and each sync: threads that compete for that lock
+    /// wait for several syncs.
+    pub(super) fn write_and_sync(&self) -> Result<(), StoreError> {
+        let batches = mem::take(&mut *lock(&self.unwritten));
+        batches.into_iter().try_for_each(OwnedWriteBatch::commit)?;
         self.database.persist(PersistMode::SyncAll)?;
         // A background sync may have failed meanwhile, and the system reports that failure only
         // once. The database remembers it, and this call needs no sync.

@@ -174,6 +174,26 @@ proptest! {
     }
 }
 
+#[test]
+fn concurrent_batches_are_written_when_they_return_and_keep_the_highest_sequence() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Store::open(dir.path()).unwrap();
+    let commit = |number: u64| {
+        let device = format!("d{number}").parse().unwrap();
+        let mut writes = store.write_batch();
+        writes.set_work(&device, 1, number + 1);
+        writes.commit(Some(Sequence(number))).unwrap();
+        assert_eq!(store.work(&device, 1).unwrap(), number + 1);
+    };
+    std::thread::scope(|scope| {
+        for first in 0..8 {
+            scope.spawn(move || (first..64).step_by(8).for_each(commit));
+        }
+    });
+    drop(store);
+    assert_eq!(Store::open(dir.path()).unwrap().next_sequence(), Sequence(64));
+}
+
 /// Encodes a body in flight in format 1.
 fn old_body(outgoing: &Outgoing) -> Vec<u8> {
     let mut bytes =

@@ -115,7 +115,7 @@ impl<'a> WriteBatch<'a> {
             let next = last.number + 1;
             self.insert(NEXT_DELIVERY, next.to_le_bytes());
         }
-        // Locked until the batch is written, so that a lower value never replaces a higher one.
+        // Locked until the batch is queued, so that a lower value never replaces a higher one.
         let mut mark = sequence.is_some().then(|| store.sequence());
         if let (Some(mark), Some(used)) = (&mut mark, sequence)
             && used >= **mark
@@ -124,15 +124,13 @@ impl<'a> WriteBatch<'a> {
             let value = mark.0.to_le_bytes();
             self.insert(NEXT_SEQUENCE, value);
         }
-        let written = self.batch.commit();
+        store.enqueue(self.batch);
         drop(mark);
-        if let Err(error) = written.map_err(StoreError::from) {
-            store.synced.fail(&error);
-            return Err(error);
+        store.synced.sync(|| store.write_and_sync())?;
+        if !self.deliveries.is_empty() {
+            let mut deliveries = store.deliveries();
+            self.deliveries.into_iter().for_each(|record| deliveries.insert(record));
         }
-        let mut deliveries = store.deliveries();
-        self.deliveries.into_iter().for_each(|record| deliveries.insert(record));
-        drop(deliveries);
-        store.synced.sync(|| store.sync())
+        Ok(())
     }
 }
