@@ -62,6 +62,7 @@ export async function epoch(main, number) {
 export function configFacts(config) {
   const { params, governors } = config;
   const accounts = governors.map(({ address }) => el("li", {}, accountLink(address)));
+  const snapshotEvery = Math.ceil(params.snapshot_every * 50 / params.round_ms);
   const share = `${whole(config.required_weight)} of ${whole(totalWeight(governors))} votes`;
   return [
     ["Protocol", whole(config.protocol)],
@@ -72,7 +73,7 @@ export function configFacts(config) {
     ["Signatures", params.schemes.join(", ")],
     ["Minimum balance", BigInt(params.dust).toLocaleString("en-US")],
     ["Round time", `${params.round_ms} ms`],
-    ["Snapshots", `every ${whole(Math.ceil(params.snapshot_every * 50 / params.round_ms))} commits`],
+    ["Snapshots", `every ${whole(snapshotEvery)} commits`],
     ["Config id", el("code", {}, config.id)],
   ];
 }

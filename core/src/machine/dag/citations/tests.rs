@@ -343,7 +343,8 @@ proptest! {
         (own, n) in (1_u16..6).prop_flat_map(|n| (0..n, Just(n))),
     ) {
         let hasher = IdHasher::from_seed([0; 32]);
-        let mut tracker = CitationTracker::new((Author(own), n), Horizon::default(), usize::MAX, hasher);
+        let (place, horizon) = ((Author(own), n), Horizon::default());
+        let mut tracker = CitationTracker::new(place, horizon, usize::MAX, hasher);
         let mut naive = Naive::default();
         let mut attached = vec![];
         for step in steps {
