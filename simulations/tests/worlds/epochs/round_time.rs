@@ -75,14 +75,17 @@ fn rounds_last_the_round_time_under_load_and_pause_without_load() {
 /// The checkpoint that the validator signed last is still above the gc round when it returns.
 #[test]
 fn validator_that_stops_for_3_s_loses_no_checkpoint() {
-    let mut world = upgraded(restless(41, 4), 4);
+    let mut settings = restless(41, 4);
+    // The slots of the stopped validator then delay the others little.
+    settings.limits.rounds.leader_timeout = ms(10);
+    let mut world = upgraded(settings, 4);
     posting(&mut world, &[0, 3], 100, secs(4));
     world.run(ms(500)).unwrap();
     let (stopped, commits) = (round(&world, 3), world.node(3).events().commits.len());
     world.fault(&Fault::Pause(3));
     world.run(secs(3)).unwrap();
     let missed = round(&world, 0) - stopped;
-    assert!((65..600).contains(&missed), "{missed} rounds");
+    assert!((300..600).contains(&missed), "{missed} rounds");
     world.fault(&Fault::Resume(3));
     let (target, signed) = (round(&world, 0), world.node(3).signed().rounds());
     world
@@ -95,8 +98,9 @@ fn validator_that_stops_for_3_s_loses_no_checkpoint() {
     conclude(&mut world);
 }
 
+/// Validators cite a transaction for 25 s after its anchor, as with rounds of 50 ms.
 #[test]
-fn anchor_lasts_30_s_and_a_stale_anchor_stays_stale() {
+fn anchor_lasts_25_s_and_a_stale_anchor_stays_stale() {
     let mut settings = restless(42, 1);
     settings.limits.rounds.min = ms(5);
     let mut world = World::new(settings);
@@ -110,18 +114,17 @@ fn anchor_lasts_30_s_and_a_stale_anchor_stays_stale() {
 
     let anchor = status(&world, 0).anchor;
     let parent = submit(&mut world, 2, TxId::ZERO, anchor);
-    world.run(secs(28)).unwrap();
-    assert!(round(&world, 0) > anchor.round.count() + 5_000);
+    world.run(secs(23)).unwrap();
+    assert!(round(&world, 0) > anchor.round.count() + 4_600);
     world.fault(&Fault::Install(0, 3));
     world.run(ms(100)).unwrap();
     let newest = status(&world, 0).anchor;
     for (device, anchor) in [(3, anchor), (4, newest)] {
         let id = submit(&mut world, device, parent, anchor);
-        let verdict = Archive::new(world.node(0).store()).place(&id);
-        assert!(verdict.is_some(), "device {device}");
+        assert!(is_ordered(&world, &id), "device {device}");
     }
     assert!(world.finals().bodies.values().flatten().all(|leaf| leaf.outcome.consumes_sequence()));
-    world.run(secs(2)).unwrap();
+    world.run(secs(6)).unwrap();
     let id = submit(&mut world, 5, TxId::ZERO, anchor);
     assert!(!is_ordered(&world, &id), "an anchor lasts too long");
 }
