@@ -97,6 +97,28 @@ fn invalid_proposals_are_not_posted() {
 }
 
 #[test]
+fn protocol_3_sets_the_round_time_and_survives_a_kill() {
+    let nodes = Nodes::init_with(1, &["--work-bits", "4"]);
+    let start = || {
+        let args = ["node", "--json", "--config=net/node0.toml", "--set=machine.protocol_max=3"];
+        let process = Process::start(nodes.dir(), "node0", &args);
+        process.json();
+        process
+    };
+    let node = start();
+    assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["protocol"], 3);
+    let round_ms = || result(&nodes, "network")["config"]["params"]["round_ms"].clone();
+    assert_eq!(round_ms(), 5);
+    result(&nodes, &format!("network set round_ms 20ms {FIRST}"));
+    node.kill();
+    let _node = start();
+    pay(&nodes, &nodes.url(0));
+    assert_eq!(round_ms(), 20);
+    result(&nodes, &format!("network set round_ms auto {FIRST}"));
+    assert_eq!(round_ms(), 5);
+}
+
+#[test]
 fn too_old_node_ends_with_code_2_and_continues_after_its_upgrade() {
     let nodes = Nodes::start_all_with_little_work(1);
     join(&nodes, "old");
