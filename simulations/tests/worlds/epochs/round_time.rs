@@ -78,6 +78,8 @@ fn validator_that_stops_for_3_s_loses_no_checkpoint() {
     let mut settings = restless(41, 4);
     // The slots of the stopped validator then delay the others little.
     settings.limits.rounds.leader_timeout = ms(10);
+    // The idle timeout of a real connection.
+    settings.idle = secs(6);
     let mut world = upgraded(settings, 4);
     posting(&mut world, &[0, 3], 100, secs(4));
     world.run(ms(500)).unwrap();
