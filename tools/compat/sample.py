@@ -75,9 +75,12 @@ def make(weft: Weft) -> None:
     facts: dict[str, str] = {}
     work = ("--label", "sample", "--work-bits", "8")
     weft.run("init", "--nodes", "1", "--out", "net", *work).ok()
+    with (weft.folder / CONFIGURATION).open("a") as settings:
+        settings.write("\n[machine]\nprotocol_max = 3\n")
     with node(weft) as validator:
         ledger(weft)
-        weft.run("network", "upgrade", "--key", "net/node0/node.key", "--yes").ok()
+        for change in (["upgrade"], ["set", "round_ms", "10"]):
+            weft.run("network", *change, "--key", "net/node0/node.key", "--yes").ok()
         market(weft, facts)
         shutil.copy(Path(__file__).parent / "gateway.toml", weft.folder)
         shown = weft.run("config", "print", "--config", CONFIGURATION).ok().out
