@@ -54,7 +54,7 @@ pub enum Refusal {
         /// The scheme of the signature, or of the next key in a rotation.
         actual: Scheme,
     },
-    /// The anchor names a commit that cannot exist.
+    /// The anchor names a commit that cannot exist, or one whose protocol lacks a proposed change.
     #[error(
         "the transaction refers to an unknown commit (anchor: index {}, round {}); get new tips \
          and submit it again",
@@ -124,10 +124,10 @@ impl Candidate {
             return Err(Refusal::TooLong { actual: bytes.len() });
         }
         let tx = Transaction::from_shared(&bytes)?;
-        known_changes(&tx, rules)?;
         for_this_network(&tx, rules)?;
         listed_scheme(&tx, rules)?;
         existing_anchor(&tx, rules)?;
+        known_changes(&tx, rules)?;
         let body_id = tx.body_id();
         let id = tx.attachment.id(&body_id);
         enough_work(&tx, &id, rules)?;
@@ -167,10 +167,12 @@ impl Candidate {
     }
 }
 
-/// A proposal contains only changes that the protocol of the anchor's epoch defines.
-fn known_changes(tx: &Transaction, rules: &Rules) -> Result<(), DecodeError> {
+/// The protocol of the anchor's epoch defines each change of a proposal. The body can be valid with
+/// a later anchor.
+fn known_changes(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
     let Payload::GovernanceProposal(proposal) = &tx.body.payload else { return Ok(()) };
-    proposal.changes.iter().try_for_each(|change| change.check_known(rules.protocol))
+    let is_known = proposal.changes.iter().all(|change| change.is_known_in(rules.protocol));
+    if is_known { Ok(()) } else { Err(Refusal::Anchor { actual: tx.attachment.anchor }) }
 }
 
 fn for_this_network(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {

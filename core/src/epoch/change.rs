@@ -180,21 +180,10 @@ fn find<'a>(node: &NodeId, all: &'a mut [Validator]) -> Result<&'a mut Validator
 }
 
 impl ConfigChange {
-    const ROUND_TIME_TAG: u8 = 6;
-
-    /// Rejects a change that programs of `protocol` cannot decode, with the same error as they do.
-    pub(crate) const fn check_known(&self, protocol: u16) -> Result<(), DecodeError> {
-        match self {
-            Self::RoundTime(_) if protocol < PROTOCOL_ROUND_TIME => {
-                Err(unknown_change(Self::ROUND_TIME_TAG))
-            }
-            _ => Ok(()),
-        }
+    /// Whether programs of `protocol` can decode the change.
+    pub const fn is_known_in(&self, protocol: u16) -> bool {
+        !matches!(self, Self::RoundTime(_)) || protocol >= PROTOCOL_ROUND_TIME
     }
-}
-
-const fn unknown_change(tag: u8) -> DecodeError {
-    DecodeError::UnknownTag { field: "change", actual: tag as _ }
 }
 
 impl Encode for ConfigChange {
@@ -211,7 +200,7 @@ impl Encode for ConfigChange {
             Self::Protocol(protocol) => tagged(4, &[&protocol.to_le_bytes()]),
             Self::Governors(governors) => tagged(5, &[governors]),
             Self::RoundTime(time) => {
-                tagged(Self::ROUND_TIME_TAG, &[]);
+                tagged(6, &[]);
                 encode_round_time(*time, out);
             }
         }
@@ -227,8 +216,8 @@ impl Decode for ConfigChange {
             3 => Self::Params(Params::decode(reader)?),
             4 => Self::Protocol(reader.u16()?),
             5 => Self::Governors(Governors::decode(reader)?),
-            Self::ROUND_TIME_TAG => Self::RoundTime(decode_round_time(reader)?),
-            tag => return Err(unknown_change(tag)),
+            6 => Self::RoundTime(decode_round_time(reader)?),
+            tag => return Err(DecodeError::UnknownTag { field: "change", actual: tag.into() }),
         })
     }
 }

@@ -245,7 +245,7 @@ fn large_committee_needs_a_longer_round_time() {
 
 /// Programs of protocol 2 cannot decode the change, so no node may relay it to them.
 #[test]
-fn proposal_of_a_round_time_is_malformed_before_protocol_3() {
+fn proposal_of_a_round_time_needs_an_anchor_of_protocol_3() {
     let genesis = genesis();
     let changes = vec![ConfigChange::RoundTime(None)];
     let payload = Payload::GovernanceProposal(GovernanceProposal { deadline: Time::ZERO, changes });
@@ -254,6 +254,6 @@ fn proposal_of_a_round_time_is_malformed_before_protocol_3() {
     for protocol in 1..=3 {
         let config = NetworkConfig { protocol, ..NetworkConfig::genesis(&genesis) };
         let parsed = Candidate::parse(tx.to_bytes().into(), &Rules::new(&genesis).under(&config));
-        assert_eq!(matches!(parsed, Err(Refusal::Malformed(_))), protocol < 3);
+        assert_eq!(matches!(parsed, Err(Refusal::Anchor { .. })), protocol < 3);
     }
 }

@@ -9,6 +9,7 @@ use weft_core::{
     address::Address,
     commit::Leaf,
     digest::{BodyId, TxId},
+    epoch::PROTOCOL_EPOCHS,
     keys::Sign as _,
     machine::SubmitRefusal,
     outcome::Outcome,
@@ -236,9 +237,14 @@ impl Client {
         let Some(open) = self.open.iter_mut().find(|open| open.attached.contains(tx)) else {
             return;
         };
+        // The anchor of a node that lags can lie before the upgrade that a proposal needs.
+        let needs_upgrade = matches!(&open.sealed.body.payload, Payload::GovernanceProposal(one)
+            if one.changes.iter().any(|change| !change.is_known_in(PROTOCOL_EPOCHS)));
         match answer {
             Answer::Attached => open.again = now + ORDER_TIMEOUT,
-            Answer::Refused(SubmitRefusal::Refused(refusal)) => {
+            Answer::Refused(SubmitRefusal::Refused(refusal))
+                if !(needs_upgrade && refusal.code() == "anchor") =>
+            {
                 panic!("a valid body was refused: {refusal}")
             }
             Answer::Refused(_) | Answer::Busy => {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use weft_core::{
     address::Address,
     committee::Validator,
-    epoch::{ConfigChange, Governors, NetworkConfig, PROTOCOL_ROUND_TIME},
+    epoch::{ConfigChange, Governors, NetworkConfig},
     keys::Sign as _,
     params::{Params, RoundTime},
     time::Span,
@@ -82,9 +82,7 @@ impl Proposal {
             let places = self.faulty.iter().map(|node| next.committee.author_of(&world.id(*node)));
             next.committee.weigh(places.flatten()) > next.committee.faulty()
         });
-        // Nodes reject a change of a later protocol as malformed.
-        let is_early = config.protocol < PROTOCOL_ROUND_TIME
-            && self.changes.iter().any(|change| matches!(change, Change::RoundMs(_)));
+        let is_early = !changes.iter().all(|change| change.is_known_in(config.protocol));
         let proposal = GovernanceProposal { deadline: world.now + self.deadline, changes };
         (!is_unsafe && !is_early).then_some(Payload::GovernanceProposal(proposal))
     }
