@@ -14,11 +14,12 @@ pub(super) const GROUPS: [&str; 6] = ["check", "machine", "store", "net_api", "i
 
 /// Prefixes of thread names with the index of their group. All other threads belong to the last
 /// group.
-const THREADS: [(&str, usize); 6] = [
+const THREADS: [(&str, usize); 7] = [
     ("weft-check", 0),
     ("weft-ingest", 0),
     ("weft-machine", 1),
     ("fjall", 2),
+    ("weft-writeback", 2),
     ("tokio", 3),
     ("weft-index", 4),
 ];

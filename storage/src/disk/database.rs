@@ -1,7 +1,7 @@
 //! Database configuration.
 //!
 //! ```text
-//! journal -> memory, 32 MiB -> table -> 8 tables -> merged into the next level
+//! journal -> memory, 24 to 32 MiB -> table -> 8 tables -> merged into the next level
 //! ```
 //! Each arrow is background work on the cores and the disk of the node. Compaction therefore runs
 //! in small portions and at low priority (`docs/decisions/0005-store.md`).
@@ -9,7 +9,9 @@
 use std::{
     error::Error,
     fs::{self, File},
+    hash::{BuildHasher as _, RandomState},
     io,
+    ops::Range,
     path::Path,
     sync::Arc,
     thread,
@@ -28,9 +30,10 @@ use super::Config;
 /// threads, the first one spins while another merges, which costs a busy node a twentieth.
 const WORKERS: usize = 1;
 
-/// Size of a memtable. Half of fjall's default: a flush occupies a core and the disk, and delays
-/// all other work for its duration.
-const MEMTABLE_BYTES: u64 = 32 << 20;
+/// Sizes of a memtable, at most half of fjall's default: a flush occupies a core and the disk. Each
+/// new store draws its own size. All validators store the same bytes, so with one size all would
+/// flush at the same time.
+const MEMTABLE_BYTES: Range<u64> = (24 << 20)..(32 << 20);
 
 /// Number of tables merged into the next level at once. Twice fjall's default, so that the same
 /// number of bytes is merged as often.
@@ -96,10 +99,16 @@ fn try_open_database(path: &Path, config: Config) -> fjall::Result<(Database, Ke
     let records = database.keyspace("records", || {
         KeyspaceCreateOptions::default()
             .with_kv_separation(Some(KvSeparationOptions::default()))
-            .max_memtable_size(MEMTABLE_BYTES)
+            .max_memtable_size(memtable_bytes())
             .compaction_strategy(Arc::new(tables))
     })?;
     Ok((database, records))
+}
+
+/// A random size of [`MEMTABLE_BYTES`].
+fn memtable_bytes() -> u64 {
+    let Range { start, end } = MEMTABLE_BYTES;
+    start + RandomState::new().hash_one(()) % (end - start)
 }
 
 /// Adds an empty journal to a database without any journal. fjall 3.1.13 would add one itself, but

@@ -21,6 +21,7 @@ mod read;
 mod record_cache;
 mod space;
 mod sweep;
+pub(crate) mod writeback;
 
 use std::{
     collections::BTreeSet,
@@ -42,7 +43,7 @@ use weft_core::{
 
 use self::{
     damage::Damage, database::open_database, entries::Entries, extent::Extent, read::ReadError,
-    record_cache::RecordCache,
+    record_cache::RecordCache, writeback::Writeback,
 };
 use crate::{
     StoreError, Totals,
@@ -101,6 +102,7 @@ pub struct FjallStore {
 
 /// State shared by all handles of a store.
 struct Disk {
+    _writeback: Writeback,
     database: Database,
     records: Keyspace,
     /// Locked while a batch is written, which ensures a single writer.
@@ -129,6 +131,7 @@ impl FjallStore {
             .map_err(|source| failure::of_opening(source, dir))?;
         let witness = Witness::open(directory.witness())?;
         let disk = Disk {
+            _writeback: Writeback::start(&records),
             database,
             records,
             witness: Mutex::new(witness),

@@ -33,7 +33,10 @@ pub use self::{
 };
 use crate::{
     StoreError,
-    disk::database::{open_at_low_priority, replace_missing_journal},
+    disk::{
+        database::{open_at_low_priority, replace_missing_journal},
+        writeback::Writeback,
+    },
 };
 
 /// Name of the keyspace, with the version of its records. An index of another version is rebuilt.
@@ -59,6 +62,7 @@ pub enum IndexError {
 
 /// An open index.
 pub struct TimeIndex {
+    _writeback: Writeback,
     database: Database,
     records: Keyspace,
 }
@@ -94,7 +98,8 @@ impl TimeIndex {
                 .filter_policy(FilterPolicy::disabled())
                 .index_block_partitioning_policy(PartitioningPolicy::all(true))
         };
-        Ok(Self { records: database.keyspace(KEYSPACE, options)?, database })
+        let records = database.keyspace(KEYSPACE, options)?;
+        Ok(Self { _writeback: Writeback::start(&records), database, records })
     }
 
     fn belongs_to(&self, store: &dyn Reads) -> bool {
