@@ -7,7 +7,7 @@
 
 #[cfg(feature = "alloc")]
 use alloc::vec::Vec;
-use core::fmt;
+use core::{cmp::Ordering, fmt};
 
 use blake2::{
     Blake2s256,
@@ -142,8 +142,22 @@ pub fn digest(domain: Domain, bytes: &[u8]) -> [u8; DIGEST_BYTES] {
 macro_rules! identifiers {
     ($bytes:expr; $($(#[$doc:meta])* $name:ident;)*) => {$(
         $(#[$doc])*
-        #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
         pub struct $name(pub [u8; $bytes]);
+
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> Ordering {
+                compare(&self.0, &other.0)
+            }
+        }
+
+        impl PartialOrd for $name {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
+            }
+        }
 
         impl $name {
             /// All zero bytes; means "none" where a field allows that.
@@ -243,6 +257,13 @@ pub struct ParseIdError {
     digits: usize,
 }
 
+/// The order of the bytes. The first four decide for most ids, which saves a call of `memcmp`.
+#[inline]
+fn compare<const BYTES: usize>(left: &[u8; BYTES], right: &[u8; BYTES]) -> Ordering {
+    let head = |id: &[u8; BYTES]| id.first_chunk().copied().map(u32::from_be_bytes);
+    head(left).cmp(&head(right)).then_with(|| left.cmp(right))
+}
+
 /// Writes two lowercase digits per byte in one call. Events and pages contain thousands of ids.
 fn write_hex<const BYTES: usize>(bytes: &[u8; BYTES], f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let digit = |nibble: u8| if nibble < 10 { b'0' + nibble } else { b'a' - 10 + nibble };
@@ -266,4 +287,22 @@ fn parse_hex<const BYTES: usize>(text: &str) -> Result<[u8; BYTES], ParseIdError
         *byte = nibble(*high)? << 4 | nibble(*low)?;
     }
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn ids_are_ordered_by_their_bytes(
+            (left, mut right) in any::<([u8; 32], [u8; 32])>(),
+            common in 0..=32_usize,
+        ) {
+            right[..common].copy_from_slice(&left[..common]);
+            prop_assert_eq!(TxId(left).cmp(&TxId(right)), left.cmp(&right));
+        }
+    }
 }

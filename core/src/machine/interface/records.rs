@@ -7,7 +7,10 @@
 //! indexes.
 
 use alloc::{collections::BTreeMap, vec::Vec};
-use core::iter;
+use core::{
+    iter,
+    ops::Bound::{Included, Unbounded},
+};
 
 use bytes::Bytes;
 
@@ -70,7 +73,10 @@ pub enum Table {
 
 /// Pending writes. `None` deletes a record.
 #[derive(Clone, Debug, Default)]
-pub struct Records(BTreeMap<(Table, Vec<u8>), Option<Bytes>>);
+pub struct Records(BTreeMap<Table, PendingTable>);
+
+/// Pending writes of one table, never empty.
+type PendingTable = BTreeMap<Vec<u8>, Option<Bytes>>;
 
 impl Records {
     /// Whether there is nothing to write.
@@ -80,21 +86,25 @@ impl Records {
 
     /// Sets or deletes one record. The last call counts.
     pub fn set(&mut self, table: Table, key: &[u8], value: Option<Bytes>) {
-        self.0.insert((table, key.to_vec()), value);
+        self.0.entry(table).or_default().insert(key.to_vec(), value);
     }
 
     /// Adds the writes of `others`.
     pub(crate) fn join(&mut self, others: Self) {
-        self.0.extend(others.0);
+        for (table, writes) in others.0 {
+            self.0.entry(table).or_default().extend(writes);
+        }
     }
 
     /// All writes, by table and key.
     pub fn iter(&self) -> impl Iterator<Item = (Table, &[u8], Option<&Bytes>)> {
-        self.0.iter().map(|((table, key), value)| (*table, key.as_slice(), value.as_ref()))
+        self.0.iter().flat_map(|(table, writes)| {
+            writes.iter().map(|(key, value)| (*table, key.as_slice(), value.as_ref()))
+        })
     }
 
     fn pending(&self, table: Table, key: &[u8]) -> Option<&Option<Bytes>> {
-        self.0.get(&(table, key.to_vec()))
+        self.0.get(&table)?.get(key)
     }
 }
 
@@ -135,13 +145,14 @@ impl Tables<'_> {
 
     /// At most `limit` records at or above `from`, ascending by key.
     pub(crate) fn range(&self, table: Table, from: &[u8], limit: usize) -> Vec<(Vec<u8>, Bytes)> {
-        let pending = self.pending.0.range((table, from.to_vec())..);
-        let pending = pending.take_while(|((other, _), _)| *other == table);
+        let writes = self.pending.0.get(&table).into_iter();
+        let pending =
+            writes.flat_map(|writes| writes.range::<[u8], _>((Included(from), Unbounded)));
         // Each pending deletion hides one record of the store.
         let hidden = pending.clone().filter(|(_, value)| value.is_none()).count();
         let mut found: BTreeMap<Vec<u8>, Bytes> =
             self.store.records(table, from, limit.saturating_add(hidden)).into_iter().collect();
-        for ((_, key), value) in pending {
+        for (key, value) in pending {
             match value {
                 Some(value) => found.insert(key.clone(), value.clone()),
                 None => found.remove(key),
