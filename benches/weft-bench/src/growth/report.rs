@@ -91,7 +91,7 @@ fn growth_text(value: &Value) -> String {
          written  {} MiB since the last start, {} MiB sent: {}\n\
          read     p50 {} us, p99 {} us; without the store p50 {} us, p99 {} us: {}\n\
          start    {} ms until ready, empty node {} ms: {}\n\
-         idle     {} % of a core; the limit is 3 %\n",
+         idle     {} % of a core; the limit is 1 %\n",
         at("/stored"),
         at("/cpu/node_us"),
         at("/cpu/readings"),

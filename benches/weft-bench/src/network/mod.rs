@@ -54,6 +54,15 @@ pub(crate) struct Args {
         value_parser = value_parser!(u32).range(1..=600),
     )]
     seconds: u32,
+    /// Rates of the steps after saturation, in transactions per second [default: 25, 50 and 80 % of
+    /// the saturation throughput, and 1000]
+    #[arg(
+        long,
+        value_name = "N,N..",
+        value_delimiter = ',',
+        value_parser = value_parser!(u32).range(1..=100_000),
+    )]
+    rates: Vec<u32>,
     #[command(flatten)]
     folder: FolderArgs,
 }
@@ -81,8 +90,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let rate = knee.per_second();
     output.note(&format!("saturation at {rate:.0} transactions per second"));
     let mut steps = vec![knee];
-    let parts = PARTS.map(|part| (Some(part), rate * f64::from(part) / 100.0));
-    for (part, rate) in parts.into_iter().chain([(None, FIXED_RATE)]) {
+    for (part, rate) in step_rates(&args.rates, rate) {
         let count = scheduled_within(Duration::from_secs(args.seconds.into()), rate);
         output.note(&format!("sending {rate:.0} transactions per second for {} s", args.seconds));
         steps.push(bench.step(part, count, LoadMode::PerSecond(rate)).await?);
@@ -93,6 +101,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     drop(bench);
     folder.remove_if_temporary();
     Ok(())
+}
+
+/// The rate of each step after saturation, with its percentage of `knee` if it derives from that.
+fn step_rates(chosen: &[u32], knee: f64) -> Vec<(Option<u32>, f64)> {
+    if !chosen.is_empty() {
+        return chosen.iter().map(|rate| (None, f64::from(*rate))).collect();
+    }
+    let parts = PARTS.map(|part| (Some(part), knee * f64::from(part) / 100.0));
+    parts.into_iter().chain([(None, FIXED_RATE)]).collect()
 }
 
 /// Opens an injector for each node of `cluster`. `kind` makes their names unique.
