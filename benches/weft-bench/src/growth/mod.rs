@@ -196,19 +196,30 @@ impl Filler {
         // At most half of the new transactions, so that the measurement does not include the start.
         let last = COST_RANGE.min((size - self.count).div_ceil(2));
         while self.count < size - last {
-            let portion = self.workload.readings(PORTION.min(size - last - self.count))?;
-            self.take(&portion, &peer, node).await?;
-            bare.store(&portion)?;
-            self.workload.update_tips(&node.client().tips().await?);
+            bare.store(&self.send_portion(size - last, &peer, node).await?)?;
         }
-        let portion = self.workload.readings(last)?;
-        let before = node.usage()?;
-        self.take(&portion, &peer, node).await?;
+        let (before, mut measured) = (node.usage()?, Vec::with_capacity(last));
+        while self.count < size {
+            measured.extend(self.send_portion(size, &peer, node).await?);
+        }
         let after = node.usage()?;
-        self.workload.update_tips(&node.client().tips().await?);
-        let store = bare.store(&portion)?;
-        let bound = bound::measure_with(store, &portion, &self.keys, self.work_bits)?;
+        let store = bare.store(&measured)?;
+        let bound = bound::measure_with(store, &measured, &self.keys, self.work_bits)?;
         Ok(IngestCost { count: last, before, after, bound })
+    }
+
+    /// Sends the next portion, up to `size` stored transactions. Each portion gets a new anchor: on
+    /// a slow host, one anchor expires before [`COST_RANGE`] transactions are ordered.
+    async fn send_portion(
+        &mut self,
+        size: usize,
+        peer: &GossipPeer,
+        node: &Node,
+    ) -> Result<Vec<Bytes>, Failure> {
+        self.workload.update_tips(&node.client().tips().await?);
+        let portion = self.workload.readings(PORTION.min(size - self.count))?;
+        self.take(&portion, peer, node).await?;
+        Ok(portion)
     }
 
     async fn take(
