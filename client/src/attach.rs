@@ -25,7 +25,7 @@ impl Attacher {
     pub fn new(sealed: SealedBody, point: AttachPoint, start: u64) -> Self {
         let body = &sealed.body;
         let (id, content_bytes) = (body.id(), body.payload.content_bytes());
-        let work = Work::of(id, content_bytes, body.sequence.registers(), point, start);
+        let work = Work::of(id, content_bytes, body.may_open_account(), point, start);
         Self { sealed, work }
     }
 

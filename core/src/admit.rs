@@ -3,7 +3,7 @@
 //! ```text
 //! length -> decode -> network and version -> scheme -> parents and anchor -> work ::parse
 //!        -> (filter of seen bytes, by the caller) -> key known?
-//!        -> signatures of the key, and of the next key in a rotation              ::verify
+//!        -> signatures of the key, of a next key, and of a claimed device         ::verify
 //! ```
 //!
 //! Invariant: a [`Verified`] passed all checks and keeps its bytes, so no code checks or encodes it
@@ -21,11 +21,12 @@ use bytes::Bytes;
 pub use self::rules::Rules;
 use crate::{
     codec::{Decode, DecodeError, Encode as _},
-    digest::{BodyId, KeyId, TxId},
+    digest::{BodyId, GenesisId, KeyId, TxId},
+    epoch::PROTOCOL_DEVICES,
     keys::{PublicKey, Scheme, SignatureError, Verify},
     params::TRANSACTION_BYTES_MAX,
     pow,
-    tx::{Attachment, Body, CommitRef, KeyRotate, NetworkId, Payload, Transaction},
+    tx::{Attachment, Body, CommitRef, DeviceClaim, KeyRotate, NetworkId, Payload, Transaction},
 };
 
 /// Reason why bytes are rejected as a transaction. Always the fault of the sender.
@@ -54,7 +55,7 @@ pub enum Refusal {
         /// The scheme of the signature, or of the next key in a rotation.
         actual: Scheme,
     },
-    /// The anchor names a commit that cannot exist, or one whose protocol lacks a proposed change.
+    /// The anchor names a commit that cannot exist, or one whose protocol lacks the payload.
     #[error(
         "the transaction refers to an unknown commit (anchor: index {}, round {}); get new tips \
          and submit it again",
@@ -86,8 +87,8 @@ pub enum Refusal {
     /// The signature is not a valid one of the body's key.
     #[error("invalid signature: {0}")]
     Seal(#[from] SignatureError),
-    /// The next key of a rotation did not sign the rotation.
-    #[error("the next key did not sign the rotation: {0}")]
+    /// The next key of a rotation did not sign the rotation, or a device did not sign its claim.
+    #[error("the key in the payload did not sign this rotation or claim: {0}")]
     Proof(SignatureError),
 }
 
@@ -115,6 +116,8 @@ pub struct Candidate {
     id: TxId,
     body_id: BodyId,
     bytes: Bytes,
+    /// The network for which a claim must be signed.
+    genesis: GenesisId,
 }
 
 impl Candidate {
@@ -127,11 +130,11 @@ impl Candidate {
         for_this_network(&tx, rules)?;
         listed_scheme(&tx, rules)?;
         existing_anchor(&tx, rules)?;
-        known_changes(&tx, rules)?;
+        known_payload(&tx, rules)?;
         let body_id = tx.body_id();
         let id = tx.attachment.id(&body_id);
         enough_work(&tx, &id, rules)?;
-        Ok(Self { tx, id, body_id, bytes })
+        Ok(Self { tx, id, body_id, bytes, genesis: rules.genesis })
     }
 
     /// Transaction id.
@@ -162,16 +165,21 @@ impl Candidate {
     /// Verifies the signatures. `key` must have the id [`Self::signing_key`].
     pub fn verify(self, key: &PublicKey, verify: &dyn Verify) -> Result<Verified, Refusal> {
         check_signatures(&self.tx, &self.body_id, key, verify)?;
-        let Self { tx, id, body_id, bytes } = self;
+        proven_claim(&self.tx.body, &self.genesis, verify)?;
+        let Self { tx, id, body_id, bytes, .. } = self;
         Ok(Verified { tx, id, body_id, bytes })
     }
 }
 
-/// The protocol of the anchor's epoch defines each change of a proposal. The body can be valid with
-/// a later anchor.
-fn known_changes(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
-    let Payload::GovernanceProposal(proposal) = &tx.body.payload else { return Ok(()) };
-    let is_known = proposal.changes.iter().all(|change| change.is_known_in(rules.protocol));
+/// The protocol of the anchor's epoch defines the payload, and each change of a proposal. The body
+/// can be valid with a later anchor.
+fn known_payload(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
+    let is_known = match &tx.body.payload {
+        Payload::GovernanceProposal(proposal) => {
+            proposal.changes.iter().all(|change| change.is_known_in(rules.protocol))
+        }
+        other => !other.is_device_operation() || rules.protocol >= PROTOCOL_DEVICES,
+    };
     if is_known { Ok(()) } else { Err(Refusal::Anchor { actual: tx.attachment.anchor }) }
 }
 
@@ -180,11 +188,15 @@ fn for_this_network(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
     if expected == actual { Ok(()) } else { Err(Refusal::Network { expected, actual }) }
 }
 
-/// Checks the scheme of the signature and of the next key in a rotation. An account with a key of
-/// an unlisted scheme could not sign any more.
+/// Checks the scheme of the signature and of a key in the payload. An account with a key of an
+/// unlisted scheme could not sign any more.
 fn listed_scheme(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
     let listed = |scheme| rules.allows(scheme, &tx.body.issuer);
-    let next = tx.new_key().map_or(tx.seal.scheme(), PublicKey::scheme);
+    let in_payload = match &tx.body.payload {
+        Payload::DeviceClaim(claim) => Some(&claim.key),
+        other => other.next_key().map(|next| &next.key),
+    };
+    let next = in_payload.map_or(tx.seal.scheme(), PublicKey::scheme);
     match [tx.seal.scheme(), next].into_iter().find(|scheme| !listed(*scheme)) {
         None => Ok(()),
         Some(actual) => Err(Refusal::Scheme { actual }),
@@ -204,8 +216,9 @@ fn enough_work(tx: &Transaction, id: &TxId, rules: &Rules) -> Result<(), Refusal
     if actual >= expected { Ok(()) } else { Err(Refusal::Work { expected, actual }) }
 }
 
-/// Verifies the signature of a body with `key`, and that of the next key in a rotation. For callers
-/// that have a signed body without proof of work; others use [`Candidate::verify`].
+/// Verifies the signature of a body with `key`, and that of a next key. For callers that have a
+/// signed body without proof of work. Others use [`Candidate::verify`], which also verifies the
+/// signature of a claimed device.
 pub fn check_signatures(
     tx: &Transaction,
     body_id: &BodyId,
@@ -221,9 +234,15 @@ pub fn check_signatures(
 }
 
 fn proven_rotation(body: &Body, verify: &dyn Verify) -> Result<(), Refusal> {
-    let Payload::KeyRotate(KeyRotate { key, proof }) = &body.payload else { return Ok(()) };
+    let Some(KeyRotate { key, proof }) = body.payload.next_key() else { return Ok(()) };
     let message = KeyRotate::message(body.network, &body.issuer, body.sequence, &key.id());
     verify.verify(key, &message, proof).map_err(Refusal::Proof)
+}
+
+fn proven_claim(body: &Body, genesis: &GenesisId, verify: &dyn Verify) -> Result<(), Refusal> {
+    let Payload::DeviceClaim(claim) = &body.payload else { return Ok(()) };
+    let message = DeviceClaim::message(genesis, &body.issuer, body.sequence, &claim.device);
+    verify.verify(&claim.key, &message, &claim.signature).map_err(Refusal::Proof)
 }
 
 /// A transaction that passed all stateless checks. Only [`Candidate::verify`] and [`reattached`]
@@ -274,7 +293,7 @@ pub fn reattached(
     let mut bytes = Vec::with_capacity(Attachment::BYTES + sealed_body.len());
     attachment.encode(&mut bytes);
     bytes.extend_from_slice(sealed_body);
-    let Candidate { tx, id, body_id, bytes } = Candidate::parse(bytes.into(), rules)?;
+    let Candidate { tx, id, body_id, bytes, .. } = Candidate::parse(bytes.into(), rules)?;
     Ok(Verified { tx, id, body_id, bytes })
 }
 

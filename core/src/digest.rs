@@ -110,7 +110,7 @@ impl Hasher {
         Self::personal(domain.personal())
     }
 
-    /// Starts a digest in a domain of protocol 2 or later: `weft.cfg`, `weft.hov`. Programs can
+    /// Starts a digest in a domain of protocol 2 or later, such as `weft.cfg`. Programs can
     /// match on all variants of [`Domain`], so that type gets no further ones.
     pub(crate) fn personal(domain: &[u8; 8]) -> Self {
         Self(Blake2s256::new_customized(domain))

@@ -17,6 +17,7 @@ use crate::{
     codec::{Decode, Encode as _},
     commit::{Certificate, CommitRecord},
     committee::Committee,
+    device::BatchProof,
     epoch::{EpochProof, Handover},
     genesis::Genesis,
     keys::{DeviceVerifier, PublicKey, Scheme},
@@ -29,8 +30,9 @@ use crate::{
     outcome::Outcome,
     params::{FRAME_BYTES_MAX, LEAVES_MAX, Params, TRANSACTION_BYTES_MAX},
     proof::Proof,
+    state_proof::StateProof,
     trie::TrieProof,
-    tx::{Attachment, Claim, SealedBody, Transaction},
+    tx::{Attachment, Claim, Payload, SealedBody, Transaction},
 };
 
 /// Decoded values encode to the same bytes again.
@@ -44,6 +46,7 @@ pub fn round_trip<T: Decode + crate::codec::Encode>(data: &[u8]) {
 /// at the documented offsets.
 pub fn transaction_round_trip(data: &[u8]) {
     round_trip::<Transaction>(data);
+    round_trip::<Payload>(data);
     if let Ok(tx) = Transaction::from_bytes(data) {
         let (attachment, sealed) = data.split_at(Attachment::BYTES);
         assert_eq!(tx.attachment.to_bytes(), attachment);
@@ -99,6 +102,8 @@ pub fn proof_round_trip(data: &[u8]) {
     round_trip::<Proof>(data);
     round_trip::<EpochProof>(data);
     round_trip::<Handover>(data);
+    round_trip::<StateProof>(data);
+    round_trip::<BatchProof>(data);
     if let Ok(proof) = Proof::from_bytes(data) {
         let verdict =
             proof.verify(&unsigned_committee(), genesis().network(), &DeviceVerifier, None);

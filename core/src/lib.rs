@@ -34,6 +34,8 @@ pub mod codec;
 pub mod commit;
 #[cfg(feature = "alloc")]
 pub mod committee;
+#[cfg(feature = "alloc")]
+pub mod device;
 pub mod digest;
 #[cfg(feature = "alloc")]
 pub mod epoch;
@@ -59,6 +61,8 @@ pub mod params;
 pub mod pow;
 #[cfg(feature = "alloc")]
 pub mod proof;
+#[cfg(feature = "alloc")]
+pub mod state_proof;
 pub mod time;
 #[cfg(feature = "alloc")]
 pub mod trie;

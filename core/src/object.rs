@@ -4,17 +4,21 @@
 //! least 16, which separates it from the tags that the trie prepends to the bytes that it hashes in
 //! the same domain (`trie`): no key can collide with a node.
 
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 
 use crate::{
     account::Account,
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader},
+    device::{Device, Grant},
     digest::{BodyId, DIGEST_BYTES, Domain, Hasher},
     epoch::{NetworkState, OpenProposal},
     market::objects::{Channel, Listing},
     units::Amount,
 };
+
+/// Length limit of an object, in bytes: a pending config with 100 keys of the longest scheme.
+pub(crate) const OBJECT_BYTES_MAX: usize = 256 * 1024;
 
 /// One object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +32,10 @@ pub enum Object {
     Listing(Listing),
     /// An open channel, at its id.
     Channel(Channel),
+    /// A claimed device, at its address.
+    Device(Box<Device>),
+    /// A Grant or a request, at its id.
+    Grant(Box<Grant>),
     /// The governance state. There is at most one such object.
     NetworkState(NetworkState),
     /// A proposal that lacks approvals, at its id.
@@ -39,6 +47,8 @@ impl Object {
     const SUPPLY: u8 = 17;
     const LISTING: u8 = 18;
     const CHANNEL: u8 = 19;
+    const DEVICE: u8 = 20;
+    const GRANT: u8 = 21;
     const NETWORK_STATE: u8 = 23;
     const OPEN_PROPOSAL: u8 = 24;
 
@@ -55,7 +65,21 @@ impl Object {
             Self::Supply(_) | Self::NetworkState(_) | Self::OpenProposal(_) => Amount::ZERO,
             Self::Listing(listing) => listing.bond,
             Self::Channel(channel) => channel.rest(),
+            Self::Device(device) => device.bond,
+            Self::Grant(grant) => grant.bond,
         }
+    }
+}
+
+impl From<Device> for Object {
+    fn from(device: Device) -> Self {
+        Self::Device(Box::new(device))
+    }
+}
+
+impl From<Grant> for Object {
+    fn from(grant: Grant) -> Self {
+        Self::Grant(Box::new(grant))
     }
 }
 
@@ -82,6 +106,16 @@ impl ObjectKey {
     /// The key of a channel.
     pub fn channel(id: &BodyId) -> Self {
         Self::of(Object::CHANNEL, id.as_bytes())
+    }
+
+    /// The key of a Device.
+    pub fn device(address: &Address) -> Self {
+        Self::of(Object::DEVICE, &address.to_bytes())
+    }
+
+    /// The key of a Grant.
+    pub fn grant(id: &BodyId) -> Self {
+        Self::of(Object::GRANT, id.as_bytes())
     }
 
     /// The key of the governance state.
@@ -118,6 +152,14 @@ impl Encode for Object {
                 out.push(Self::CHANNEL);
                 channel.encode(out);
             }
+            Self::Device(device) => {
+                out.push(Self::DEVICE);
+                device.encode(out);
+            }
+            Self::Grant(grant) => {
+                out.push(Self::GRANT);
+                grant.encode(out);
+            }
             Self::NetworkState(state) => {
                 out.push(Self::NETWORK_STATE);
                 state.encode(out);
@@ -137,6 +179,8 @@ impl Decode for Object {
             Self::SUPPLY => Amount::decode(reader).map(Self::Supply),
             Self::LISTING => Listing::decode(reader).map(Self::Listing),
             Self::CHANNEL => Channel::decode(reader).map(Self::Channel),
+            Self::DEVICE => Device::decode(reader).map(Self::from),
+            Self::GRANT => Grant::decode(reader).map(Self::from),
             Self::NETWORK_STATE => NetworkState::decode(reader).map(Self::NetworkState),
             Self::OPEN_PROPOSAL => OpenProposal::decode(reader).map(Self::OpenProposal),
             kind => Err(DecodeError::UnknownTag { field: "object kind", actual: kind.into() }),

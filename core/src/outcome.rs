@@ -36,7 +36,7 @@ pub enum Outcome {
     OfferDiffers = 9,
     /// The channel is not open: never opened, closed, or past its grace period.
     NoChannel = 10,
-    /// The offer or channel exists, but belongs to another account.
+    /// The offer, channel, device or Grant exists, but belongs to another account.
     NotYours = 11,
     /// The expiry is in the past or too far ahead.
     BadExpiry = 12,
@@ -44,6 +44,16 @@ pub enum Outcome {
     BadClaim = 13,
     /// The deposit is below the minimum balance of an account.
     SmallDeposit = 14,
+    /// The network admits only members, and the issuer is none.
+    NotMember = 15,
+    /// The device is not claimed or is retired, or has another owner or generation.
+    NoDevice = 16,
+    /// The Grant does not exist, is not approved, has expired, or an owner has changed.
+    NoGrant = 17,
+    /// The Grant or batch does not cover the operation, or the device needs a new key.
+    NotAllowed = 18,
+    /// The device has an owner and is not for sale to the issuer. Tag 19 is reserved.
+    DeviceTaken = 20,
     /// The issuer is not a governor of the config in force.
     NotGovernor = 21,
     /// The proposal is not open: never made, applied, or expired.
@@ -76,9 +86,11 @@ impl Outcome {
 
     /// All outcomes, ascending by tag.
     pub fn all() -> impl Iterator<Item = Self> {
+        let devices =
+            [Self::NotMember, Self::NoDevice, Self::NoGrant, Self::NotAllowed, Self::DeviceTaken];
         let governance =
             [Self::NotGovernor, Self::NoProposal, Self::BadConfig, Self::ProposalLimit];
-        Self::ALL.into_iter().chain(governance)
+        Self::ALL.into_iter().chain(devices).chain(governance)
     }
 
     /// The tag on the wire.
@@ -99,13 +111,20 @@ impl Outcome {
             | Self::BadExpiry
             | Self::BadClaim
             | Self::SmallDeposit
+            | Self::NoDevice
+            | Self::NoGrant
+            | Self::NotAllowed
+            | Self::DeviceTaken
             | Self::NotGovernor
             | Self::NoProposal
             | Self::BadConfig
             | Self::ProposalLimit => true,
-            Self::BadAnchor | Self::NoAccount | Self::BadKey | Self::Expired | Self::SeqUsed => {
-                false
-            }
+            Self::BadAnchor
+            | Self::NoAccount
+            | Self::BadKey
+            | Self::NotMember
+            | Self::Expired
+            | Self::SeqUsed => false,
         }
     }
 }
@@ -134,10 +153,32 @@ impl fmt::Display for Outcome {
             Self::NoChannel => {
                 "the channel is not open: never opened, closed, or past its grace period"
             }
-            Self::NotYours => "only the owner of the offer or channel may do this",
-            Self::BadExpiry => "the expiry is in the past or more than 366 days ahead",
+            Self::NotYours => "only the owner of the offer, channel, device or grant may do this",
+            Self::BadExpiry => {
+                "the expiry is in the past, more than 366 days ahead, or later than the request or \
+                 parent grant allows"
+            }
             Self::BadClaim => "the claim does not belong to this channel's pay chain",
             Self::SmallDeposit => "the deposit is below the minimum balance of an account",
+            Self::NotMember => {
+                "the account is not a member of this network; ask the organisation for `weft org \
+                 add`"
+            }
+            Self::NoDevice => {
+                "the device is not claimed, is retired or has a new owner; see `weft device show`"
+            }
+            Self::NoGrant => {
+                "the grant does not exist, is not approved, was revoked or has expired, or an \
+                 owner has changed; see `weft grant list`"
+            }
+            Self::NotAllowed => {
+                "the grant or batch does not cover this operation, or the device needs a new key; \
+                 see `weft grant list` and `weft device show`"
+            }
+            Self::DeviceTaken => {
+                "the device has an owner or another key, or is not for sale to this account; ask \
+                 its owner"
+            }
             Self::NotGovernor => "the account is not a governor; `weft committee` lists them",
             Self::NoProposal => "the proposal does not exist, was applied or has expired",
             Self::BadConfig => "the resulting network config is invalid; propose allowed values",
@@ -170,6 +211,6 @@ mod tests {
             assert_eq!(usize::from(outcome.tag()), at);
             assert_eq!(Outcome::from_bytes(&outcome.to_bytes()), Ok(outcome));
         }
-        assert!(Outcome::from_bytes(&[15]).is_err());
+        assert!(Outcome::from_bytes(&[19]).is_err());
     }
 }

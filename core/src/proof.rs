@@ -189,7 +189,7 @@ impl Proof {
         if !self.record.ordered(&leaf, self.leaf, &self.path) {
             return Err(ProofError::NotOrdered { tx });
         }
-        let certified = self.certified()?;
+        let certified = certified_record(&self.record, self.later.as_ref(), &self.certificate)?;
         let not_before = self.lower_bound(certified)?;
         let weight = self.certificate.verify(committee, network, verify)?;
         self.check_seal(verify, key)?;
@@ -215,22 +215,6 @@ impl Proof {
             Some(actual) => Err(ProofError::Network { expected, actual }),
             None => Ok(()),
         }
-    }
-
-    /// The certified record, after a check that it follows the body's commit.
-    fn certified(&self) -> Result<&CommitRecord, ProofError> {
-        let certified = match &self.later {
-            None => &self.record,
-            Some(later) => {
-                linked(self.record.vote(), &later.record, &later.path)?;
-                &later.record
-            }
-        };
-        if certified.vote() != self.certificate.vote {
-            let (expected, actual) = (certified.index, self.certificate.vote.index);
-            return Err(ProofError::OtherCommit { expected, actual });
-        }
-        Ok(certified)
     }
 
     /// Checks the beacon's record. A record outside the chain invalidates the proof. A record that
@@ -272,6 +256,26 @@ impl Proof {
         }
         Ok(verify.verify(key, self.body.id().as_bytes(), &seal.signature)?)
     }
+}
+
+/// The record that `certificate` is for: `record`, or a `later` one that follows `record`.
+pub(crate) fn certified_record<'a>(
+    record: &'a CommitRecord,
+    later: Option<&'a Linked>,
+    certificate: &Certificate,
+) -> Result<&'a CommitRecord, ProofError> {
+    let certified = match later {
+        None => record,
+        Some(later) => {
+            linked(record.vote(), &later.record, &later.path)?;
+            &later.record
+        }
+    };
+    if certified.vote() != certificate.vote {
+        let (expected, actual) = (certified.index, certificate.vote.index);
+        return Err(ProofError::OtherCommit { expected, actual });
+    }
+    Ok(certified)
 }
 
 fn linked(earlier: Vote, certified: &CommitRecord, path: &Path) -> Result<(), ProofError> {

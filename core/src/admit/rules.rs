@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use crate::{
     address::Address,
+    digest::GenesisId,
     epoch::{NetworkConfig, PROTOCOL_GENESIS},
     genesis::Genesis,
     keys::Scheme,
@@ -19,6 +20,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub struct Rules {
     pub(super) network: NetworkId,
+    pub(super) genesis: GenesisId,
     pub(super) genesis_commit: CommitRef,
     pub(super) protocol: u16,
     genesis_work_bits: u8,
@@ -32,6 +34,7 @@ impl Rules {
     pub fn new(genesis: &Genesis) -> Self {
         Self {
             network: genesis.network(),
+            genesis: genesis.id(),
             genesis_commit: genesis.commit(),
             protocol: PROTOCOL_GENESIS,
             genesis_work_bits: genesis.params.work_bits,
@@ -58,7 +61,7 @@ impl Rules {
         let (body, bits) = (&tx.body, self.params.work_bits);
         let is_exempt = bits > self.genesis_work_bits && self.governors.contains(&body.issuer);
         let bits = if is_exempt { self.genesis_work_bits } else { bits };
-        pow::required_bits(bits, body.payload.content_bytes(), body.sequence.registers())
+        pow::required_bits(bits, body.payload.content_bytes(), body.may_open_account())
     }
 
     pub(super) fn allows(&self, scheme: Scheme, issuer: &Address) -> bool {

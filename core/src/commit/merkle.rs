@@ -67,6 +67,16 @@ impl Path {
         Some(Self(path))
     }
 
+    /// The paths of all items, in order. Hashes the tree once.
+    pub(crate) fn all<T: Encode>(items: &[T]) -> impl Iterator<Item = Self> {
+        let next = |level: &Vec<_>| (level.len() > 1).then(|| above(level));
+        let levels: Vec<_> = core::iter::successors(Some(leaves(items)), next).collect();
+        (0..items.len()).map(move |index| {
+            let numbered = levels.iter().enumerate();
+            Self(numbered.filter_map(|(up, level)| level.get((index >> up) ^ 1)).copied().collect())
+        })
+    }
+
     /// Creates a path from digests, lowest first.
     pub(super) const fn of(digests: Vec<[u8; DIGEST_BYTES]>) -> Self {
         Self(digests)
@@ -173,6 +183,7 @@ mod tests {
                 assert_eq!(Path::from_bytes(&path.to_bytes()), Ok(path));
             }
             assert_eq!(Path::to(&items, place(count)), None);
+            assert!(Path::all(&items).eq((0..).map_while(|index| Path::to(&items, index))));
         }
         assert_eq!(Path::default().root([0; 32], 0, 0), None);
     }

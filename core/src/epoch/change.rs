@@ -6,11 +6,13 @@
 use alloc::vec::Vec;
 
 use super::{
-    GOVERNORS_MAX, Governors, NetworkConfig, PROTOCOL_EPOCHS, PROTOCOL_ROUND_TIME,
+    GOVERNORS_MAX, Governors, NetworkConfig, PROTOCOL_DEVICES, PROTOCOL_EPOCHS,
+    PROTOCOL_ROUND_TIME,
     config::{decode_round_time, encode_round_time},
 };
 use crate::{
-    codec::{Decode, DecodeError, Encode, Reader},
+    address::Address,
+    codec::{Decode, DecodeError, Encode, Reader, encode_option},
     committee::{Committee, VALIDATORS_MAX, Validator},
     digest::NodeId,
     keys::{PublicKey, Scheme},
@@ -47,6 +49,9 @@ pub enum ConfigChange {
     /// Sets the round time, or with `None` the default for the size of the committee. Needs
     /// protocol 3 in force.
     RoundTime(Option<RoundTime>),
+    /// Admits only the members of an organisation, or with `None` every account. Needs protocol 4
+    /// in force.
+    Members(Option<Address>),
 }
 
 /// Reason why changes give no valid config.
@@ -110,6 +115,10 @@ impl NetworkConfig {
                 ConfigChange::RoundTime(time) => {
                     within("the protocol in force", self.protocol, PROTOCOL_ROUND_TIME, u16::MAX)?;
                     next.fixed_round_time = *time;
+                }
+                ConfigChange::Members(organisation) => {
+                    within("the protocol in force", self.protocol, PROTOCOL_DEVICES, u16::MAX)?;
+                    next.members = *organisation;
                 }
             }
         }
@@ -182,7 +191,11 @@ fn find<'a>(node: &NodeId, all: &'a mut [Validator]) -> Result<&'a mut Validator
 impl ConfigChange {
     /// Whether programs of `protocol` can decode the change.
     pub const fn is_known_in(&self, protocol: u16) -> bool {
-        !matches!(self, Self::RoundTime(_)) || protocol >= PROTOCOL_ROUND_TIME
+        match self {
+            Self::RoundTime(_) => protocol >= PROTOCOL_ROUND_TIME,
+            Self::Members(_) => protocol >= PROTOCOL_DEVICES,
+            _ => true,
+        }
     }
 }
 
@@ -203,6 +216,10 @@ impl Encode for ConfigChange {
                 tagged(6, &[]);
                 encode_round_time(*time, out);
             }
+            Self::Members(organisation) => {
+                tagged(7, &[]);
+                encode_option(organisation.as_ref(), out);
+            }
         }
     }
 }
@@ -217,6 +234,7 @@ impl Decode for ConfigChange {
             4 => Self::Protocol(reader.u16()?),
             5 => Self::Governors(Governors::decode(reader)?),
             6 => Self::RoundTime(decode_round_time(reader)?),
+            7 => Self::Members(reader.option("members")?),
             tag => return Err(DecodeError::UnknownTag { field: "change", actual: tag.into() }),
         })
     }

@@ -1,20 +1,21 @@
 //! Network config: protocol version, parameters, committee and governors of one epoch.
 //!
 //! ```text
-//! number 3 | round_ms 1 | protocol 2 | parameters | committee | governors | members 1 | nodes 1
+//! number 3 | round_ms 1 | protocol 2 | parameters | committee | governors
+//! | members 1 or 33 | nodes 1
 //! ```
 //!
-//! `round_ms` is zero unless a proposal has set it. Programs of protocol 2 thus compute the same
-//! bytes for the config that starts protocol 3.
+//! `round_ms` and `members` are zero unless a proposal has set them. Older programs thus compute
+//! the same bytes for the config that starts protocol 3 or 4.
 //!
-//! Left out on purpose: the policies `members` and `nodes`. Both bytes are zero.
+//! Left out on purpose: the policy `nodes`. Its byte is zero.
 
 use alloc::vec::Vec;
 
-use super::{PROTOCOL_EPOCHS, PROTOCOL_GENESIS, PROTOCOL_ROUND_TIME};
+use super::{PROTOCOL_DEVICES, PROTOCOL_EPOCHS, PROTOCOL_GENESIS, PROTOCOL_ROUND_TIME};
 use crate::{
     address::Address,
-    codec::{Decode, DecodeError, Encode, Reader, encode_list},
+    codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option},
     committee::Committee,
     digest::{ConfigId, Hasher},
     genesis::Genesis,
@@ -25,8 +26,8 @@ use crate::{
 /// Maximum number of governor accounts.
 pub const GOVERNORS_MAX: usize = 16;
 
-/// The policies `members` and `nodes` of a network that admits every account and node.
-const OPEN_POLICY: [u8; 2] = [0; 2];
+/// The policy `nodes` of a network that admits every node.
+const ALL_NODES: u8 = 0;
 
 /// The rules of one epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +45,8 @@ pub struct NetworkConfig {
     pub governors: Governors,
     /// The round time that a proposal has set. [`Self::round_time`] is the one in force.
     pub fixed_round_time: Option<RoundTime>,
+    /// The organisation whose members may issue bodies; `None` if every account may.
+    pub members: Option<Address>,
 }
 
 /// The accounts that approve proposals.
@@ -70,6 +73,7 @@ impl NetworkConfig {
             committee: genesis.committee.clone(),
             governors: Governors::Validators,
             fixed_round_time: None,
+            members: None,
         }
     }
 
@@ -132,7 +136,8 @@ impl Encode for NetworkConfig {
         self.params.encode(out);
         self.committee.encode(out);
         self.governors.encode(out);
-        out.extend_from_slice(&OPEN_POLICY);
+        encode_option(self.members.as_ref(), out);
+        out.push(ALL_NODES);
     }
 }
 
@@ -147,12 +152,16 @@ impl Decode for NetworkConfig {
             params: Params::decode(reader)?,
             committee: Committee::decode(reader)?,
             governors: Governors::decode(reader)?,
+            members: reader.option("members")?,
         };
         if config.fixed_round_time.is_some() && config.protocol < PROTOCOL_ROUND_TIME {
             return broken("round_ms is zero before protocol 3");
         }
-        if reader.array()? != OPEN_POLICY {
-            return broken("members and nodes are zero");
+        if config.members.is_some() && config.protocol < PROTOCOL_DEVICES {
+            return broken("members is zero before protocol 4");
+        }
+        if reader.u8()? != ALL_NODES {
+            return broken("nodes is zero");
         }
         Ok(config)
     }

@@ -25,6 +25,10 @@ impl ConfigChange {
             Self::Protocol(protocol) => format!("set protocol {protocol}"),
             Self::RoundTime(None) => "set round_ms: the default for the committee".into(),
             Self::RoundTime(Some(time)) => format!("set round_ms {}", time.as_millis()),
+            Self::Members(None) => "set members: every account".into(),
+            Self::Members(Some(organisation)) => {
+                format!("set members: those of organisation {}", organisation.text(kind))
+            }
             Self::Governors(Governors::Validators) => "set governors: the validators".into(),
             Self::Governors(Governors::Accounts { required, accounts }) => {
                 let accounts = Vec::from_iter(accounts.iter().map(|account| account.text(kind)));

@@ -39,8 +39,10 @@ pub const PROTOCOL_GENESIS: u16 = 1;
 pub const PROTOCOL_EPOCHS: u16 = 2;
 /// Protocol version that introduces the round time as a part of the config.
 pub const PROTOCOL_ROUND_TIME: u16 = 3;
+/// Protocol version that introduces devices, Grants and networks for members.
+pub const PROTOCOL_DEVICES: u16 = 4;
 /// Newest protocol version whose rules this program contains.
-pub const PROTOCOL_NEWEST: u16 = 3;
+pub const PROTOCOL_NEWEST: u16 = 4;
 /// Newest protocol version for which validators signal support by default.
 pub const PROTOCOL_RELEASED: u16 = 2;
 

@@ -55,6 +55,12 @@ impl Body {
         }
     }
 
+    /// Whether the body can open an account without a payment: by sequence 0, or by a claim. Such a
+    /// body needs the additional work of a registration.
+    pub const fn may_open_account(&self) -> bool {
+        self.sequence.registers() || matches!(self.payload, Payload::DeviceClaim(_))
+    }
+
     /// The id of the signing key.
     pub fn signing_key(&self) -> KeyId {
         self.signer.unwrap_or(self.issuer.first_key())

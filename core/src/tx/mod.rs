@@ -35,8 +35,9 @@ pub use head::{Head, NetworkId};
 #[cfg(feature = "alloc")]
 pub use payload::{
     ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Data,
-    GovernanceApproval, GovernanceProposal, KeyRotate, Offer, OfferEnd, Output, Payload,
-    StreamName, Title, Transfer,
+    DeviceClaim, DeviceOperation, DevicePurchase, DeviceUpdate, GovernanceApproval,
+    GovernanceProposal, GrantIssuance, GrantRequest, GrantUpdate, KeyRotate, Offer, OfferEnd,
+    Output, Payload, StreamName, Title, Transfer,
 };
 pub use reading::{ContentType, Reading};
 #[cfg(feature = "alloc")]

@@ -33,13 +33,19 @@ impl Transaction {
         self.attachment.id(&self.body_id())
     }
 
-    /// The key that the transaction introduces: the first key of an account, or its next one. Never
-    /// two, since a rotation cannot register an account.
+    /// The key that the transaction introduces for its issuer: the first key, or the next one.
+    /// Never two, since a rotation cannot register an account.
     pub const fn new_key(&self) -> Option<&PublicKey> {
         match &self.body.payload {
             Payload::KeyRotate(rotation) => Some(&rotation.key),
             _ => self.seal.key.as_ref(),
         }
+    }
+
+    /// The keys that later bodies can name: the new key of the issuer, and that of a device.
+    #[cfg(feature = "machine")]
+    pub(crate) fn new_keys(&self) -> impl Iterator<Item = &PublicKey> {
+        self.seal.key.iter().chain(self.body.payload.next_key().map(|next| &next.key))
     }
 }
 

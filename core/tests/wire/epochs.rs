@@ -39,7 +39,7 @@ fn proposal() -> GovernanceProposal {
     GovernanceProposal { deadline: TIME, changes }
 }
 
-fn handover() -> Handover {
+pub(crate) fn handover() -> Handover {
     let last = CommitRecord {
         network: genesis().network(),
         index: CommitIndex(0x0506),
@@ -70,7 +70,7 @@ pub(crate) fn samples() -> Vec<(&'static str, Vec<u8>)> {
     vec![
         ("transaction-proposal", tx.to_bytes()),
         ("payload-approval", approval.to_bytes()),
-        ("outcomes-governance", Outcome::all().skip(15).map(Outcome::tag).collect()),
+        ("outcomes-governance", Outcome::all().map(Outcome::tag).filter(|tag| *tag > 20).collect()),
         ("object-network-state", state.to_bytes()),
         ("object-proposal", Object::OpenProposal(open).to_bytes()),
         ("object-key-network-state", ObjectKey::network_state().0.to_vec()),

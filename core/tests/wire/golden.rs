@@ -117,6 +117,7 @@ pub(crate) fn samples() -> Vec<(String, Vec<u8>)> {
     samples.extend(messages());
     samples.extend(crate::market::samples());
     samples.extend(crate::epochs::samples());
+    samples.extend(crate::devices::samples());
     samples.into_iter().map(|(name, bytes)| (name.to_owned(), bytes)).collect()
 }
 

@@ -12,6 +12,7 @@
 )]
 
 mod canonical;
+mod devices;
 mod epochs;
 mod fuzzed;
 mod golden;

@@ -139,7 +139,7 @@ impl From<Refusal> for Problem {
             }
             Refusal::Key { .. } => "sign with the key that the body names",
             Refusal::Seal(_) => "sign the body again with its own key and scheme",
-            Refusal::Proof(_) => "sign the rotation with the new key, for exactly this sequence",
+            Refusal::Proof(_) => "sign with that key, for exactly this issuer and sequence",
         };
         Self::new(status, refusal.code(), format!("{refusal}; {next}"))
     }

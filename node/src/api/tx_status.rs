@@ -63,7 +63,8 @@ pub(crate) struct TxStatus {
 pub(crate) struct OutcomeView {
     /// `applied`, `bad_anchor`, `no_account`, `bad_key`, `expired`, `seq_used`, `insufficient`,
     /// `dust`, `no_offer`, `offer_differs`, `no_channel`, `not_yours`, `bad_expiry`, `bad_claim`,
-    /// `small_deposit`, `not_governor`, `no_proposal`, `bad_config` or `proposal_limit`.
+    /// `small_deposit`, `not_member`, `no_device`, `no_grant`, `not_allowed`, `device_taken`,
+    /// `not_governor`, `no_proposal`, `bad_config` or `proposal_limit`.
     code: &'static str,
     /// Description of the code.
     detail: String,
@@ -92,6 +93,11 @@ pub(super) const fn outcome_code(outcome: Outcome) -> &'static str {
         Outcome::BadExpiry => "bad_expiry",
         Outcome::BadClaim => "bad_claim",
         Outcome::SmallDeposit => "small_deposit",
+        Outcome::NotMember => "not_member",
+        Outcome::NoDevice => "no_device",
+        Outcome::NoGrant => "no_grant",
+        Outcome::NotAllowed => "not_allowed",
+        Outcome::DeviceTaken => "device_taken",
         Outcome::NotGovernor => "not_governor",
         Outcome::NoProposal => "no_proposal",
         Outcome::BadConfig => "bad_config",

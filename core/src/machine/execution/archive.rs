@@ -5,8 +5,10 @@
 //!
 //! Left out on purpose: uncommitted transactions (events), and writing (`chain`, `ledger`).
 
+mod devices;
 mod epochs;
 mod market;
+mod state_proof;
 
 use alloc::vec::Vec;
 

@@ -25,7 +25,10 @@ pub use self::{
 pub(crate) use self::{
     certify::{Certifier, Divergence, DoubleVote},
     chain::Chain,
-    ledger::{Ledger, Part, consumed_key, fill_positions, part_root, received},
+    ledger::{
+        Ledger, Part, consumed_key, devices::history as device_history, fill_positions, part_root,
+        received,
+    },
     ordered::OrderedTx,
     prune::Floor,
     snapshot::{Offer, Snapshots},
@@ -37,7 +40,7 @@ use crate::{
     codec::Encode as _,
     commit::{CommitRecord, Leaf, Signer},
     digest::{DIGEST_BYTES, TxId},
-    epoch::PROTOCOL_ROUND_TIME,
+    epoch::{PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
     machine::{
         consensus::ConsensusState,
         interface::{Context, Event, ShareLimits, StateKey, Table, Tables, Timer},
@@ -224,10 +227,13 @@ impl Execution {
             leaves.push(Leaf { tx: tx.id, body: tx.body_id, outcome });
         }
         let bodies = transactions.iter().map(OrderedTx::body);
-        received::insert_all(at.index, &leaves, bodies, &mut tables);
+        received::insert_all(at.index, &leaves, bodies.clone(), &mut tables);
+        device_history::insert_all(at.index, &leaves, bodies, &mut tables);
         self.ledger.assert_supply();
         let CommitHeader { leader, time, last, window_root } = *header;
-        let is_due = last && (self.chain.is_state_root_due() || window_root.is_some());
+        let is_timed = self.ledger.config.protocol >= PROTOCOL_DEVICES
+            && self.chain.begins_root_period(at.time);
+        let is_due = last && (self.chain.is_state_root_due() || is_timed || window_root.is_some());
         let state_root = is_due.then(|| Ledger::state_root(&mut tables));
         let executed =
             chain::RecordContent { leader, time, leaves: &leaves, last, state_root, window_root };

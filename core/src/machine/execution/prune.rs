@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use super::{
     Archive, Execution,
     chain::{Node, Place},
-    ledger::{consumed_key, market, received},
+    ledger::{consumed_key, devices, market, received},
 };
 use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
@@ -223,6 +223,7 @@ fn prune_commit(index: CommitIndex, leaves: &[Leaf], tables: &mut Tables<'_>) {
             let body = SealedBody::from_bytes(&sealed).expect("a stored body decodes").body;
             tables.remove(Table::Consumed, &consumed_key(&body.issuer, body.sequence));
             received::remove(Place { index, number }, leaf, &body, tables);
+            devices::history::remove(Place { index, number }, leaf, &body, tables);
         }
     }
     let key = index.0.to_be_bytes();

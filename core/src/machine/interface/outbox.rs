@@ -12,7 +12,7 @@ use crate::{
     commit::{Certificate, CommitRecord, Leaf},
     committee::Author,
     digest::{KeyId, NodeId, TxId},
-    epoch::{Handover, PROTOCOL_ROUND_TIME},
+    epoch::{Handover, PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
     keys::PublicKey,
     message::{Message, PeerAddress},
     object::Object,
@@ -85,9 +85,18 @@ impl Batch {
     /// Whether the batch writes a handover to protocol 3 or later. Programs of protocol 2 cannot
     /// read the data that follows.
     pub fn needs_round_time(&self) -> bool {
+        self.newest_protocol() >= Some(PROTOCOL_ROUND_TIME)
+    }
+
+    /// Whether the batch writes a handover to protocol 4 or later. That write precedes all data
+    /// that programs of protocol 3 cannot read.
+    pub fn needs_devices(&self) -> bool {
+        self.newest_protocol() >= Some(PROTOCOL_DEVICES)
+    }
+
+    fn newest_protocol(&self) -> Option<u16> {
         let handovers = self.records.iter().filter(|(table, ..)| *table == Table::Handover);
         handovers.filter_map(|(.., bytes)| Handover::protocol_of(bytes?)).max()
-            >= Some(PROTOCOL_ROUND_TIME)
     }
 
     /// Whether there is nothing to write.

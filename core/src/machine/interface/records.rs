@@ -6,7 +6,10 @@
 //! Left out on purpose: transactions. They have their own log, `Batch::attached`, with several
 //! indexes.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, btree_map},
+    vec::Vec,
+};
 use core::{
     iter,
     ops::Bound::{Included, Unbounded},
@@ -54,8 +57,8 @@ pub enum Table {
     /// Objects that changed since a snapshot: index 8 (big-endian), object 32 -> the object before
     /// its first change, empty if there was none.
     Before = 14,
-    /// Offers and channels by the time at which they end: ms 8 (big-endian), id 32 -> key of the
-    /// object.
+    /// Offers, channels and Grants by the time at which they end: ms 8 (big-endian), id 32 -> key
+    /// of the object.
     Due = 15,
     /// Listed offers: stream 32, id 32 -> nothing.
     Offers = 16,
@@ -69,6 +72,14 @@ pub enum Table {
     Received = 20,
     /// Network configs with their certificates: epoch 4 (big-endian) -> handover.
     Handover = 21,
+    /// Devices by owner: address 32, device 32 -> nothing.
+    Devices = 22,
+    /// Grants by giver: address 32, id 32 -> nothing.
+    GrantsBy = 23,
+    /// Grants by receiver, and memberships by receiver and giver (`ledger/devices/index.rs`).
+    GrantsTo = 24,
+    /// Changes of a device: address 32, commit 8, leaf 4 (big-endian) -> `TxId`.
+    DeviceHistory = 25,
 }
 
 /// Pending writes. `None` deletes a record.
@@ -105,6 +116,14 @@ impl Records {
 
     fn pending(&self, table: Table, key: &[u8]) -> Option<&Option<Bytes>> {
         self.0.get(&table)?.get(key)
+    }
+
+    /// The writes of `table` at or above `from`, ascending by key.
+    fn range(&self, table: Table, from: &[u8]) -> btree_map::Range<'_, Vec<u8>, Option<Bytes>> {
+        let writes = self.0.get(&table);
+        writes
+            .map(|writes| writes.range::<[u8], _>((Included(from), Unbounded)))
+            .unwrap_or_default()
     }
 }
 
@@ -145,9 +164,7 @@ impl Tables<'_> {
 
     /// At most `limit` records at or above `from`, ascending by key.
     pub(crate) fn range(&self, table: Table, from: &[u8], limit: usize) -> Vec<(Vec<u8>, Bytes)> {
-        let writes = self.pending.0.get(&table).into_iter();
-        let pending =
-            writes.flat_map(|writes| writes.range::<[u8], _>((Included(from), Unbounded)));
+        let pending = self.pending.range(table, from);
         // Each pending deletion hides one record of the store.
         let hidden = pending.clone().filter(|(_, value)| value.is_none()).count();
         let mut found: BTreeMap<Vec<u8>, Bytes> =
@@ -159,6 +176,17 @@ impl Tables<'_> {
             };
         }
         found.into_iter().take(limit).collect()
+    }
+
+    /// The lowest key that begins with `prefix`. Pending writes of other keys cost no time.
+    pub(crate) fn first_key(&self, table: Table, prefix: &[u8]) -> Option<Vec<u8>> {
+        let pending = self.pending.range(table, prefix);
+        let pending = pending.take_while(|(key, _)| key.starts_with(prefix));
+        let hidden = pending.clone().filter(|(_, value)| value.is_none()).count();
+        let stored = self.store.records(table, prefix, hidden + 1).into_iter().map(|(key, _)| key);
+        let stored = stored.filter(|key| self.pending.pending(table, key).is_none());
+        let written = pending.filter(|(_, value)| value.is_some()).map(|(key, _)| key.clone());
+        stored.filter(|key| key.starts_with(prefix)).chain(written).min()
     }
 }
 

@@ -36,8 +36,8 @@ impl Components {
             }
         };
         self.mempool.scheduler.handle_attached(cx.now, id);
-        if let Some(key) = tx.transaction().new_key().cloned() {
-            self.add_key(key, cx);
+        for key in tx.transaction().new_keys() {
+            self.add_key(key.clone(), cx);
         }
         self.network.end_requests(id);
         // Other nodes did not queue it, so it is new to them.
@@ -80,8 +80,8 @@ impl Components {
     ) {
         let attached = self.dag.attach_closed(tx, source == Source::Local, cx.reads);
         self.network.end_requests(attached.tx.id());
-        if let Some(key) = attached.tx.transaction().new_key().cloned() {
-            self.add_key(key, cx);
+        for key in attached.tx.transaction().new_keys() {
+            self.add_key(key.clone(), cx);
         }
         cx.write_attached(attached, source);
     }

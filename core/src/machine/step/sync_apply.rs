@@ -8,7 +8,10 @@ use alloc::{collections::BTreeMap, string::ToString as _, sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
-    execution::{Archive, CommitHeader, Divergence, Ledger, OrderedTx, consumed_key, received},
+    execution::{
+        Archive, CommitHeader, Divergence, Ledger, OrderedTx, consumed_key, device_history,
+        received,
+    },
     interface::{
         By, Context, Event, Source, StateKey, SyncStatus, TIMER_MIN, Table, Timer, WaitsFor,
     },
@@ -112,7 +115,8 @@ impl Components {
             }
         }
         let bodies = transactions.iter().map(OrderedTx::body);
-        received::insert_all(record.index, &leaves, bodies, &mut tables);
+        received::insert_all(record.index, &leaves, bodies.clone(), &mut tables);
+        device_history::insert_all(record.index, &leaves, bodies, &mut tables);
         if is_new {
             let (record, leaves) = (Arc::new(record), leaves.into());
             cx.out.events.push(Event::Committed { record, leaves });

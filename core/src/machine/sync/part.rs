@@ -7,11 +7,8 @@ use bytes::Bytes;
 use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
     machine::execution::Part,
-    object::{Object, ObjectKey},
+    object::{OBJECT_BYTES_MAX, Object, ObjectKey},
 };
-
-/// Length limit of an object, in bytes: a pending config with 100 keys of the longest scheme.
-const OBJECT_BYTES_MAX: usize = 256 * 1024;
 
 /// Objects of a ledger part.
 pub(crate) struct Objects(pub(crate) Part);

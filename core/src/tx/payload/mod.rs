@@ -1,4 +1,4 @@
-//! Payloads: data, transfers, key rotations, market operations and governance.
+//! Payloads: data, transfers, key rotations, market operations, governance, devices and Grants.
 //!
 //! Encoding: kind 1 byte, length 4, content. Unknown kinds are rejected, since a node must not
 //! admit a body that it cannot execute. Invariant: a decoded payload is structurally valid, so the
@@ -8,14 +8,17 @@
 
 mod channel;
 mod data;
+mod device;
 mod governance;
+mod grant;
 mod offer;
 mod rotation;
 mod transfer;
 
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 
 use crate::{
+    address::Address,
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
     params::PAYLOAD_BYTES_MAX,
     tx::Reading,
@@ -23,7 +26,9 @@ use crate::{
 
 pub use channel::{ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim};
 pub use data::{Data, StreamName};
+pub use device::{DeviceClaim, DeviceOperation, DevicePurchase, DeviceUpdate};
 pub use governance::{GovernanceApproval, GovernanceProposal};
+pub use grant::{GrantIssuance, GrantRequest, GrantUpdate};
 pub use offer::{Offer, OfferEnd, Title};
 pub use rotation::KeyRotate;
 pub use transfer::{Output, Transfer};
@@ -56,6 +61,18 @@ pub enum Payload {
     GovernanceProposal(GovernanceProposal),
     /// The approval of a proposal (kind 11).
     GovernanceApproval(GovernanceApproval),
+    /// The claim of a device (kind 16).
+    DeviceClaim(Box<DeviceClaim>),
+    /// A change of a device (kind 17).
+    DeviceUpdate(Box<DeviceUpdate>),
+    /// The purchase of a device (kind 18).
+    DevicePurchase(Box<DevicePurchase>),
+    /// A request for a Grant (kind 19).
+    GrantRequest(Box<GrantRequest>),
+    /// A new Grant, or the approval of a request (kind 20).
+    GrantIssuance(Box<GrantIssuance>),
+    /// The revocation or a new expiry of Grants (kind 21).
+    GrantUpdate(GrantUpdate),
 }
 
 impl Payload {
@@ -71,10 +88,45 @@ impl Payload {
     const CHANNEL_WITHDRAW: u8 = 9;
     const PROPOSAL: u8 = 10;
     const APPROVAL: u8 = 11;
+    const DEVICE_CLAIM: u8 = 16;
+    const DEVICE_UPDATE: u8 = 17;
+    const DEVICE_PURCHASE: u8 = 18;
+    const GRANT_REQUEST: u8 = 19;
+    const GRANT_ISSUANCE: u8 = 20;
+    const GRANT_UPDATE: u8 = 21;
 
     /// Whether the payload is a proposal or an approval. Programs of protocol 1 reject both.
     pub const fn is_governance(&self) -> bool {
         matches!(self, Self::GovernanceProposal(_) | Self::GovernanceApproval(_))
+    }
+
+    /// Whether the payload changes a device or a Grant. These payloads need protocol 4.
+    pub const fn is_device_operation(&self) -> bool {
+        self.device().is_some()
+            || matches!(self, Self::GrantRequest(_) | Self::GrantIssuance(_) | Self::GrantUpdate(_))
+    }
+
+    /// The device of a claim, an update or a purchase.
+    pub const fn device(&self) -> Option<&Address> {
+        match self {
+            Self::DeviceClaim(claim) => Some(&claim.device),
+            Self::DeviceUpdate(update) => Some(&update.device),
+            Self::DevicePurchase(purchase) => Some(&purchase.device),
+            _ => None,
+        }
+    }
+
+    /// The next key of the issuer or of a device, with its proof.
+    pub(crate) fn next_key(&self) -> Option<&KeyRotate> {
+        match self {
+            Self::KeyRotate(rotation) => Some(rotation),
+            Self::DeviceUpdate(update) => match &update.operation {
+                DeviceOperation::SetKey(rotation) => Some(rotation),
+                _ => None,
+            },
+            Self::DevicePurchase(purchase) => purchase.key.as_ref(),
+            _ => None,
+        }
     }
 
     /// The reading, if the payload is one.
@@ -91,7 +143,11 @@ impl Payload {
         match self {
             Self::Data(data) => data.reading().content_bytes(),
             Self::Transfer(transfer) => transfer.encoded_bytes(),
-            Self::KeyRotate(_) => 0,
+            // Without keys and signatures, these have less content than the first step of work.
+            Self::KeyRotate(_)
+            | Self::DeviceClaim(_)
+            | Self::DeviceUpdate(_)
+            | Self::DevicePurchase(_) => 0,
             other => other.content().1.len(),
         }
     }
@@ -111,6 +167,12 @@ impl Payload {
             Self::ChannelWithdraw(wish) => (Self::CHANNEL_WITHDRAW, wish.to_bytes()),
             Self::GovernanceProposal(proposal) => (Self::PROPOSAL, proposal.to_bytes()),
             Self::GovernanceApproval(approval) => (Self::APPROVAL, approval.to_bytes()),
+            Self::DeviceClaim(claim) => (Self::DEVICE_CLAIM, claim.to_bytes()),
+            Self::DeviceUpdate(update) => (Self::DEVICE_UPDATE, update.to_bytes()),
+            Self::DevicePurchase(purchase) => (Self::DEVICE_PURCHASE, purchase.to_bytes()),
+            Self::GrantRequest(request) => (Self::GRANT_REQUEST, request.to_bytes()),
+            Self::GrantIssuance(issuance) => (Self::GRANT_ISSUANCE, issuance.to_bytes()),
+            Self::GrantUpdate(update) => (Self::GRANT_UPDATE, update.to_bytes()),
         }
     }
 }
@@ -149,7 +211,18 @@ impl Decode for Payload {
             Self::APPROVAL => {
                 GovernanceApproval::from_reader(content).map(Self::GovernanceApproval)
             }
+            Self::DEVICE_CLAIM => boxed(content).map(Self::DeviceClaim),
+            Self::DEVICE_UPDATE => boxed(content).map(Self::DeviceUpdate),
+            Self::DEVICE_PURCHASE => boxed(content).map(Self::DevicePurchase),
+            Self::GRANT_REQUEST => boxed(content).map(Self::GrantRequest),
+            Self::GRANT_ISSUANCE => boxed(content).map(Self::GrantIssuance),
+            Self::GRANT_UPDATE => GrantUpdate::from_reader(content).map(Self::GrantUpdate),
             kind => Err(DecodeError::UnknownTag { field: "payload kind", actual: kind.into() }),
         }
     }
+}
+
+/// Decodes a rare payload to the heap, so that it does not enlarge every body in memory.
+fn boxed<T: Decode>(content: Reader<'_>) -> Result<Box<T>, DecodeError> {
+    T::from_reader(content).map(Box::new)
 }

@@ -101,7 +101,7 @@ impl Account {
         let bits = required_bits(
             self.genesis.params.work_bits,
             sealed.body.payload.content_bytes(),
-            sealed.body.sequence.registers(),
+            sealed.body.may_open_account(),
         );
         let attachment = Attachment::new(parents, self.genesis.commit());
         let prefix = attachment.work_prefix(&sealed.body.id());

@@ -88,7 +88,7 @@ impl Archive<'_> {
         best
     }
 
-    fn with_tables<T>(&self, read: impl FnOnce(&Tables<'_>) -> T) -> T {
+    pub(super) fn with_tables<T>(&self, read: impl FnOnce(&Tables<'_>) -> T) -> T {
         read(&Tables { pending: &mut Records::default(), store: self.0 })
     }
 }

@@ -28,6 +28,10 @@ use crate::{
     units::{CommitIndex, Round},
 };
 
+/// Period of additional state roots from protocol 4 on, in ms of ledger time. A state proof needs a
+/// root, and an idle network with short rounds has a regular one every 160 s.
+const ROOT_PERIOD_MS: u64 = 2_000;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Head {
     last: CommitRef,
@@ -161,6 +165,11 @@ impl Chain {
     /// Whether the next record has a state root if it is the last of its leader.
     pub(crate) fn is_state_root_due(&self) -> bool {
         self.head.last.index.0 + 1 >= self.head.state_root_from.0
+    }
+
+    /// Whether a next record with this `time` is the first of a period of state roots.
+    pub(crate) const fn begins_root_period(&self, time: Time) -> bool {
+        time.as_millis() / ROOT_PERIOD_MS > self.head.time.as_millis() / ROOT_PERIOD_MS
     }
 
     /// Whether a snapshot belongs to the next record if it is the last of its leader.

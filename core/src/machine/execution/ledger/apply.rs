@@ -49,6 +49,7 @@ impl Ledger {
                 None => remove(&change.key, self.snapshot, tables),
             }
             market::index::update(change.before.as_ref(), change.after.as_ref(), tables);
+            self.members.handle_change(change.after.as_ref().or(change.before.as_ref()));
         }
         if let Some(settled) = &effect.settled {
             market::write_settlement(settled, tables);

@@ -4,17 +4,18 @@
 //! body -> checks, first failure ends it -> Plan -> objects, index of sequences -> Outcome
 //! ```
 //!
-//! The rules are a list in `plan.rs`, those of the market in `market`. `apply.rs` writes a plan and
-//! cannot fail. `trie.rs` computes the state root from the changed objects (docs/PROTOCOL.md,
-//! "Ledger").
+//! The rules are a list in `plan.rs`, further ones in `market` and `devices`. `apply.rs` writes a
+//! plan and cannot fail. `trie.rs` computes the state root from the changed objects
+//! (docs/PROTOCOL.md, "Ledger").
 //!
 //! Invariants: an outcome depends on the objects and the ledger time alone, so a node that started
 //! from a snapshot gets the same one. No rule creates or destroys value. An object changes together
-//! with its entries in the indexes of the market.
+//! with its entries in the indexes.
 //!
 //! Left out on purpose: validity of anchors, the order of bodies, and commit records.
 
 mod apply;
+pub(crate) mod devices;
 pub(super) mod governance;
 pub(crate) mod market;
 mod plan;
@@ -78,6 +79,7 @@ pub(crate) struct Ledger {
     snapshot: Option<CommitIndex>,
     /// Lower bound for the next due change, which keeps searches short.
     due_from: Time,
+    members: devices::MemberCache,
 }
 
 impl Ledger {
@@ -98,7 +100,8 @@ impl Ledger {
         }
         put(&ObjectKey::supply(), &Object::Supply(supply), None, tables);
         let total = supply.0.into();
-        Self { config, supply, total, snapshot: None, due_from: Time::ZERO }
+        let members = devices::MemberCache::default();
+        Self { config, supply, total, snapshot: None, due_from: Time::ZERO, members }
     }
 
     /// Restores the ledger from the store.
@@ -113,7 +116,8 @@ impl Ledger {
         match object(&ObjectKey::supply(), tables) {
             Some(Object::Supply(supply)) => {
                 let total = supply.0.into();
-                Self { config, supply, total, snapshot, due_from: Time::ZERO }
+                let members = devices::MemberCache::default();
+                Self { config, supply, total, snapshot, due_from: Time::ZERO, members }
             }
             other => panic!("the stored ledger has no supply, but {other:?}"),
         }
@@ -126,7 +130,7 @@ impl Ledger {
         tx: Executed<'_>,
         tables: &mut Tables<'_>,
     ) -> Outcome {
-        match plan::plan(at, &self.config, tx, tables) {
+        match plan::plan(at, &self.config, &mut self.members, tx, tables) {
             Ok(plan) => self.apply(tx, plan, tables),
             Err(outcome) => outcome,
         }

@@ -9,7 +9,9 @@ use alloc::{
 };
 
 use super::{
-    Executed, Moment, account, governance,
+    Executed, Moment, account,
+    devices::{self, MemberCache},
+    governance,
     market::{self, MarketContext, MarketEffect, ObjectChange},
 };
 use crate::{
@@ -56,7 +58,7 @@ pub(super) struct Change {
 }
 
 impl Change {
-    fn to(account: Account) -> Self {
+    pub(super) fn to(account: Account) -> Self {
         Self { before: account.balance, after: account }
     }
 }
@@ -65,6 +67,7 @@ impl Change {
 pub(super) fn plan(
     at: Moment,
     config: &NetworkConfig,
+    members: &mut MemberCache,
     tx: Executed<'_>,
     tables: &Tables<'_>,
 ) -> Result<Plan, Outcome> {
@@ -72,6 +75,9 @@ pub(super) fn plan(
     anchor_exists(tx)?;
     let mut issuer = issuer(body, tables)?;
     key_in_force(body, &issuer.after)?;
+    if let Some(organisation) = &config.members {
+        members.admit(body, organisation, config, at.time, tables)?;
+    }
     not_expired(body, at.time)?;
     fresh(body, &issuer.after)?;
     issuer.after.consume(body.sequence);
@@ -126,7 +132,8 @@ fn effect(
         }
         Payload::KeyRotate(rotation) => {
             issuer.rotate(context.by, rotation.key.id());
-            Ok(Effect::default())
+            let device = devices::follow_rotation(context.by, rotation.key.id(), config, tables);
+            Ok(Effect { objects: device.into_iter().collect(), ..Effect::default() })
         }
         Payload::GovernanceProposal(proposal) => {
             let objects = governance::propose(context, proposal, config, tables)?;
@@ -136,6 +143,7 @@ fn effect(
             let objects = governance::approve(context, approval, config, tables)?;
             Ok(Effect { objects, ..Effect::default() })
         }
+        other if other.is_device_operation() => devices::effect(context, other, issuer, tables),
         other => trade(market::effect(context, other, tables)?, context.by, issuer, tables),
     }
 }
@@ -198,7 +206,7 @@ fn pay(
     Ok(others)
 }
 
-fn credited(balance: Amount, amount: Amount) -> Amount {
+pub(super) fn credited(balance: Amount, amount: Amount) -> Amount {
     balance.checked_add(amount.0).expect("a balance is at most the supply")
 }
 

@@ -110,7 +110,8 @@ impl Ledger {
         let mut node: Link = tables.read_state(StateKey::TrieTop)?;
         let mut steps = Vec::new();
         while node.depth < KEY_BITS {
-            let Branch { left, right } = children(&node, tables);
+            // Another thread can write the next root during a query, which removes branches.
+            let Branch { left, right } = tables.read(Table::Branch, &node.place())?;
             let (next, sibling) = if key.bit(node.depth) { (right, left) } else { (left, right) };
             steps.push(Step { depth: node.depth, sibling: sibling.hash });
             node = next;

@@ -1,4 +1,5 @@
-//! Due offers and channels: returns bonds and deposits in the first record after their time.
+//! Due offers, channels and Grants: returns bonds and deposits in the first record after their
+//! time.
 //!
 //! Due changes come before the bodies of a record, so the receivers can spend the value in the same
 //! record. A record settles at most [`DUE_AT_ONCE`] of them, ordered by (instant, id). Later
@@ -8,7 +9,10 @@ use alloc::vec::Vec;
 
 use super::{super::Ledger, MarketEffect, ObjectChange, index};
 use crate::{
-    machine::{execution::ledger::Moment, interface::Tables},
+    machine::{
+        execution::ledger::{Moment, devices},
+        interface::Tables,
+    },
     market::{
         objects::{Ending, Settlement},
         terms::DUE_AT_ONCE,
@@ -17,7 +21,7 @@ use crate::{
 };
 
 impl Ledger {
-    /// Settles the offers and channels that were due before the time of this record.
+    /// Settles the objects that were due before the time of this record.
     pub(crate) fn settle_due(&mut self, at: Moment, tables: &mut Tables<'_>) {
         let due = index::due_between(self.due_from, at.time, DUE_AT_ONCE, tables);
         if due.len() < DUE_AT_ONCE {
@@ -49,6 +53,7 @@ fn returned(object: Object, at: Moment) -> MarketEffect {
             let settled = Some(Settlement { index, time, ending, channel });
             MarketEffect { pays, object, settled, ..MarketEffect::default() }
         }
-        other => panic!("only offers and channels can be due, not {other:?}"),
+        Object::Grant(grant) => devices::expire(*grant),
+        other => panic!("only offers, channels and grants can be due, not {other:?}"),
     }
 }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Invariant: the indexes depend on the objects alone. Only [`update`] writes them, and each change
-//! of an object calls it.
+//! of an object calls it. [`update`] also writes the indexes of `devices`.
 
 use alloc::vec::Vec;
 
@@ -19,6 +19,7 @@ use crate::{
     digest::{BodyId, StreamId},
     machine::{
         Reads,
+        execution::ledger::devices::index::{device_key, grant_keys},
         interface::{Table, Tables},
     },
     market::objects::{Channel, Listing},
@@ -41,6 +42,7 @@ pub(in crate::machine::execution::ledger) fn update(
 }
 
 fn entries(object: &Object) -> Vec<(Table, Vec<u8>, Bytes)> {
+    let without_value = |(table, key)| (table, key, Bytes::new());
     match object {
         Object::Account(_)
         | Object::Supply(_)
@@ -57,6 +59,11 @@ fn entries(object: &Object) -> Vec<(Table, Vec<u8>, Bytes)> {
                 (Table::Channels, channel_key(payer, id), Bytes::new()),
                 (Table::Channels, channel_key(&terms.payee, id), Bytes::new()),
             ])
+        }
+        Object::Device(device) => Vec::from([without_value(device_key(device))]),
+        Object::Grant(grant) => {
+            let due = grant.due().map(|at| due(at, &grant.id, &ObjectKey::grant(&grant.id)));
+            grant_keys(grant).into_iter().map(without_value).chain(due).collect()
         }
     }
 }

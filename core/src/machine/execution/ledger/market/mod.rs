@@ -91,7 +91,13 @@ pub(super) fn effect(
         | Payload::Transfer(_)
         | Payload::KeyRotate(_)
         | Payload::GovernanceProposal(_)
-        | Payload::GovernanceApproval(_) => Ok(MarketEffect::default()),
+        | Payload::GovernanceApproval(_)
+        | Payload::DeviceClaim(_)
+        | Payload::DeviceUpdate(_)
+        | Payload::DevicePurchase(_)
+        | Payload::GrantRequest(_)
+        | Payload::GrantIssuance(_)
+        | Payload::GrantUpdate(_) => Ok(MarketEffect::default()),
         Payload::Offer(offer) => offers::list(context, offer),
         Payload::OfferEnd(end) => offers::end(context, end, tables),
         Payload::ChannelOpen(open) => channels::open(context, open, tables),

@@ -123,6 +123,8 @@ impl Pair {
                 [here.payer, here.terms.payee].map(|of| [of.to_bytes(), id.to_bytes()].concat()),
             );
         }
+        let grants = self.naive.registry.grants.iter().map(|(id, grant)| (grant.end(), *id));
+        due.extend(grants.filter(|(end, _)| *end < u64::MAX));
         let due = due.iter().map(|(at, id)| [&at.to_be_bytes()[..], id.as_bytes()].concat());
         assert_eq!(keys(self, Table::Due), due.collect::<Vec<_>>());
         assert_eq!(keys(self, Table::Offers), listed.into_iter().collect::<Vec<_>>());

@@ -3,6 +3,7 @@
 
 mod actions;
 mod bodies;
+mod devices;
 mod due;
 mod governance;
 mod market;

@@ -1,5 +1,6 @@
 //! Reference ledger: plain maps, and each sequence stored on its own.
 
+pub(super) mod devices;
 pub(super) mod market;
 
 use alloc::{
@@ -13,6 +14,7 @@ use crate::{address::Address, digest::KeyId, outcome::Outcome, time::Time, tx::B
 pub(super) struct Naive {
     pub(super) dust: u64,
     pub(super) market: market::Market,
+    pub(super) registry: devices::Registry,
     pub(super) balances: BTreeMap<Address, u64>,
     pub(super) keys: BTreeMap<Address, KeyId>,
     pub(super) next: BTreeMap<Address, u64>,
@@ -32,6 +34,9 @@ impl Naive {
         if body.signer.unwrap_or(from.first_key()) != key {
             return Outcome::BadKey;
         }
+        if !self.admits(body) {
+            return Outcome::NotMember;
+        }
         if body.expires.as_millis() > 0 && body.expires.as_millis() <= time.as_millis() {
             return Outcome::Expired;
         }
@@ -43,6 +48,9 @@ impl Naive {
             Payload::Data(_) => Outcome::Applied,
             Payload::KeyRotate(rotation) => {
                 self.keys.insert(from, rotation.key.id());
+                if let Some(device) = self.registry.devices.get_mut(&from) {
+                    device.key = Some(rotation.key.id());
+                }
                 Outcome::Applied
             }
             Payload::Transfer(transfer) => {
@@ -60,6 +68,9 @@ impl Naive {
                 }
                 self.balances = balances;
                 Outcome::Applied
+            }
+            other if other.is_device_operation() => {
+                self.operate(time.as_millis(), body).err().unwrap_or(Outcome::Applied)
             }
             _ => self.trade(time.as_millis(), body).err().unwrap_or(Outcome::Applied),
         }

@@ -46,9 +46,12 @@ pub(super) fn pays(outputs: &[(u8, u64)]) -> Payload {
 }
 
 pub(super) fn rotates(to: u8) -> Payload {
+    Payload::KeyRotate(rotation(to))
+}
+
+pub(super) fn rotation(to: u8) -> KeyRotate {
     let proof = alloc::vec![0; Scheme::MlDsa44.signature_bytes()];
-    let proof = Signature::new(Scheme::MlDsa44, proof.into()).unwrap();
-    Payload::KeyRotate(KeyRotate { key: key(to), proof })
+    KeyRotate { key: key(to), proof: Signature::new(Scheme::MlDsa44, proof.into()).unwrap() }
 }
 
 pub(super) fn body(issuer: u8, sequence: u64, payload: Payload) -> Body {
@@ -112,6 +115,7 @@ impl Pair {
         self.ledger.settle_due(at, &mut self.store.tables());
         self.ledger.assert_supply();
         self.naive.settle(at.time);
+        self.naive.expire_grants(at.time);
     }
 
     /// Sets the signer field for the key in force.
@@ -126,8 +130,9 @@ impl Pair {
 
     /// Compares the complete state of both ledgers.
     pub(super) fn compare(&mut self) {
-        let Naive { balances, market, .. } = &self.naive;
+        let Naive { balances, market, registry, .. } = &self.naive;
         let objects = balances.len() + 1 + market.offers.len() + market.channels.len();
+        let objects = objects + registry.devices.len() + registry.grants.len();
         assert_eq!(
             self.store.all(Table::Object).len(),
             objects,

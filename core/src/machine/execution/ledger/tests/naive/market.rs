@@ -59,7 +59,7 @@ impl Naive {
         }
     }
 
-    fn give(&mut self, to: Address, amount: u64) {
+    pub(super) fn give(&mut self, to: Address, amount: u64) {
         *self.balances.get_mut(&to).unwrap() += amount;
     }
 
@@ -69,7 +69,7 @@ impl Naive {
         self.market.settled.insert(id, (paid, terms.deposit.0 - paid));
     }
 
-    fn take(&mut self, from: Address, amount: u64) -> Result<(), Outcome> {
+    pub(super) fn take(&mut self, from: Address, amount: u64) -> Result<(), Outcome> {
         let balance = self.balances.get_mut(&from).unwrap();
         *balance = balance.checked_sub(amount).ok_or(Outcome::Insufficient)?;
         Ok(())

@@ -1,0 +1,101 @@
+//! Network admission: on a network for members, only admitted issuers have an effect.
+//!
+//! Invariant: the cache never changes an outcome. Each change of a Device, a Grant or the config
+//! empties the cache, and an entry ends with its membership.
+
+use alloc::collections::BTreeMap;
+
+use super::{
+    super::account,
+    device, generation,
+    index::{NEVER, member_until},
+};
+use crate::{
+    address::Address,
+    device::AccountRef,
+    digest::NodeId,
+    epoch::NetworkConfig,
+    machine::interface::Tables,
+    object::Object,
+    outcome::Outcome,
+    time::Time,
+    tx::{Body, DeviceOperation, GrantUpdate, Payload},
+};
+
+/// Maximum number of cached issuers, about 5 MB. A full cache is emptied.
+const CACHED_MAX: usize = 65_536;
+
+/// The issuers that were admitted recently.
+#[derive(Debug, Default)]
+pub(in crate::machine::execution::ledger) struct MemberCache {
+    /// Number of the config under which the entries were made.
+    epoch: u32,
+    /// The last ledger time at which each issuer is known to be admitted.
+    until: BTreeMap<Address, Time>,
+}
+
+impl MemberCache {
+    /// Checks that the network of `organisation` admits a body at `now`.
+    pub(in crate::machine::execution::ledger) fn admit(
+        &mut self,
+        body: &Body,
+        organisation: &Address,
+        config: &NetworkConfig,
+        now: Time,
+        tables: &Tables<'_>,
+    ) -> Result<(), Outcome> {
+        if self.epoch != config.number || self.until.len() >= CACHED_MAX {
+            *self = Self { epoch: config.number, until: BTreeMap::new() };
+        }
+        let issuer = &body.issuer;
+        if self.until.get(issuer).is_some_and(|until| now <= *until) {
+            return Ok(());
+        }
+        let valid_until = |account: &Address| {
+            admitted_until(account, organisation, config, tables).filter(|until| now <= *until)
+        };
+        let through_owner = || valid_until(&device(issuer, tables)?.owner);
+        if let Some(until) = valid_until(issuer).or_else(through_owner) {
+            self.until.insert(*issuer, until);
+            return Ok(());
+        }
+        let may_leave = is_exit(&body.payload) && account(issuer, tables).is_some();
+        if may_leave { Ok(()) } else { Err(Outcome::NotMember) }
+    }
+
+    /// Notes that `object` was created, changed or removed.
+    pub(in crate::machine::execution::ledger) fn handle_change(&mut self, object: Option<&Object>) {
+        if matches!(object, Some(Object::Device(_) | Object::Grant(_))) {
+            self.until.clear();
+        }
+    }
+}
+
+/// The last ledger time at which an account is admitted by itself. The accounts that can correct
+/// the config or the members are always admitted.
+fn admitted_until(
+    account: &Address,
+    organisation: &Address,
+    config: &NetworkConfig,
+    tables: &Tables<'_>,
+) -> Option<Time> {
+    let is_validator = config.committee.author_of(&NodeId::from(account.first_key())).is_some();
+    if account == organisation || is_validator || config.approval_weight(&[*account]) > 0 {
+        return Some(NEVER);
+    }
+    let member = AccountRef { address: *account, generation: generation(account, tables)? };
+    member_until(member, organisation, tables)
+}
+
+/// Whether a payload only recovers locked value or withdraws a right, which former members may do.
+fn is_exit(payload: &Payload) -> bool {
+    match payload {
+        Payload::OfferEnd(_)
+        | Payload::ChannelClaim(_)
+        | Payload::ChannelClose(_)
+        | Payload::ChannelWithdraw(_)
+        | Payload::GrantUpdate(GrantUpdate::Revoke(_)) => true,
+        Payload::DeviceUpdate(update) => matches!(update.operation, DeviceOperation::Disable(_)),
+        _ => false,
+    }
+}

@@ -1,0 +1,134 @@
+//! Device rules of the ledger: ownership, Grants, and the admission of members.
+//!
+//! ```text
+//! payload -> rules, first failure ends it -> Changeset -> Effect -> objects, accounts
+//! ```
+//!
+//! Invariant: the account of a device has the key of the Device while the device is enabled, and
+//! the key id zero while it is disabled or retired. No key has that id, so the existing check
+//! `bad_key` refuses the device, and other payloads read no Device.
+//!
+//! docs/DEVICES.md has the reasons for these rules.
+
+mod changeset;
+mod grants;
+pub(crate) mod history;
+pub(crate) mod index;
+mod members;
+mod ownership;
+
+use alloc::vec::Vec;
+
+pub(super) use self::{grants::expire, members::MemberCache};
+
+use self::changeset::Changeset;
+use super::{
+    account,
+    market::{MarketContext, ObjectChange},
+    object,
+    plan::Effect,
+};
+use crate::{
+    account::Account,
+    address::Address,
+    device::{Device, Grant, GrantLink},
+    digest::{BodyId, KeyId},
+    epoch::{NetworkConfig, PROTOCOL_DEVICES},
+    machine::interface::Tables,
+    object::{Object, ObjectKey},
+    outcome::Outcome,
+    time::Time,
+    tx::{GrantIssuance, Payload},
+    units::Amount,
+};
+
+/// Bond of a Device or Grant, as a multiple of the minimum account balance (dust).
+const BOND_DUSTS: u64 = 10;
+
+/// Effect of a device or grant payload. Empty for any other payload. `Err` does not change
+/// `issuer`.
+pub(super) fn effect(
+    context: MarketContext<'_>,
+    payload: &Payload,
+    issuer: &mut Account,
+    tables: &Tables<'_>,
+) -> Result<Effect, Outcome> {
+    let mut set = Changeset::new(context, issuer, tables);
+    match payload {
+        Payload::DeviceClaim(claim) => ownership::claim(claim, &mut set)?,
+        Payload::DeviceUpdate(update) => ownership::update(update, &mut set)?,
+        Payload::DevicePurchase(purchase) => ownership::purchase(purchase, &mut set)?,
+        Payload::GrantRequest(request) => grants::request(request, &mut set)?,
+        Payload::GrantIssuance(issuance) => match &**issuance {
+            GrantIssuance::New { rights, expiry } => grants::issue(rights, *expiry, &mut set)?,
+            GrantIssuance::Approval { request, expiry } => {
+                grants::approve(request, *expiry, &mut set)?;
+            }
+        },
+        Payload::GrantUpdate(update) => grants::update(update, &mut set)?,
+        _ => {}
+    }
+    Ok(set.finish(issuer))
+}
+
+/// Change of the Device, if `issuer` is one and rotates to `key`.
+pub(super) fn follow_rotation(
+    issuer: &Address,
+    key: KeyId,
+    config: &NetworkConfig,
+    tables: &Tables<'_>,
+) -> Option<ObjectChange> {
+    if config.protocol < PROTOCOL_DEVICES {
+        return None;
+    }
+    let before = device(issuer, tables)?;
+    let after = Device { key: Some(key), ..before.clone() };
+    let (before, after) = (Some(before.into()), Some(after.into()));
+    Some(ObjectChange { key: ObjectKey::device(issuer), before, after })
+}
+
+pub(crate) fn device(address: &Address, tables: &Tables<'_>) -> Option<Device> {
+    match object(&ObjectKey::device(address), tables)? {
+        Object::Device(device) => Some(*device),
+        _ => None,
+    }
+}
+
+/// The ownership generation of an account: 0 if it was never claimed, `None` if it is retired.
+pub(crate) fn generation(address: &Address, tables: &Tables<'_>) -> Option<u32> {
+    let is_retired = |account: Account| account.key_in_force(address).is_zero();
+    match device(address, tables) {
+        Some(device) => Some(device.generation),
+        None if account(address, tables).is_some_and(is_retired) => None,
+        None => Some(0),
+    }
+}
+
+/// A Grant, also if it is over.
+pub(crate) fn stored_grant(id: &BodyId, tables: &Tables<'_>) -> Option<Grant> {
+    match object(&ObjectKey::grant(id), tables)? {
+        Object::Grant(grant) => Some(*grant),
+        _ => None,
+    }
+}
+
+/// A Grant that is not over at `now`.
+fn grant(id: &BodyId, now: Time, tables: &Tables<'_>) -> Option<Grant> {
+    stored_grant(id, tables).filter(|grant| !grant.is_over(now))
+}
+
+/// Grant `id`, after its parent if that exists.
+pub(crate) fn chain(id: &BodyId, tables: &Tables<'_>) -> Vec<GrantLink> {
+    let last = stored_grant(id, tables);
+    let parent = last.as_ref().and_then(|last| stored_grant(&last.rights.parent?, tables));
+    let link = |grant: Grant| {
+        let receiver = grant.rights.receiver.account();
+        let receiver_generation = receiver.and_then(|one| generation(&one.address, tables));
+        GrantLink { grant, receiver_generation }
+    };
+    parent.into_iter().chain(last).map(link).collect()
+}
+
+const fn bond(dust: Amount) -> Amount {
+    Amount(dust.0.saturating_mul(BOND_DUSTS))
+}

@@ -1,0 +1,138 @@
+//! Rules of ownership: claim, update and purchase of a device.
+//!
+//! Invariant: only a new key clears the reasons `stolen`, `compromised` and `sold`.
+
+use super::{Changeset, chain, device, grant};
+use crate::{
+    address::Address,
+    device::{
+        AccessError, Actions, BatchProof, Device, DeviceState, DisableReason, Origin, check_access,
+    },
+    digest::{BodyId, KeyId},
+    market::terms::may_expire,
+    object::ObjectKey,
+    outcome::Outcome,
+    tx::{DeviceClaim, DeviceOperation, DevicePurchase, DeviceUpdate},
+    units::Sequence,
+};
+
+pub(super) fn claim(claim: &DeviceClaim, set: &mut Changeset<'_>) -> Result<(), Outcome> {
+    let (id, key, bond) = (claim.device, claim.key.id(), set.bond);
+    let is_claimed = device(&id, set.tables).is_some();
+    if id == set.issuer || is_claimed || set.account(&id).key_in_force(&id) != key {
+        return Err(Outcome::DeviceTaken);
+    }
+    let origin = claim.batch.as_ref().map(|proof| origin(&id, proof, set)).transpose()?;
+    let payer = if set.account(&id).balance >= bond { id } else { set.issuer };
+    set.debit(payer, bond)?;
+    store(Device { origin, ..Device::new(id, set.issuer, key, set.now, bond) }, set);
+    Ok(())
+}
+
+fn origin(device: &Address, proof: &BatchProof, set: &Changeset<'_>) -> Result<Origin, Outcome> {
+    let batch = grant(&proof.grant, set.now, set.tables).ok_or(Outcome::NoGrant)?;
+    if !proof.proves(device, &batch.rights.receiver) {
+        return Err(Outcome::NotAllowed);
+    }
+    Ok(Origin { manufacturer: batch.giver, model: batch.rights.scope, made: batch.created })
+}
+
+pub(super) fn update(update: &DeviceUpdate, set: &mut Changeset<'_>) -> Result<(), Outcome> {
+    let mut device = device(&update.device, set.tables).ok_or(Outcome::NoDevice)?;
+    match &update.grant {
+        None if set.issuer == device.owner => {}
+        Some(id) if set.issuer != device.id => authorize(&device, id, &update.operation, set)?,
+        _ => return Err(Outcome::NotYours),
+    }
+    match &update.operation {
+        DeviceOperation::Disable(_) if device.needs_new_key() => {}
+        DeviceOperation::Disable(reason) => device.state = DeviceState::Disabled(*reason),
+        DeviceOperation::Enable if device.needs_new_key() => return Err(Outcome::NotAllowed),
+        DeviceOperation::Enable => device.state = DeviceState::Enabled,
+        DeviceOperation::SetKey(new) => replace_key(&mut device, new.key.id(), set),
+        DeviceOperation::Sell(Some(sale)) if !may_expire(sale.expiry, set.now) => {
+            return Err(Outcome::BadExpiry);
+        }
+        DeviceOperation::Sell(sale) => device.sale = *sale,
+        DeviceOperation::Retire => {
+            retire(&device, set);
+            return Ok(());
+        }
+    }
+    store(device, set);
+    Ok(())
+}
+
+/// Checks that Grant `id` allows the issuer the operation.
+fn authorize(
+    device: &Device,
+    id: &BodyId,
+    operation: &DeviceOperation,
+    set: &Changeset<'_>,
+) -> Result<(), Outcome> {
+    let chain = chain(id, set.tables);
+    let check = |action| check_access(device, &chain, &set.issuer, action, "", set.now);
+    let verdict = match operation {
+        DeviceOperation::Disable(_) => check(Actions::MANAGE).or_else(|_| check(Actions::DISABLE)),
+        DeviceOperation::Enable | DeviceOperation::SetKey(_) => check(Actions::MANAGE),
+        DeviceOperation::Sell(_) | DeviceOperation::Retire => {
+            check(Actions::MANAGE).and(Err(AccessError::NotCovered))
+        }
+    };
+    verdict.map_err(|error| match error {
+        AccessError::Void => Outcome::NoGrant,
+        AccessError::NotCovered | AccessError::Disabled => Outcome::NotAllowed,
+    })
+}
+
+pub(super) fn purchase(purchase: &DevicePurchase, set: &mut Changeset<'_>) -> Result<(), Outcome> {
+    let (before, buyer) = (device(&purchase.device, set.tables), set.issuer);
+    let before = before.ok_or(Outcome::NoDevice)?;
+    let sale = before.open_sale(set.now).filter(|sale| sale.buyer.is_none_or(|only| only == buyer));
+    let sale = sale.filter(|_| buyer != before.owner && buyer != before.id);
+    let (sale, generation) =
+        sale.zip(before.generation.checked_add(1)).ok_or(Outcome::DeviceTaken)?;
+    if sale.price > purchase.limit {
+        return Err(Outcome::OfferDiffers);
+    }
+    set.debit(buyer, sale.price)?;
+    set.credit(before.owner, sale.price);
+    let (since, state) = (set.now, DeviceState::Disabled(DisableReason::Sold));
+    let mut after =
+        Device { owner: buyer, generation, since, key: None, state, sale: None, ..before };
+    if let Some(new) = &purchase.key {
+        replace_key(&mut after, new.key.id(), set);
+    }
+    store(after, set);
+    Ok(())
+}
+
+/// Only the first key can sign sequence 0. That sequence is used up, so that clients begin with 1.
+fn replace_key(device: &mut Device, key: KeyId, set: &mut Changeset<'_>) {
+    if device.needs_new_key() {
+        device.state = DeviceState::Enabled;
+    }
+    device.key = Some(key);
+    let account = set.account(&device.id);
+    if account.is_fresh(Sequence::ZERO) {
+        account.consume(Sequence::ZERO);
+    }
+}
+
+/// The account keeps the key id zero, so it is never claimed again and its generation never
+/// restarts.
+fn retire(device: &Device, set: &mut Changeset<'_>) {
+    let account = set.account(&device.id);
+    account.rotate(&device.id, KeyId::ZERO);
+    let balance = core::mem::take(&mut account.balance);
+    set.credit(device.owner, balance);
+    set.credit(device.owner, device.bond);
+    set.set(ObjectKey::device(&device.id), None);
+}
+
+/// Writes a Device, and the key of its account.
+fn store(device: Device, set: &mut Changeset<'_>) {
+    let active = device.key.filter(|_| device.state == DeviceState::Enabled);
+    set.account(&device.id).rotate(&device.id, active.unwrap_or(KeyId::ZERO));
+    set.set(ObjectKey::device(&device.id), Some(device.into()));
+}
