@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      held by the process that has the store open
-//! format    the line `weft-store 4`; 5 with data of protocol 2, 6 with data of protocol 3
+//! format    the line `weft-store 4`; 5, 6 or 7 with data of protocol 2, 3 or 4
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -18,7 +18,10 @@ use std::{
     sync::atomic::{AtomicU8, Ordering},
 };
 
-use weft_core::machine::Batch;
+use weft_core::{
+    epoch::{PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
+    machine::Batch,
+};
 
 use crate::StoreError;
 
@@ -28,7 +31,9 @@ const FORMAT: u8 = 4;
 /// format as late as possible, so that an operator can return to such a program until then.
 const FORMAT_EPOCHS: u8 = 5;
 /// The same records, and configs and consensus states that programs of protocol 2 cannot read.
-pub(crate) const FORMAT_ROUND_TIME: u8 = 6;
+const FORMAT_ROUND_TIME: u8 = 6;
+/// The same records, and Devices and Grants, which programs of protocol 3 cannot read.
+const FORMAT_DEVICES: u8 = 7;
 
 /// Number of characters of an unknown format that an error shows.
 const SHOWN_MAX: usize = 24;
@@ -71,7 +76,9 @@ impl Directory {
     /// Raises the format durably if `batch` needs that. The single writer calls this first.
     pub(crate) fn raise_format_for(&self, batch: &Batch) -> io::Result<()> {
         let format = self.format.load(Ordering::Relaxed);
-        if format < FORMAT_ROUND_TIME && batch.needs_round_time() {
+        if format < FORMAT_DEVICES && batch.needs_devices() {
+            self.raise_format(FORMAT_DEVICES)
+        } else if format < FORMAT_ROUND_TIME && batch.needs_round_time() {
             self.raise_format(FORMAT_ROUND_TIME)
         } else if format < FORMAT_EPOCHS && batch.needs_epochs() {
             self.raise_format(FORMAT_EPOCHS)
@@ -80,8 +87,17 @@ impl Directory {
         }
     }
 
+    /// Raises the format durably for a stored handover to `protocol`.
+    pub(crate) fn raise_format_for_protocol(&self, protocol: u16) -> io::Result<()> {
+        match protocol {
+            PROTOCOL_DEVICES.. => self.raise_format(FORMAT_DEVICES),
+            PROTOCOL_ROUND_TIME => self.raise_format(FORMAT_ROUND_TIME),
+            _ => Ok(()),
+        }
+    }
+
     /// Raises the format durably, unless it is `format` already.
-    pub(crate) fn raise_format(&self, format: u8) -> io::Result<()> {
+    fn raise_format(&self, format: u8) -> io::Result<()> {
         if self.format.load(Ordering::Relaxed) < format {
             write_format(&self.path, format)?;
             self.format.store(format, Ordering::Relaxed);
@@ -117,12 +133,12 @@ fn lock(dir: &Path) -> Result<File, StoreError> {
 fn known_format(dir: &Path, found: &[u8]) -> Result<u8, StoreError> {
     let actual = String::from_utf8_lossy(found);
     let actual = actual.lines().next().unwrap_or_default();
-    if let Some(known) = (FORMAT..=FORMAT_ROUND_TIME).find(|known| format_line(*known) == actual) {
+    if let Some(known) = (FORMAT..=FORMAT_DEVICES).find(|known| format_line(*known) == actual) {
         return Ok(known);
     }
     Err(StoreError::Format {
         dir: dir.to_path_buf(),
-        expected: format_line(FORMAT_ROUND_TIME),
+        expected: format_line(FORMAT_DEVICES),
         actual: actual.chars().take(SHOWN_MAX).collect(),
     })
 }
@@ -196,7 +212,7 @@ mod tests {
 
     #[test]
     fn rejects_another_format_without_changes() {
-        let others = ["weft-store 3\n", "weft-store 7\n", "weft-store 44", "", "something else"];
+        let others = ["weft-store 3\n", "weft-store 8\n", "weft-store 44", "", "something else"];
         for found in others {
             let temp = tempfile::tempdir().unwrap();
             fs::write(temp.path().join("format"), found).unwrap();

@@ -35,7 +35,7 @@ use fjall::{Database, Guard, Keyspace, OwnedWriteBatch, PersistMode};
 use weft_core::{
     codec::{Encode as _, encode_list},
     digest::BodyId,
-    epoch::{Handover, PROTOCOL_ROUND_TIME},
+    epoch::Handover,
     machine::{Attached, Batch, LogEntry, Table},
     tx::Body,
     units::Position,
@@ -47,7 +47,7 @@ use self::{
 };
 use crate::{
     StoreError, Totals,
-    directory::{Directory, FORMAT_ROUND_TIME},
+    directory::Directory,
     record::{self, LogRecord},
     witness::Witness,
 };
@@ -149,15 +149,15 @@ impl FjallStore {
 }
 
 impl Disk {
-    /// A program of protocol 2 stores the handover to protocol 3 in its own format, and stops.
+    /// An older program stores the handover to a newer protocol in its own format, and stops.
     fn raise_format_for_stored(&self) -> Result<(), StoreError> {
         let newest = self.records.prefix(record::of_table(Table::Handover, &[])).next_back();
         let newest = newest.map(Guard::value).transpose();
         let newest = newest.map_err(|error| self.stop_reading(&error.into()))?;
-        if newest.and_then(|bytes| Handover::protocol_of(&bytes)) < Some(PROTOCOL_ROUND_TIME) {
+        let Some(protocol) = newest.and_then(|bytes| Handover::protocol_of(&bytes)) else {
             return Ok(());
-        }
-        let raised = self.directory.raise_format(FORMAT_ROUND_TIME);
+        };
+        let raised = self.directory.raise_format_for_protocol(protocol);
         raised.map_err(|error| self.stop_writing("the format file was not written", &error))
     }
 
