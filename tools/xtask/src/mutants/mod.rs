@@ -1,9 +1,9 @@
 //! Mutation tests: `cargo xtask mutants` breaks one rule at a time and checks that a test fails.
 //!
-//! Each mutant, of a node ([`list`]), of [`epochs`] or of paid [`sessions`], names an invariant, a
-//! function and the change that breaks the rule. A mutant is *killed* when the tests named beside
-//! it fail. A mutant that does not compile is an error. Each one builds anew, so all take some
-//! minutes.
+//! Each mutant, of a node ([`list`]), of [`epochs`], of [`devices`] or of paid [`sessions`], names
+//! an invariant, a function and the change that breaks the rule. A mutant is *killed* when the
+//! tests named beside it fail. A mutant that does not compile is an error. Each one builds anew, so
+//! all take some minutes.
 //!
 //! With `--seeds`, the campaign of the simulator searches for each mutant, and the command prints
 //! how many seeds that took. The campaign does not find all mutants within its time limit.
@@ -12,6 +12,7 @@
 //! below `target`.
 
 mod change;
+mod devices;
 mod epochs;
 mod function;
 mod list;
@@ -98,9 +99,9 @@ fn rust_files(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// All mutants, of nodes, of epochs and of paid sessions.
+/// All mutants, of nodes, of epochs, of devices and of paid sessions.
 fn all() -> impl Iterator<Item = &'static Mutant> {
-    list::MUTANTS.iter().chain(epochs::MUTANTS).chain(sessions::MUTANTS)
+    list::MUTANTS.iter().chain(epochs::MUTANTS).chain(devices::MUTANTS).chain(sessions::MUTANTS)
 }
 
 /// Runs all mutants, or those whose name contains a part of `only` (separated by commas).

@@ -1,0 +1,82 @@
+//! Mutants of devices, Grants and networks for members (docs/DEVICES.md).
+
+use super::Mutant;
+use super::change::Change::{Body, Swap, Without};
+
+const LEDGER: &str = "-p weft-core --all-features --lib -- ledger::tests::devices";
+const ADMISSION: &str = "-p weft-core --all-features --lib -- device::tests";
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    Mutant {
+        name: "device-price-not-debited",
+        invariant: "D1 the buyer pays the price once",
+        package: "core",
+        function: "purchase",
+        change: Without("debit"),
+        tests: LEDGER,
+    },
+    Mutant {
+        name: "device-disabled-key-stays",
+        invariant: "D2 no body of a disabled device takes effect",
+        package: "core",
+        function: "store",
+        change: Swap("device.state == DeviceState::Enabled", "true"),
+        tests: LEDGER,
+    },
+    Mutant {
+        name: "device-receiver-generation-ignored",
+        invariant: "D3 a sale voids the Grants to a device",
+        package: "core",
+        function: "GrantLink::holds",
+        change: Swap("Some(named.generation) == self.receiver_generation", "true"),
+        tests: LEDGER,
+    },
+    Mutant {
+        name: "device-generation-ignored",
+        invariant: "D3 a sale voids the Grants on a device",
+        package: "core",
+        function: "GrantLink::holds",
+        change: Swap("named.generation == device.generation", "true"),
+        tests: LEDGER,
+    },
+    Mutant {
+        name: "device-derived-grant-unchecked",
+        invariant: "D4 a derived Grant allows no more than its parent",
+        package: "core",
+        function: "Rights::includes",
+        change: Body("true"),
+        tests: LEDGER,
+    },
+    Mutant {
+        name: "device-sequence-not-signed",
+        invariant: "D6 a claim signature is valid for one body",
+        package: "core",
+        function: "DeviceClaim::message",
+        change: Swap("sequence.0.to_le_bytes()", "[0; 8]"),
+        tests: ADMISSION,
+    },
+    Mutant {
+        name: "device-proof-without-root",
+        invariant: "D7 a state proof covers only objects under its root",
+        package: "core",
+        function: "ObjectProof::leads_to",
+        change: Body("true"),
+        tests: LEDGER,
+    },
+    Mutant {
+        name: "device-request-never-due",
+        invariant: "D8 the bond of an open request returns",
+        package: "core",
+        function: "Grant::due",
+        change: Body("self.expiry"),
+        tests: LEDGER,
+    },
+    Mutant {
+        name: "device-member-stays-cached",
+        invariant: "D5 a revoked member has no effect",
+        package: "core",
+        function: "MemberCache::handle_change",
+        change: Without("clear"),
+        tests: LEDGER,
+    },
+];
