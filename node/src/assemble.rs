@@ -89,7 +89,7 @@ impl Components {
         let id = identity.node_id();
         let api = Listeners::open(&config).await?;
         let (store, lost) = open_store(&config).await?;
-        let authenticator = Authenticator::open(&config)?;
+        let authenticator = Authenticator::open(&config, seed)?;
         let hello = Hello {
             genesis: genesis.id(),
             parameters: genesis.parameter_hash(),

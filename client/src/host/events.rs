@@ -27,7 +27,7 @@ use super::{
 };
 
 /// Silence after which a connection counts as dead: three heartbeat periods.
-const SILENCE_MAX: Duration = Duration::from_secs(45);
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(45);
 
 /// Delay before a reconnect. It doubles after each failure, from the minimum to the maximum.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);

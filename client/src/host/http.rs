@@ -8,6 +8,7 @@
 
 mod access;
 mod batch;
+mod devices;
 mod failover;
 mod history;
 mod keys;

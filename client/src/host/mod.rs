@@ -38,6 +38,7 @@ mod answers;
 mod body_view;
 mod certificate;
 mod clock;
+pub mod devices;
 mod error;
 mod events;
 mod final_answers;

@@ -5,10 +5,11 @@
 
 mod authenticator;
 mod classes;
+mod grant_token;
 pub(super) mod openapi;
 mod reader;
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Extension, Json,
@@ -23,8 +24,11 @@ use serde::{Deserialize, Serialize};
 use tokio::{sync::oneshot, time::timeout};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
+use weft_core::time::Time;
 
-pub(crate) use self::{authenticator::Authenticator, classes::RouteClass, reader::Reader};
+pub(crate) use self::{
+    authenticator::Authenticator, classes::RouteClass, grant_token::GrantAccess, reader::Reader,
+};
 use super::{SharedApi, is_event_stream};
 use crate::ops::config::Readers;
 
@@ -33,7 +37,7 @@ const RECHECK: Duration = Duration::from_secs(1);
 const RECHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(access))
+    OpenApiRouter::new().routes(routes!(access)).routes(routes!(grant_token::issue_token))
 }
 
 /// Read access of a client.
@@ -61,11 +65,19 @@ async fn access(
     Extension(reader): Extension<Reader>,
 ) -> Json<Access> {
     let (name, read, until) = match &reader {
-        Reader::Token { name, scope } => (Some(name.to_string()), &*scope.read, scope.until),
-        Reader::Unrestricted | Reader::Unknown(_) => (None, &[][..], None),
+        Reader::Token { name, scope } => (
+            Some(name.to_string()),
+            scope.read.iter().map(ToString::to_string).collect(),
+            scope.until,
+        ),
+        Reader::Grant(access) => {
+            let name = format!("{}{}", grant_token::PREFIX, access.grant);
+            (Some(name), vec![access.scope.to_string()], access.until.map(Time::as_millis))
+        }
+        Reader::Unrestricted | Reader::Unknown(_) => (None, Vec::new(), None),
     };
     let all = reader.reads_all();
-    let read = if all { vec!["*".into()] } else { read.iter().map(ToString::to_string).collect() };
+    let read = if all { vec!["*".into()] } else { read };
     Json(Access { readers: api.config.readers, name, read, all, until })
 }
 
@@ -86,7 +98,15 @@ pub(super) async fn authorize(
         RouteClass::Content => Reader::require_all,
     };
     let token = presented_token(&request);
-    let reader = api.authenticator.identify(token.as_deref()).await;
+    let reader = match token.as_deref() {
+        Some(token) if token.starts_with(grant_token::PREFIX) => {
+            match api.verify_grant_token(token).await {
+                Ok(access) => Reader::Grant(Arc::new(access)),
+                Err(problem) => Reader::Unknown(Arc::new(problem)),
+            }
+        }
+        other => api.authenticator.identify(other).await,
+    };
     request.extensions_mut().insert(reader.clone());
     let mut response = match check(&reader) {
         Ok(()) => next.run(request).await,

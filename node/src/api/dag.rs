@@ -93,8 +93,9 @@ struct Vertex {
     /// Address of the issuer.
     issuer: String,
     /// `data`, `transfer`, `key_rotate`, `offer`, `offer_end`, `channel_open`, `channel_top_up`,
-    /// `channel_claim`, `channel_close`, `channel_withdraw`, `governance_proposal` or
-    /// `governance_approval`.
+    /// `channel_claim`, `channel_close`, `channel_withdraw`, `governance_proposal`,
+    /// `governance_approval`, `device_claim`, `device_update`, `device_purchase`, `grant_request`,
+    /// `grant_issuance` or `grant_update`.
     kind: &'static str,
     /// Stream name, if the transaction is a reading.
     #[serde(skip_serializing_if = "Option::is_none")]

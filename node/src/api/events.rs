@@ -44,6 +44,7 @@ use self::subscriber::{Phase, Subscriber};
 use super::{
     SharedApi,
     access::Reader,
+    devices::DeviceEvent,
     params::{Cursor, Params, stream_name},
     problem::{ApiResult, Problem},
     resume::{CommitProgress, Resume},
@@ -65,8 +66,8 @@ struct EventParams {
     stream: Option<String>,
     /// Address of the issuer.
     issuer: Option<String>,
-    /// Kinds of events, separated by commas: `attached`, `committed`, `certified`, `epochs`.
-    /// Default `attached`.
+    /// Kinds of events, separated by commas: `attached`, `committed`, `certified`, `epochs`,
+    /// `devices`. Default `attached`.
     kinds: Option<String>,
     /// Id of the last received event; missing for new events only. The header `Last-Event-ID` takes
     /// precedence. `@COMMIT` continues the stream of another node after its last `certified` event:
@@ -121,6 +122,8 @@ enum EventData {
         /// Number of the epoch.
         epoch: u32,
     },
+    /// `devices`.
+    Devices(Box<DeviceEvent>),
 }
 
 /// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of
@@ -128,7 +131,8 @@ enum EventData {
 /// N and thereby all earlier ones; some N are skipped. `lagged`, with `{"resume": ID}`: sent before
 /// a slow client is disconnected. A reader token restricts `attached` and `committed` to the
 /// readings of its streams. `epochs`, with `{"epoch": N}`: the epoch in force, at the start of the
-/// stream and after each change.
+/// stream and after each change. `devices`: an applied change of a device or of Grants; needs a
+/// token for all content, and excludes `committed`.
 ///
 /// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
 /// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
@@ -148,6 +152,8 @@ async fn events(
     Params(query): Params<EventParams>,
     headers: HeaderMap,
 ) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
+    let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
+    if kinds.devices { reader.require_all() } else { reader.require_no_grant() }?;
     let stream = query.stream.as_deref().map(stream_name).transpose()?;
     stream.iter().try_for_each(|name| reader.require_stream(name.as_str()))?;
     let filter = Filter {
@@ -155,7 +161,6 @@ async fn events(
         stream: stream.map(|name| name.id()),
         issuer: query.issuer.map(|text| api.address(&text)).transpose()?,
     };
-    let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());
     let floor = query.after.as_deref().and_then(takeover::parse);
     let after = last.or(query.after.as_deref().filter(|_| floor.is_none()));
@@ -214,7 +219,9 @@ async fn events(
 #[derive(Clone, Copy, Default)]
 struct Kinds {
     attached: bool,
+    /// Whether the subscriber follows the leaves of commits, as `committed` or `devices` events.
     committed: bool,
+    devices: bool,
     certified: bool,
     epochs: bool,
 }
@@ -228,14 +235,19 @@ impl Kinds {
                 "committed" => kinds.committed = true,
                 "certified" => kinds.certified = true,
                 "epochs" => kinds.epochs = true,
+                "devices" => kinds.devices = true,
                 _ => {
-                    let detail = "kinds must be attached, committed, certified or epochs, \
-                                  separated by commas";
+                    let detail = "kinds must be attached, committed, certified, epochs or \
+                                  devices, separated by commas";
                     return Err(Problem::parameter(detail));
                 }
             }
         }
-        Ok(kinds)
+        // Two events of one leaf would have the same id.
+        if kinds.committed && kinds.devices {
+            return Err(Problem::parameter("committed and devices need one event stream each"));
+        }
+        Ok(Self { committed: kinds.committed || kinds.devices, ..kinds })
     }
 
     const fn of_finality(self) -> bool {

@@ -162,13 +162,13 @@ async fn received(
 }
 
 /// Maps a cursor to a place in the ledger. Cursors count as if every commit were full.
-fn place_at(cursor: Cursor) -> Place {
+pub(super) fn place_at(cursor: Cursor) -> Place {
     let (number, full) = (cursor.begin().0, LEAVES_MAX as u64);
     let leaf = u32::try_from(number % full).unwrap_or(0);
     Place { index: CommitIndex(number / full), number: leaf }
 }
 
-fn behind(place: Place) -> Cursor {
+pub(super) fn behind(place: Place) -> Cursor {
     let full = LEAVES_MAX as u64;
     Cursor::behind(place.index.0.saturating_mul(full).saturating_add(place.number.into()))
 }
@@ -180,7 +180,7 @@ fn paid_to(address: &Address, body: &Body) -> Amount {
 }
 
 /// Returns the body of a transaction with its id.
-fn stored(store: &dyn Store, id: &TxId) -> Option<(BodyId, Body)> {
+pub(super) fn stored(store: &dyn Store, id: &TxId) -> Option<(BodyId, Body)> {
     let id = store.entry(id)?.body;
     Some((id, SealedBody::from_bytes(&store.sealed_body(&id)?).ok()?.body))
 }

@@ -9,6 +9,7 @@ pub(crate) mod access;
 pub(crate) mod body_locks;
 mod cors;
 mod dag;
+mod devices;
 mod document;
 pub(crate) mod events;
 mod evidence;
@@ -180,6 +181,7 @@ fn documented() -> (Router<SharedApi>, OpenApi) {
         .merge(history::routes())
         .merge(keys::routes())
         .merge(market::routes())
+        .merge(devices::routes())
         .merge(live::routes())
         .merge(evidence::routes())
         .merge(access::routes())

@@ -3,6 +3,8 @@
 //! Ids are 64 lower-case hexadecimal digits, positions are decimal strings, and times are
 //! milliseconds since the Unix epoch.
 
+mod payload;
+
 use data_encoding::HEXLOWER;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -12,20 +14,13 @@ use weft_core::{
     digest::{BodyId, TxId},
     machine::LogEntry,
     time::Time,
-    tx::{self, Body, Data, Payload, SealedBody, Transaction, Transfer},
+    tx::{Data, SealedBody, Transaction},
     units::Position,
 };
 use weft_formats::{Decoded, decode};
 
-use super::{
-    market::{
-        ChannelReference, ChannelTerms, ClaimPayload, ClosePayload, OfferPayload, OfferReference,
-        TopUpPayload,
-    },
-    network::payloads::{ApprovalPayload, ProposalPayload},
-    params::Cursor,
-    tx_status::TxStatus,
-};
+pub(crate) use self::payload::PayloadView;
+use super::{params::Cursor, tx_status::TxStatus};
 
 /// Maximum length of the field `decoded` in JSON, in bytes. Clients accept events of 256 KiB, and
 /// the escaped content can take 144 KiB.
@@ -52,111 +47,6 @@ impl Submitted {
         let position = Cursor::of(position);
         Self { id: id.to_string(), body: body.to_string(), position, tx_status: None }
     }
-}
-
-/// Payload of a body.
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(tag = "kind", rename_all = "snake_case")]
-#[schema(as = Said)]
-pub(crate) enum PayloadView {
-    /// Reading.
-    Data(Content),
-    /// Transfer to other accounts.
-    Transfer(Outputs),
-    /// Rotation to the next key of the account.
-    KeyRotate(NextKey),
-    /// Offer of a stream.
-    Offer(OfferPayload),
-    /// End of an offer.
-    OfferEnd(OfferReference),
-    /// Opening of a payment channel.
-    ChannelOpen(ChannelTerms),
-    /// Higher deposit or later expiry of a channel.
-    ChannelTopUp(TopUpPayload),
-    /// Claim of paid ticks.
-    ChannelClaim(ClaimPayload),
-    /// End of a channel by the payee.
-    ChannelClose(ClosePayload),
-    /// Request of the payer to end a channel.
-    ChannelWithdraw(ChannelReference),
-    /// Payload that the client may not read.
-    Withheld,
-    /// Proposal to change the network config.
-    GovernanceProposal(ProposalPayload),
-    /// Approval of a proposal.
-    GovernanceApproval(ApprovalPayload),
-    /// Payload without a JSON representation.
-    Other,
-}
-
-impl PayloadView {
-    pub(crate) fn of(body: &Body, kind: NetworkKind) -> Self {
-        match &body.payload {
-            Payload::Data(data) => Self::Data(Content::of(data, body.time)),
-            Payload::Transfer(transfer) => Self::Transfer(Outputs::of(transfer, kind)),
-            Payload::KeyRotate(rotation) => Self::KeyRotate(NextKey {
-                key: rotation.key.id().to_string(),
-                scheme: rotation.key.scheme().name(),
-            }),
-            Payload::Offer(offer) => Self::Offer(OfferPayload::of(offer, kind)),
-            Payload::OfferEnd(end) => Self::OfferEnd(OfferReference::of(end)),
-            Payload::ChannelOpen(open) => Self::ChannelOpen(ChannelTerms::of(open, kind)),
-            Payload::ChannelTopUp(more) => Self::ChannelTopUp(TopUpPayload::of(more)),
-            Payload::ChannelClaim(claim) => Self::ChannelClaim(ClaimPayload::of(claim)),
-            Payload::ChannelClose(close) => Self::ChannelClose(ClosePayload::of(close)),
-            Payload::ChannelWithdraw(wish) => Self::ChannelWithdraw(ChannelReference::of(wish)),
-            Payload::GovernanceProposal(proposal) => {
-                Self::GovernanceProposal(ProposalPayload::of(proposal, kind))
-            }
-            Payload::GovernanceApproval(approval) => {
-                Self::GovernanceApproval(ApprovalPayload::of(approval))
-            }
-            _ => Self::Other,
-        }
-    }
-}
-
-/// Transfer. Its reference is in `text` if it is valid UTF-8, else in `data`.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Outputs {
-    /// Receivers and amounts.
-    outputs: Vec<Output>,
-    /// Payment reference, if it is valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    text: Option<String>,
-    /// Payment reference in hexadecimal, if it is not valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    data: Option<String>,
-}
-
-impl Outputs {
-    fn of(transfer: &Transfer, kind: NetworkKind) -> Self {
-        let output = |output: &tx::Output| Output {
-            to: output.to.text(kind),
-            amount: output.amount.to_string(),
-        };
-        let outputs = transfer.outputs().iter().map(output).collect();
-        let (text, data) = text_or_hex(transfer.reference());
-        Self { outputs, text, data }
-    }
-}
-
-/// Receiver and amount.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Output {
-    /// Address of the receiver.
-    to: String,
-    /// Amount in base units, as a decimal string: it can exceed the integers of JSON.
-    amount: String,
-}
-
-/// Key that signs all later bodies.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct NextKey {
-    /// Key id.
-    key: String,
-    /// Signature scheme.
-    scheme: &'static str,
 }
 
 /// Reading. Its content is in `text` if it is valid UTF-8, else in `data`.

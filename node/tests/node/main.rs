@@ -8,6 +8,7 @@
 
 mod access;
 mod cors;
+mod devices;
 mod epochs;
 mod events;
 mod explorer;

@@ -59,6 +59,6 @@ impl NodeClient {
     }
 }
 
-fn paging(after: Option<&str>, limit: u16) -> Vec<(&'static str, String)> {
+pub(super) fn paging(after: Option<&str>, limit: u16) -> Vec<(&'static str, String)> {
     vec![("after", after.unwrap_or(START).to_owned()), ("limit", limit.to_string())]
 }

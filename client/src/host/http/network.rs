@@ -71,7 +71,7 @@ impl NodeClient {
         self.submit::<IgnoredAny>(&["v1", "network", "recovery"], request).await.map(drop)
     }
 
-    fn invalid(&self, what: impl std::fmt::Display) -> ClientError {
+    pub(super) fn invalid(&self, what: impl std::fmt::Display) -> ClientError {
         ClientError::NotANode { url: self.url().to_owned(), reason: format!("invalid {what}") }
     }
 }

@@ -6,12 +6,12 @@ use axum::http::StatusCode;
 use tokio::task::spawn_blocking;
 use weft_client::host::machine_time;
 
-use super::Reader;
+use super::{Reader, grant_token::TokenKey};
 use crate::{
     api::problem::{ApiResult, Problem},
     ops::{
         config::Config,
-        key_file::KeyFileError,
+        key_file::{KeyFileError, Seed},
         tokens::{ReaderToken, TokenStore},
     },
 };
@@ -22,17 +22,18 @@ pub(crate) struct Authenticator {
     store: TokenStore,
     /// Token for all content, for clients in the process of the node. Never stored.
     pub(crate) internal: ReaderToken,
+    pub(super) grants: TokenKey,
 }
 
 impl Authenticator {
     /// Selects the tokens in the data directory, which this node must have locked.
-    pub(crate) fn open(config: &Config) -> Result<Self, KeyFileError> {
+    pub(crate) fn open(config: &Config, seed: &Seed) -> Result<Self, KeyFileError> {
         let store = TokenStore::new(&config.node.data_dir);
         if let Err(error) = store.record_setting(config.api.readers) {
             tracing::warn!(%error, "cannot record api.readers for `weft token`");
         }
         let internal = ReaderToken::generate("node".parse().expect("a name of letters"))?;
-        Ok(Self { store, internal })
+        Ok(Self { store, internal, grants: TokenKey::derive(seed) })
     }
 
     /// Identifies the client that sent `token`.

@@ -11,7 +11,7 @@ use axum::{
 /// Access rule of a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RouteClass {
-    /// Needs no token: posting, balances, offers and monitoring.
+    /// Needs no token: posting, balances, offers, devices, Grants and monitoring.
     Public,
     /// Spends money of the node, and needs the token of the market in place of a reader token.
     Paid,
@@ -37,8 +37,9 @@ impl RouteClass {
                 route,
                 "/v1/transactions" | "/v1/transactions/batch" | "/v1/bodies" | "/v1/bodies/batch"
             );
-            // The handler of a recovery requires a signature of the node key.
-            return (submits || route == "/v1/network/recovery").then_some(Self::Public);
+            // These handlers require a signature: of the node key, or of the receiver of a Grant.
+            let is_signed = matches!(route, "/v1/network/recovery" | "/v1/access/tokens");
+            return (submits || is_signed).then_some(Self::Public);
         }
         Some(match route {
             "/"
@@ -55,6 +56,10 @@ impl RouteClass {
             | "/v1/keys/{id}"
             | "/v1/accounts/{address}"
             | "/v1/accounts/{address}/channels"
+            | "/v1/devices"
+            | "/v1/devices/{address}"
+            | "/v1/grants"
+            | "/v1/grants/{id}"
             | "/v1/market/channels/{id}"
             | "/v1/market/offers"
             | "/v1/market/offers/{id}" => Self::Public,
@@ -71,6 +76,9 @@ impl RouteClass {
             "/v1/transactions"
             | "/v1/commits/{index}"
             | "/v1/proofs/{id}"
+            | "/v1/proofs/objects/device/{address}"
+            | "/v1/proofs/objects/grant/{id}"
+            | "/v1/devices/{address}/history"
             | "/v1/evidence"
             | "/v1/dag"
             | "/v1/accounts/{address}/history"

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 
+use super::GrantAccess;
 use crate::{
     api::problem::{ApiResult, Problem},
     ops::tokens::{Scope, TokenName},
@@ -16,6 +17,8 @@ pub(crate) enum Reader {
     Unrestricted,
     /// Client with a valid token.
     Token { name: TokenName, scope: Arc<Scope> },
+    /// Client with a valid grant token, which opens queries by time alone.
+    Grant(Arc<GrantAccess>),
     /// Client without a valid token, with the reason.
     Unknown(Arc<Problem>),
 }
@@ -26,11 +29,11 @@ impl Reader {
         match self {
             Self::Unrestricted => true,
             Self::Token { scope, .. } => scope.all,
-            Self::Unknown(_) => false,
+            Self::Grant(_) | Self::Unknown(_) => false,
         }
     }
 
-    /// Whether the client may read a stream.
+    /// Whether the client may read a stream of every issuer.
     pub(crate) fn reads(&self, stream: &str) -> bool {
         let Self::Token { scope, .. } = self else { return self.reads_all() };
         scope.all || scope.read.iter().any(|pattern| pattern.matches(stream))
@@ -40,7 +43,20 @@ impl Reader {
     pub(crate) fn require_token(&self) -> ApiResult<()> {
         match self {
             Self::Unknown(problem) => Err(Problem::clone(problem)),
-            Self::Unrestricted | Self::Token { .. } => Ok(()),
+            Self::Unrestricted | Self::Token { .. } | Self::Grant(_) => Ok(()),
+        }
+    }
+
+    /// Refuses a grant token.
+    pub(crate) fn require_no_grant(&self) -> ApiResult<()> {
+        if let Self::Grant(access) = self { Err(access.refusal()) } else { Ok(()) }
+    }
+
+    /// Refuses a client that may not query a stream by time. Returns the limits of a grant token.
+    pub(crate) fn require_query(&self, stream: &str) -> ApiResult<Option<&GrantAccess>> {
+        match self {
+            Self::Grant(access) if access.scope.matches(stream) => Ok(Some(access)),
+            _ => self.require_stream(stream).map(|()| None),
         }
     }
 
@@ -55,6 +71,7 @@ impl Reader {
     }
 
     fn refuse(&self, needed: &str) -> ApiResult<()> {
+        self.require_no_grant()?;
         let Self::Token { name, scope } = self else { return self.require_token() };
         let patterns: Vec<_> = scope.read.iter().map(ToString::to_string).collect();
         let detail = format!(

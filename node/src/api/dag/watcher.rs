@@ -234,6 +234,12 @@ const fn kind(payload: &Payload) -> &'static str {
         Payload::ChannelWithdraw(_) => "channel_withdraw",
         Payload::GovernanceProposal(_) => "governance_proposal",
         Payload::GovernanceApproval(_) => "governance_approval",
+        Payload::DeviceClaim(_) => "device_claim",
+        Payload::DeviceUpdate(_) => "device_update",
+        Payload::DevicePurchase(_) => "device_purchase",
+        Payload::GrantRequest(_) => "grant_request",
+        Payload::GrantIssuance(_) => "grant_issuance",
+        Payload::GrantUpdate(_) => "grant_update",
         _ => "other",
     }
 }

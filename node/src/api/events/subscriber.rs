@@ -13,7 +13,8 @@ use tokio::sync::{
     watch,
 };
 use weft_core::{
-    machine::Archive,
+    machine::{Archive, Place},
+    outcome::Outcome,
     units::{CommitIndex, Position},
 };
 
@@ -21,6 +22,7 @@ use super::{CommittedEvent, Filter, Kinds, takeover::is_ordered_by};
 use crate::{
     api::{
         SharedApi,
+        devices::DeviceEvent,
         params::Cursor,
         query::stored_body,
         resume::{CommitProgress, Resume},
@@ -226,28 +228,38 @@ impl Subscriber {
         // Pruned commits are skipped; archive nodes have them.
         let lowest = self.api.status.borrow().lowest;
         let index = lowest.max(CommitIndex(from.commit.0.saturating_add(1)));
+        let devices = self.kinds.devices;
         let read = self.api.read(move |store| {
             let archive = Archive::new(store);
             let (record, leaves) = (archive.record(index)?, archive.leaves(index)?);
             let numbered = leaves.iter().zip(0_u32..).filter(|(_, number)| *number >= from.leaves);
             let wanted = numbered.filter_map(|(leaf, number)| {
                 let sealed = filter.pass(store, leaf)?;
-                Some(CommittedEvent::of(leaf, (index, number, record.time), sealed, kind))
+                let json = if !devices {
+                    let data = CommittedEvent::of(leaf, (index, number, record.time), sealed, kind);
+                    serde_json::to_string(&data)
+                } else if leaf.outcome == Outcome::Applied {
+                    let data = DeviceEvent::stored(store, Place { index, number }, &leaf.tx, kind)?;
+                    serde_json::to_string(&data)
+                } else {
+                    return None;
+                };
+                Some((number, json.ok()?))
             });
             Some(wanted.collect::<Vec<_>>())
         });
         let shown = read.await.ok()?.unwrap_or_default();
-        let count = shown.len();
-        for (at, event) in shown.iter().enumerate() {
+        let (count, name) = (shown.len(), if devices { "devices" } else { "committed" });
+        for (at, (number, json)) in shown.into_iter().enumerate() {
             // The id of the last event marks the commit as complete.
-            let leaves = event.leaf.saturating_add(1);
+            let leaves = number.saturating_add(1);
             self.shown = if at + 1 == count {
                 CommitProgress::all_of(index)
             } else {
                 CommitProgress { commit: from.commit, leaves }
             };
-            let sent = Event::default().event("committed").id(self.resume().to_string());
-            self.ready.extend(sent.json_data(event).ok());
+            let event = Event::default().event(name).id(self.resume().to_string());
+            self.ready.push_back(event.data(json));
         }
         self.shown = CommitProgress::all_of(index);
         Some(())

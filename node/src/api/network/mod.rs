@@ -192,6 +192,6 @@ async fn network(
     }))
 }
 
-fn hex(value: &impl Encode) -> String {
+pub(super) fn hex(value: &impl Encode) -> String {
     HEXLOWER.encode(&value.to_bytes())
 }

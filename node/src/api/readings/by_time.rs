@@ -7,7 +7,7 @@ use weft_storage::time_index::{RowOrder, Series};
 
 use super::{
     PageItem, ReadingPage,
-    indexed::{IndexedStore, IssuerList},
+    indexed::{FinalReading, IndexedStore, IssuerList},
     selection::{Issuers, Selection, format_cursor},
 };
 use crate::api::{
@@ -64,7 +64,8 @@ fn page(
         if readings.len() == selection.limit || store.is_page_full() {
             break true;
         }
-        readings.extend(store.reading(&row)?.map(PageItem::Final));
+        let is_open = |one: &FinalReading| selection.owned_since < Some(one.committed());
+        readings.extend(store.reading(&row)?.filter(is_open).map(PageItem::Final));
         next = Some(row.order);
         if selection.every_ms.is_some() {
             rows = store.rows(&series, &selection.remainder(next), descending);
@@ -76,12 +77,17 @@ fn page(
         Issuers::All => None,
     };
     let issuer = issuer.map(|issuer| issuer.text(store.kind));
+    // A grant token does not open the figures of other issuers and earlier owners.
+    let issuers = match selection.owned_since {
+        Some(_) => IssuerList::default(),
+        None => store.issuers(stream)?,
+    };
     Ok(ReadingPage {
         readings,
         next: format_cursor(next),
         pruned_before: store.pruned_before(),
         ignored: Vec::new(),
-        by_time: Some(TimePageFields { more, issuer, issuers: store.issuers(stream)? }),
+        by_time: Some(TimePageFields { more, issuer, issuers }),
     })
 }
 

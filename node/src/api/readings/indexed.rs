@@ -15,6 +15,7 @@ use weft_core::{
     address::NetworkKind,
     digest::{StreamId, TxId},
     machine::{Archive, SubmitRefusal},
+    time::Time,
     units::Position,
 };
 use weft_formats::{CommitClock, Decoded, decode_final};
@@ -55,6 +56,13 @@ pub(super) struct FinalReading {
     origin: ReadingOrigin,
 }
 
+impl FinalReading {
+    /// Ledger time of the commit.
+    pub(super) const fn committed(&self) -> Time {
+        Time::from_millis(self.origin.committed)
+    }
+}
+
 /// Transaction that contains a final reading.
 #[derive(Clone, Serialize, ToSchema)]
 struct ReadingOrigin {
@@ -79,8 +87,8 @@ struct ReadingOrigin {
     committed: u64,
 }
 
-/// Accounts that post to a stream.
-#[derive(Serialize, ToSchema)]
+/// Accounts that post to a stream. Empty for a grant token.
+#[derive(Default, Serialize, ToSchema)]
 pub(super) struct IssuerList {
     /// The first 16 issuers, in the order of their first posts.
     issuers: Vec<IssuerSummary>,

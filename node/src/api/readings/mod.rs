@@ -20,7 +20,7 @@ pub(super) use self::selection::{EVERY_MAX_MS, LAST_MAX};
 use self::{
     by_time::TimePageFields,
     indexed::FinalReading,
-    selection::{ReadingParams, Selection},
+    selection::{Issuers, ReadingParams, Selection},
 };
 use super::{
     Api, SharedApi,
@@ -133,11 +133,19 @@ impl Api {
         paging: &Paging,
         query: &ReadingParams,
     ) -> ApiResult<Json<ReadingPage>> {
-        reader.require_stream(stream)?;
+        let grant = reader.require_query(stream)?;
         let (stream, issuers) = (stream_name(stream)?, query.issuers(self)?);
-        let page = match Selection::parse(query, paging, self.clock.now())? {
-            Some(selection) => self.readings_by_time(stream, issuers, selection).await?,
-            None => self.readings_by_cursor(stream.id(), issuers, paging).await?,
+        let page = match (Selection::parse(query, paging, self.clock.now())?, grant) {
+            (Some(selection), None) => self.readings_by_time(stream, issuers, selection).await?,
+            (None, None) => self.readings_by_cursor(stream.id(), issuers, paging).await?,
+            (Some(selection), Some(grant))
+                if [Issuers::Default, Issuers::One(grant.device)].contains(&issuers) =>
+            {
+                let (issuer, selection) =
+                    (Issuers::One(grant.device), selection.owned(grant.since));
+                self.readings_by_time(stream, issuer, selection).await?
+            }
+            (_, Some(grant)) => return Err(grant.refusal()),
         };
         Ok(Json(ReadingPage { ignored: query.ignored(), ..page }))
     }

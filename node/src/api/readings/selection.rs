@@ -100,6 +100,8 @@ pub(super) struct Selection {
     /// Last row of the previous page.
     pub(super) after: Option<RowOrder>,
     pub(super) limit: usize,
+    /// For a grant token: the ledger time at which the owner got the device.
+    pub(super) owned_since: Option<Time>,
 }
 
 impl Selection {
@@ -132,7 +134,16 @@ impl Selection {
             every_ms: positive("every", every.as_deref(), EVERY_MAX_MS)?,
             after: after.filter(|text| *text != "0").map(parse_cursor).transpose()?,
             limit: limit.or(last).unwrap_or(LIMIT_DEFAULT).min(LIMIT_MAX),
+            owned_since: None,
         }))
+    }
+
+    /// Restricts the query to readings that were taken and committed after a change of the owner.
+    #[must_use]
+    pub(super) fn owned(self, since: Time) -> Self {
+        let Range { start, end } = self.range;
+        let range = start.max(RowOrder::at(since)).min(end)..end;
+        Self { range, owned_since: Some(since), ..self }
     }
 
     /// The part of the range that follows `row` in the selected order.

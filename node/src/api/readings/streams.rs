@@ -72,6 +72,7 @@ async fn streams(
     Params(StreamsParams { pattern }): Params<StreamsParams>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<StreamPage>> {
+    reader.require_no_grant()?;
     let (after, limit) = paging.read_text()?;
     let after = after.filter(|name| !name.is_empty()).map(stream_name).transpose()?;
     if after.is_none() {

@@ -1,0 +1,203 @@
+//! Devices and Grants on the ledger, their state proofs and events, and grant tokens.
+
+use std::collections::VecDeque;
+
+use futures_util::{Stream, stream};
+use reqwest::Response;
+use serde::Deserialize;
+use tokio::time::timeout;
+use weft_core::{
+    address::Address,
+    codec::{Decode as _, Encode as _},
+    device::Device,
+    digest::BodyId,
+    keys::Sign,
+    state_proof::StateProof,
+    time::Time,
+};
+
+use super::{NodeClient, market, paging};
+use crate::{
+    DraftError,
+    host::{
+        ClientError, Cursor, MarketPage, Page,
+        devices::{DeviceEvent, GrantInfo, GrantToken, TokenRequest},
+        events::SILENCE_MAX,
+        sse::{Parser, ServerEvent},
+        text::encoded::Encoded,
+    },
+};
+
+#[derive(Deserialize)]
+struct DeviceAnswer {
+    bytes: Encoded<Device>,
+}
+
+impl NodeClient {
+    /// Returns the device at `address`. Fails with status 404 if the account is not claimed, and
+    /// then with the code `retired` if it was.
+    pub async fn device(&self, address: &str) -> Result<Device, ClientError> {
+        Ok(self.json::<DeviceAnswer>(&["v1", "devices", address], &[]).await?.bytes.0)
+    }
+
+    /// Returns at most `limit` (1 to 1,000) devices of `owner` after the cursor `after`, which is
+    /// the `next` of the previous page.
+    pub async fn devices(
+        &self,
+        owner: &str,
+        after: Option<&str>,
+        limit: u16,
+    ) -> Result<MarketPage<Device>, ClientError> {
+        #[derive(Deserialize)]
+        struct Answer {
+            devices: Vec<DeviceAnswer>,
+            next: String,
+        }
+        let query = [market::paging(after, limit), vec![("owner", owner.to_owned())]].concat();
+        let Answer { devices, next } = self.json(&["v1", "devices"], &query).await?;
+        Ok(MarketPage { items: devices.into_iter().map(|one| one.bytes.0).collect(), next })
+    }
+
+    /// Returns at most `limit` (1 to 1,000) changes of the device at `address`, in ledger order.
+    /// Changes older than the node's retention period are missing.
+    pub async fn device_history(
+        &self,
+        address: &str,
+        after: Cursor,
+        limit: u16,
+    ) -> Result<Page<DeviceEvent>, ClientError> {
+        #[derive(Deserialize)]
+        struct Answer {
+            changes: Vec<DeviceEvent>,
+            next: Cursor,
+        }
+        let path = ["v1", "devices", address, "history"];
+        let Answer { changes, next } = self.json(&path, &paging(after, limit)).await?;
+        Ok(Page { items: changes, next })
+    }
+
+    /// Follows the changes of all devices and Grants after `commit`. The stream ends with an error
+    /// at a disconnect. Every node continues it from the commit before that of the last event.
+    pub async fn device_events(
+        &self,
+        commit: u64,
+    ) -> Result<impl Stream<Item = Result<DeviceEvent, ClientError>> + Send + use<>, ClientError>
+    {
+        let (query, last) = ([("kinds", "devices".to_owned())], format!("0.{commit}"));
+        let (query, last) = (&query, last.as_str());
+        let opened = self.fail_over(|node| async move {
+            let response = timeout(SILENCE_MAX, node.open_events(query, Some(last))).await;
+            Ok((response.map_err(|_| node.disconnected())??, node))
+        });
+        let (response, node) = opened.await?;
+        let source =
+            EventSource { node, response, parser: Parser::default(), ready: VecDeque::new() };
+        Ok(stream::try_unfold(source, |mut source| async move {
+            Ok(Some((source.next().await?, source)))
+        }))
+    }
+
+    /// Returns a Grant or request. Fails with status 404 if it does not exist or has ended.
+    pub async fn grant(&self, id: BodyId) -> Result<GrantInfo, ClientError> {
+        self.json(&["v1", "grants", &id.to_string()], &[]).await
+    }
+
+    /// Returns a page of the Grants by `giver` and the requests to it, like [`Self::devices`].
+    pub async fn grants_by(
+        &self,
+        giver: &str,
+        after: Option<&str>,
+        limit: u16,
+    ) -> Result<MarketPage<GrantInfo>, ClientError> {
+        self.grants(("giver", giver.to_owned()), after, limit).await
+    }
+
+    /// Returns a page of the Grants to `receiver` and its requests, like [`Self::devices`].
+    pub async fn grants_to(
+        &self,
+        receiver: &str,
+        after: Option<&str>,
+        limit: u16,
+    ) -> Result<MarketPage<GrantInfo>, ClientError> {
+        self.grants(("receiver", receiver.to_owned()), after, limit).await
+    }
+
+    /// Returns a state proof of the device at `address`, signed by the committee in force. Fails
+    /// with the transient code `not_proven` until the current state is certified.
+    pub async fn device_proof(&self, address: &str) -> Result<StateProof, ClientError> {
+        self.state_proof("device", address).await
+    }
+
+    /// Returns a state proof of a Grant, its parent and their Devices, like [`Self::device_proof`].
+    pub async fn grant_proof(&self, id: BodyId) -> Result<StateProof, ClientError> {
+        self.state_proof("grant", &id.to_string()).await
+    }
+
+    /// Obtains a reader token for the readings of `device` that `grant` opens to `account`. `key`
+    /// is the current key of the account. The token is valid at the current node only. Ask only a
+    /// trusted node: a false one can pass the request on to another node and use the token.
+    pub async fn grant_token(
+        &self,
+        account: Address,
+        key: &dyn Sign,
+        grant: BodyId,
+        device: Address,
+    ) -> Result<GrantToken, ClientError> {
+        let network = self.network().await?;
+        let at = (&network.node, Time::from_millis(network.last_commit.time));
+        let request = TokenRequest::sign(at, (account, key), grant, device);
+        let request = request.map_err(DraftError::from)?.to_bytes();
+        self.submit(&["v1", "access", "tokens"], request).await
+    }
+
+    async fn grants(
+        &self,
+        party: (&'static str, String),
+        after: Option<&str>,
+        limit: u16,
+    ) -> Result<MarketPage<GrantInfo>, ClientError> {
+        #[derive(Deserialize)]
+        struct Answer {
+            grants: Vec<GrantInfo>,
+            next: String,
+        }
+        let query = [market::paging(after, limit), vec![party]].concat();
+        let Answer { grants, next } = self.json(&["v1", "grants"], &query).await?;
+        Ok(MarketPage { items: grants, next })
+    }
+
+    async fn state_proof(&self, kind: &str, id: &str) -> Result<StateProof, ClientError> {
+        let bytes =
+            self.fetch(|node| node.get(&["v1", "proofs", "objects", kind, id], &[])).await?;
+        StateProof::from_bytes(&bytes).map_err(|error| self.invalid(format!("proof: {error}")))
+    }
+
+    fn disconnected(&self) -> ClientError {
+        let reason = "the event stream ended or is silent".to_owned();
+        ClientError::Unreachable { url: self.url().to_owned(), reason }
+    }
+}
+
+/// An open stream of `devices` events.
+struct EventSource {
+    node: NodeClient,
+    response: Response,
+    parser: Parser,
+    /// Events of the last chunk that were not returned yet.
+    ready: VecDeque<ServerEvent>,
+}
+
+impl EventSource {
+    async fn next(&mut self) -> Result<DeviceEvent, ClientError> {
+        loop {
+            if let Some(event) = self.ready.pop_front() {
+                return self.node.parsed(event.data.as_bytes());
+            }
+            let Ok(Ok(Some(chunk))) = timeout(SILENCE_MAX, self.response.chunk()).await else {
+                return Err(self.node.disconnected());
+            };
+            let fed = self.parser.feed(&chunk, &mut self.ready);
+            fed.map_err(|error| self.node.invalid(format!("event: {error}")))?;
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! JSON representation of device and grant payloads, and of their commits.
+
+use serde::Serialize;
+use utoipa::ToSchema;
+use weft_core::{
+    address::NetworkKind,
+    digest::TxId,
+    machine::{Archive, Place},
+    tx::{Body, GrantIssuance, Payload},
+};
+use weft_storage::Store;
+
+use crate::api::{history::stored, views::PayloadView};
+
+/// Change of a device or of Grants.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct DevicePayload {
+    /// The change in one line, for people.
+    summary: String,
+    /// Address of the changed device.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    device: Option<String>,
+    /// Ids of the created or changed Grants.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    grants: Vec<String>,
+}
+
+impl DevicePayload {
+    pub(crate) fn of(body: &Body, kind: NetworkKind) -> Self {
+        let grants = match &body.payload {
+            Payload::GrantRequest(_) => vec![body.id()],
+            Payload::GrantIssuance(issuance) => match **issuance {
+                GrantIssuance::Approval { request, .. } => vec![request],
+                _ => vec![body.id()],
+            },
+            Payload::GrantUpdate(update) => update.grants().to_vec(),
+            _ => Vec::new(),
+        };
+        Self {
+            summary: body.payload.describe_device_operation(kind).unwrap_or_default(),
+            device: body.payload.device().map(|device| device.text(kind)),
+            grants: grants.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+/// Applied change of a device or of Grants.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DeviceEvent {
+    /// Index of the commit.
+    commit: u64,
+    /// Index of the transaction in the commit.
+    leaf: u32,
+    /// Ledger time of the commit, in ms since the Unix epoch.
+    time: u64,
+    /// Transaction id.
+    id: String,
+    /// Body id.
+    body: String,
+    /// Address of the issuer.
+    issuer: String,
+    /// Payload of the body.
+    content: PayloadView,
+}
+
+impl DeviceEvent {
+    /// The event of the applied transaction `id`. `None` for other payloads, and after pruning.
+    pub(crate) fn stored(
+        store: &dyn Store,
+        place: Place,
+        id: &TxId,
+        kind: NetworkKind,
+    ) -> Option<Self> {
+        let found = stored(store, id).filter(|(_, body)| body.payload.is_device_operation());
+        let (body_id, body) = found?;
+        Some(Self {
+            commit: place.index.0,
+            leaf: place.number,
+            time: Archive::new(store).record(place.index)?.time.as_millis(),
+            id: id.to_string(),
+            body: body_id.to_string(),
+            issuer: body.issuer.text(kind),
+            content: PayloadView::of(&body, kind),
+        })
+    }
+}

@@ -1,0 +1,93 @@
+//! State proofs of devices and Grants, under the newest certificate of this node.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use axum::{
+    extract::State,
+    http::{StatusCode, header},
+    response::{IntoResponse as _, Response},
+};
+use utoipa_axum::{router::OpenApiRouter, routes};
+use weft_core::{codec::Encode as _, digest::BodyId, object::ObjectKey};
+
+use super::LedgerState;
+use crate::api::{
+    Api, SharedApi,
+    params::Segment,
+    problem::{ApiResult, Problem},
+};
+
+/// Pause before a retry: a quarter of the period of state roots.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+pub(super) fn routes() -> OpenApiRouter<SharedApi> {
+    OpenApiRouter::new().routes(routes!(device_proof)).routes(routes!(grant_proof))
+}
+
+/// Returns a state proof of a device, signed by the committee in force. After a change of the
+/// ledger, the answer is 503 with the code `not_proven` until the next state root is certified.
+#[utoipa::path(
+    get, path = "/v1/proofs/objects/device/{address}", tag = "devices",
+    params(("address" = String,)),
+    responses(
+        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+)]
+async fn device_proof(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+) -> ApiResult<Response> {
+    let address = api.address(&text)?;
+    api.state_proof(move |ledger| Ok([ObjectKey::device(&ledger.device(&address)?.id)].into()))
+        .await
+}
+
+/// Returns a state proof of a Grant, its parent, and the Devices that they name, like that of a
+/// device.
+#[utoipa::path(
+    get, path = "/v1/proofs/objects/grant/{id}", tag = "devices", params(("id" = String,)),
+    responses(
+        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+)]
+async fn grant_proof(
+    State(api): State<SharedApi>,
+    Segment(id): Segment<BodyId>,
+) -> ApiResult<Response> {
+    let keys = move |ledger: LedgerState<'_>| {
+        let grant = ledger.grant(&id)?;
+        let parent = grant.rights.parent.and_then(|parent| ledger.grant(&parent).ok());
+        let mut keys = BTreeSet::new();
+        for grant in parent.into_iter().chain([grant]) {
+            let named = grant.rights.device.into_iter().chain(grant.rights.receiver.account());
+            let devices = named.filter_map(|named| ledger.archive.device(&named.address));
+            keys.extend(devices.map(|device| ObjectKey::device(&device.id)));
+            keys.insert(ObjectKey::grant(&grant.id));
+        }
+        Ok(keys)
+    };
+    api.state_proof(keys).await
+}
+
+impl Api {
+    async fn state_proof(
+        &self,
+        keys: impl FnOnce(LedgerState<'_>) -> ApiResult<BTreeSet<ObjectKey>> + Send + 'static,
+    ) -> ApiResult<Response> {
+        let newest = self.feed.certificates().borrow().values().next_back().cloned();
+        let proof = self.read_ledger(move |ledger| {
+            let keys = keys(ledger)?;
+            ApiResult::Ok(newest.and_then(|newest| ledger.archive.state_proof(&keys, &newest)))
+        });
+        let proof = proof.await??.ok_or_else(|| {
+            let detail = "the current state is not certified yet; retry in a second";
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "not_proven", detail)
+                .retry_after(RETRY_AFTER)
+        })?;
+        Ok(([(header::CONTENT_TYPE, "application/octet-stream")], proof.to_bytes()).into_response())
+    }
+}
