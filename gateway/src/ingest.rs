@@ -5,6 +5,7 @@
 //! once it is stored durably.
 
 use std::{
+    collections::BTreeSet,
     future::poll_fn,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, OnceLock, PoisonError, RwLock},
@@ -33,7 +34,7 @@ use crate::{
 };
 
 /// Interval of checks for a changed registry.
-const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
+pub(crate) const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
 
 /// Maximum wait for the writer. Sufficient for all devices reconnecting at once; a slower disk has
 /// failed.
@@ -49,7 +50,9 @@ const ROOM_PERIOD: Duration = Duration::from_millis(100);
 pub(crate) struct Ingest {
     registry: RwLock<Arc<Registry>>,
     path: PathBuf,
-    /// Incremented when the registry changes.
+    /// Devices that count as disabled because of their state on the ledger.
+    blocked: RwLock<BTreeSet<DeviceName>>,
+    /// Incremented when the registry or `blocked` changes.
     changes: watch::Sender<u64>,
     queue: mpsc::Sender<Incoming>,
     backlog: Arc<Mutex<Backlog>>,
@@ -113,6 +116,7 @@ impl Ingest {
         Ok(Self {
             registry,
             path: path.into(),
+            blocked: RwLock::default(),
             changes,
             queue,
             backlog,
@@ -143,15 +147,32 @@ impl Ingest {
         // An unknown device takes the same time as a known one.
         let hash = device.map_or(TokenHash::UNKNOWN, |device| device.token);
         let is_right = hash.matches(token) && device.is_some_and(|device| device.enabled);
-        named.filter(|_| is_right).ok_or_else(|| {
+        named.filter(|name| is_right && !self.is_blocked(name)).ok_or_else(|| {
             self.metrics.refused(&Refusal::Login);
             Refusal::Login
         })
     }
 
-    /// Returns the current registry entry of a device.
+    /// Returns the current registry entry of a device; disabled if the device is blocked.
     pub(crate) fn device(&self, name: &DeviceName) -> Option<Device> {
-        self.registry().devices.get(name).cloned()
+        let device = self.registry().devices.get(name).cloned()?;
+        Some(Device { enabled: device.enabled && !self.is_blocked(name), ..device })
+    }
+
+    fn is_blocked(&self, name: &DeviceName) -> bool {
+        self.blocked.read().unwrap_or_else(PoisonError::into_inner).contains(name)
+    }
+
+    /// Blocks a device and ends its sessions, or admits the device again.
+    pub(crate) fn set_blocked(&self, name: &DeviceName, is_blocked: bool) {
+        let mut blocked = self.blocked.write().unwrap_or_else(PoisonError::into_inner);
+        let is_change =
+            if is_blocked { blocked.insert(name.clone()) } else { blocked.remove(name) };
+        drop(blocked);
+        if is_change {
+            self.changes.send_modify(|count| *count += 1);
+            tracing::info!(device = %name, is_blocked, "state of a claimed device changed");
+        }
     }
 
     /// Whether the registry contains a device with this name.
@@ -295,7 +316,7 @@ impl Ingest {
 }
 
 /// Returns time and length of a file, which change when it is replaced.
-fn stamp(path: &Path) -> Option<(SystemTime, u64)> {
+pub(crate) fn stamp(path: &Path) -> Option<(SystemTime, u64)> {
     let found = std::fs::metadata(path).ok()?;
     Some((found.modified().ok()?, found.len()))
 }

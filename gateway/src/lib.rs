@@ -25,6 +25,7 @@ pub mod device;
 mod directory;
 mod front;
 mod ingest;
+mod ledger;
 mod lock;
 mod metrics;
 mod network;

@@ -22,7 +22,7 @@ use weft_core::keys::Sign;
 use crate::{
     clock::Clock,
     config::{Config, GatewayConfig, QueueConfig},
-    device::RegistryError,
+    device::{Claims, RegistryError},
     front::{
         coap,
         http::{Http, HttpHandler},
@@ -30,6 +30,7 @@ use crate::{
         mqtt::{Connections, Mqtt, Readers},
     },
     ingest::Ingest,
+    ledger,
     metrics::Metrics,
     queue::{Backlog, CurrentStore, Incoming, Limits, StoreError},
     recovery::{QueueSupervisor, monitor_disk_and_clock},
@@ -128,6 +129,8 @@ impl Gateway {
     ) -> Result<Self, StartError> {
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
+        let registry = config.gateway.devices_file.clone();
+        let claims = Claims::load(&registry)?;
         let shared = Shared::open(&config, &node, clock)?;
         bind_network(&config, &shared.current, &node).await?;
         let (stop, stopping) = watch::channel(false);
@@ -145,7 +148,7 @@ impl Gateway {
             confirmed_acks: shared.ingest.confirmed_acks.clone(),
             downlink: shared.connections.clone(),
             metrics: shared.metrics.clone(),
-            node,
+            node: node.clone(),
             key,
             attach,
             clock: shared.clock.clone(),
@@ -162,7 +165,11 @@ impl Gateway {
         let engine = thread.spawn(move || engine.run(incoming, &runtime));
         let engine = engine.map_err(StartError::Thread)?;
         let watcher = tokio::spawn(async move {
-            tokio::join!(ingest.watch(), monitor_disk_and_clock(current, backlog, clock, stuck));
+            tokio::join!(
+                ingest.watch(),
+                ledger::follow(&ingest, &node, &registry, claims),
+                monitor_disk_and_clock(current, backlog, clock, stuck),
+            );
         });
         Ok(Self { addresses, stop, listeners, watcher, engine, stuck: is_stuck })
     }

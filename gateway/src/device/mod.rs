@@ -3,9 +3,11 @@
 //! Invariant: a [`DeviceName`] is a single level of a topic and a single segment of a path, and
 //! contains no character with a meaning in either.
 
+mod claims;
 mod registry;
 mod token;
 
+pub use claims::{Claim, Claims};
 pub use registry::{Registrar, Registry, RegistryError};
 pub use token::{Token, TokenHash};
 

@@ -1,0 +1,59 @@
+//! Claimed devices: the file `claimed.toml` beside the registry links names to the ledger.
+//!
+//! The ledger stores no names. The registry keeps its format, so older gateways still read it.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{DeviceName, RegistryError};
+
+/// Content of `claimed.toml`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Claims {
+    /// Claimed devices by name.
+    pub devices: BTreeMap<DeviceName, Claim>,
+}
+
+/// The device on the ledger that a name stands for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Claim {
+    /// Address of the device.
+    pub address: String,
+    /// Generation of the device when it got the name. A gateway refuses the name after a sale.
+    pub generation: u32,
+}
+
+impl Claim {
+    /// Creates the entry of the device at `address`.
+    pub const fn new(address: String, generation: u32) -> Self {
+        Self { address, generation }
+    }
+}
+
+impl Claims {
+    /// Returns the path of the file beside `registry`.
+    pub fn path(registry: &Path) -> PathBuf {
+        registry.with_file_name("claimed.toml")
+    }
+
+    /// Reads the file beside `registry`. A missing file has no entries.
+    pub fn load(registry: &Path) -> Result<Self, RegistryError> {
+        let path = Self::path(registry);
+        match fs::read_to_string(&path) {
+            Ok(text) => toml::from_str(&text)
+                .map_err(|error| RegistryError::Syntax { path, cause: error.to_string() }),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
+            Err(cause) => Err(RegistryError::Unreadable { path, cause }),
+        }
+    }
+}
