@@ -142,18 +142,26 @@ impl Account {
 
     /// The same account with the key in the file `path`, to which the account is to rotate.
     pub(crate) fn successor(&self, path: &Path, output: Output) -> Result<Self, Failure> {
-        let (key, file) = (Seed::load(path)?.key()?, path.display());
+        let next = Self::with_next_key(self.address, path, output)?;
+        if next.key.public_key() == self.key.public_key() {
+            return Err(unfit_key(path, "holds the current key of the account"));
+        }
+        Ok(Self { counts: lock_counts(path, output)?, ..next })
+    }
+
+    /// The account at `address` with the key in the file `path`, which is to become its key. The
+    /// result stores no sequence numbers.
+    pub(crate) fn with_next_key(
+        address: Address,
+        path: &Path,
+        output: Output,
+    ) -> Result<Self, Failure> {
+        let key = Seed::load(path)?.key()?;
         let id = key.public_key().id();
-        let unfit =
-            |cause| Err(Failure::usage(cause).next("create a key with `weft key new FILE`"));
-        if id == self.key.public_key().id() {
-            return unfit(format!("{file} holds the current key of the account"));
+        if ![Address::of(id), address].contains(&address_beside(path, id)?) {
+            return Err(unfit_key(path, "is the key of another account"));
         }
-        if ![Address::of(id), self.address].contains(&address_beside(path, id)?) {
-            return unfit(format!("{file} is the key of another account"));
-        }
-        let counts = lock_counts(path, output)?;
-        Ok(Self { key: Arc::new(key), address: self.address, counts, output })
+        Ok(Self { key: Arc::new(key), address, counts: None, output })
     }
 
     /// Writes `KEYFILE.account` for the key file `path`, which must hold the key of this account.
@@ -221,6 +229,11 @@ impl Account {
         let read = file.rewind().and_then(|()| file.read_to_string(&mut text));
         read.ok().and_then(|_| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
+}
+
+fn unfit_key(path: &Path, cause: &str) -> Failure {
+    Failure::usage(format!("{} {cause}", path.display()))
+        .next("create a key with `weft key new FILE`")
 }
 
 fn lock_counts(key: &Path, output: Output) -> Result<Option<File>, Failure> {

@@ -7,8 +7,8 @@ use clap::{Parser, Subcommand};
 use crate::{
     commands::{
         address, balance, bench, committee, completions, config, dev, device, doctor, export,
-        faucet, gateway, get, history, init, key, label, market, network, node, post, proof, read,
-        rotate, send, status, streams, tail, token, verify,
+        faucet, gateway, get, grant, history, init, key, label, market, network, node, org, post,
+        proof, read, rotate, send, status, streams, tail, token, verify,
     },
     failure::EXIT_CODES,
 };
@@ -71,8 +71,12 @@ pub(crate) enum Command {
     Network(network::Args),
     /// Run a gateway that accepts readings from devices over MQTT, HTTP and CoAP
     Gateway(gateway::Args),
-    /// Manage the devices that may send to a gateway
+    /// Manage the devices that may send to a gateway; claim, disable and sell devices on the ledger
     Device(device::Args),
+    /// Request, give and revoke access to devices; needs protocol 4
+    Grant(grant::Args),
+    /// Manage the members of an organisation; needs protocol 4
+    Org(org::Args),
     /// Manage the tokens that let others read streams
     Token(token::Args),
     /// Create and show keys

@@ -1,5 +1,6 @@
-//! One-line descriptions of readings, market operations and proposals, for people.
+//! One-line descriptions of readings, market operations and other payloads, for people.
 
+use serde::Serialize;
 use weft_client::host::{
     BodyView, NodeClient, ReadingView,
     content::{Decoded, NamedValue},
@@ -77,7 +78,7 @@ pub(crate) fn market_operation(payload: &BodyView) -> String {
 }
 
 /// Describes a proposal or an approval. `None` for other payloads.
-pub(crate) fn governance_operation(payload: &Payload, kind: NetworkKind) -> Option<String> {
+fn governance_operation(payload: &Payload, kind: NetworkKind) -> Option<String> {
     match payload {
         Payload::GovernanceProposal(proposal) => {
             let changes: Vec<_> = proposal.changes.iter().map(|one| one.describe(kind)).collect();
@@ -90,16 +91,37 @@ pub(crate) fn governance_operation(payload: &Payload, kind: NetworkKind) -> Opti
     }
 }
 
-/// Describes a proposal or an approval from its bytes, because [`BodyView`] has no variants for
-/// these payloads. `None` for other content, and if the node does not supply the transaction.
-pub(crate) async fn fetch_governance_operation(
-    node: &NodeClient,
-    id: TxId,
-    content: &BodyView,
-) -> Option<String> {
-    let BodyView::Other = content else { return None };
-    let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.ok()?).ok()?;
-    governance_operation(&tx.body.payload, node.tips().await.ok()?.kind)
+/// Description of a payload for which [`BodyView`] has no variant.
+#[derive(Default, Serialize)]
+pub(crate) struct OtherPayload {
+    /// A proposal or an approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    governance: Option<String>,
+    /// A change of a device or of Grants.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    device_operation: Option<String>,
+}
+
+impl OtherPayload {
+    pub(crate) fn of(payload: &Payload, kind: NetworkKind) -> Self {
+        let device_operation = payload.describe_device_operation(kind);
+        Self { governance: governance_operation(payload, kind), device_operation }
+    }
+
+    /// Describes a transaction from its bytes. Empty for other content, and if the node does not
+    /// supply the transaction.
+    pub(crate) async fn fetch(node: &NodeClient, id: TxId, content: &BodyView) -> Self {
+        let described = async {
+            let BodyView::Other = content else { return None };
+            let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.ok()?).ok()?;
+            Some(Self::of(&tx.body.payload, node.tips().await.ok()?.kind))
+        };
+        described.await.unwrap_or_default()
+    }
+
+    pub(crate) fn text(&self) -> Option<String> {
+        self.governance.as_ref().or(self.device_operation.as_ref()).cloned()
+    }
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ mod cli;
 mod commands;
 mod committee_file;
 mod describe;
+mod devices;
 pub mod failure;
 mod governance;
 mod labels;
@@ -37,8 +38,8 @@ use std::process::ExitCode;
 use cli::{Cli, Command};
 use commands::{
     address, balance, bench, committee, completions, config, dev, device, doctor, export, faucet,
-    gateway, get, history, init, key, label, market, node, post, proof, read, rotate, send, status,
-    streams, tail, token, verify,
+    gateway, get, grant, history, init, key, label, market, node, org, post, proof, read, rotate,
+    send, status, streams, tail, token, verify,
 };
 use failure::Failure;
 use output::Output;
@@ -71,6 +72,8 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Network(args) => commands::network::run(args, output).await,
         Command::Gateway(args) => gateway::run(args, output).await,
         Command::Device(args) => device::run(args, output).await,
+        Command::Grant(args) => grant::run(args, output).await,
+        Command::Org(args) => org::run(args, output).await,
         Command::Token(args) => token::run(&args, output),
         Command::Key(args) => key::run(args, output),
         Command::Market(args) => market::run(args, output).await,

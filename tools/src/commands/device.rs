@@ -1,36 +1,32 @@
-//! `weft device`: manages the registry of devices that may send to a gateway.
+//! `weft device`: manages the registry of a gateway, and claimed devices on the ledger.
 //!
-//! A running gateway applies changes within two seconds and disconnects disabled devices.
+//! A running gateway applies changes of its registry within two seconds and disconnects disabled
+//! devices. The commands for the registry need no node.
 //!
 //! Invariant: a token is printed once, when it is created. The file holds only its hash.
 
+mod batch;
+mod claim;
 mod list;
+mod owner;
+mod show;
+mod switch;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use clap::Subcommand;
 use serde_json::json;
 use weft_gateway::device::{Device, DeviceName, Quota, Registrar, RegistryError, Token};
 
-use crate::{failure::Failure, output::Output};
+use crate::{devices::names::RegistryArgs, failure::Failure, output::Output};
 
 /// Registry of `weft dev` in its default folder.
 const DEV_REGISTRY: &str = "weft-dev/devices.toml";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Registry file with the devices
-    #[arg(
-        long,
-        value_name = "FILE",
-        env = "WEFT_DEVICES",
-        default_value = "devices.toml",
-        global = true
-    )]
-    devices: PathBuf,
+    #[command(flatten)]
+    registry: RegistryArgs,
     #[command(subcommand)]
     action: Action,
 }
@@ -58,25 +54,43 @@ enum Action {
     },
     /// List the devices; with --gateway also the time of their last message
     List(list::Args),
-    /// Enable a device
-    On {
-        /// Name of the device
-        name: DeviceName,
-    },
-    /// Disable a device: disconnects it within seconds; accepted messages are kept
+    /// Enable a device; a claimed device also on the ledger
+    On(switch::Args),
+    /// Disable a device: disconnects it within seconds; accepted messages are kept. A claimed
+    /// device is also disabled on the ledger
     Off {
-        /// Name of the device
-        name: DeviceName,
+        #[command(flatten)]
+        device: switch::Args,
+        /// For a claimed device: the reason; only a new key enables a stolen or compromised device
+        #[arg(long, value_enum)]
+        reason: Option<switch::Reason>,
     },
     /// Replace the token of a device; the old token becomes invalid
     Token {
         /// Name of the device
         name: DeviceName,
     },
+    /// Become the first owner of a device that has a key; this and the commands below need
+    /// protocol 4
+    Claim(claim::Args),
+    /// Show owner, state and manufacturer of a claimed device, or list your devices
+    Show(show::Args),
+    /// List the changes of a claimed device
+    History(show::HistoryArgs),
+    /// Replace the key of a claimed device; enables a stolen or bought device
+    Key(owner::KeyArgs),
+    /// Offer a device for sale
+    Sell(owner::SellArgs),
+    /// Buy a device: payment, ownership and key change in one transaction
+    Buy(owner::BuyArgs),
+    /// End a device for good; its owner gets its balance and its bond
+    Retire(owner::RetireArgs),
+    /// Publish the addresses of manufactured devices, and write a proof for each
+    Batch(batch::Args),
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let Args { devices: file, action } = args;
+    let (file, action) = (args.registry.devices, args.action);
     match action {
         Action::List(args) => list::run(&file, args, output).await,
         Action::New { name, batch, messages, bytes, work } => {
@@ -97,13 +111,21 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             registrar.store()?;
             show_token(&file, &name, &token, output)
         }
-        Action::On { name } => change(&file, &name, |device| device.enabled = true),
-        Action::Off { name } => change(&file, &name, |device| device.enabled = false),
+        Action::On(args) => switch::on(&file, args, output).await,
+        Action::Off { device, reason } => switch::off(&file, device, reason, output).await,
         Action::Token { name } => {
             let token = new_token()?;
             change(&file, &name, |device| device.token = token.hash())?;
             show_token(&file, &name, &token, output)
         }
+        Action::Claim(args) => claim::run(&file, args, output).await,
+        Action::Show(args) => show::run(&file, args, output).await,
+        Action::History(args) => show::history(&file, args, output).await,
+        Action::Key(args) => owner::key(&file, args, output).await,
+        Action::Sell(args) => owner::sell(&file, args, output).await,
+        Action::Buy(args) => owner::buy(&file, args, output).await,
+        Action::Retire(args) => owner::retire(&file, args, output).await,
+        Action::Batch(args) => batch::run(args, output).await,
     }
 }
 

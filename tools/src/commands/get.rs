@@ -12,7 +12,7 @@ use weft_core::{
 };
 
 use crate::{
-    describe::{self, fetch_governance_operation, market_operation},
+    describe::{self, OtherPayload, market_operation},
     failure::{Exit, Failure},
     labels::labelled,
     output::Output,
@@ -38,9 +38,8 @@ struct DecodedTx<'a> {
     tx: &'a TxDetails,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     decoded: &'a [Decoded],
-    /// Description of a proposal or an approval.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    governance: Option<String>,
+    #[serde(flatten)]
+    other: OtherPayload,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -56,8 +55,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             BodyView::Data(content) => content.decoded(described.time),
             _ => Vec::new(),
         };
-        let governance = fetch_governance_operation(&node, described.id, &described.content).await;
-        let shown = DecodedTx { tx: &described, decoded: &decoded, governance };
+        let other = OtherPayload::fetch(&node, described.id, &described.content).await;
+        let shown = DecodedTx { tx: &described, decoded: &decoded, other };
         return output.show(&shown, || text(&shown));
     };
     let bytes = node.transaction_bytes(described.id).await?;
@@ -94,13 +93,13 @@ async fn find(node: &NodeClient, id: TxId) -> Result<TxDetails, Failure> {
     }
 }
 
-fn text(DecodedTx { tx, decoded, governance }: &DecodedTx<'_>) -> String {
+fn text(DecodedTx { tx, decoded, other }: &DecodedTx<'_>) -> String {
     let TxDetails { id, body, issuer, sequence, scheme, key, anchor, size, position, .. } = tx;
     let list = |ids: &[TxId]| match ids {
         [] => "none".to_owned(),
         ids => ids.iter().map(TxId::to_string).collect::<Vec<_>>().join("\n             "),
     };
-    let (about, text) = match governance {
+    let (about, text) = match other.text() {
         Some(operation) => (format!("operation    {operation}\n"), String::new()),
         None => describe_payload(&tx.content, decoded),
     };

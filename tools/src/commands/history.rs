@@ -11,7 +11,7 @@ use weft_client::host::{
 
 use crate::{
     account::AccountArgs,
-    describe::{fetch_governance_operation, market_operation, summary},
+    describe::{OtherPayload, market_operation, summary},
     failure::Failure,
     labels::labelled,
     output::Output,
@@ -57,16 +57,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 struct DescribedEntry {
     #[serde(flatten)]
     done: HistoryEntry,
-    /// Description of a proposal or an approval.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    governance: Option<String>,
+    #[serde(flatten)]
+    other: OtherPayload,
 }
 
 async fn describe(node: &NodeClient, page: Page<HistoryEntry>) -> Page<DescribedEntry> {
     let mut items = Vec::new();
     for done in page.items {
-        let governance = fetch_governance_operation(node, done.id, &done.content).await;
-        items.push(DescribedEntry { done, governance });
+        let other = OtherPayload::fetch(node, done.id, &done.content).await;
+        items.push(DescribedEntry { done, other });
     }
     Page { items, next: page.next }
 }
@@ -108,7 +107,7 @@ fn when(done: &HistoryEntry) -> String {
     if done.time > 0 { date(done.time) } else { "no time".to_owned() }
 }
 
-fn line(DescribedEntry { done, governance }: &DescribedEntry) -> String {
+fn line(DescribedEntry { done, other }: &DescribedEntry) -> String {
     let what = match &done.content {
         BodyView::Data(content) => {
             format!("posted to {:?}: {}", content.stream, summary(content, done.time))
@@ -122,7 +121,7 @@ fn line(DescribedEntry { done, governance }: &DescribedEntry) -> String {
             reference.map_or(paid.clone(), |text| format!("{paid} ({text:?})"))
         }
         BodyView::KeyRotate { key, .. } => format!("changed to key {key}"),
-        other => governance.clone().unwrap_or_else(|| market_operation(other)),
+        content => other.text().unwrap_or_else(|| market_operation(content)),
     };
     let when = when(done);
     let outcome = done.fate.outcome.as_ref().map_or("", |outcome| outcome.code.as_str());

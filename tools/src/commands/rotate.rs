@@ -72,7 +72,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Refuses a new key that already has an account: one key file gives access to one account only.
-async fn must_be_unused(
+pub(super) async fn must_be_unused(
     next: &Account,
     node: &NodeClient,
     kind: NetworkKind,

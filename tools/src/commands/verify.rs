@@ -24,7 +24,7 @@ use weft_core::{
 use self::batch_reading::BatchReading;
 use crate::{
     committee_file,
-    describe::governance_operation,
+    describe::OtherPayload,
     failure::{Exit, Failure},
     labels::labelled,
     output::{Output, hex, text_or_hex},
@@ -209,7 +209,7 @@ fn describe_payload(payload: &Payload, kind: NetworkKind) -> String {
         }
         Payload::ChannelClose(close) => format!("the end of channel {}", close.channel),
         Payload::ChannelWithdraw(wish) => format!("a wish to end channel {}", wish.channel),
-        other => governance_operation(other, kind).unwrap_or_else(|| "unknown".to_owned()),
+        other => OtherPayload::of(other, kind).text().unwrap_or_else(|| "unknown".to_owned()),
     }
 }
 

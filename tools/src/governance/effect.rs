@@ -21,7 +21,11 @@ pub(crate) fn differences(
     let mut lines = committee_differences(&old.committee, &new.committee);
     for ((name, old), (_, new)) in settings(old, kind).into_iter().zip(settings(new, kind)) {
         if old != new {
-            let verb = if matches!(name, "schemes" | "governors") { "change" } else { "changes" };
+            let verb = if matches!(name, "schemes" | "governors" | "members") {
+                "change"
+            } else {
+                "changes"
+            };
             lines.push(format!("{name} {verb} from {old} to {new}"));
         }
     }
@@ -69,6 +73,9 @@ pub(crate) fn tolerance(committee: &Committee) -> String {
 /// Names and values of all fields of a config except number and committee.
 pub(crate) fn settings(config: &NetworkConfig, kind: NetworkKind) -> Vec<(&'static str, String)> {
     let params = &config.params;
+    let members = config.members.map_or("every account".to_owned(), |organisation| {
+        format!("the members of {}", labelled(&organisation.text(kind)))
+    });
     vec![
         ("protocol", config.protocol.to_string()),
         ("work_bits", params.work_bits.to_string()),
@@ -77,6 +84,7 @@ pub(crate) fn settings(config: &NetworkConfig, kind: NetworkKind) -> Vec<(&'stat
         ("snapshot_every", params.snapshot_every.to_string()),
         ("round_ms", config.round_time().as_millis().to_string()),
         ("governors", governors(&config.governors, kind)),
+        ("members", members),
     ]
 }
 

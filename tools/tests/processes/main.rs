@@ -6,6 +6,7 @@
 //! conflicts  double spends, sent to two nodes at once
 //! delivery   an MQTT client whose gateway is killed
 //! dev        `weft dev` from its banner to its summary
+//! devices    owners, grants and members on a network of protocol 4
 //! epochs     changes of committee, parameters and protocol; recovery
 //! examples   the examples of `weft-client`
 //! folders    the folder of `weft init`: validated and moved
@@ -32,6 +33,7 @@ mod clock;
 mod conflicts;
 mod delivery;
 mod dev;
+mod devices;
 mod epochs;
 mod examples;
 mod folders;

@@ -25,8 +25,15 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 6] =
-    ["gateway", "gateway.key", "devices.toml", "devices.toml.lock", "devices.toml.new", TOKEN_FILE];
+pub(super) const NAMES: [&str; 7] = [
+    "gateway",
+    "gateway.key",
+    "devices.toml",
+    "devices.toml.lock",
+    "devices.toml.new",
+    "claimed.toml",
+    TOKEN_FILE,
+];
 
 /// File with the token of the demo device.
 const TOKEN_FILE: &str = "thermo-1.token";

@@ -3,7 +3,7 @@
 use clap::value_parser;
 use weft_core::{
     address::{Address, NetworkKind},
-    epoch::{ConfigChange, Governors, NetworkConfig, PROTOCOL_ROUND_TIME},
+    epoch::{ConfigChange, Governors, NetworkConfig, PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
     keys::Scheme,
     params::{Params, RoundTime, WORK_BITS_MAX},
     units::Amount,
@@ -53,8 +53,13 @@ pub(super) enum NetworkSetting {
         #[arg(long, value_name = "COUNT")]
         required: Option<u8>,
     },
-    #[command(hide = true, alias = "nodes")]
+    /// Admit only the members of an organisation and their devices; needs protocol 4
     Members {
+        /// Address or label of the organisation, or the word `all` for every account
+        organisation: String,
+    },
+    #[command(hide = true)]
+    Nodes {
         #[arg(value_name = "VALUE")]
         _values: Vec<String>,
     },
@@ -91,9 +96,11 @@ impl NetworkSetting {
             Self::Governors { accounts, required } => {
                 return governors(&accounts, required, kind).map(ConfigChange::Governors);
             }
-            Self::Members { .. } => {
-                let cause =
-                    "cannot set members or nodes: the protocol admits every account and node";
+            Self::Members { organisation } => {
+                return members(&organisation, in_force, kind).map(ConfigChange::Members);
+            }
+            Self::Nodes { .. } => {
+                let cause = "cannot set nodes: the protocol admits every node";
                 return Err(Failure::usage(cause)
                     .next("restrict peers with a firewall, and readers with api.readers=tokens"));
             }
@@ -114,6 +121,25 @@ fn round_time(text: &str, in_force: &NetworkConfig) -> Result<Option<RoundTime>,
         return Err(Failure::new(Exit::Refused, cause).next("run `weft network upgrade` first"));
     }
     Ok(time)
+}
+
+fn members(
+    text: &str,
+    in_force: &NetworkConfig,
+    kind: NetworkKind,
+) -> Result<Option<Address>, Failure> {
+    if in_force.protocol < PROTOCOL_DEVICES {
+        let cause = format!("members needs protocol 4, but {} is in force", in_force.protocol);
+        let next = "protocol 4 is not released; try it with `weft dev --protocol 4`";
+        return Err(Failure::usage(cause).next(next));
+    }
+    if text == "all" {
+        return Ok(None);
+    }
+    Address::parse(&labels::resolve(text)?, kind).map(Some).map_err(|error| {
+        Failure::usage(format!("invalid organisation {text:?}: {error}"))
+            .next("write an address, a label, or `all`")
+    })
 }
 
 fn governors(

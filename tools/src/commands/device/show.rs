@@ -1,0 +1,146 @@
+//! `weft device show` and `history`: the state and the changes of claimed devices.
+
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use serde_json::json;
+use tokio::time::sleep;
+use weft_client::host::{Cursor, machine_time, network::TrustError};
+use weft_core::{
+    address::Address,
+    keys::HostVerifier,
+    object::{Object, ObjectKey},
+    state_proof::StateProof,
+    time::Time,
+};
+
+use crate::{
+    committee_file,
+    devices::{Ledger, PAGE, SignerArgs, for_each, view},
+    failure::{Exit, Failure},
+    labels::labelled,
+    output::Output,
+    time::span,
+};
+
+/// Longest wait for a certified state root: several periods of 2 s.
+const PROOF_PATIENCE: Duration = Duration::from_secs(20);
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// Name or address of the device [default: list the devices of your account]
+    device: Option<String>,
+    /// Verify the state against this genesis or committee file, instead of trusting the node
+    #[arg(long, value_name = "FILE", requires = "device")]
+    committee: Option<PathBuf>,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct HistoryArgs {
+    /// Name or address of the device
+    device: String,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
+    let ledger = args.signer.read(Some(registry), output).await?;
+    match (&args.device, &args.committee) {
+        (None, _) => list(&ledger, &args.signer.address()?.text(ledger.kind)).await,
+        (Some(device), Some(file)) => show_proven(&ledger, ledger.address(device)?, file).await,
+        (Some(device), None) => {
+            let device = ledger.device(device).await?;
+            let value = ledger.device_value(&device, ledger.time);
+            output.show(&value, || ledger.device_text(&device, ledger.time))
+        }
+    }
+}
+
+async fn list(ledger: &Ledger, owner: &str) -> Result<(), Failure> {
+    let mut is_empty = true;
+    let fetch = async |after: Option<&str>| ledger.node.devices(owner, after, PAGE).await;
+    for_each(fetch, |device| {
+        is_empty = false;
+        let line = || format!("{}  {}", ledger.named(&device.id), view::state(&device));
+        ledger.output.show(&ledger.device_value(&device, ledger.time), line)
+    })
+    .await?;
+    if is_empty {
+        ledger.output.note(&format!("{owner} owns no device; see `weft device claim`"));
+    }
+    Ok(())
+}
+
+async fn show_proven(ledger: &Ledger, address: Address, file: &Path) -> Result<(), Failure> {
+    let invalid = |cause: String| {
+        Failure::new(Exit::NotProven, cause).next("check the committee file, or ask another node")
+    };
+    let mut trust = committee_file::load(file)?;
+    let proof = fetch_proof(ledger, &address.text(ledger.kind)).await?;
+    ledger.node.advance_trust(&mut trust).await.map_err(|error| match error {
+        TrustError::Client(error) => error.into(),
+        other => Failure::new(Exit::NotProven, other),
+    })?;
+    let state = proof.verify(&trust.config.committee, trust.network(), &HostVerifier);
+    let state = state.map_err(|error| invalid(error.to_string()))?;
+    let Some(Object::Device(device)) = state.object(&ObjectKey::device(&address)) else {
+        return Err(invalid("the proof does not contain the device".to_owned()));
+    };
+    let mut value = ledger.device_value(device, state.time);
+    if let Some(fields) = value.as_object_mut() {
+        let proven = json!({ "commit": state.commit.0, "time": state.time.as_millis() });
+        fields.insert("proven".to_owned(), proven);
+    }
+    ledger.output.show(&value, || {
+        let age = span(machine_time().since(state.time).as_millis());
+        let (text, commit) = (ledger.device_text(device, state.time), state.commit);
+        format!("{text}\nverified   state of commit {commit}, {age} ago")
+    })
+}
+
+async fn fetch_proof(ledger: &Ledger, address: &str) -> Result<StateProof, Failure> {
+    let until = Instant::now() + PROOF_PATIENCE;
+    loop {
+        let error = match ledger.node.device_proof(address).await {
+            Ok(proof) => return Ok(proof),
+            Err(error) => error,
+        };
+        let early = error.problem().filter(|problem| problem.code == "not_proven");
+        match early.and_then(|problem| problem.retry_after) {
+            Some(pause) if Instant::now() + pause < until => sleep(pause).await,
+            _ => return Err(error.into()),
+        }
+    }
+}
+
+pub(super) async fn history(
+    registry: &Path,
+    args: HistoryArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let ledger = args.signer.read(Some(registry), output).await?;
+    let (address, mut after) = (ledger.address(&args.device)?.text(ledger.kind), Cursor::START);
+    loop {
+        let page = ledger.node.device_history(&address, after, PAGE).await?;
+        for event in &page.items {
+            output.show(event, || {
+                let what = event.content.summary.replace(&format!(" {address}"), "");
+                let (time, by) =
+                    (view::minute(Time::from_millis(event.time)), labelled(&event.issuer));
+                format!("{time}  commit {:<7} {what}, by {by}", event.commit)
+            })?;
+        }
+        if page.next == after {
+            break;
+        }
+        after = page.next;
+    }
+    if after == Cursor::START {
+        output.note("no changes found: the device was never claimed, or the node has pruned them");
+    }
+    Ok(())
+}

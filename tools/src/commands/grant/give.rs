@@ -1,0 +1,193 @@
+//! `weft grant request`, `approve` and `create`: the three ways to a new Grant.
+
+use std::path::Path;
+
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use data_encoding::HEXLOWER_PERMISSIVE;
+use weft_core::{
+    device::{Actions, Purpose, Receiver, Rights, Scope},
+    digest::BodyId,
+    time::Time,
+    tx::{GrantIssuance, GrantRequest, Payload},
+};
+
+use crate::{
+    devices::{Applied, SignerArgs, parse_expiry, parse_scope, view},
+    failure::Failure,
+    output::Output,
+};
+
+/// The actions of a Grant.
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = true)]
+struct ActionArgs {
+    /// Read the streams with this name; a final `*` matches any suffix
+    #[arg(long, value_name = "PATTERN", value_parser = parse_scope, conflicts_with = "command")]
+    read: Option<Scope>,
+    /// Send the commands with this name; a final `*` matches any suffix
+    #[arg(long, value_name = "PATTERN", value_parser = parse_scope)]
+    command: Option<Scope>,
+    /// Disable the device
+    #[arg(long)]
+    disable: bool,
+    /// Disable and enable the device, and replace its key, which controls its balance
+    #[arg(long)]
+    manage: bool,
+}
+
+/// The content of a Grant, apart from its parties.
+#[derive(Debug, clap::Args)]
+struct TermArgs {
+    #[command(flatten)]
+    actions: ActionArgs,
+    /// Purpose of the access [default: service, or that of the parent grant]
+    #[arg(
+        long,
+        value_parser = PossibleValuesParser::new(Purpose::NAMES)
+            .try_map(|name| Purpose::from_name(&name).ok_or("unknown purpose")),
+    )]
+    purpose: Option<Purpose>,
+    /// Digest of a contract, such as its SHA-256: 64 hexadecimal digits
+    #[arg(long, value_name = "DIGEST", value_parser = parse_digest)]
+    terms: Option<[u8; 32]>,
+    /// Expiry: a span from now (30d), or a date or time in UTC [default: until revoked, or that of
+    /// the parent grant]
+    #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
+    until: Option<Time>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct RequestArgs {
+    /// Name or address of the device
+    device: String,
+    #[command(flatten)]
+    content: TermArgs,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ApproveArgs {
+    /// Id of the request; `weft grant list` shows the requests to your account
+    #[arg(value_name = "ID")]
+    request: BodyId,
+    /// Expiry: a span from now (7d), or a date or time in UTC [default: as requested]
+    #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
+    until: Option<Time>,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct CreateArgs {
+    /// Name or address of the device
+    #[arg(required_unless_present = "all")]
+    device: Option<String>,
+    /// Cover all present and future devices of the owner
+    #[arg(long, conflicts_with = "device")]
+    all: bool,
+    /// Address or label of the receiver, or the word `anyone`
+    #[arg(long, value_name = "ADDRESS")]
+    to: String,
+    /// Let the receiver derive grants for others
+    #[arg(long, conflicts_with = "parent")]
+    delegate: bool,
+    /// Derive the grant from one that you received with --delegate
+    #[arg(long, value_name = "ID")]
+    parent: Option<BodyId>,
+    #[command(flatten)]
+    content: TermArgs,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+fn parse_digest(text: &str) -> Result<[u8; 32], &'static str> {
+    let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).unwrap_or_default();
+    bytes.try_into().map_err(|_| "expected 64 hexadecimal digits")
+}
+
+impl ActionArgs {
+    fn into_parts(self) -> Result<(Actions, Scope), Failure> {
+        let chosen = [
+            (self.read.is_some(), Actions::READ),
+            (self.command.is_some(), Actions::COMMAND),
+            (self.disable, Actions::DISABLE),
+            (self.manage, Actions::MANAGE),
+        ];
+        let actions = chosen.into_iter().filter_map(|(is_set, action)| is_set.then_some(action));
+        let actions = actions.reduce(|all, one| all | one);
+        let actions = actions.ok_or_else(|| Failure::usage("no action is selected"))?;
+        Ok((actions, self.read.or(self.command).unwrap_or_default()))
+    }
+}
+
+impl Applied {
+    /// Prints `verb` with a Grant and its expiry.
+    pub(crate) fn show_grant(
+        self,
+        verb: &str,
+        grant: BodyId,
+        expiry: Option<Time>,
+    ) -> Result<(), Failure> {
+        let text = format!("{grant}, {}", view::until(expiry));
+        self.show(verb, &text, &[("grant", grant.to_string())])
+    }
+}
+
+pub(super) async fn request(
+    registry: &Path,
+    args: RequestArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let TermArgs { actions, purpose, terms, until: expiry } = args.content;
+    let (actions, scope) = actions.into_parts()?;
+    let mut session = args.signer.open(Some(registry), output).await?;
+    let device = session.ledger.device(&args.device).await?;
+    let (giver, device) = (device.owner, Some(device.id));
+    let (purpose, terms) = (purpose.unwrap_or(Purpose::SERVICE), terms.unwrap_or_default());
+    let request = GrantRequest { giver, device, actions, scope, purpose, terms, expiry };
+    let applied = session.apply(Payload::GrantRequest(Box::new(request))).await?;
+    let grant = applied.body;
+    applied.show_grant("requested", grant, expiry)
+}
+
+pub(super) async fn approve(args: ApproveArgs, output: Output) -> Result<(), Failure> {
+    let (mut session, request) = (args.signer.open(None, output).await?, args.request);
+    let requested = session.ledger.node.grant(request).await?;
+    let expiry = args.until.or(requested.decoded().expiry);
+    let approval = GrantIssuance::Approval { request, expiry };
+    let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
+    applied.show_grant("approved", request, expiry)
+}
+
+pub(super) async fn create(
+    registry: &Path,
+    args: CreateArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let TermArgs { actions, purpose, terms, until } = args.content;
+    let (actions, scope) = actions.into_parts()?;
+    let mut session = args.signer.open(Some(registry), output).await?;
+    let ledger = &session.ledger;
+    let receiver = match args.to.as_str() {
+        "anyone" => Receiver::Anyone,
+        account => Receiver::Account(ledger.account_ref(account).await?),
+    };
+    let (mut rights, mut expiry) = (Rights::new(receiver, actions, scope), until);
+    if let Some(device) = &args.device {
+        rights.device = Some(ledger.device(device).await?.reference());
+    }
+    if let Some(parent) = args.parent {
+        let parent = ledger.node.grant(parent).await?;
+        (rights.purpose, expiry) =
+            (parent.decoded().rights.purpose, until.or(parent.decoded().expiry));
+    }
+    let (purpose, terms) = (purpose.unwrap_or(rights.purpose), terms.unwrap_or_default());
+    let rights =
+        Rights { purpose, terms, may_delegate: args.delegate, parent: args.parent, ..rights };
+    let applied =
+        session.apply(Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry })));
+    let applied = applied.await?;
+    let grant = applied.body;
+    applied.show_grant("granted", grant, expiry)
+}

@@ -1,0 +1,135 @@
+//! `weft grant`: requests, gives, lists and revokes access rights to devices.
+
+mod give;
+
+use std::{collections::BTreeSet, path::Path};
+
+use weft_core::{
+    digest::BodyId,
+    time::Time,
+    tx::{GrantUpdate, Payload},
+};
+
+use crate::{
+    account::Account,
+    devices::{PAGE, Session, SignerArgs, for_each, names::RegistryArgs, view},
+    failure::Failure,
+    output::Output,
+};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    registry: RegistryArgs,
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Ask the owner of a device for access; the request closes after 30 days
+    Request(give::RequestArgs),
+    /// Approve a request
+    Approve(give::ApproveArgs),
+    /// Give access to a device without a request
+    Create(give::CreateArgs),
+    /// List the grants and requests from and to your account
+    List(SignerArgs),
+    /// End grants, or reject or withdraw requests; their bonds return
+    Revoke {
+        /// Ids of the grants
+        #[arg(required = true, value_name = "ID")]
+        grants: Vec<BodyId>,
+        #[command(flatten)]
+        signer: SignerArgs,
+    },
+    /// Get a reader token for a grant to read, from a node that requires tokens
+    Token {
+        /// Id of the grant
+        #[arg(value_name = "ID")]
+        grant: BodyId,
+        /// Name or address of the device [default: the device of the grant]
+        #[arg(long)]
+        device: Option<String>,
+        #[command(flatten)]
+        signer: SignerArgs,
+    },
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let registry = args.registry.devices.as_path();
+    match args.action {
+        Action::Request(args) => give::request(registry, args, output).await,
+        Action::Approve(args) => give::approve(args, output).await,
+        Action::Create(args) => give::create(registry, args, output).await,
+        Action::List(signer) => list(registry, &signer, output).await,
+        Action::Revoke { grants, signer } => {
+            let mut session = signer.open(None, output).await?;
+            // The ledger skips an unknown id, which would hide a typing error.
+            for id in &grants {
+                session.ledger.node.grant(*id).await?;
+            }
+            revoke(&mut session, grants.into_iter().collect()).await
+        }
+        Action::Token { grant, device, signer } => {
+            token(registry, grant, device, &signer, output).await
+        }
+    }
+}
+
+async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
+    let (ledger, own) = (signer.read(Some(registry), output).await?, signer.address()?);
+    let (node, address, mut count) = (&ledger.node, &own.text(ledger.kind), 0);
+    let given = async |after: Option<&str>| node.grants_by(address, after, PAGE).await;
+    for_each(given, |info| {
+        count += 1;
+        ledger.show_grant(&info)
+    })
+    .await?;
+    let received = async |after: Option<&str>| node.grants_to(address, after, PAGE).await;
+    for_each(received, |info| {
+        count += 1;
+        if info.decoded().giver == own { Ok(()) } else { ledger.show_grant(&info) }
+    })
+    .await?;
+    if count == 0 {
+        output.note(&format!("no grants or requests from or to {address}"));
+    }
+    Ok(())
+}
+
+/// Revokes any number of Grants, with as few bodies as possible.
+pub(super) async fn revoke(session: &mut Session, grants: BTreeSet<BodyId>) -> Result<(), Failure> {
+    for ids in Vec::from_iter(grants).chunks(GrantUpdate::GRANTS_MAX) {
+        let applied = session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(ids.into()))).await?;
+        for id in ids.iter().map(ToString::to_string) {
+            applied.clone().show("revoked", &id, &[("grant", id.clone())])?;
+        }
+    }
+    Ok(())
+}
+
+async fn token(
+    registry: &Path,
+    grant: BodyId,
+    device: Option<String>,
+    signer: &SignerArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let ledger = signer.read(Some(registry), output).await?;
+    let named = ledger.node.grant(grant).await?.decoded().rights.device.map(|one| one.address);
+    let device = device.map(|text| ledger.address(&text)).transpose()?.or(named);
+    let device = device.ok_or_else(|| {
+        Failure::usage("the grant names no single device").next("select one with --device")
+    })?;
+    let account = Account::open(signer.key.as_deref(), output)?;
+    let issued = ledger.node.grant_token(account.address(), account.key(), grant, device).await?;
+    output.show(&issued, || {
+        let until = view::until(issued.until.map(Time::from_millis));
+        let (token, scope, device) = (&issued.token, &issued.scope, ledger.named(&device));
+        format!(
+            "token      {token}\nreads      {scope} of {device} at {}, {until}",
+            ledger.node.url()
+        )
+    })
+}

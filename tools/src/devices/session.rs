@@ -1,0 +1,191 @@
+//! Session: reads devices and Grants at a node of protocol 4, and posts changes of them.
+//!
+//! Invariant: a change succeeds only if it took effect. Each body expires, so that a body that the
+//! ledger refused without using its sequence cannot take effect much later.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use weft_client::host::{Attach, NodeClient, Posted, Poster, machine_time};
+use weft_core::{
+    address::{Address, NetworkKind},
+    device::{AccountRef, Device},
+    digest::BodyId,
+    epoch::PROTOCOL_DEVICES,
+    keys::KeyError,
+    time::{Span, Time},
+    tx::{Payload, SealedBody},
+    units::Sequence,
+};
+
+use super::names::DeviceNames;
+use crate::{
+    account::{Account, address_of},
+    commands::send::settle,
+    failure::{Exit, Failure},
+    governance::progress::fetch,
+    labels,
+    output::Output,
+    target::Target,
+};
+
+/// Time for which a body can take effect: far longer than a command waits for its outcome.
+const LIFETIME: Span = Span::from_secs(600);
+
+/// Arguments that select an account and a node.
+#[derive(Debug, clap::Args)]
+pub(crate) struct SignerArgs {
+    /// Key file of your account [default: ~/.config/weft/key]
+    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
+    pub(crate) key: Option<PathBuf>,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Read access to the devices of a network.
+pub(crate) struct Ledger {
+    pub(crate) node: NodeClient,
+    pub(crate) kind: NetworkKind,
+    pub(crate) names: DeviceNames,
+    /// Ledger time at the start of the command.
+    pub(crate) time: Time,
+    pub(crate) output: Output,
+}
+
+/// An account that changes devices or Grants.
+pub(crate) struct Session {
+    pub(crate) ledger: Ledger,
+    pub(crate) account: Account,
+    pub(crate) poster: Poster,
+}
+
+/// A change that took effect.
+#[derive(Clone)]
+pub(crate) struct Applied {
+    pub(crate) body: BodyId,
+    commit: u64,
+    /// Ids and status, for the output as JSON.
+    value: Value,
+    output: Output,
+}
+
+impl SignerArgs {
+    /// The address of the account.
+    pub(crate) fn address(&self) -> Result<Address, Failure> {
+        address_of(self.key.as_deref())
+    }
+
+    /// Connects to the node. `registry` selects the names of devices.
+    pub(crate) async fn read(
+        &self,
+        registry: Option<&Path>,
+        output: Output,
+    ) -> Result<Ledger, Failure> {
+        let names = registry.map(DeviceNames::load).transpose()?.unwrap_or_default();
+        let node = self.target.client()?;
+        let network = fetch(&node).await?;
+        let protocol = network.config.protocol;
+        if protocol < PROTOCOL_DEVICES {
+            let cause = format!("devices and grants need protocol 4, but {protocol} is in force");
+            let next = "protocol 4 is not released; try it with `weft dev --protocol 4`";
+            return Err(Failure::new(Exit::Refused, cause).next(next));
+        }
+        let (kind, time) = (node.tips().await?.kind, Time::from_millis(network.last_commit.time));
+        Ok(Ledger { node, kind, names, time, output })
+    }
+
+    /// Connects to the node, and opens the account.
+    pub(crate) async fn open(
+        &self,
+        registry: Option<&Path>,
+        output: Output,
+    ) -> Result<Session, Failure> {
+        let ledger = self.read(registry, output).await?;
+        let mut account = Account::open(self.key.as_deref(), output)?;
+        let poster = account.poster(ledger.node.clone(), Attach::Here).await?;
+        Ok(Session { ledger, account, poster })
+    }
+}
+
+impl Ledger {
+    /// Parses an address, the name of a claimed device, or a label.
+    pub(crate) fn address(&self, text: &str) -> Result<Address, Failure> {
+        let resolved = labels::resolve(self.names.address(text).unwrap_or(text))?;
+        Address::parse(&resolved, self.kind).map_err(|error| {
+            Failure::usage(format!("{text:?} is no name, label or address: {error}"))
+                .next("`weft device show` lists your devices, and `weft label` your labels")
+        })
+    }
+
+    /// An address for people, with its name or label.
+    pub(crate) fn named(&self, address: &Address) -> String {
+        let text = address.text(self.kind);
+        self.names
+            .name(&text)
+            .map_or_else(|| labels::labelled(&text), |name| format!("{name} ({text})"))
+    }
+
+    pub(crate) async fn device(&self, text: &str) -> Result<Device, Failure> {
+        Ok(self.node.device(&self.address(text)?.text(self.kind)).await?)
+    }
+
+    /// An account in its current generation.
+    pub(crate) async fn account_ref(&self, text: &str) -> Result<AccountRef, Failure> {
+        let address = self.address(text)?;
+        match self.node.device(&address.text(self.kind)).await {
+            Ok(device) => Ok(device.reference()),
+            Err(error) if error.problem().is_some_and(|problem| problem.code == "not_found") => {
+                Ok(AccountRef { address, generation: 0 })
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+impl Session {
+    /// Posts a payload and waits until it took effect.
+    pub(crate) async fn apply(&mut self, payload: Payload) -> Result<Applied, Failure> {
+        let sealed = self.seal(|_| Ok(payload.clone())).await?;
+        self.send(&sealed).await
+    }
+
+    /// Signs the payload that `payload` creates for the next sequence.
+    pub(crate) async fn seal(
+        &self,
+        payload: impl Fn(Sequence) -> Result<Payload, KeyError>,
+    ) -> Result<SealedBody, Failure> {
+        let now = machine_time();
+        let expires = now.max(self.ledger.time) + LIFETIME;
+        let sealed = self.poster.seal_draft(|builder, sequence| {
+            Ok(builder.payload(sequence, payload(sequence)?)?.time(now).expires(expires))
+        });
+        Ok(sealed.await?)
+    }
+
+    /// Posts a body of [`Self::seal`] and waits until it took effect.
+    pub(crate) async fn send(&mut self, sealed: &SealedBody) -> Result<Applied, Failure> {
+        let posted = self.poster.send(sealed).await;
+        self.account.remember(&self.poster).await?;
+        let posted @ Posted { id, body, sequence, .. } = posted?;
+        let mut value =
+            json!({ "id": id.to_string(), "body": body.to_string(), "sequence": sequence.0 });
+        let commit = settle(&self.poster, &posted, &mut value).await?;
+        Ok(Applied { body, commit, value, output: self.ledger.output })
+    }
+}
+
+impl Applied {
+    /// Prints `verb`, `text` and the commit; or as JSON the transaction with the text `fields`.
+    pub(crate) fn show(
+        mut self,
+        verb: &str,
+        text: &str,
+        fields: &[(&str, String)],
+    ) -> Result<(), Failure> {
+        if let Some(all) = self.value.as_object_mut() {
+            all.extend(fields.iter().map(|(name, value)| ((*name).to_owned(), json!(value))));
+        }
+        self.output
+            .show(&self.value, || format!("{verb:<10} {text}, final in commit {}", self.commit))
+    }
+}

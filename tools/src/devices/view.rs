@@ -1,0 +1,125 @@
+//! Output of devices and Grants, as text and as JSON.
+
+use serde_json::{Value, json};
+use weft_client::host::devices::GrantInfo;
+use weft_core::{
+    address::Address,
+    device::{Actions, Device, DeviceState, Grant, GrantState, Receiver},
+    time::Time,
+};
+
+use super::Ledger;
+use crate::{failure::Failure, time::date};
+
+/// A date with hour and minute, in UTC.
+pub(crate) fn minute(time: Time) -> String {
+    let date = date(time.as_millis());
+    format!("{} UTC", date.rsplit_once(':').map_or("", |(minute, _)| minute))
+}
+
+/// The end of a Grant.
+pub(crate) fn until(expiry: Option<Time>) -> String {
+    format!("until {}", expiry.map_or_else(|| "revoked".to_owned(), minute))
+}
+
+/// `enabled`, or `disabled` with the reason.
+pub(crate) fn state(device: &Device) -> String {
+    match device.state {
+        DeviceState::Enabled => "enabled".to_owned(),
+        DeviceState::Disabled(reason) => format!("disabled ({reason})"),
+    }
+}
+
+impl Ledger {
+    /// The fields of a device at the ledger time `now`, with the names of the node API.
+    pub(crate) fn device_value(&self, device: &Device, now: Time) -> Value {
+        let text = |address: Address| address.text(self.kind);
+        let reason = match device.state {
+            DeviceState::Enabled => None,
+            DeviceState::Disabled(reason) => Some(reason.to_string()),
+        };
+        let origin = device.origin.as_ref().map(|origin| {
+            json!({
+                "manufacturer": text(origin.manufacturer), "model": origin.model.as_str(),
+                "made": origin.made.as_millis(),
+            })
+        });
+        let sale = device.open_sale(now).map(|sale| {
+            json!({
+                "buyer": sale.buyer.map(text), "price": sale.price.to_string(),
+                "expiry": sale.expiry.as_millis(),
+            })
+        });
+        json!({
+            "address": text(device.id), "name": self.names.name(&text(device.id)),
+            "owner": text(device.owner), "generation": device.generation,
+            "since": device.since.as_millis(), "enabled": reason.is_none(), "reason": reason,
+            "key": device.key.map(|key| key.to_string()), "origin": origin, "sale": sale,
+            "bond": device.bond.to_string(),
+        })
+    }
+
+    /// One line per field of a device at the ledger time `now`.
+    pub(crate) fn device_text(&self, device: &Device, now: Time) -> String {
+        let made = device.origin.as_ref().map_or("not proved".to_owned(), |origin| {
+            let (manufacturer, made) = (self.named(&origin.manufacturer), minute(origin.made));
+            format!("{}, batch of {made} by {manufacturer}", origin.model)
+        });
+        let sale = device.open_sale(now).map_or("not for sale".to_owned(), |sale| {
+            let buyer = sale.buyer.map_or("anyone".to_owned(), |buyer| self.named(&buyer));
+            format!("for {} to {buyer}, {}", sale.price, until(Some(sale.expiry)))
+        });
+        format!(
+            "device     {}\nstate      {}\nowner      {}\ngeneration {}, since {}\nkey        {}\n\
+             model      {made}\nsale       {sale}\nbond       {}, returned at retirement",
+            self.named(&device.id),
+            state(device),
+            self.named(&device.owner),
+            device.generation,
+            minute(device.since),
+            device.key.map_or("none".to_owned(), |key| key.to_string()),
+            device.bond,
+        )
+    }
+
+    /// Prints a Grant or request.
+    pub(crate) fn show_grant(&self, info: &GrantInfo) -> Result<(), Failure> {
+        let grant @ Grant { id, giver, rights, expiry, .. } = info.decoded();
+        let state = match grant.state {
+            GrantState::Given => "given",
+            GrantState::Requested => "requested",
+            GrantState::Approved => "approved",
+        };
+        let value = json!({
+            "id": id.to_string(), "state": state, "void": info.void, "giver": giver.text(self.kind),
+            "receiver": rights.receiver.account().map(|one| one.address.text(self.kind)),
+            "actions": Vec::from_iter(rights.actions.names()), "scope": rights.scope.as_str(),
+            "device": rights.device.map(|one| one.address.text(self.kind)),
+            "purpose": rights.purpose.to_string(), "may_delegate": rights.may_delegate,
+            "parent": rights.parent.map(|parent| parent.to_string()),
+            "expiry": expiry.map(Time::as_millis),
+        });
+        self.output.show(&value, || {
+            let receiver = match rights.receiver {
+                Receiver::Account(account) => self.named(&account.address),
+                Receiver::Batch { count, .. } => format!("a batch of {count}"),
+                _ => "anyone".to_owned(),
+            };
+            let device = match (rights.device, rights.actions) {
+                (Some(device), _) => format!("\n  on       {}", self.named(&device.address)),
+                (None, Actions::MEMBER | Actions::MANUFACTURED) => String::new(),
+                (None, _) => "\n  on       all devices of the owner".to_owned(),
+            };
+            let allowed = format!("{} {}", rights.actions, rights.scope);
+            format!(
+                "{:<10} {id}\n  allows   {}, for {}, {}{device}\n  from     {}\n  \
+                 to       {receiver}",
+                if info.void { "void" } else { state },
+                allowed.trim_end(),
+                rights.purpose,
+                until(*expiry),
+                self.named(giver),
+            )
+        })
+    }
+}

@@ -1,0 +1,233 @@
+//! `weft device`, `weft grant` and `weft org` on `weft dev --protocol 4`: the life of one sensor.
+
+use std::{
+    fs, thread,
+    time::{Duration, Instant},
+};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, http, json, run};
+
+/// Funded accounts of `weft dev`.
+const ANN: &str = "--key weft-dev/demo1.key";
+const BOB: &str = "--key weft-dev/demo2.key";
+const ACME: &str = "--key weft-dev/faucet.key";
+
+struct Dev {
+    _process: Process,
+    dir: TempDir,
+    url: String,
+    /// Addresses and token of the gateway.
+    gateway: Value,
+}
+
+impl Dev {
+    /// Starts one node, and lowers the proof of work, which a claim needs like a registration.
+    fn start() -> Self {
+        let (dir, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
+        let args = ["dev", "--json", "--quiet", "--nodes=1", "--protocol=4", "--api-port", &port];
+        let process = Process::start(dir.path(), "dev", &args);
+        let ready = json(&process.line_with("\"ready\""));
+        let url = ready["nodes"][0]["api"].as_str().unwrap().into();
+        let dev = Self { _process: process, dir, url, gateway: ready["gateway"].clone() };
+        dev.govern("work_bits 0");
+        dev
+    }
+
+    fn local(&self, line: &str) -> Ended {
+        run(self.dir.path(), &Vec::from_iter(line.split(' ')))
+    }
+
+    fn run(&self, line: &str) -> Ended {
+        self.local(&format!("{line} --node {}", self.url))
+    }
+
+    /// Runs a command that must succeed, and returns its lines of JSON.
+    #[track_caller]
+    fn lines(&self, line: &str) -> Vec<Value> {
+        self.run(&format!("{line} --json")).ok().lines().map(json).collect()
+    }
+
+    #[track_caller]
+    fn field(&self, line: &str, field: &str) -> String {
+        self.lines(line)[0][field].as_str().unwrap().to_owned()
+    }
+
+    fn govern(&self, setting: &str) {
+        self.run(&format!("network set {setting} --yes --key weft-dev/node0/node.key")).ok();
+    }
+
+    fn address(&self, key: &str) -> String {
+        self.local(&format!("address {key}")).ok().trim().to_owned()
+    }
+
+    fn balance(&self, key: &str) -> u64 {
+        self.field(&format!("balance {key}"), "balance").parse().unwrap()
+    }
+
+    /// Sends readings of the demo device until the gateway answers with `status`.
+    #[track_caller]
+    fn until_gateway_answers(&self, status: u16) {
+        let [url, token] = ["http", "token"].map(|field| self.gateway[field].as_str().unwrap());
+        let (address, start) = (url.trim_start_matches("http://"), Instant::now());
+        while http(address, "POST", "/up/thermo-1/temp", token, "21").unwrap().0 != status {
+            assert!(start.elapsed() < DEADLINE, "no answer with status {status}");
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Posts a reading with a key file and returns the code of its outcome.
+    fn post(&self, key: &str) -> String {
+        let body = self.field(&format!("post hall/temp --data 21 --key {key}"), "body");
+        self.run(&format!("proof {body} --patience 60 --out posted.proof")).ok();
+        self.lines(&format!("get {body}"))[0]["outcome"]["code"].as_str().unwrap().to_owned()
+    }
+}
+
+#[test]
+fn a_sensor_is_made_claimed_shared_sold_admitted_and_retired() {
+    let dev = Dev::start();
+    let sensor = claim(&dev);
+    steal(&dev);
+    let grant = share(&dev, &sensor);
+    sell(&dev, &sensor);
+    assert_eq!(dev.lines(&format!("grant list {ANN}"))[0]["void"], true);
+    dev.run(&format!("grant token {grant} {BOB}")).fails(4, &["an owner has changed"]);
+    dev.run(&format!("grant revoke {grant} {ANN}")).ok();
+    dev.run(&format!("grant revoke {grant} {ANN}")).fails(5, &["was revoked"]);
+    admit(&dev);
+
+    let before = dev.balance(BOB);
+    dev.run(&format!("device retire {sensor} {BOB}")).fails(2, &["not confirmed", "--yes"]);
+    dev.run(&format!("device retire {sensor} --yes {BOB}")).ok();
+    assert_eq!(dev.balance(BOB), before + 10_000);
+    dev.run(&format!("device show {sensor}")).fails(5, &["retired"]);
+    let history = dev.lines(&format!("device history {sensor}"));
+    let verbs = history.iter().map(|one| one["content"]["summary"].as_str().unwrap());
+    let verbs = Vec::from_iter(verbs.map(|summary| summary.split(' ').next().unwrap()));
+    assert_eq!(verbs, ["claim", "disable", "set", "enable", "disable", "offer", "buy", "retire"]);
+    assert!(dev.run(&format!("history {BOB}")).ok().contains(&format!("retire device {sensor}")));
+}
+
+fn claim(dev: &Dev) -> String {
+    dev.local("key new sensor.key").ok();
+    let sensor = dev.address("--key sensor.key");
+    let batch = format!("device batch births.csv --model acme/t100 --out proofs.csv {ACME}");
+    let births = dev.dir.path().join("births.csv");
+    fs::write(&births, format!("{sensor}\n{sensor}\n")).unwrap();
+    dev.run(&batch).fails(2, &["line 2", "listed twice"]);
+    fs::write(&births, format!("address,serial\n{},6\n{sensor},7\n", dev.address(BOB))).unwrap();
+    dev.run(&batch).ok();
+    dev.run("device show sensor").fails(2, &["no name, label or address"]);
+    dev.run(&format!("device show {sensor}")).fails(5, &["not claimed"]);
+    let claim = "device claim --device-key sensor.key --proof proofs.csv --name hall-2";
+    dev.run(&format!("{claim} {ANN}")).ok();
+    dev.run(&format!("{claim} {BOB}")).fails(4, &["has an owner"]);
+    let shown = &dev.lines("device show hall-2 --committee weft-dev/genesis.toml")[0];
+    assert_eq!(shown["origin"]["manufacturer"], dev.address(ACME));
+    assert!(shown["owner"] == dev.address(ANN) && shown["proven"]["commit"].is_u64(), "{shown}");
+    assert_eq!(dev.field(&format!("device show {ANN}"), "name"), "hall-2");
+    assert_eq!(dev.post("sensor.key"), "applied");
+    sensor
+}
+
+/// The gateway of the registry knows the sensor under the same name.
+fn steal(dev: &Dev) {
+    dev.local("device new hall-2").ok();
+    let is_enabled = || json(&dev.local("device list --json").ok())["enabled"] == true;
+    let unreachable = format!("device off hall-2 {ANN} --node 127.0.0.1:{}", base_port());
+    dev.local(&unreachable).fails(3, &["at this gateway, but not on the ledger"]);
+    assert!(!is_enabled());
+    dev.run(&format!("device off hall-2 --reason stolen {ANN}")).ok();
+    assert_eq!(dev.post("sensor.key"), "bad_key");
+    dev.run(&format!("device on hall-2 {ANN}")).fails(4, &["stolen", "weft device key hall-2"]);
+    assert!(!is_enabled());
+    dev.run(&format!("device key hall-2 --to sensor.key {ANN}")).fails(2, &["current one"]);
+    dev.run(&format!("device key hall-2 --to second.key {ANN}")).ok();
+    dev.run(&format!("device on hall-2 {ANN}")).ok();
+    assert!(is_enabled());
+    assert_eq!([dev.post("sensor.key"), dev.post("second.key")], ["bad_key", "applied"]);
+}
+
+/// Returns the id of a Grant that stays.
+fn share(dev: &Dev, sensor: &str) -> String {
+    let request = format!("grant request {sensor} --read hall/* --purpose research --until 30d");
+    let grant = dev.field(&format!("{request} {BOB}"), "grant");
+    assert_eq!(dev.field(&format!("grant list {ANN}"), "state"), "requested");
+    dev.run(&format!("grant approve {grant} --until 31d {ANN}"))
+        .fails(4, &["later than the request"]);
+    dev.run(&format!("grant approve {grant} --until 7d {ANN}")).ok();
+    assert_eq!(dev.field(&format!("grant token {grant} {BOB}"), "scope"), "hall/*");
+
+    let create = format!("grant create --all --manage --delegate --to {}", dev.address(BOB));
+    let parent = dev.field(&format!("{create} {ANN}"), "grant");
+    let derive = format!("grant create hall-2 --parent {parent} --to {}", dev.address(ACME));
+    dev.run(&format!("{derive} --read * {BOB}")).fails(4, &["does not cover"]);
+    let audit = dev.field(&format!("{derive} --disable {BOB}"), "grant");
+    dev.run(&format!("device off {sensor} {ACME}")).fails(4, &["only the owner"]);
+    dev.run(&format!("device off {sensor} --grant {audit} {ACME}")).ok();
+    dev.run(&format!("grant revoke {parent} {audit} {ANN}")).ok();
+    grant
+}
+
+fn sell(dev: &Dev, sensor: &str) {
+    let (buy, before) =
+        (format!("device buy {sensor} {BOB} --max"), [ANN, BOB].map(|key| dev.balance(key)));
+    dev.run(&format!("{buy} 5000")).fails(4, &["not for sale"]);
+    dev.run(&format!("device sell hall-2 --price 0 {ANN}")).fails(2, &["--to"]);
+    dev.run(&format!("device sell hall-2 --price 5000 --to {} {ANN}", dev.address(BOB))).ok();
+    dev.run(&format!("{buy} 4999")).fails(4, &["the price is 5000"]);
+    dev.run(&format!("{buy} 6000 --new-key third.key")).ok();
+    assert_eq!([ANN, BOB].map(|key| dev.balance(key)), [before[0] + 5_000, before[1] - 5_000]);
+    assert_eq!([dev.post("second.key"), dev.post("third.key")], ["bad_key", "applied"]);
+}
+
+fn admit(dev: &Dev) {
+    let bob = dev.address(BOB);
+    dev.run(&format!("org add {bob} --role installer {ACME}")).ok();
+    dev.govern(&format!("members {}", dev.address(ACME)));
+    assert_eq!(dev.field(&format!("org list {ACME}"), "role"), "installer");
+    assert_eq!([dev.post("third.key"), dev.post("weft-dev/demo1.key")], ["applied", "not_member"]);
+    dev.run(&format!("org remove {bob} {ACME}")).ok();
+    dev.run(&format!("org remove {bob} {ACME}")).fails(5, &["not a member"]);
+    assert_eq!(dev.post("third.key"), "not_member");
+    dev.govern("members all");
+}
+
+/// Only the claim names the registry of the gateway, so each later change comes from the ledger.
+#[test]
+fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
+    let dev = Dev::start();
+    dev.local("key new sensor.key").ok();
+    let (sensor, registry) = (dev.address("--key sensor.key"), "--devices weft-dev/devices.toml");
+    dev.run(&format!("device claim --device-key sensor.key --name thermo-1 {registry} {ANN}")).ok();
+    dev.until_gateway_answers(201);
+    dev.run(&format!("device off {sensor} {ANN}")).ok();
+    dev.until_gateway_answers(401);
+    dev.run(&format!("device on {sensor} {ANN}")).ok();
+    dev.until_gateway_answers(201);
+
+    dev.run(&format!("device sell {sensor} --price 1 {ANN}")).ok();
+    dev.run(&format!("device buy {sensor} --max 1 --new-key new.key {BOB}")).ok();
+    dev.until_gateway_answers(401);
+    let file = dev.dir.path().join("weft-dev/claimed.toml");
+    let claims = fs::read_to_string(&file).unwrap();
+    fs::write(&file, claims.replace("generation = 1", "generation = 2")).unwrap();
+    dev.until_gateway_answers(201);
+    dev.run(&format!("device retire {sensor} --yes {BOB}")).ok();
+    dev.until_gateway_answers(401);
+    fs::remove_file(file).unwrap();
+    dev.until_gateway_answers(201);
+}
+
+#[test]
+fn commands_name_the_protocol_that_they_need() {
+    let nodes = Nodes::start_all_with_little_work(1);
+    for line in ["device show", "grant list", "org list"] {
+        let args = Vec::from_iter(line.split(' '));
+        let ended = run(nodes.dir(), &[&args[..], &["--node", &nodes.url(0)]].concat());
+        ended.fails(4, &["need protocol 4", "weft dev --protocol 4"]);
+    }
+}
