@@ -10,12 +10,13 @@ use weft_core::{
     machine::{Archive, Reads as _, recount},
     outcome::Outcome,
     time::Time,
-    tx::{Body, CommitRef, Payload, SealedBody},
+    tx::{Body, CommitRef, DeviceClaim, Payload, SealedBody},
     units::{Amount, Sequence},
 };
 
 use super::{
-    Rule, Violation, durability::is_whole, expect, governance::Governance, market::Market,
+    Rule, Violation, devices::Devices, durability::is_whole, expect, governance::Governance,
+    market::Market,
 };
 use crate::world::{Node, events::Commit};
 
@@ -31,6 +32,7 @@ struct ReferenceLedger {
     governance: Governance,
     accounts: BTreeMap<Address, Account>,
     market: Market,
+    devices: Devices,
 }
 
 impl ReferenceLedger {
@@ -43,7 +45,7 @@ impl ReferenceLedger {
             Outcome::BadAnchor
         } else if !known && body.sequence != Sequence::ZERO {
             Outcome::NoAccount
-        } else if body.signing_key() != key {
+        } else if body.signing_key() != key || self.devices.is_disabled(&body.issuer) {
             Outcome::BadKey
         } else if body.expires != Time::ZERO && body.expires <= time {
             Outcome::Expired
@@ -83,6 +85,8 @@ impl ReferenceLedger {
                     self.of(output.to).balance += output.amount.0;
                 }
             }
+            Payload::DeviceClaim(claim) => return self.claim(body.issuer, claim),
+            Payload::DeviceUpdate(update) => return self.devices.update(body.issuer, update),
             payload if payload.is_governance() => return self.governance.execute(body),
             _ => {
                 let balance = self.of(body.issuer).balance;
@@ -97,6 +101,22 @@ impl ReferenceLedger {
                 }
             }
         }
+        Outcome::Applied
+    }
+
+    /// Executes the claim of an existing account, without a manufacturer batch.
+    fn claim(&mut self, owner: Address, claim: &DeviceClaim) -> Outcome {
+        let (device, bond) = (claim.device, 10 * self.dust().0);
+        let key = self.of(device).key.unwrap_or(device.first_key());
+        if device == owner || self.devices.is_claimed(&device) || claim.key.id() != key {
+            return Outcome::DeviceTaken;
+        }
+        let payer = if self.of(device).balance >= bond { device } else { owner };
+        let Some(rest) = self.of(payer).balance.checked_sub(bond) else {
+            return Outcome::Insufficient;
+        };
+        self.of(payer).balance = rest;
+        self.devices.claim(device, owner);
         Outcome::Applied
     }
 
@@ -127,8 +147,8 @@ pub(super) fn replay(node: &Node, genesis: &Genesis, chain: &[Commit]) -> Result
     }
     let (archive, governance) = (Archive::new(node.store()), Governance::new(genesis));
     let mut handovers = archive.handovers_after(0).peekable();
-    let mut reference =
-        ReferenceLedger { governance, accounts: BTreeMap::new(), market: Market::default() };
+    let (accounts, market, devices) = Default::default();
+    let mut reference = ReferenceLedger { governance, accounts, market, devices };
     for (address, balance) in &genesis.accounts {
         reference.of(*address).balance = balance.0;
     }

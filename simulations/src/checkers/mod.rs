@@ -12,6 +12,7 @@ pub mod bounds;
 pub mod causality;
 pub mod convergence;
 pub mod determinism;
+mod devices;
 pub mod durability;
 mod epochs;
 pub mod fairness;

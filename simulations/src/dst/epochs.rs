@@ -68,6 +68,7 @@ pub(super) fn draw(seed: u64) -> Plan {
     draft.proposals(validators, recovers);
     draft.crashes_in_transitions();
     draft.round_times();
+    draft.fleet();
     draft.plan.faults.sort_by_key(|planned| planned.after);
     draft.plan
 }

@@ -23,6 +23,7 @@ use crate::{
     kernel::random::{Dice, Seed},
     world::{
         device::{Device, attach, reading},
+        fleet::OWNER,
         life::Outcome as Answer,
         market_load::MarketLoad,
         measure::Issuer,
@@ -226,6 +227,21 @@ impl Client {
         self.open.push(Open { sealed, attached: Vec::new(), again: now });
     }
 
+    /// Creates a body with the next sequence. `payload` gets issuer and sequence.
+    pub(super) fn create_next(
+        &mut self,
+        now: Time,
+        payload: impl FnOnce(Address, Sequence) -> Payload,
+    ) -> BodyId {
+        let sequence = self.device.take_sequence();
+        self.create(sequence, payload(self.device.address(), sequence), now);
+        self.waiting().last().expect("a body was just created")
+    }
+
+    pub(super) const fn device(&self) -> &Device {
+        &self.device
+    }
+
     fn record_attachment(&mut self, body: &BodyId, tx: TxId) {
         if let Some(open) = self.open.iter_mut().find(|open| open.sealed.body.id() == *body) {
             open.attached.push(tx);
@@ -237,9 +253,11 @@ impl Client {
         let Some(open) = self.open.iter_mut().find(|open| open.attached.contains(tx)) else {
             return;
         };
-        // The anchor of a node that lags can lie before the upgrade that a proposal needs.
-        let needs_upgrade = matches!(&open.sealed.body.payload, Payload::GovernanceProposal(one)
-            if one.changes.iter().any(|change| !change.is_known_in(PROTOCOL_EPOCHS)));
+        // The anchor of a node that lags can lie before the upgrade that a payload needs.
+        let payload = &open.sealed.body.payload;
+        let needs_upgrade = payload.is_device_operation()
+            || matches!(payload, Payload::GovernanceProposal(one)
+                if one.changes.iter().any(|change| !change.is_known_in(PROTOCOL_EPOCHS)));
         match answer {
             Answer::Attached => open.again = now + ORDER_TIMEOUT,
             Answer::Refused(SubmitRefusal::Refused(refusal))
@@ -294,9 +312,7 @@ impl World {
     pub(super) fn post_payload(&mut self, number: usize, payload: Payload) -> BodyId {
         self.put(self.now, WorldEvent::Client { client: number });
         let client = self.clients.get_mut(number).expect("numbers come from this world");
-        let sequence = client.device.take_sequence();
-        client.create(sequence, payload, self.now);
-        client.waiting().last().expect("a body was just created")
+        client.create_next(self.now, |_, _| payload)
     }
 
     /// All clients.
@@ -317,7 +333,11 @@ impl World {
         client.notice(&self.finals);
         if now < client.until && client.open.len() < OPEN_MAX {
             client.act(now, seed, &mut self.market_load);
+            if number == OWNER {
+                self.manage_fleet();
+            }
         }
+        let Some(client) = self.clients.get_mut(number) else { return };
         if now >= client.until && !client.is_waiting() {
             return;
         }

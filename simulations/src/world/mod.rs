@@ -13,6 +13,7 @@ pub mod disk;
 mod epochs;
 pub mod events;
 pub mod faults;
+mod fleet;
 mod ingest;
 pub mod ingest_queues;
 mod life;
@@ -150,6 +151,7 @@ pub struct World {
     pub(crate) posters: Vec<Poster>,
     pub(crate) clients: Vec<Client>,
     pub(crate) market_load: MarketLoad,
+    fleet: fleet::Fleet,
     pub(crate) streams: Vec<Stream>,
     pub(crate) operators: operators::Operators,
     /// Final outcomes, as reported first by any node.
@@ -192,6 +194,7 @@ impl World {
             posters: Vec::new(),
             clients: Vec::new(),
             market_load: MarketLoad::default(),
+            fleet: fleet::Fleet::new(seed.dice("fleet", 0)),
             streams: Vec::new(),
             operators: operators::Operators::default(),
             finals: Finals::default(),
@@ -278,11 +281,8 @@ impl World {
 
     /// Numbers of all honest nodes.
     pub fn honest_numbers(&self) -> Vec<usize> {
-        let is_honest = |number: &usize| match self.party(*number) {
-            Party::Node(node) => node.behaviour().is_none(),
-            Party::Byzantine(_) => false,
-        };
-        (0..self.parties.len()).filter(is_honest).collect()
+        let is_honest = |party: &Party| matches!(party, Party::Node(n) if n.behaviour().is_none());
+        (0..self.parties.len()).filter(|number| is_honest(self.party(*number))).collect()
     }
 
     /// All honest nodes.

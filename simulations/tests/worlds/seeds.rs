@@ -111,6 +111,7 @@ fn all_nodes_reach_the_last_epoch_after_random_faults() {
         "epochs after an upgrade",
         "pending configs replaced",
         "recoveries",
+        "bodies of disabled devices",
     ];
     campaign(CampaignKind::Epochs, kept.collect(), &sometimes);
 }

@@ -1,10 +1,20 @@
 //! End of a run with epoch changes: progress without the stopped nodes, then with all nodes.
 
-use weft_core::{epoch::Handover, machine::Status, time::Span, units::Round};
+use std::collections::BTreeSet;
+
+use weft_core::{
+    codec::Decode as _,
+    epoch::Handover,
+    machine::{Reads as _, Status},
+    outcome::Outcome,
+    time::Span,
+    tx::{DeviceOperation, Payload, SealedBody},
+    units::Round,
+};
 
 use super::PROTOCOL_NEXT;
 use crate::{
-    checkers::Violation,
+    checkers::{Violation, agreement},
     world::{Node, World, faults::Fault},
 };
 
@@ -41,7 +51,7 @@ fn start_all(world: &mut World, nodes: &[usize]) {
 }
 
 /// Event counts of a run.
-pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 6] {
+pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 7] {
     let chain = world.handovers();
     let count = |is: fn(&Handover) -> bool| chain.iter().filter(|one| is(one)).count() as u64;
     let newest = chain.last().map_or(0, |last| u64::from(last.config.number));
@@ -55,5 +65,25 @@ pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 6] {
         ("epochs with a fixed round time", count(|one| one.config.fixed_round_time.is_some())),
         ("pending configs replaced", newest - chain.len() as u64),
         ("recoveries", count(is_recovery)),
+        ("bodies of disabled devices", bodies_of_disabled_devices(world)),
     ]
+}
+
+/// Bodies that were ordered between a disable and an enable, as far as a node still has them.
+fn bodies_of_disabled_devices(world: &World) -> u64 {
+    let (mut disabled, mut count) = (BTreeSet::new(), 0);
+    for leaf in agreement::longest(world.nodes()).iter().flat_map(|commit| commit.leaves.iter()) {
+        let bytes = world.live().find_map(|node| node.store().sealed_body(&leaf.body));
+        let Some(Ok(sealed)) = bytes.map(|bytes| SealedBody::from_bytes(&bytes)) else { continue };
+        count += u64::from(disabled.contains(&sealed.body.issuer));
+        if let (Payload::DeviceUpdate(update), Outcome::Applied) =
+            (sealed.body.payload, leaf.outcome)
+        {
+            match update.operation {
+                DeviceOperation::Enable => disabled.remove(&update.device),
+                _ => disabled.insert(update.device),
+            };
+        }
+    }
+    count
 }

@@ -65,6 +65,18 @@ impl Draft {
             self.add(after, Fault::Propose(Proposal { changes, faulty, ..Proposal::default() }));
         }
     }
+
+    /// Upgrades a fifth of the networks at the start, and gives them an owner with two devices.
+    pub(super) fn fleet(&mut self) {
+        self.dice = Seed::new(self.plan.seed).dice("fleet plan", 0);
+        if !self.dice.chance(20) {
+            return;
+        }
+        self.plan.clients = [400, 250, 700].map(Span::from_millis).into();
+        let (changes, faulty) = (vec![Change::Protocol(PROTOCOL_NEXT)], self.faulty.clone());
+        let upgrade = Proposal { changes, faulty, ..Proposal::default() };
+        self.add(Span::default(), Fault::Propose(upgrade));
+    }
 }
 
 /// One proposal, or one with its opposite.
