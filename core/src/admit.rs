@@ -57,8 +57,8 @@ pub enum Refusal {
     },
     /// The anchor names a commit that cannot exist, or one whose protocol lacks the payload.
     #[error(
-        "the transaction refers to an unknown commit (anchor: index {}, round {}); get new tips \
-         and submit it again",
+        "the anchor (index {}, round {}) is an unknown commit, or its protocol version lacks this \
+         payload; get new tips and submit the transaction again",
         .actual.index,
         .actual.round
     )]
