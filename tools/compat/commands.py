@@ -34,6 +34,9 @@ address --key next.key
 config check --config net/node0.toml
 config check --config all.toml
 device list
+device show meter
+device history meter
+grant list --key net/demo0.key
 balance --key net/demo0.key
 balance --key next.key
 balance {payee}

@@ -30,6 +30,8 @@ GET /v1/accounts/{payer}
 GET /v1/accounts/{payer}/history?limit=2
 GET /v1/accounts/{payee}/received?limit=1
 GET /v1/accounts/{payer}/channels
+GET /v1/devices?owner={payer}
+GET /v1/grants?giver={payee}
 GET /v1/commits/1
 GET /v1/proofs/{transfer_tx}
 GET /v1/evidence

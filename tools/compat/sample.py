@@ -76,12 +76,13 @@ def make(weft: Weft) -> None:
     work = ("--label", "sample", "--work-bits", "8")
     weft.run("init", "--nodes", "1", "--out", "net", *work).ok()
     with (weft.folder / CONFIGURATION).open("a") as settings:
-        settings.write("\n[machine]\nprotocol_max = 3\n")
+        settings.write("\n[machine]\nprotocol_max = 4\n")
     with node(weft) as validator:
         ledger(weft)
         for change in (["upgrade"], ["set", "round_ms", "10"]):
             weft.run("network", *change, "--key", "net/node0/node.key", "--yes").ok()
         market(weft, facts)
+        devices(weft)
         shutil.copy(Path(__file__).parent / "gateway.toml", weft.folder)
         shown = weft.run("config", "print", "--config", CONFIGURATION).ok().out
         (weft.folder / ALL_SETTINGS).write_bytes(shown)
@@ -143,6 +144,22 @@ def market(weft: Weft, facts: dict[str, str]) -> None:
     what = ("hall/once", "-", "--price", "2", "--once", "--listen", "127.0.0.1:0")
     with weft.serve("open", "market", "sell", *what, *seller_is, stdin="1\n") as once:
         once.next("published")
+
+
+def devices(weft: Weft) -> None:
+    """Leaves a sold and disabled device, a batch and a Grant. None of them expires."""
+    seller, buyer = ("--key", "net/demo1.key"), ("--key", "net/demo0.key")
+    weft.run("key", "new", "meter.key").ok()
+    meter = weft.value("address", "--key", "meter.key")["address"]
+    (weft.folder / "batch.csv").write_text(f"{meter}\n")
+    batch = ("batch.csv", "--model", "acme/m1", "--out", "proofs.csv")
+    weft.run("device", "batch", *batch, *seller).ok()
+    weft.run("device", "claim", "--device-key", "meter.key", "--proof", "proofs.csv", *seller).ok()
+    weft.run("device", "sell", meter, "--price", "300", *seller).ok()
+    weft.run("device", "buy", meter, "--max", "300", "--name", "meter", *buyer).ok()
+    weft.run("grant", "create", meter, "--read", "hall/*", "--to", "anyone", *buyer).ok()
+    asked = weft.value("grant", "request", meter, "--read", "*", "--purpose", "repair", *seller)
+    weft.run("grant", "revoke", asked["grant"], *buyer).ok()
 
 
 def gateway(weft: Weft, facts: dict[str, str], validator: Server, follower: Server) -> None:
