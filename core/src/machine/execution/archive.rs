@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 pub use self::epochs::NoProof;
 use super::{
     chain::{Leaves, Node, Place, Verdict},
-    ledger::{Ledger, consumed_key, received::received},
+    ledger::{Ledger, address_index, consumed_key},
 };
 use crate::{
     account::Account,
@@ -119,7 +119,7 @@ impl<'a> Archive<'a> {
     /// At most `limit` applied transfers to `account` from `from` on, in ledger order, while their
     /// commits are stored.
     pub fn received(&self, account: &Address, from: Place, limit: usize) -> Vec<(Place, TxId)> {
-        received(account, from, limit, self.0)
+        address_index::page(Table::Received, account, from, limit, self.0)
     }
 
     /// Proof that transaction `id` was ordered, which needs no trust in this node. It includes the

@@ -25,10 +25,7 @@ pub use self::{
 pub(crate) use self::{
     certify::{Certifier, Divergence, DoubleVote},
     chain::Chain,
-    ledger::{
-        Ledger, Part, consumed_key, devices::history as device_history, fill_positions, part_root,
-        received,
-    },
+    ledger::{Ledger, Part, address_index, consumed_key, fill_positions, part_root},
     ordered::OrderedTx,
     prune::Floor,
     snapshot::{Offer, Snapshots},
@@ -227,8 +224,7 @@ impl Execution {
             leaves.push(Leaf { tx: tx.id, body: tx.body_id, outcome });
         }
         let bodies = transactions.iter().map(OrderedTx::body);
-        received::insert_all(at.index, &leaves, bodies.clone(), &mut tables);
-        device_history::insert_all(at.index, &leaves, bodies, &mut tables);
+        address_index::insert_all(at.index, &leaves, bodies, &mut tables);
         self.ledger.assert_supply();
         let CommitHeader { leader, time, last, window_root } = *header;
         let is_timed = self.ledger.config.protocol >= PROTOCOL_DEVICES

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use super::{
     Archive, Execution,
     chain::{Node, Place},
-    ledger::{consumed_key, devices, market, received},
+    ledger::{address_index, consumed_key, market},
 };
 use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
@@ -222,8 +222,7 @@ fn prune_commit(index: CommitIndex, leaves: &[Leaf], tables: &mut Tables<'_>) {
         if let Some(sealed) = sealed.filter(|_| leaf.outcome.consumes_sequence()) {
             let body = SealedBody::from_bytes(&sealed).expect("a stored body decodes").body;
             tables.remove(Table::Consumed, &consumed_key(&body.issuer, body.sequence));
-            received::remove(Place { index, number }, leaf, &body, tables);
-            devices::history::remove(Place { index, number }, leaf, &body, tables);
+            address_index::remove(Place { index, number }, leaf, &body, tables);
         }
     }
     let key = index.0.to_be_bytes();

@@ -9,8 +9,7 @@ use alloc::{collections::BTreeMap, string::ToString as _, sync::Arc, vec::Vec};
 use super::super::{
     components::Components,
     execution::{
-        Archive, CommitHeader, Divergence, Ledger, OrderedTx, consumed_key, device_history,
-        received,
+        Archive, CommitHeader, Divergence, Ledger, OrderedTx, address_index, consumed_key,
     },
     interface::{
         By, Context, Event, Source, StateKey, SyncStatus, TIMER_MIN, Table, Timer, WaitsFor,
@@ -115,8 +114,7 @@ impl Components {
             }
         }
         let bodies = transactions.iter().map(OrderedTx::body);
-        received::insert_all(record.index, &leaves, bodies.clone(), &mut tables);
-        device_history::insert_all(record.index, &leaves, bodies, &mut tables);
+        address_index::insert_all(record.index, &leaves, bodies, &mut tables);
         if is_new {
             let (record, leaves) = (Arc::new(record), leaves.into());
             cx.out.events.push(Event::Committed { record, leaves });

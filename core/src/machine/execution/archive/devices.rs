@@ -7,7 +7,13 @@ use crate::{
     address::Address,
     device::{Device, Grant, GrantLink},
     digest::{BodyId, KeyId, TxId},
-    machine::execution::ledger::devices::{self, history, index},
+    machine::{
+        Table,
+        execution::ledger::{
+            address_index,
+            devices::{self, index},
+        },
+    },
 };
 
 impl Archive<'_> {
@@ -64,6 +70,6 @@ impl Archive<'_> {
         from: Place,
         limit: usize,
     ) -> Vec<(Place, TxId)> {
-        history::page(device, from, limit, self.reads())
+        address_index::page(Table::DeviceHistory, device, from, limit, self.reads())
     }
 }

@@ -14,12 +14,12 @@
 //!
 //! Left out on purpose: validity of anchors, the order of bodies, and commit records.
 
+pub(crate) mod address_index;
 mod apply;
 pub(crate) mod devices;
 pub(super) mod governance;
 pub(crate) mod market;
 mod plan;
-pub(crate) mod received;
 mod snapshots;
 #[cfg(test)]
 pub(crate) mod tests;

@@ -12,7 +12,6 @@
 
 mod changeset;
 mod grants;
-pub(crate) mod history;
 pub(crate) mod index;
 mod members;
 mod ownership;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::{
-    super::received::{insert, received, remove},
+    super::address_index::{insert, page, remove},
     Table, TestStore,
     pair::{address, body, data, pays},
 };
@@ -37,7 +37,7 @@ fn store(all: &[(Place, Leaf, Body)]) -> TestStore {
 }
 
 fn received_places(account: u8, from: Place, limit: usize, store: &TestStore) -> Vec<Place> {
-    let found = received(&address(account), from, limit, &store.written);
+    let found = page(Table::Received, &address(account), from, limit, &store.written);
     found.into_iter().map(|(place, _)| place).collect()
 }
 

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::{
     super::{
-        super::devices::history,
+        super::address_index,
         Table,
         pair::{address, body, data, pays, rotates, rotation},
     },
@@ -124,12 +124,12 @@ fn the_history_has_the_applied_changes_of_stored_commits() {
     }
     let (mut fleet, index) = (Fleet::new(&[]), CommitIndex(7));
     let place = |number| Place { index, number };
-    history::insert_all(index, &leaves, bodies.iter(), &mut fleet.pair.store.tables());
+    address_index::insert_all(index, &leaves, bodies.iter(), &mut fleet.pair.store.tables());
     let entries = [(place(0), TxId([0; 32])), (place(4), TxId([4; 32]))];
     assert_eq!(fleet.archive().device_history(&address(SENSOR), place(0), 9), entries);
     assert_eq!(fleet.archive().device_history(&address(SENSOR), place(1), 9), entries[1..]);
     for ((number, leaf), body) in (0..).zip(&leaves).zip(&bodies) {
-        history::remove(place(number), leaf, body, &mut fleet.pair.store.tables());
+        address_index::remove(place(number), leaf, body, &mut fleet.pair.store.tables());
     }
     assert_eq!(fleet.pair.store.all(Table::DeviceHistory), []);
 }

@@ -1,10 +1,11 @@
-//! Index of received transfers, by account, in ledger order.
+//! Address indexes: the transfers to each account and the changes of each device, in ledger order.
 //!
 //! ```text
-//! Received    address 32 | commit 8 | leaf 4 (big-endian)   -> TxId
+//! Received        address 32 | commit 8 | leaf 4 (big-endian)   -> TxId
+//! DeviceHistory   device 32 | commit 8 | leaf 4 (big-endian)    -> TxId
 //! ```
 //!
-//! Invariant: the index has exactly the applied transfers of stored commits.
+//! Invariant: the indexes have exactly the applied transfers and device payloads of stored commits.
 //!
 //! Left out on purpose: payments from channels, which the market reports.
 
@@ -25,7 +26,7 @@ use crate::{
     units::CommitIndex,
 };
 
-/// Adds the transfers of a commit. `bodies` are those of its leaves, in order.
+/// Adds the entries of a commit. `bodies` are those of its leaves, in order.
 pub(crate) fn insert_all<'a>(
     index: CommitIndex,
     leaves: &[Leaf],
@@ -37,28 +38,29 @@ pub(crate) fn insert_all<'a>(
     }
 }
 
-/// Adds the transfer of a leaf.
+/// Adds the entries of a leaf.
 pub(super) fn insert(at: Place, leaf: &Leaf, body: &Body, tables: &mut Tables<'_>) {
-    for key in keys(at, leaf, body) {
-        tables.write(Table::Received, &key, &leaf.tx);
+    for (table, key) in keys(at, leaf, body) {
+        tables.write(table, &key, &leaf.tx);
     }
 }
 
-/// Removes the transfer of a leaf, when its commit is deleted.
+/// Removes the entries of a leaf, when its commit is deleted.
 pub(crate) fn remove(at: Place, leaf: &Leaf, body: &Body, tables: &mut Tables<'_>) {
-    for key in keys(at, leaf, body) {
-        tables.remove(Table::Received, &key);
+    for (table, key) in keys(at, leaf, body) {
+        tables.remove(table, &key);
     }
 }
 
-/// At most `limit` transfers to `account` from `from` on.
-pub(crate) fn received(
+/// At most `limit` entries of `account` in `table`, from `from` on.
+pub(crate) fn page(
+    table: Table,
     account: &Address,
     from: Place,
     limit: usize,
     reads: &dyn Reads,
 ) -> Vec<(Place, TxId)> {
-    let found = reads.records(Table::Received, &key(account, from), limit);
+    let found = reads.records(table, &key(account, from), limit);
     let own = found.into_iter().map_while(|(key, id)| {
         let place = key.strip_prefix(account.first_key().as_bytes())?;
         let id = TxId::from_bytes(&id).expect("a stored transaction id decodes");
@@ -67,12 +69,17 @@ pub(crate) fn received(
     own.collect()
 }
 
-fn keys(at: Place, leaf: &Leaf, body: &Body) -> Vec<Vec<u8>> {
+fn keys(at: Place, leaf: &Leaf, body: &Body) -> Vec<(Table, Vec<u8>)> {
+    if leaf.outcome != Outcome::Applied {
+        return Vec::new();
+    }
     match &body.payload {
-        Payload::Transfer(transfer) if leaf.outcome == Outcome::Applied => {
-            transfer.outputs().iter().map(|output| key(&output.to, at)).collect()
+        Payload::Transfer(transfer) => {
+            transfer.outputs().iter().map(|output| (Table::Received, key(&output.to, at))).collect()
         }
-        _ => Vec::new(),
+        other => {
+            Vec::from_iter(other.device().map(|device| (Table::DeviceHistory, key(device, at))))
+        }
     }
 }
 
