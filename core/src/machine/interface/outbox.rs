@@ -95,8 +95,8 @@ impl Batch {
     }
 
     fn newest_protocol(&self) -> Option<u16> {
-        let handovers = self.records.iter().filter(|(table, ..)| *table == Table::Handover);
-        handovers.filter_map(|(.., bytes)| Handover::protocol_of(bytes?)).max()
+        let handovers = self.records.range(Table::Handover, &[]);
+        handovers.filter_map(|(_, bytes)| Handover::protocol_of(bytes.as_ref()?)).max()
     }
 
     /// Whether there is nothing to write.

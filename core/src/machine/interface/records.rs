@@ -119,7 +119,11 @@ impl Records {
     }
 
     /// The writes of `table` at or above `from`, ascending by key.
-    fn range(&self, table: Table, from: &[u8]) -> btree_map::Range<'_, Vec<u8>, Option<Bytes>> {
+    pub(super) fn range(
+        &self,
+        table: Table,
+        from: &[u8],
+    ) -> btree_map::Range<'_, Vec<u8>, Option<Bytes>> {
         let writes = self.0.get(&table);
         writes
             .map(|writes| writes.range::<[u8], _>((Included(from), Unbounded)))
