@@ -160,7 +160,7 @@ impl Components {
             } else if self.is_urgent(&ready) {
                 self.mempool.scheduler.charge_urgent(cx.now, &ready);
                 let parents = ready.tx.transaction().attachment.transactions();
-                admitted.extend(self.mempool.scheduler.take_with_ancestors(parents));
+                admitted.extend(self.mempool.scheduler.take_with_ancestors(cx.now, parents));
                 // Other nodes may still queue it, and its parents may have expired.
                 admitted.push(ReadyTx { is_offered: false, was_queued: true, ..ready });
             } else {
@@ -236,7 +236,7 @@ impl Components {
         let is_queued = |tip: &TxId| self.mempool.scheduler.contains(tip);
         let (queued, missing): (Vec<TxId>, Vec<TxId>) = tips.into_iter().partition(is_queued);
         if !queued.is_empty() {
-            let admitted = self.mempool.scheduler.take_with_ancestors(queued);
+            let admitted = self.mempool.scheduler.take_with_ancestors(cx.now, queued);
             self.attach_ready(Vec::new(), admitted, cx);
             self.apply_backpressure(cx);
         }

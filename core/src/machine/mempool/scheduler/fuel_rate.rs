@@ -5,7 +5,11 @@
 //! its *allowance* therefore borrows from the bucket. The allowance is a leaky bucket over all fuel
 //! that the issuer offers (the generic cell rate algorithm of ITU-T I.371).
 //!
-//! Invariant: all allowances together take at most half of the rate, so the issuers that wait get
+//! Modules run on the thread of consensus, so the full rate delays all commits of slow nodes. Fuel
+//! beyond the allowances therefore yields to queueing delay, as background traffic does in LEDBAT
+//! (RFC 6817): its *price* in tokens rises with the delay.
+//!
+//! Invariant: all allowances together take at most half of the tokens, so the issuers that wait get
 //! the other half.
 
 use alloc::collections::BTreeMap;
@@ -26,9 +30,22 @@ const TOLERANCE: Span = Span::from_millis(125);
 /// Longest time for which offered fuel is remembered.
 const MEMORY: Span = Span::from_millis(1_000);
 
+/// Queueing delay that does not raise the price.
+const DELAY_FREE: Span = Span::from_millis(30);
+
+/// Further queueing delay that raises the price by 1.
+const DELAY_STEP: Span = Span::from_millis(10);
+
+/// Maximum price. A delay can have other causes, and must not stop the issuers that wait.
+const PRICE_MAX: u64 = 8;
+
+/// Limit of the debt, in bursts. Several nodes can each admit a large body at the same time, and
+/// each node pays for all of these bodies.
+const DEBT_BURSTS: u64 = 4;
+
 #[derive(Debug)]
 pub(super) struct FuelRate {
-    pub(super) bucket: TokenBucket,
+    bucket: TokenBucket,
     /// The part of the rate for all allowances.
     allowances: TokenBucket,
     allowance_per_s: u64,
@@ -41,7 +58,7 @@ pub(super) struct FuelRate {
 impl FuelRate {
     pub(super) fn new(per_s: u64, burst: u64) -> Self {
         Self {
-            bucket: TokenBucket::new(per_s, burst, burst),
+            bucket: TokenBucket::new(per_s, burst, burst.saturating_mul(DEBT_BURSTS)),
             allowances: TokenBucket::new(per_s / 2, burst / 2, burst),
             allowance_per_s: (per_s / ALLOWANCE_DIVISOR).max(1),
             paid_at: BTreeMap::new(),
@@ -62,16 +79,26 @@ impl FuelRate {
         *paid_at = now + ahead.min(MEMORY);
         let is_allowed = ahead <= TOLERANCE && self.allowances.has_tokens(now);
         if is_allowed {
-            self.allowances.spend(fuel);
-            self.spend(now, fuel);
+            self.allowances.spend(now, fuel);
+            self.bucket.spend(now, fuel);
         }
         is_allowed
     }
 
-    /// Spends `fuel`, also if the bucket is empty.
-    pub(super) fn spend(&mut self, now: Time, fuel: u64) {
-        // Otherwise the tokens of a pause would be earned after the debt, and cancel it.
-        self.bucket.has_tokens(now);
-        self.bucket.spend(fuel);
+    /// Whether fuel beyond the allowances may be admitted at `now`.
+    pub(super) fn has_tokens(&mut self, now: Time) -> bool {
+        self.bucket.has_tokens(now)
+    }
+
+    /// Spends `fuel` beyond the allowances at the price for `delay`, also if the bucket is empty.
+    pub(super) fn spend(&mut self, now: Time, fuel: u64, delay: Span) {
+        let excess_ms = delay.as_millis().saturating_sub(DELAY_FREE.as_millis());
+        let price = (1 + excess_ms / DELAY_STEP.as_millis()).min(PRICE_MAX);
+        self.bucket.spend(now, fuel * price);
+    }
+
+    /// The time at which tokens are available again.
+    pub(super) fn due(&self) -> Time {
+        self.bucket.due()
     }
 }

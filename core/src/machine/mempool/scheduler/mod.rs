@@ -182,29 +182,27 @@ impl Scheduler {
     pub(crate) fn try_admit(&mut self, now: Time, in_flight: usize, ready: &ReadyTx) -> bool {
         let has_room =
             self.window.admission(now, in_flight) == Admission::All && self.bucket.has_tokens(now);
-        let fuel = ready.fuel_cost();
-        let has_fuel = match fuel {
+        let has_fuel = match ready.fuel_cost() {
             0 => !self.has_deferred_parent(ready),
-            _ => self.deferred.is_empty() && self.fuel.bucket.has_tokens(now),
+            _ => self.deferred.is_empty() && self.fuel.has_tokens(now),
         };
         let is_admitted = self.admissible.is_empty() && has_room && has_fuel;
         if is_admitted {
-            self.fuel.bucket.spend(fuel);
-            self.charge_admission(ready);
+            self.charge_fuel(now, ready);
+            self.charge_admission(now, ready);
         }
         is_admitted
     }
 
     /// Charges for a transaction that is admitted regardless of the queue and the window.
     pub(crate) fn charge_urgent(&mut self, now: Time, ready: &ReadyTx) {
-        self.charge_admission(ready);
-        let fuel = ready.fuel_cost();
-        self.fuel.spend(now, fuel);
+        self.charge_fuel(now, ready);
+        self.charge_admission(now, ready);
         // The weight of the issuer is unknown here. Its flow is the one with queued transactions,
         // if there is one.
         let issuer = ready.tx.transaction().body.issuer;
         let funded = Flow::new(issuer, 1, None);
-        let deferred = (fuel > 0).then_some(&mut self.deferred);
+        let deferred = (ready.fuel_cost() > 0).then_some(&mut self.deferred);
         for FlowQueues { fair_queue, .. } in deferred.into_iter().chain([&mut self.admissible]) {
             let is_idle = fair_queue.is_idle(&funded);
             let flow = if is_idle { Flow::new(issuer, 0, ready.source.peer()) } else { funded };
@@ -212,9 +210,16 @@ impl Scheduler {
         }
     }
 
-    fn charge_admission(&mut self, ready: &ReadyTx) {
-        self.bucket.spend(ready.byte_cost());
-        self.window.record_admission();
+    fn charge_fuel(&mut self, now: Time, ready: &ReadyTx) {
+        let fuel = ready.fuel_cost();
+        if fuel > 0 {
+            self.fuel.spend(now, fuel, self.window.queueing_delay(now));
+        }
+    }
+
+    fn charge_admission(&mut self, now: Time, ready: &ReadyTx) {
+        self.bucket.spend(now, ready.byte_cost());
+        self.window.record_admission(now);
     }
 
     fn has_deferred_parent(&self, ready: &ReadyTx) -> bool {
@@ -320,7 +325,7 @@ impl Scheduler {
         }
         let id = self.admissible.select(&self.queued, admission == Admission::Funded)?;
         let Queued { ready, flow, .. } = self.remove(&id)?;
-        self.charge_admission(&ready);
+        self.charge_admission(now, &ready);
         if flow.is_funded() {
             self.window.handle_contention(now);
         }
@@ -330,11 +335,11 @@ impl Scheduler {
     /// Moves deferred transactions to the next stage while the fuel lasts.
     fn release(&mut self, now: Time) {
         while !self.deferred.is_empty()
-            && self.fuel.bucket.has_tokens(now)
+            && self.fuel.has_tokens(now)
             && let Some(id) = self.deferred.select(&self.queued, false)
             && let Some(queued) = self.remove(&id)
         {
-            self.fuel.bucket.spend(queued.ready.fuel_cost());
+            self.charge_fuel(now, &queued.ready);
             self.insert(Queued { stage: Stage::Admission, ..queued });
         }
     }
@@ -344,7 +349,7 @@ impl Scheduler {
     pub(crate) fn due(&mut self, now: Time, in_flight: usize) -> Option<Time> {
         let admission = self.bucket.due().max(self.window.due(now, in_flight));
         let admission = (!self.admissible.is_empty()).then_some(admission);
-        let release = (!self.deferred.is_empty()).then(|| self.fuel.bucket.due());
+        let release = (!self.deferred.is_empty()).then(|| self.fuel.due());
         admission.into_iter().chain(release).min()
     }
 
@@ -352,6 +357,7 @@ impl Scheduler {
     /// They are admitted at once, and each issuer is charged for its own.
     pub(crate) fn take_with_ancestors(
         &mut self,
+        now: Time,
         ids: impl IntoIterator<Item = TxId>,
     ) -> Vec<ReadyTx> {
         let mut stack: Vec<(TxId, bool)> = ids.into_iter().map(|id| (id, false)).collect();
@@ -362,8 +368,10 @@ impl Scheduler {
                 let (flow, stage, cost) = (queued.flow, queued.stage, queued.ready.cost());
                 self.stage_mut(stage).fair_queue.charge(&flow, cost);
                 let Some(Queued { ready, .. }) = self.remove(&id) else { continue };
-                self.fuel.bucket.spend(if stage == Stage::Fuel { ready.fuel_cost() } else { 0 });
-                self.charge_admission(&ready);
+                if stage == Stage::Fuel {
+                    self.charge_fuel(now, &ready);
+                }
+                self.charge_admission(now, &ready);
                 taken.push(ready);
             } else {
                 stack.push((id, true));

@@ -173,7 +173,7 @@ fn cited_ancestors_are_taken_at_once_parents_first() {
         scheduler.enqueue(at(0), ReadyTx::new(tx.clone(), PEER, Time::ZERO), 0);
     }
     scheduler.enqueue(at(0), ready(4, 0), 0);
-    let ancestors = scheduler.take_with_ancestors([c.id(), id(5, 5)]);
+    let ancestors = scheduler.take_with_ancestors(at(0), [c.id(), id(5, 5)]);
     let ancestors: Vec<TxId> = ancestors.iter().map(|ready| ready.tx.id()).collect();
     assert_eq!(ancestors, [a.id(), b.id(), c.id()]);
     assert_eq!(drained(&mut scheduler), [id(4, 0)]);

@@ -33,10 +33,7 @@ impl TokenBucket {
 
     /// Whether tokens are left at `now`.
     pub(super) fn has_tokens(&mut self, now: Time) -> bool {
-        let earned = now.since(self.updated).as_millis().saturating_mul(self.per_s);
-        let earned = i64::try_from(earned).unwrap_or(i64::MAX);
-        self.tokens = self.tokens.saturating_add(earned).min(self.burst);
-        self.updated = now;
+        self.refill(now);
         self.tokens > 0
     }
 
@@ -45,8 +42,18 @@ impl TokenBucket {
         self.tokens <= 0
     }
 
-    pub(super) fn spend(&mut self, count: u64) {
+    /// Spends `count` tokens, also if the bucket is empty.
+    pub(super) fn spend(&mut self, now: Time, count: u64) {
+        // Otherwise the tokens of a pause would be earned after the debt, and cancel it.
+        self.refill(now);
         self.tokens = self.tokens.saturating_sub(thousandths(count)).max(-self.debt_max);
+    }
+
+    fn refill(&mut self, now: Time) {
+        let earned = now.since(self.updated).as_millis().saturating_mul(self.per_s);
+        let earned = i64::try_from(earned).unwrap_or(i64::MAX);
+        self.tokens = self.tokens.saturating_add(earned).min(self.burst);
+        self.updated = now;
     }
 
     /// The time at which tokens are available again.

@@ -124,8 +124,13 @@ impl AdmissionWindow {
     }
 
     /// Records an admission, whether or not the window permitted it.
-    pub(super) fn record_admission(&mut self) {
-        self.pacer.spend(1);
+    pub(super) fn record_admission(&mut self, now: Time) {
+        self.pacer.spend(now, 1);
+    }
+
+    /// The time by which the commit latency exceeds its minimum at `now`.
+    pub(super) fn queueing_delay(&self, now: Time) -> Span {
+        self.latency.excess(now)
     }
 
     /// The issuers whose transactions may be admitted at `now`, with `in_flight` transactions
@@ -203,6 +208,8 @@ impl Throughput {
 struct CommitLatency {
     /// The transaction whose latency is being measured, one at a time.
     sample: Option<(TxId, Time)>,
+    /// The last measurement.
+    last: Span,
     smoothed: Option<Span>,
     /// Minimum since `since`, and minimum of the interval before.
     minimum: [Option<Span>; 2],
@@ -221,8 +228,8 @@ impl CommitLatency {
     fn end_sample(&mut self, now: Time, mut ids: impl Iterator<Item = TxId>) {
         let ended = self.sample.filter(|(sample, _)| ids.any(|id| id == *sample));
         let Some((_, since)) = ended else { return };
-        self.sample = None;
-        let took = now.since(since).as_millis();
+        (self.sample, self.last) = (None, now.since(since));
+        let took = self.last.as_millis();
         let smoothed =
             self.smoothed.map_or(took, |before| (7 * before.as_millis() + took).div_ceil(8));
         let smoothed = Span::from_millis(smoothed);
@@ -236,7 +243,18 @@ impl CommitLatency {
     }
 
     fn minimum(&self) -> Span {
-        self.minimum.into_iter().flatten().min().unwrap_or_default().max(LATENCY_MIN)
+        self.measured_minimum().unwrap_or_default().max(LATENCY_MIN)
+    }
+
+    fn measured_minimum(&self) -> Option<Span> {
+        self.minimum.into_iter().flatten().min()
+    }
+
+    /// The last or the running measurement, less the minimum. The smoothed value rises too late.
+    fn excess(&self, now: Time) -> Span {
+        let current = self.sample.map_or(self.last, |(_, since)| now.since(since).max(self.last));
+        let minimum = self.measured_minimum().unwrap_or(current);
+        Span::from_millis(current.as_millis().saturating_sub(minimum.as_millis()))
     }
 }
 
@@ -329,14 +347,14 @@ mod tests {
         let mut taken = 0;
         for ms in 2_000..2_100 {
             while window.admission(at(ms), 0) == Admission::All {
-                window.record_admission();
+                window.record_admission(at(ms));
                 taken += 1;
             }
             assert_eq!(window.due(at(ms), 0), at(ms + 1));
         }
         // The burst, and twice the throughput of 2,500 per second.
         assert_eq!(taken, 128 + 495);
-        (0..10_000).for_each(|_| window.record_admission());
+        (0..10_000).for_each(|_| window.record_admission(at(2_099)));
         assert_eq!(window.due(at(2_100), 0), at(2_100 + 102), "debt is bounded");
         assert_eq!(
             window.due(at(2_100), 1_999),

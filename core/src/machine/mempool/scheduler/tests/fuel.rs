@@ -89,8 +89,44 @@ fn a_child_does_not_carry_its_parent_past_the_rate() {
 fn cited_transactions_pay_their_fuel_afterwards() {
     let mut scheduler = Scheduler::new(&Limits::default());
     (0..20).for_each(|number| scheduler.charge_urgent(at(0), &call(1, number, FUEL_MAX)));
-    assert!(offer(&mut scheduler, 100, vec![call(2, 0, 1)], 0).is_empty());
-    assert_eq!(offer(&mut scheduler, 130, Vec::new(), 0).len(), 1);
+    // 20.4 million fuel, less the burst, take 179 ms.
+    assert!(offer(&mut scheduler, 175, vec![call(2, 0, 1)], 0).is_empty());
+    assert_eq!(offer(&mut scheduler, 185, Vec::new(), 0).len(), 1);
+}
+
+#[test]
+fn a_pause_does_not_cancel_the_debt_of_cited_transactions() {
+    let mut scheduler = Scheduler::new(&Limits::default());
+    let calls = Vec::from_iter((0..20).map(|number| call(1, number, FUEL_MAX)));
+    let ids = Vec::from_iter(calls.iter().map(|call| call.tx.id()));
+    assert!(calls.into_iter().all(|call| scheduler.enqueue(at(0), call, 0).is_empty()));
+    assert_eq!(scheduler.take_with_ancestors(at(5_000), ids).len(), 20);
+    assert!(offer(&mut scheduler, 5_175, vec![call(2, 0, 1)], 0).is_empty());
+}
+
+#[test]
+fn fuel_beyond_the_allowances_yields_to_queueing_delay() {
+    // The latency is 50 ms in the first second.
+    for (latency_ms, price) in [(50, 1), (89, 1), (100, 3), (1_000, 8)] {
+        let (mut scheduler, mut burned, mut since) = (Scheduler::new(&Limits::default()), 0, 0);
+        scheduler.handle_attached(at(0), TxId::ZERO);
+        for ms in 0..12_000 {
+            if ms - since == if ms <= 1_000 { 50 } else { latency_ms } {
+                scheduler.handle_commit(at(ms), [TxId::ZERO].into_iter());
+                scheduler.handle_attached(at(ms), TxId::ZERO);
+                since = ms;
+            }
+            let flood = Vec::from_iter((ms % 10 == 0).then(|| call(1, ms, FUEL_MAX)));
+            let admitted = offer(&mut scheduler, ms, flood, 64);
+            burned += if ms >= 2_000 { fuel_of(&admitted) } else { 0 };
+            if ms % 100 == 0 {
+                let modest = offer(&mut scheduler, ms, vec![call(2, ms, 40_000)], 1);
+                assert_eq!(modest.len(), 1, "queued at {ms} ms");
+            }
+        }
+        let percent = 100 * burned * price / (10 * RATE);
+        assert!((95..105).contains(&percent), "{percent} % at {latency_ms} ms");
+    }
 }
 
 #[test]
