@@ -25,8 +25,8 @@ use crate::{
 const STREAM: u8 = b's';
 const PENDING: u8 = b'p';
 
-/// Maximum number of chunks per receipt. Further chunks get another receipt.
-const RELEASE_CHUNKS_MAX: usize = 64;
+/// Maximum number of chunks per receipt. Each receipt waits for a sync, so small chunks share one.
+const RELEASE_CHUNKS_MAX: usize = 256;
 
 /// Size of the ciphertexts at which a release takes no further chunk, in bytes.
 const RELEASE_BYTES: usize = 256 << 10;

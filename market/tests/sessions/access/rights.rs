@@ -91,20 +91,20 @@ async fn a_request_without_the_right_gets_no_key_and_leaves_no_receipt() {
 }
 
 #[tokio::test]
-async fn a_receipt_names_reader_grant_purpose_and_up_to_64_chunks() {
-    let gateway = Gateway::with_chunks(70).await;
+async fn a_receipt_names_reader_grant_purpose_and_up_to_256_chunks() {
+    let gateway = Gateway::with_chunks(262).await;
     let request = signed(READER, Query::Chunks(ChunkQuery { next: 2, ..whole_stream() }));
-    assert_eq!(readings(&gateway.responses(&request).await).len(), 68);
-    let own = signed(OWNER, Query::Chunks(ChunkQuery { grant: None, next: 69, ..whole_stream() }));
-    assert_eq!(readings(&gateway.responses(&own).await), [reading(69)]);
+    assert_eq!(readings(&gateway.responses(&request).await).len(), 260);
+    let own = signed(OWNER, Query::Chunks(ChunkQuery { grant: None, next: 261, ..whole_stream() }));
+    assert_eq!(readings(&gateway.responses(&own).await), [reading(261)]);
     let shown = gateway.receipts().into_iter().map(|(_, one)| {
         assert_eq!((one.device, one.stream, one.time), (DEVICE, stream().name.id(), NOW));
         (one.number, one.reader, one.grant, one.purpose.to_string(), one.first..=one.last)
     });
     let expected = [
-        (0, address(READER), Some(GRANT), "research".to_owned(), 2..=65),
-        (1, address(READER), Some(GRANT), "research".to_owned(), 66..=69),
-        (2, address(OWNER), None, "service".to_owned(), 69..=69),
+        (0, address(READER), Some(GRANT), "research".to_owned(), 2..=257),
+        (1, address(READER), Some(GRANT), "research".to_owned(), 258..=261),
+        (2, address(OWNER), None, "service".to_owned(), 261..=261),
     ];
     assert_eq!(Vec::from_iter(shown), expected);
 }
