@@ -26,8 +26,9 @@ use self::{
 };
 use crate::process::FolderArgs;
 
-/// Number of runs with receipts, and of runs without them.
-const ROUNDS: u32 = 3;
+/// Maximum duration of a pair of runs, with receipts and without them, in seconds. Short runs share
+/// the same speed of the host.
+const PAIR_SECONDS: u32 = 6;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -71,7 +72,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (keys, audit) = (received.total(), received.audit(&fixture).await?);
     drop(gateway);
 
-    let [with, without] = compare(&fixture, args.readers, duration / (2 * ROUNDS)).await?;
+    let [with, without] = compare(&fixture, args.readers, args.seconds).await?;
     let ratio = with / without;
     let value = json!({
         "readers": args.readers, "kills": kills, "keys": keys, "receipts": audit.receipts,
@@ -94,18 +95,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Returns the keys per second with receipts and without them.
-async fn compare(fixture: &Fixture, readers: u8, round: Duration) -> Result<[f64; 2], Failure> {
+async fn compare(fixture: &Fixture, readers: u8, seconds: u32) -> Result<[f64; 2], Failure> {
+    let pairs = seconds.div_ceil(PAIR_SECONDS);
+    let round = Duration::from_secs(seconds.into()) / (2 * pairs);
     let durable = Arc::new(FjallStore::open(&fixture.private_store()).map_err(Failure::failed)?);
     let stores: [Arc<dyn Store>; 2] = [durable.clone(), Arc::new(DiscardingStore(durable))];
     let mut rates = [0.0; 2];
-    for _ in 0..ROUNDS {
+    for _ in 0..pairs {
         for (store, rate) in stores.iter().zip(&mut rates) {
             let service = LocalService::start(store.clone(), fixture).await?;
             let running = Readers::start(fixture, service.endpoint, readers).await?;
             let start = Instant::now();
             sleep(round).await;
             let keys = running.stop().await?.total();
-            *rate += keys as f64 / start.elapsed().as_secs_f64() / f64::from(ROUNDS);
+            *rate += keys as f64 / start.elapsed().as_secs_f64() / f64::from(pairs);
         }
     }
     Ok(rates)
