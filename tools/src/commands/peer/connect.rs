@@ -17,7 +17,7 @@ use weft_core::{
 use super::{
     HandshakeArgs,
     files::{CredentialsFile, TokenFile},
-    handler, uri,
+    handler, mdns, uri,
 };
 use crate::{
     failure::{Exit, Failure},
@@ -32,6 +32,9 @@ pub(super) struct Args {
     /// The other device: weft:ADDRESS@HOST:PORT, or weft:ADDRESS to ask a node for the endpoint in
     /// its stream `contact`
     peer: String,
+    /// For weft:ADDRESS, search the local network instead of asking a node
+    #[arg(long)]
+    mdns: bool,
     /// Send the command with this name [default: only authenticate]
     #[arg(long, value_name = "NAME", value_parser = parse_name, group = "request")]
     command: Option<Scope>,
@@ -69,6 +72,7 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let peer = address.text(file.trust.kind);
     let sockets = match endpoints {
         Some(endpoints) => uri::resolve(endpoints).await?,
+        None if args.mdns => mdns::search(&peer).await?,
         None => uri::contact(&args.target.client()?, &peer).await?,
     };
     let asked = [(Actions::COMMAND, args.command), (Actions::READ, args.read)];

@@ -19,7 +19,7 @@ use weft_core::{
     device::Actions,
 };
 
-use super::{HandshakeArgs, files::CredentialsFile, handler, uri};
+use super::{HandshakeArgs, files::CredentialsFile, handler, mdns::Daemon, uri};
 use crate::{
     failure::Failure,
     labels::labelled,
@@ -46,6 +46,9 @@ pub(super) struct Args {
     /// output [default: only print commands, and decline reads]
     #[arg(long, value_name = "PROGRAM")]
     exec: Option<PathBuf>,
+    /// Announce the address and the port on the local network, for `weft peer connect --mdns`
+    #[arg(long)]
+    mdns: bool,
     #[command(flatten)]
     handshake: HandshakeArgs,
 }
@@ -63,7 +66,9 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let file = args.handshake.device.load()?;
     let (local, address, kind) = (args.handshake.local_peer(&file)?, file.address, file.trust.kind);
     let mut listener = PeerListener::bind(args.listen).await?;
-    let uri = format!("weft:{}@{}", address.text(kind), listener.local_addr()?);
+    let (account, socket) = (address.text(kind), listener.local_addr()?);
+    let _announcement = args.mdns.then(|| Daemon::announce(&account, socket)).transpose()?;
+    let uri = format!("weft:{account}@{socket}");
     output.show(&json!({ "event": "ready", "uri": uri }), || format!("listening  {uri}"))?;
 
     let programs = Semaphore::new(PROGRAMS_MAX);

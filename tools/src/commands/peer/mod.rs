@@ -5,6 +5,7 @@ mod delegate;
 mod files;
 mod handler;
 mod listen;
+mod mdns;
 mod refresh;
 mod uri;
 
