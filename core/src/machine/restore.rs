@@ -16,7 +16,7 @@ use super::{
     consensus::{Consensus, ConsensusState, Engine, Signed},
     dag::{Citable, CitationTracker, Dag, IdHasher, Order, Tangle, Tips},
     epochs::EpochChange,
-    execution::{Chain, Execution, Floor, Ledger, Snapshots},
+    execution::{Archive, Chain, Execution, Floor, Ledger, Snapshots},
     interface::{
         Context, Epoch, Limits, LogEntry, Outbox, Reads, Records, Shared, StateKey, Table, Tables,
         Timer, Timers, scan,
@@ -173,6 +173,16 @@ impl Components {
             if is_open {
                 self.dag.citations.add(citable(entry, reads));
             }
+        }
+        // Other nodes attach a body again in place of a void attachment, so this node must too. A
+        // single attachment leaves room, and is not worth a read.
+        let is_void = |entry: &&LogEntry| match Archive::new(reads).verdict(&entry.id) {
+            Some(verdict) => verdict.outcome.is_void(),
+            None => !is_open(entry),
+        };
+        let repeated = live.iter().filter(|one| self.dag.tangle.attachments(&one.body).len() > 1);
+        for entry in Vec::from_iter(repeated.filter(is_void)) {
+            self.dag.tangle.mark_void(&entry.id);
         }
         for checkpoint in self.consensus.engine.accepted() {
             self.dag.citations.add_citations(checkpoint.round(), &checkpoint.checkpoint().tips);

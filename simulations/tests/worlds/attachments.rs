@@ -4,13 +4,17 @@ use weft_core::{
     digest::TxId,
     machine::Reads as _,
     outcome::Outcome,
+    params::ATTACHMENTS_MAX,
     time::Time,
     tx::{CommitRef, SealedBody, Transaction},
     units::{CommitIndex, Round, Sequence},
 };
 use weft_simulations::{
     Posting, Settings, World,
-    world::device::{Device, attach_to, reading},
+    world::{
+        device::{Device, attach_to, reading},
+        faults::Fault,
+    },
 };
 
 use crate::{ms, secs};
@@ -71,6 +75,38 @@ fn body_with_invalid_anchor_can_be_attached_again() {
     assert_eq!(first, [Outcome::BadAnchor, Outcome::Applied]);
     assert_eq!(second, [Outcome::NoAccount, Outcome::Applied]);
     world.finish_and_check(secs(10)).unwrap();
+}
+
+/// Void attachments do not count against the limit of a body, also after a restart.
+#[test]
+fn body_with_many_void_attachments_can_be_attached_after_a_restart() {
+    let mut world = World::new(Settings { validators: 1, ..Settings::new(34) });
+    let node = world.add_node();
+    world.run(secs(3)).unwrap();
+    let device = Device::new(&[9; 32], world.genesis().network());
+    let [first, second] =
+        [0, 1].map(|number| device.say(Sequence(number.into()), reading(vec![number]), Time::ZERO));
+    let anchor = |world: &World| world.node(node).status().unwrap().anchor;
+    let attach = |world: &mut World, sealed: &SealedBody, anchor| {
+        let tx = anchored(world, sealed, TxId::ZERO, anchor);
+        world.submit_transaction(node, &tx);
+        world.run(secs(2)).unwrap();
+    };
+    for _ in 0..ATTACHMENTS_MAX {
+        let valid = anchor(&world);
+        attach(&mut world, &first, CommitRef { tag: [7; 16], ..valid });
+        attach(&mut world, &second, valid);
+    }
+    world.fault(&Fault::Crash(node));
+    world.fault(&Fault::Restart(node));
+    world.run(secs(3)).unwrap();
+    for (sealed, void) in [(&first, Outcome::BadAnchor), (&second, Outcome::NoAccount)] {
+        let valid = anchor(&world);
+        attach(&mut world, sealed, valid);
+        let outcomes = world.finals().bodies[&sealed.body.id()].iter().map(|leaf| leaf.outcome);
+        let expected = [void; ATTACHMENTS_MAX].into_iter().chain([Outcome::Applied]);
+        assert_eq!(Vec::from_iter(outcomes), Vec::from_iter(expected));
+    }
 }
 
 /// A leader can order an attachment only if its ancestors are ordered or too old. So nodes reject
