@@ -63,14 +63,18 @@ fn is_found(node: &Node, leaf: &Leaf, verdict: Verdict) -> bool {
         && paid.iter().all(|output| archive.received(&output.to, place, 1) == [(place, leaf.tx)])
 }
 
-/// C2: every transaction that a node acknowledged is stored.
+/// C2: every transaction that a node acknowledged is stored. Pruning and snapshots may remove a
+/// transaction that the node has reported as final or as stale.
 pub fn acknowledged_kept(node: &Node) -> Result<(), Violation> {
     let leaves = node.events().commits.iter().flat_map(|commit| commit.leaves.iter());
-    let is_final: BTreeSet<TxId> = leaves.map(|leaf| leaf.tx).collect();
-    let may_be_dropped = |id: &TxId| is_final.contains(id) && !is_whole(node);
+    let stale = node.events().stale.iter().copied();
+    let reported: BTreeSet<TxId> = leaves.map(|leaf| leaf.tx).chain(stale).collect();
+    let may_be_dropped = |id: &TxId| reported.contains(id) && !is_whole(node);
     let is_lost = |id: &&TxId| node.store().entry(id).is_none() && !may_be_dropped(id);
     let lost = node.events().acknowledged.iter().find(is_lost);
-    expect(Rule::C2Durability, lost.is_none(), || format!("{lost:?} was acknowledged and lost"))
+    expect(Rule::C2Durability, lost.is_none(), || {
+        format!("{} acknowledged {lost:?} and lost it", node.address())
+    })
 }
 
 /// Whether a node has the complete history.

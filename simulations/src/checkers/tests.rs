@@ -51,6 +51,8 @@ fn checkers_of_running_nodes_detect_violations() {
 
     node.events.acknowledged.insert(TxId::ZERO);
     assert!(acknowledged_kept(node).is_err());
+    node.events.stale.push(TxId::ZERO);
+    assert!(acknowledged_kept(node).is_err(), "a node that never pruned keeps stale transactions");
 
     node.events.dropped.push((other, DropReason::Banned));
     assert!(no_honest_peer_dropped(node, &|id| *id == other).is_err());
