@@ -46,8 +46,19 @@ impl Testnet {
         followers: u16,
         settings: &[&str],
     ) -> Result<Self, Failure> {
+        Self::start_with_work(dir, validators, followers, settings, WORK_BITS).await
+    }
+
+    /// Like [`Self::start`], with `work_bits` of proof of work in the genesis.
+    pub(super) async fn start_with_work(
+        dir: &Path,
+        validators: u16,
+        followers: u16,
+        settings: &[&str],
+        work_bits: u8,
+    ) -> Result<Self, Failure> {
         let ports = free_ports(validators + followers)?;
-        let plan = Plan { label: "bench", work_bits: WORK_BITS };
+        let plan = Plan { label: "bench", work_bits };
         // Validators are the nodes that exist when the genesis is created.
         Network::open_or_make(dir, &plan, ports.split_at(validators.into()).0)?;
         let network = Network::open_or_make(dir, &plan, &ports)?;

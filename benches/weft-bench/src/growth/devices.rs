@@ -85,7 +85,9 @@ pub(super) async fn run(
 impl Fleet {
     async fn start(dir: &Path, bytes: usize) -> Result<Self, Failure> {
         let setting = format!("machine.protocol_max={PROTOCOL_DEVICES}");
-        let network = Testnet::start(dir, 1, 0, &[&setting]).await?.upgrade_and_stop().await?;
+        // A claim needs 10 further bits. With the usual work, their search takes most of the run.
+        let net = Testnet::start_with_work(dir, 1, 0, &[&setting], 0).await?;
+        let network = net.upgrade_and_stop().await?;
         let node = Node::start(&network, 0, &dir.join("node0"), &["--set", &setting]).await?;
         node.wait_for_commit(0).await?;
         let peer = node.connect_peer(&network).await?;
