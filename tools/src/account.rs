@@ -138,24 +138,33 @@ pub(crate) fn default_key_file() -> Result<PathBuf, Failure> {
     Ok(config.join("weft").join("key"))
 }
 
+/// The key file or URI `named`, or the default key file, which is created if it is missing.
+pub(crate) fn named_or_default_key(
+    named: Option<&Path>,
+    output: Output,
+) -> Result<PathBuf, Failure> {
+    let path = match named {
+        Some(path) => path.to_owned(),
+        None => default_key_file()?,
+    };
+    if named.is_none() && !path.exists() {
+        let seed = Seed::generate(Scheme::MlDsa44)?;
+        seed.store(&path)?;
+        let address = Address::of(seed.key()?.public_key().id()).text(NetworkKind::Test);
+        let path = path.display();
+        output.note(&format!(
+            "created a key in {path} for your new account {address}; keep the file: a lost \
+                 key cannot be restored"
+        ));
+    }
+    Ok(path)
+}
+
 impl Account {
     /// Opens the account of the key file or URI `named`, or of the default key file, which is
     /// created if it is missing.
     pub fn open(named: Option<&Path>, output: Output) -> Result<Self, Failure> {
-        let path = match named {
-            Some(path) => path.to_owned(),
-            None => default_key_file()?,
-        };
-        if named.is_none() && !path.exists() {
-            let seed = Seed::generate(Scheme::MlDsa44)?;
-            seed.store(&path)?;
-            let address = Address::of(seed.key()?.public_key().id()).text(NetworkKind::Test);
-            let path = path.display();
-            output.note(&format!(
-                "created a key in {path} for your new account {address}; keep the file: a lost \
-                 key cannot be restored"
-            ));
-        }
+        let path = named_or_default_key(named, output)?;
         let key = key_source::open(&path)?;
         let (address, stem) = (address_for(&path, &key)?, key_source::stem(&path, &key)?);
         Ok(Self { key, address, counts: lock_counts(&stem, output)?, stem, output })

@@ -17,13 +17,14 @@ use weft_market::{
     access::{AccessClient, AccessClientError, Denial, Query, Request},
     drive::LedgerError,
 };
-use weft_node::config::FixedPeer;
+use weft_node::{config::FixedPeer, keys::Key};
 
 use crate::{
-    account::Account,
+    account::{address_for, named_or_default_key},
     committee_file,
     devices::{Ledger, SignerArgs},
     failure::{Exit, Failure},
+    key_source,
 };
 
 /// Arguments that select a gateway, an account, a node and the trusted committee.
@@ -43,7 +44,9 @@ pub(super) struct GatewayArgs {
 
 /// A gateway, with the account that asks it and the node that proves its answers.
 pub(super) struct RemoteGateway {
-    pub(super) account: Account,
+    pub(super) account: Address,
+    /// Without the lock of its sequence numbers, so that the account can post during a session.
+    key: Arc<Key>,
     endpoint: PeerAddress,
     socket: Arc<BuyerEndpoint>,
     node: NodeClient,
@@ -64,9 +67,11 @@ impl GatewayArgs {
             Some(file) => committee_file::load(file)?,
             None => Trust::from(&ledger.node.genesis().await?),
         };
-        let account = Account::open(self.signer.key.as_deref(), ledger.output)?;
+        let uri = named_or_default_key(self.signer.key.as_deref(), ledger.output)?;
+        let key = key_source::open(&uri)?;
+        let (account, socket) = (address_for(&uri, &key)?, BuyerEndpoint::open().await?);
         let (node, prover) = (ledger.node.clone(), BatchProver::new(trust));
-        Ok(RemoteGateway { account, endpoint, socket: BuyerEndpoint::open().await?, node, prover })
+        Ok(RemoteGateway { account, key, endpoint, socket, node, prover })
     }
 }
 
@@ -77,8 +82,8 @@ impl RemoteGateway {
         device: Address,
         query: Query,
     ) -> Result<AccessClient, AccessClientError> {
-        let request = Request { account: self.account.address(), device, query };
-        AccessClient::connect(&*self.socket, self.endpoint, request, self.account.key()).await
+        let request = Request { account: self.account, device, query };
+        AccessClient::connect(&*self.socket, self.endpoint, request, &*self.key).await
     }
 
     /// Returns whether the committee proves that `issuer` posted `expected` in `body`. False if the

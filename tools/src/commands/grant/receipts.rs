@@ -54,7 +54,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let commit = ledger.node.network().await?.last_commit.index;
     let mut client = gateway.connect(device, Query::Receipts).await?;
     let posted = posted_roots(&ledger, client.gateway(), commit).await?;
-    let log = ReceiptLog { device, owner: gateway.account.address() };
+    let log = ReceiptLog { device, owner: gateway.account };
     let mut audit = ReceiptAudit::new(log, posted.values().map(|posted| posted.root));
     let mut unproved = 0;
     let end = loop {

@@ -99,6 +99,8 @@ fn share(story: &Story, gateway: Process, grant: &str) -> Process {
         row["text"].clone()
     };
     assert_eq!([next(), next()], READINGS[..2]);
+    // A reader does not lock its key.
+    dev.run("post notes --data reading --key lab.key").ok();
     assert_eq!(story.send(READINGS[2]).0, 201);
     gateway.kill();
     let gateway = story.start_gateway();
