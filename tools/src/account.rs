@@ -154,7 +154,7 @@ pub(crate) fn named_or_default_key(
         let path = path.display();
         output.note(&format!(
             "created a key in {path} for your new account {address}; keep the file: a lost \
-                 key cannot be restored"
+             key cannot be restored"
         ));
     }
     Ok(path)
