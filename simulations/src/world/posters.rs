@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
+    digest::TxId,
     machine::SubmitRefusal,
     time::{Span, Time},
     tx::SealedBody,
@@ -28,6 +29,10 @@ pub(crate) struct Poster {
     home: usize,
     until: Time,
     waiting: Option<Waiting>,
+    /// The first body, with its last attachment.
+    registration: Option<(SealedBody, TxId)>,
+    /// Whether a node has refused the waiting body, because it lacks the key.
+    is_unknown: bool,
     acknowledged: u64,
     dice: Dice,
 }
@@ -79,6 +84,8 @@ impl World {
             home,
             until: self.now + span,
             waiting: None,
+            registration: None,
+            is_unknown: false,
             acknowledged: 0,
             dice,
         });
@@ -116,6 +123,7 @@ impl World {
             waiting.again = now + ACK_TIMEOUT;
             let twice = poster.dice.chance(poster.plan.twice);
             let second = if twice { poster.dice.pick(&live).copied() } else { None };
+            self.repeat_registration(number, at);
             for at in [Some(at), second].into_iter().flatten() {
                 self.submit_waiting(number, at);
             }
@@ -127,13 +135,32 @@ impl World {
         let Some(poster) = self.posters.get_mut(number) else { return };
         let Some(waiting) = &poster.waiting else { return };
         let tx = attach(&waiting.sealed, &tips, anchor, &rules, &mut poster.dice);
+        if waiting.sealed.body.sequence.registers() {
+            poster.registration = Some((waiting.sealed.clone(), tx.id()));
+        }
         self.submit_as(Issuer::Poster(number), at, &tx);
+    }
+
+    /// Attaches the registration again, if it became stale before other nodes learned the key.
+    fn repeat_registration(&mut self, number: usize, at: usize) {
+        let Some((tips, anchor, rules)) = self.attach_point(at) else { return };
+        let Some(poster) = self.posters.get_mut(number) else { return };
+        let Some((sealed, last)) = &mut poster.registration else { return };
+        if poster.is_unknown
+            && self.finals.outcome(&sealed.body.id()).is_none()
+            && !self.finals.is_awaited(&sealed.body.id(), last)
+        {
+            let tx = attach(sealed, &tips, anchor, &rules, &mut poster.dice);
+            *last = tx.id();
+            self.submit_transaction(at, &tx);
+        }
     }
 
     /// Handles the result of a submission.
     pub(crate) fn handle_poster_outcome(&mut self, number: usize, outcome: &Outcome) {
         let now = self.now;
         let Some(poster) = self.posters.get_mut(number) else { return };
+        poster.is_unknown = matches!(outcome, Outcome::Refused(SubmitRefusal::UnknownKey { .. }));
         match outcome {
             Outcome::Attached => {
                 poster.acknowledged += 1;

@@ -51,3 +51,10 @@ fn agreements_end_with_equal_steps_on_all_nodes() {
     let missing = Vec::from_iter(EVENTS.iter().filter(|name| !seen.contains(**name)));
     assert!(missing.is_empty(), "no run has {missing:?}");
 }
+
+/// A node that has just joined acknowledges the registration of the sensor with a stale anchor.
+#[test]
+fn sensor_repeats_a_stale_registration() {
+    let report = Plan::draw(CampaignKind::Agreements, 584).end().unwrap();
+    assert!(report.counts["stale"] > 0);
+}
