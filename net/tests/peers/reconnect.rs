@@ -25,9 +25,10 @@ fn agreed(a: &Node, b: &Node) -> Option<NodeId> {
     }
 }
 
-async fn wait_agreed(a: &mut Node, b: &mut Node) {
+/// Waits until both ends keep the connection that `a` dialled.
+async fn wait_dialled_by(a: &mut Node, b: &mut Node) {
     let settled = async {
-        while agreed(a, b).is_none() {
+        while agreed(a, b) != Some(a.id) {
             tokio::select! {
                 _ = a.next() => {}
                 _ = b.next() => {}
@@ -37,26 +38,31 @@ async fn wait_agreed(a: &mut Node, b: &mut Node) {
     soon("an agreement", settled).await;
 }
 
-/// Sends a message each way until both arrive. A message on a replaced connection is lost, so it is
-/// sent again on the new one.
+/// Sends a message each way until both arrive on the connection that both ends keep.
+///
+/// A dial in progress can still replace a connection on which both ends agree. The exchange then
+/// starts again on the new connection.
 async fn talk(a: &mut Node, b: &mut Node, number: u32) {
     let message = transaction(number, 100);
     a.say(b.id, message.clone());
     b.say(a.id, message.clone());
     let (mut a_heard, mut b_heard) = (false, false);
-    while !(a_heard && b_heard) {
+    while !(a_heard && b_heard && agreed(a, b).is_some()) {
         tokio::select! {
-            event = a.next() => a_heard |= receives(a, b.id, &event, &message),
-            event = b.next() => b_heard |= receives(b, a.id, &event, &message),
+            event = a.next() => follow(a, &event, &message, &mut a_heard),
+            event = b.next() => follow(b, &event, &message, &mut b_heard),
         }
     }
 }
 
-fn receives(node: &Node, other: NodeId, event: &FromNet, expected: &Message) -> bool {
-    if matches!(event, FromNet::PeerUp { .. }) {
-        node.say(other, expected.clone());
+/// Sends `sent` on each new connection, and tracks whether it has arrived on the current one.
+fn follow(node: &Node, event: &FromNet, sent: &Message, has_heard: &mut bool) {
+    match event {
+        FromNet::PeerUp { peer, .. } => node.say(*peer, sent.clone()),
+        FromNet::PeerDown { .. } => *has_heard = false,
+        FromNet::Message { message, .. } => *has_heard |= message == sent,
+        _ => {}
     }
-    matches!(event, FromNet::Message { message, .. } if message == expected)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,16 +71,18 @@ async fn simultaneous_dials_leave_exactly_one_connection() {
     for number in 0..50 {
         let mut a = Node::open(2 * number + 1).await;
         let mut b = Node::open(2 * number + 2).await;
+        if b.id < a.id {
+            std::mem::swap(&mut a, &mut b);
+        }
+        // The smaller id starts first, so it never skips its dial, and no dial replaces that one.
         a.dial(&b);
         b.dial(&a);
-        wait_agreed(&mut a, &mut b).await;
+        wait_dialled_by(&mut a, &mut b).await;
         pairs.push((a, b));
     }
-    // All handshakes are over by now; both ends still agree.
     for (a, b) in &mut pairs {
-        while a.next_now().is_some() || b.next_now().is_some() {}
-        wait_agreed(a, b).await;
         talk(a, b, 1).await;
+        assert_eq!(agreed(a, b), Some(a.id));
         let (of_a, of_b) = (a.net.peers(), b.net.peers());
         assert_eq!((of_a.len(), of_b.len()), (1, 1));
         assert_ne!(of_a[0].inbound, of_b[0].inbound);
@@ -150,7 +158,6 @@ async fn mutually_fixed_nodes_keep_one_connection() {
             Node::with(1, at(a_address), hello()),
             Node::with(2, at(b_address), hello())
         );
-        wait_agreed(&mut a, &mut b).await;
         talk(&mut a, &mut b, round).await;
         assert!(matches!(a.up(b_id), Some(FromNet::PeerUp { fixed: true, .. })));
         let connected = async {

@@ -7,7 +7,10 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     future::Future,
     net::{Ipv4Addr, SocketAddr, UdpSocket},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
     time::Duration,
 };
 
@@ -50,8 +53,21 @@ pub(crate) fn config() -> NetConfig {
 }
 
 /// A free address that a later endpoint can bind.
+///
+/// The port is below the ephemeral range, so no endpoint with port 0 takes it in between. The
+/// process id selects a block of ports, since a runner can start one process per test.
 pub(crate) fn reserved() -> SocketAddr {
-    UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
+    const FIRST: u32 = 10_000;
+    const BLOCKS: u32 = 200;
+    const BLOCK_PORTS: u32 = 100;
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    let block = FIRST + std::process::id() % BLOCKS * BLOCK_PORTS;
+    loop {
+        let port = u16::try_from(block + TAKEN.fetch_add(1, Ordering::Relaxed)).unwrap();
+        if let Ok(socket) = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)) {
+            return socket.local_addr().unwrap();
+        }
+    }
 }
 
 pub(crate) fn transaction(number: u32, bytes: usize) -> Message {
