@@ -139,10 +139,7 @@ pub(crate) fn default_key_file() -> Result<PathBuf, Failure> {
 }
 
 /// The key file or URI `named`, or the default key file, which is created if it is missing.
-pub(crate) fn named_or_default_key(
-    named: Option<&Path>,
-    output: Output,
-) -> Result<PathBuf, Failure> {
+fn named_or_default_key(named: Option<&Path>, output: Output) -> Result<PathBuf, Failure> {
     let path = match named {
         Some(path) => path.to_owned(),
         None => default_key_file()?,
@@ -158,6 +155,17 @@ pub(crate) fn named_or_default_key(
         ));
     }
     Ok(path)
+}
+
+/// The address and the key that [`Account::open`] selects, for a command that posts nothing. It
+/// takes no lock, so another command can post with the key at the same time.
+pub(crate) fn open_unlocked(
+    named: Option<&Path>,
+    output: Output,
+) -> Result<(Address, Arc<Key>), Failure> {
+    let uri = named_or_default_key(named, output)?;
+    let key = key_source::open(&uri)?;
+    Ok((address_for(&uri, &key)?, key))
 }
 
 impl Account {

@@ -164,6 +164,15 @@ fn steal(dev: &Dev) {
     assert_eq!([dev.post("sensor.key"), dev.post("second.key")], ["bad_key", "applied"]);
 }
 
+/// Runs `weft grant token` while the key is locked, as it is during `weft post -`.
+fn token_scope_with_locked_key(dev: &Dev, grant: &str) -> Value {
+    let counts = fs::File::open(dev.path("weft-dev/demo2.key.next")).unwrap();
+    counts.lock().unwrap();
+    let line = format!("grant token {grant} {BOB} --json --node {}", dev.url);
+    let token = Process::start(dev.dir.path(), "token", &Vec::from_iter(line.split(' ')));
+    token.json()["scope"].clone()
+}
+
 /// Returns the id of a Grant that stays.
 fn share(dev: &Dev, sensor: &str) -> String {
     let request = format!("grant request {sensor} --read hall/* --purpose research --until 30d");
@@ -172,7 +181,7 @@ fn share(dev: &Dev, sensor: &str) -> String {
     dev.run(&format!("grant approve {grant} --until 31d {ANN}"))
         .fails(4, &["later than the request"]);
     dev.run(&format!("grant approve {grant} --until 7d {ANN}")).ok();
-    assert_eq!(dev.field(&format!("grant token {grant} {BOB}"), "scope"), "hall/*");
+    assert_eq!(token_scope_with_locked_key(dev, &grant), "hall/*");
 
     let create = format!("grant create --all --manage --delegate --to {}", dev.address(BOB));
     let parent = dev.field(&format!("{create} {ANN}"), "grant");

@@ -20,11 +20,10 @@ use weft_market::{
 use weft_node::{config::FixedPeer, keys::Key};
 
 use crate::{
-    account::{address_for, named_or_default_key},
+    account::open_unlocked,
     committee_file,
     devices::{Ledger, SignerArgs},
     failure::{Exit, Failure},
-    key_source,
 };
 
 /// Arguments that select a gateway, an account, a node and the trusted committee.
@@ -45,7 +44,6 @@ pub(super) struct GatewayArgs {
 /// A gateway, with the account that asks it and the node that proves its answers.
 pub(super) struct RemoteGateway {
     pub(super) account: Address,
-    /// Without the lock of its sequence numbers, so that the account can post during a session.
     key: Arc<Key>,
     endpoint: PeerAddress,
     socket: Arc<BuyerEndpoint>,
@@ -67,9 +65,8 @@ impl GatewayArgs {
             Some(file) => committee_file::load(file)?,
             None => Trust::from(&ledger.node.genesis().await?),
         };
-        let uri = named_or_default_key(self.signer.key.as_deref(), ledger.output)?;
-        let key = key_source::open(&uri)?;
-        let (account, socket) = (address_for(&uri, &key)?, BuyerEndpoint::open().await?);
+        let (account, key) = open_unlocked(self.signer.key.as_deref(), ledger.output)?;
+        let socket = BuyerEndpoint::open().await?;
         let (node, prover) = (ledger.node.clone(), BatchProver::new(trust));
         Ok(RemoteGateway { account, key, endpoint, socket, node, prover })
     }

@@ -15,7 +15,7 @@ use weft_core::{
 
 pub(crate) use self::gateway::resolve_endpoint;
 use crate::{
-    account::Account,
+    account::open_unlocked,
     devices::{PAGE, Session, SignerArgs, for_each, names::RegistryArgs, view},
     failure::Failure,
     output::Output,
@@ -132,8 +132,8 @@ async fn token(
     let device = device.ok_or_else(|| {
         Failure::usage("the grant names no single device").next("select one with --device")
     })?;
-    let account = Account::open(signer.key.as_deref(), output)?;
-    let issued = ledger.node.grant_token(account.address(), account.key(), grant, device).await?;
+    let (account, key) = open_unlocked(signer.key.as_deref(), output)?;
+    let issued = ledger.node.grant_token(account, &*key, grant, device).await?;
     output.show(&issued, || {
         let until = view::until(issued.until.map(Time::from_millis));
         let (token, scope, device) = (&issued.token, &issued.scope, ledger.named(&device));
