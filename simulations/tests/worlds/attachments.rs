@@ -109,6 +109,34 @@ fn body_with_many_void_attachments_can_be_attached_after_a_restart() {
     }
 }
 
+/// A stale attachment has no stored outcome, so a restarted node identifies it by its anchor.
+#[test]
+fn body_with_many_stale_attachments_can_be_attached_after_a_restart() {
+    let mut settings = Settings { validators: 1, ..Settings::new(35) };
+    (settings.limits.rounds.min, settings.limits.rounds.idle) = (ms(5), ms(5));
+    let mut world = World::new(settings);
+    let node = world.add_node();
+    world.run(secs(1)).unwrap();
+    let anchor = |world: &World| world.node(node).status().unwrap().anchor;
+    let stale = anchor(&world);
+    world.run(secs(4)).unwrap();
+    let sealed = Device::new(&[9; 32], world.genesis().network()).body(vec![1], Time::ZERO);
+    for nonce in 0..ATTACHMENTS_MAX as u64 {
+        let tx = attach_to(&sealed, [TxId::ZERO; 2], stale, world.rules(), nonce << 32);
+        world.submit_transaction(node, &tx);
+    }
+    world.run(secs(1)).unwrap();
+    assert_eq!(world.node(node).events().stale.len(), ATTACHMENTS_MAX);
+    world.fault(&Fault::Crash(node));
+    world.fault(&Fault::Restart(node));
+    world.run(secs(1)).unwrap();
+    let valid = anchored(&world, &sealed, TxId::ZERO, anchor(&world));
+    world.submit_transaction(node, &valid);
+    world.run(secs(2)).unwrap();
+    let leaves = world.finals().bodies.get(&sealed.body.id()).into_iter().flatten();
+    assert_eq!(Vec::from_iter(leaves.map(|leaf| leaf.outcome)), [Outcome::Applied]);
+}
+
 /// A leader can order an attachment only if its ancestors are ordered or too old. So nodes reject
 /// an attachment that is anchored before its parent.
 #[test]

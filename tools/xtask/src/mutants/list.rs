@@ -270,6 +270,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         tests: SYNC,
     },
     Mutant {
+        name: "stale-counts-after-restart",
+        invariant: "a stale attachment does not count against the limit of its body",
+        package: "core",
+        function: "Components::load_transactions",
+        change: Swap("None => !is_open(entry)", "None => false"),
+        tests: ATTACHMENTS,
+    },
+    Mutant {
         name: "tree-not-repaired",
         invariant: "a follower receives checkpoints while no transaction is posted",
         package: "core",
