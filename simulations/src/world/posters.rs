@@ -143,13 +143,14 @@ impl World {
 
     /// Attaches the registration again, if it became stale before other nodes learned the key.
     fn repeat_registration(&mut self, number: usize, at: usize) {
+        if !self.posters.get(number).is_some_and(|poster| poster.is_unknown) {
+            return;
+        }
         let Some((tips, anchor, rules)) = self.attach_point(at) else { return };
         let Some(poster) = self.posters.get_mut(number) else { return };
         let Some((sealed, last)) = &mut poster.registration else { return };
-        if poster.is_unknown
-            && self.finals.outcome(&sealed.body.id()).is_none()
-            && !self.finals.is_awaited(&sealed.body.id(), last)
-        {
+        let body = sealed.body.id();
+        if self.finals.outcome(&body).is_none() && !self.finals.is_awaited(&body, last) {
             let tx = attach(sealed, &tips, anchor, &rules, &mut poster.dice);
             *last = tx.id();
             self.submit_transaction(at, &tx);
