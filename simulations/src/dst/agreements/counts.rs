@@ -91,6 +91,8 @@ fn result_name(status: Status, is_template: bool) -> Option<&'static str> {
 fn outcome_name(leaves: &[Leaf]) -> Option<&'static str> {
     let outcome = leaves.iter().map(|leaf| leaf.outcome).find(|outcome| !outcome.is_void())?;
     Some(match outcome {
+        // Only a faulty `is_void` selects this outcome. The body was not attached again.
+        Outcome::ComputeLimit => return None,
         _ if leaves.first()?.outcome == Outcome::ComputeLimit => {
             "attached again after compute_limit"
         }
