@@ -26,8 +26,12 @@ impl Gateway {
     }
 
     fn post(&self, stream: &str, text: &str) {
+        self.post_with(&self.token, &format!("box/{stream}"), text);
+    }
+
+    fn post_with(&self, token: &str, stream: &str, text: &str) {
         let address = self.ready["http"].as_str().unwrap().trim_start_matches("http://");
-        let answer = http(address, "POST", &format!("/up/box/{stream}"), &self.token, text);
+        let answer = http(address, "POST", &format!("/up/{stream}"), token, text);
         assert_eq!(answer.unwrap().0, 201);
     }
 
@@ -71,11 +75,26 @@ fn refuses_other_streams(shipment: &Shipment) {
     report(&format!("box/temp {id} --devices private/devices.toml")).fails(2, &["is private"]);
 }
 
+/// Runs the stopped node without its vote, so that it accepts bodies but commits none, until the
+/// gateway has delivered some readings of another device. A gateway that does not wait for the
+/// outcome of a report submits its backlog in that time, and one commit then orders all of it.
+fn deliver_without_commits(shipment: &mut Shipment, gateway: &Gateway, token: &str) {
+    shipment.run("key new follower.key").ok();
+    shipment.nodes.start_with(0, &["--set", "node.key_file=follower.key"]);
+    let tail = shipment.spawn("clock", "tail clock/tick --from 0");
+    for number in 0..5 {
+        gateway.post_with(token, "clock/tick", &format!("tick-{number}"));
+        tail.line_with(&format!("tick-{number}"));
+    }
+    shipment.nodes.take(0).kill();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn each_reading_reaches_the_agreement_once_and_in_order_until_its_end() {
     let mut shipment = Shipment::start();
     refuses_other_streams(&shipment);
     let token = json(&shipment.run("device new box --json").ok())["token"].clone();
+    let clock = json(&shipment.run("device new clock --json").ok())["token"].clone();
     let (token, id) = (token.as_str().unwrap(), shipment.id.clone());
     let mut gateway = Gateway::start(&shipment, token);
     shipment.run(&format!("device report box/temp {id}")).ok();
@@ -96,6 +115,7 @@ async fn each_reading_reaches_the_agreement_once_and_in_order_until_its_end() {
     // The backlog of an outage needs more fuel than one body has.
     shipment.nodes.take(0).kill();
     send(&gateway, 60);
+    deliver_without_commits(&mut shipment, &gateway, clock.as_str().unwrap());
     shipment.nodes.start(0);
     let steps = reported(&shipment, sent.len()).await;
     assert!(steps.is_sorted_by(|one, next| one.0 < next.0), "one body per commit");

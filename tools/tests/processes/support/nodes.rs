@@ -51,8 +51,12 @@ impl Nodes {
 
     /// Starts a node and waits until it is ready.
     pub(crate) fn start(&mut self, index: usize) {
+        self.start_with(index, &[]);
+    }
+
+    pub(crate) fn start_with(&mut self, index: usize, more: &[&str]) {
         let config = format!("net/node{index}.toml");
-        let args = ["node", "--json", "--config", &config];
+        let args = [&["node", "--json", "--config", &config], more].concat();
         let process = Process::start(self.dir(), &format!("node{index}"), &args);
         let ready = process.json();
         assert_eq!(ready["event"], "ready");
