@@ -170,7 +170,9 @@ fn token_scope_with_locked_key(dev: &Dev, grant: &str) -> Value {
     counts.lock().unwrap();
     let line = format!("grant token {grant} {BOB} --json --node {}", dev.url);
     let token = Process::start(dev.dir.path(), "token", &Vec::from_iter(line.split(' ')));
-    token.json()["scope"].clone()
+    let scope = token.json()["scope"].clone();
+    assert!(token.wait().success());
+    scope
 }
 
 /// Returns the id of a Grant that stays.
