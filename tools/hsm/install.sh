@@ -18,7 +18,7 @@ has() {
     command -v "$1" >/dev/null 2>&1
 }
 
-sh "$(dirname "$0")/../setup.sh"
+sh "$(dirname "$0")/../../xtask/setup.sh"
 if ! has pkcs11-tool || ! has curl || ! has jq || ! has pkg-config ||
     ! pkg-config --exists sqlite3 openssl || ! /sbin/ldconfig -p | grep -q 'libclang-[0-9]'; then
     install="apt-get install --yes --no-install-recommends"

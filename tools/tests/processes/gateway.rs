@@ -16,7 +16,7 @@ fn tool(name: &str, args: &[&str]) -> Option<crate::support::Ended> {
     let mut found = Command::new(name);
     let found = found.arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
     if found.is_err() {
-        eprintln!("left out, because it is not installed: {name} (see tools/setup.sh)");
+        eprintln!("left out, because it is not installed: {name} (see xtask/setup.sh)");
         return None;
     }
     Some(ended(Command::new(name).args(args).stdin(Stdio::null())))

@@ -45,7 +45,7 @@ pub(super) fn machine(repo: &Repo) -> Vec<Finding> {
         if let ["machine", name, ..] = here.as_slice()
             && level(name).is_none()
         {
-            let text = format!("add `{name}` to LAYERS in tools/xtask/src/tidy/layers.rs");
+            let text = format!("add `{name}` to LAYERS in xtask/src/tidy/layers.rs");
             findings.push(Finding { path: path.clone(), line: 1, text });
         }
     }
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn a_module_without_a_layer_is_found() {
         let says =
-            ["core/src/machine/new.rs:1: add `new` to LAYERS in tools/xtask/src/tidy/layers.rs"];
+            ["core/src/machine/new.rs:1: add `new` to LAYERS in xtask/src/tidy/layers.rs"];
         assert_eq!(found("core/src/machine/new.rs", ""), says);
     }
 }

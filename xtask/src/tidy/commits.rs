@@ -93,7 +93,7 @@ fn breach(subject: &str) -> Option<String> {
         return Some("begin with the package and a colon".to_owned());
     };
     if let Some(other) = package.split(", ").find(|package| !PACKAGES.contains(package)) {
-        return Some(format!("`{other}` is not in PACKAGES of tools/xtask/src/tidy/commits.rs"));
+        return Some(format!("`{other}` is not in PACKAGES of xtask/src/tidy/commits.rs"));
     }
     let verb = change.split(' ').next().unwrap_or_default();
     let is_other_form = ["s", "ed", "ing"].iter().any(|end| verb.ends_with(end));

@@ -248,7 +248,7 @@ mod tests {
             .filter_map(|mutant| mutant.apply(shell.root()).err())
             .map(|error| format!("{error:#}"))
             .collect();
-        ensure!(errors.is_empty(), "correct tools/xtask/src/mutants:\n{}", errors.join("\n"));
+        ensure!(errors.is_empty(), "correct xtask/src/mutants:\n{}", errors.join("\n"));
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-"""Writes the generated pages of docs/reference: `python3 tools/reference --help`.
+"""Writes the generated pages of docs/reference: `python3 xtask/reference --help`.
 
 The contents come from the program `weft`, from a running node, and from the doc comments of
 settings and metrics.
@@ -43,7 +43,7 @@ def pages(program: Path) -> dict[str, str]:
 
 def main() -> int:
     """Reads the command line."""
-    parser = argparse.ArgumentParser(prog="python3 tools/reference", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python3 xtask/reference", description=__doc__)
     parser.add_argument("--program", type=Path, required=True, help="the program `weft`")
     parser.add_argument("--check", action="store_true", help="only report outdated pages")
     args = parser.parse_args()

@@ -1,6 +1,6 @@
 //! Generated pages of `docs/reference`: written on request, compared by the check.
 //!
-//! `tools/reference` reads the help of the program that the tests run, and a node's description of
+//! `xtask/reference` reads the help of the program that the tests run, and a node's description of
 //! its API, so this step builds next to nothing.
 
 use anyhow::Result;
@@ -9,8 +9,8 @@ use crate::compat::BUILD;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-const TEST: &str = "python3 -m unittest discover --start-directory tools/reference";
-const PAGES: &str = "python3 tools/reference --program target/debug/weft";
+const TEST: &str = "python3 -m unittest discover --start-directory xtask/reference";
+const PAGES: &str = "python3 xtask/reference --program target/debug/weft";
 
 /// Runs the program that makes the pages; `option` is `--check` or empty.
 fn run(shell: &Shell, option: &str) -> Result<()> {

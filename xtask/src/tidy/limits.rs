@@ -6,7 +6,7 @@ use toml::{Table, Value};
 
 use super::Repo;
 
-pub(super) const FILE: &str = "tools/xtask/src/tidy/style.toml";
+pub(super) const FILE: &str = "xtask/src/tidy/style.toml";
 
 /// Words to avoid with their replacements, and the old places that each package may keep.
 #[derive(Debug, Default, PartialEq, Eq)]

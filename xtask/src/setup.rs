@@ -18,7 +18,7 @@ const DENY_SUITABLE: &str = "cargo-deny 0.20.";
 /// System packages, then cargo-deny.
 pub(crate) fn all() -> Result<()> {
     let shell = Shell::streaming()?;
-    shell.run(&Command::new("sh tools/setup.sh check"))?;
+    shell.run(&Command::new("sh xtask/setup.sh check"))?;
     let deny = cargo_deny(&shell)?;
     println!("setup: ok, cargo-deny is {}", deny.display());
     Ok(())

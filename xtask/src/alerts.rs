@@ -1,6 +1,6 @@
 //! Tests of the alert rules for Prometheus.
 //!
-//! `promtool` runs the tests in `deploy/alerts_test.yml`. `tools/setup.sh` installs it where
+//! `promtool` runs the tests in `deploy/alerts_test.yml`. `xtask/setup.sh` installs it where
 //! possible.
 
 use std::path::Path;
@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-/// Path of the installation by `tools/setup.sh`.
+/// Path of the installation by `xtask/setup.sh`.
 const PROMTOOL: &str = "target/tools/prometheus/usr/bin/promtool";
 
 /// Tests the rules if the machine has `promtool`.

@@ -128,10 +128,10 @@ impl Shell {
     }
 }
 
-/// The top folder of the repository: two above this package.
+/// The top folder of the repository: the parent of this package.
 fn root() -> Result<PathBuf> {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let root = package.ancestors().nth(2).context("this package has no grandparent folder")?;
+    let root = package.parent().context("this package has no parent folder")?;
     Ok(root.to_owned())
 }
 

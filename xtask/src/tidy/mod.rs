@@ -86,7 +86,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         shell.say(&finding.to_string())?;
     }
     if !findings.is_empty() {
-        bail!("{} breaches of the rules in tools/xtask/src/tidy", findings.len());
+        bail!("{} breaches of the rules in xtask/src/tidy", findings.len());
     }
     let note = format!("{} rules over {} files", RULES.len(), repo.texts.len());
     Ok(Passed { note, unchecked })

@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn unfinished_code_is_found_in_every_package() {
-        let repo = Repo::of(&[("node/src/a.rs", "todo!()"), ("tools/xtask/src/b.rs", "todo!()")]);
+        let repo = Repo::of(&[("node/src/a.rs", "todo!()"), ("xtask/src/b.rs", "todo!()")]);
         assert_eq!(repo.shown(banned).len(), 2);
     }
 

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Brings what the build needs and this machine lacks. Says nothing and does nothing if all is there.
 #
-#     sh tools/setup.sh          what ./dev and ./package need
-#     sh tools/setup.sh check    what ./check needs besides
+#     sh xtask/setup.sh          what ./dev and ./package need
+#     sh xtask/setup.sh check    what ./check needs besides
 #
 # A script and not part of xtask: xtask is Rust, and even that does not link without a C compiler.
 set -eu

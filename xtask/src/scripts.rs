@@ -1,6 +1,6 @@
 //! Linters and type checkers for Python and JavaScript.
 //!
-//! Versions are pinned in `tools/lint` and installed below `target/tools`. Tests need no type
+//! Versions are pinned in `xtask/lint` and installed below `target/tools`. Tests need no type
 //! annotations. If Python or npm is missing, the last lines name the missing check.
 
 use std::collections::BTreeMap;
@@ -43,7 +43,7 @@ const RUFF: &str = "target/tools/python/bin/ruff";
 const MYPY: &str = "target/tools/python/bin/mypy --cache-dir target/tools/mypy \
                     --ignore-missing-imports --no-error-summary";
 const ESLINT: &str = "node target/tools/javascript/node_modules/eslint/bin/eslint.js \
-                      --config tools/lint/eslint.config.mjs";
+                      --config xtask/lint/eslint.config.mjs";
 const TSC: &str = "node target/tools/javascript/node_modules/typescript/bin/tsc --noEmit \
                    --allowJs --checkJs --strict --target es2023 --module nodenext --pretty false \
                    --typeRoots target/tools/javascript/node_modules/@types";
@@ -84,17 +84,17 @@ fn files(shell: &Shell, patterns: &[&str]) -> Result<Vec<String>> {
 }
 
 fn check_python(shell: &Shell, files: &[String]) -> Result<()> {
-    let wanted = read(shell, "tools/lint/requirements.txt")?;
+    let wanted = read(shell, "xtask/lint/requirements.txt")?;
     if read(shell, &format!("{PYTHON}/installed")).ok().as_ref() != Some(&wanted) {
         shell.run(&Command::new(&format!("python3 -m venv --clear {PYTHON}")))?;
-        let install = "bin/pip install --quiet --requirement tools/lint/requirements.txt";
+        let install = "bin/pip install --quiet --requirement xtask/lint/requirements.txt";
         shell.run(&Command::new(&format!("{PYTHON}/{install}")))?;
         write(shell, &format!("{PYTHON}/installed"), &wanted)?;
     }
     let all = files.join(" ");
-    shell.run(&Command::new(&format!("{RUFF} check --config tools/lint/ruff.toml {all}")))?;
+    shell.run(&Command::new(&format!("{RUFF} check --config xtask/lint/ruff.toml {all}")))?;
     shell.run(&Command::new(&format!(
-        "{RUFF} format --check --config tools/lint/ruff.toml {all}"
+        "{RUFF} format --check --config xtask/lint/ruff.toml {all}"
     )))?;
     // By folder: files of the same name in two folders are no conflict.
     let mut folders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -105,7 +105,7 @@ fn check_python(shell: &Shell, files: &[String]) -> Result<()> {
     for (folder, paths) in folders {
         let strict = if is_test(folder) { "" } else { "--strict" };
         let check = Command::new(&format!("{MYPY} {strict} {}", paths.join(" ")));
-        // `tools/reference` uses the module of `tools/compat` that runs the program `weft`.
+        // `xtask/reference` uses the module of `tools/compat` that runs the program `weft`.
         shell.run(&check.env("MYPYPATH", "tools/compat"))?;
     }
     Ok(())
@@ -116,10 +116,10 @@ fn is_test(folder: &str) -> bool {
 }
 
 fn check_javascript(shell: &Shell, files: &[String]) -> Result<()> {
-    let wanted = read(shell, "tools/lint/package-lock.json")?;
+    let wanted = read(shell, "xtask/lint/package-lock.json")?;
     if read(shell, &format!("{JAVASCRIPT}/installed")).ok().as_ref() != Some(&wanted) {
         for name in ["package.json", "package-lock.json"] {
-            let text = read(shell, &format!("tools/lint/{name}"))?;
+            let text = read(shell, &format!("xtask/lint/{name}"))?;
             write(shell, &format!("{JAVASCRIPT}/{name}"), &text)?;
         }
         shell.run(&Command::new(&format!("npm ci --no-audit --no-fund --prefix {JAVASCRIPT}")))?;
