@@ -1,6 +1,6 @@
 //! Compatibility check: programs and files of users of released versions work with this one.
 //!
-//! `tools/compat` runs the program that the tests run, and the library of step `tiny`, so this step
+//! `testing/compat` runs the program that the tests run, and the library of step `tiny`, so this step
 //! builds next to nothing. Its README says how a new version adds a sample.
 
 use anyhow::Result;
@@ -12,8 +12,8 @@ use crate::tiny;
 /// The build of step `test`: with an example, dependencies have the same features.
 pub(crate) const BUILD: &str = "cargo build --workspace --all-features --bin weft \
                                 --bin weft-bench --example weft-compat-client";
-const TEST: &str = "python3 -m unittest discover --start-directory tools/compat";
-const CHECK: &str = "python3 tools/compat check --program target/debug/weft \
+const TEST: &str = "python3 -m unittest discover --start-directory testing/compat";
+const CHECK: &str = "python3 testing/compat check --program target/debug/weft \
                      --library target/tiny/release/libweft_client.a \
                      --rust target/debug/examples/weft-compat-client";
 

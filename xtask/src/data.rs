@@ -1,6 +1,6 @@
 //! Check of the program `weft-data`, which has a workspace and a lock file of its own.
 //!
-//! The tests with other engines and servers need downloads: `sh tools/history/run.sh`.
+//! The tests with other engines and servers need downloads: `sh testing/history/run.sh`.
 
 use anyhow::Result;
 
@@ -22,7 +22,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new(&format!("cargo test --locked {MANIFEST} --all-targets")))?;
     shell.run(&Command::new(&format!("cargo build --locked {MANIFEST}")))?;
     shell.run(&Command::new(BUILD))?;
-    shell.run(&Command::new(PROCESS_TESTS).env("PYTHONPATH", "tools/history/tests"))?;
+    shell.run(&Command::new(PROCESS_TESTS).env("PYTHONPATH", "testing/history/tests"))?;
     let deny = format!("cargo-deny {MANIFEST} {}", deny::CHECKS);
     shell.run(&Command::new(&deny).at(&setup::cargo_deny(shell)?))?;
     Ok(Passed::default())
@@ -36,7 +36,7 @@ pub(crate) fn sql_step(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new(&format!("cargo build --locked {MANIFEST} --features sql")))?;
     shell.run(&Command::new(BUILD))?;
     shell.run(
-        &Command::new("python3 -B -m unittest test_sql").env("PYTHONPATH", "tools/history/tests"),
+        &Command::new("python3 -B -m unittest test_sql").env("PYTHONPATH", "testing/history/tests"),
     )?;
     Ok(Passed::default())
 }

@@ -1,4 +1,4 @@
-//! Test of the guides: `tools/guides` runs the commands of `docs/guide`.
+//! Test of the guides: `testing/guides` runs the commands of `docs/guide`.
 //!
 //! The check runs the short pages with the program of step `test`. The other pages take minutes or
 //! need release builds.
@@ -9,7 +9,7 @@ use crate::compat::BUILD;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-const TEST: &str = "python3 -m unittest discover --start-directory tools/guides";
+const TEST: &str = "python3 -m unittest discover --start-directory testing/guides";
 
 /// Pages of the check: at most 45 s together on two cores.
 const SHORT_PAGES: &[&str] = &["first-five-minutes", "from-blocks-to-the-tangle"];
@@ -19,7 +19,7 @@ const PROGRAMS: [&str; 4] = ["python3", "bash", "curl", "jq"];
 
 /// Runs `pages` with `program`; all pages if `pages` is empty.
 pub(crate) fn run(shell: &Shell, program: &str, pages: &[&str]) -> Result<()> {
-    shell.run(&Command::new(&format!("python3 tools/guides {program} {}", pages.join(" "))))
+    shell.run(&Command::new(&format!("python3 testing/guides {program} {}", pages.join(" "))))
 }
 
 /// Tests the script, then runs the short pages.

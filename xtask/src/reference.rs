@@ -16,7 +16,7 @@ const PAGES: &str = "python3 xtask/reference --program target/debug/weft";
 fn run(shell: &Shell, option: &str) -> Result<()> {
     shell.run(&Command::new(BUILD))?;
     // The folder with the module that runs the program `weft`.
-    let python = |line: &str| Command::new(line).env("PYTHONPATH", "tools/compat");
+    let python = |line: &str| Command::new(line).env("PYTHONPATH", "testing/compat");
     shell.run(&python(TEST))?;
     shell.run(&python(&format!("{PAGES} {option}")))
 }

@@ -34,7 +34,7 @@ const EXEMPT: &[&str] = &[
     "node/explorer/transaction.js",
     "node/explorer/words.js",
     "simulations/src/report/player.js",
-    "tools/browser/explorer.py",
+    "testing/browser/explorer.py",
 ];
 
 const PYTHON: &str = "target/tools/python";
@@ -105,8 +105,8 @@ fn check_python(shell: &Shell, files: &[String]) -> Result<()> {
     for (folder, paths) in folders {
         let strict = if is_test(folder) { "" } else { "--strict" };
         let check = Command::new(&format!("{MYPY} {strict} {}", paths.join(" ")));
-        // `xtask/reference` uses the module of `tools/compat` that runs the program `weft`.
-        shell.run(&check.env("MYPYPATH", "tools/compat"))?;
+        // `xtask/reference` uses the module of `testing/compat` that runs the program `weft`.
+        shell.run(&check.env("MYPYPATH", "testing/compat"))?;
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Delivery test: rumqttc with a persistent session, while the gateway is killed repeatedly.
 //!
-//! `tools/delivery/run.sh` runs the same test with clients in other languages.
+//! `testing/delivery/run.sh` runs the same test with clients in other languages.
 
 use std::{collections::HashMap, env, time::Duration};
 

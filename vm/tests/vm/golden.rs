@@ -39,7 +39,7 @@ fn old_code_gives_the_same_bytes_answers_and_fuel() {
 }
 
 #[test]
-#[ignore = "writes the input of tools/engines/run.sh"]
+#[ignore = "writes the input of testing/engines/run.sh"]
 fn write_records_of_generated_modules() {
     let mut lines = Vec::new();
     for seed in seeds() {

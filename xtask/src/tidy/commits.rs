@@ -36,6 +36,7 @@ const PACKAGES: &[&str] = &[
     "readme",
     "simulations",
     "storage",
+    "testing",
     "tls",
     "tools",
     "verifier",

@@ -10,7 +10,7 @@ use super::tokens::{Token, tokens};
 use super::{Finding, Repo};
 
 /// Texts that are no prose of ours: recorded answers, lock files, and the list of phrases itself.
-const EXEMPT: &[&str] = &["tools/compat/samples/", "Cargo.lock", FILE];
+const EXEMPT: &[&str] = &["testing/compat/samples/", "Cargo.lock", FILE];
 
 /// Doc lines that begin with a pronoun instead of the noun or verb that they describe.
 pub(super) fn openings(repo: &Repo) -> Vec<Finding> {
@@ -255,7 +255,7 @@ names = [\"Lump\"]
         for text in ["so, to say", "also to say", "so to saying", "so to"] {
             assert_eq!(found(phrases, "b/x.md", text), [""; 0], "{text}");
         }
-        assert_eq!(found(phrases, "tools/compat/samples/x/answers.json", "so to say"), [""; 0]);
+        assert_eq!(found(phrases, "testing/compat/samples/x/answers.json", "so to say"), [""; 0]);
     }
 
     #[test]

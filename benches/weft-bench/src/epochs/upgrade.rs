@@ -1,6 +1,6 @@
 //! Rolling upgrade under load: validators restart one by one, then the protocol version rises.
 //!
-//! A setting limits the nodes to protocol 1. `tools/compat/run.sh` upgrades a released program.
+//! A setting limits the nodes to protocol 1. `testing/compat/run.sh` upgrades a released program.
 
 use serde_json::json;
 use tokio::time::{Duration, sleep};

@@ -1,4 +1,4 @@
-//! Tests of key back ends. `tools/hsm/run.sh` tests PKCS #11 with a token.
+//! Tests of key back ends. `testing/hsm/run.sh` tests PKCS #11 with a token.
 
 mod agent;
 mod services;

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Shows that devices find each other by multicast DNS, over IPv4 and IPv6, without a node.
 #
-#     sh tools/mdns/run.sh              builds and uses target/release/weft
-#     WEFT=FILE sh tools/mdns/run.sh    with another build
+#     sh testing/mdns/run.sh              builds and uses target/release/weft
+#     WEFT=FILE sh testing/mdns/run.sh    with another build
 #
 # The robot and the doors are two hosts in network namespaces, so no packet leaves this machine.
 #

@@ -3,8 +3,8 @@
 # faults and fuel for the golden records and for random modules. Run it before a change of `vm/` or
 # of the version of wasmi.
 #
-#     sh tools/engines/run.sh                                    2,000 modules
-#     WEFT_SEED=5000 WEFT_MODULES=20000 sh tools/engines/run.sh
+#     sh testing/engines/run.sh                                    2,000 modules
+#     WEFT_SEED=5000 WEFT_MODULES=20000 sh testing/engines/run.sh
 #
 # Not part of ./check, whose time is limited. It needs Node.js 20 or later, and Chromium.
 set -eu
@@ -25,7 +25,7 @@ cargo test --quiet --package weft-vm --all-features --test vm -- --ignored write
 set -- vm/tests/vm/data/steps.txt "$WEFT_RECORDS"
 for compiler in --liftoff-only --no-liftoff; do
     printf 'Node.js %s: ' "$compiler"
-    node "$compiler" tools/engines/compare.mjs "$@"
+    node "$compiler" testing/engines/compare.mjs "$@"
     printf 'Chromium %s: ' "$compiler"
-    node tools/engines/compare.mjs --chromium="$compiler" "$@"
+    node testing/engines/compare.mjs --chromium="$compiler" "$@"
 done

@@ -2,8 +2,8 @@
 # Checks that ordinary MQTT clients lose and double no reading while their gateway is killed. First
 # brings the clients: Debian's mosquitto, and paho-mqtt, aiomqtt and MQTT.js in folders of their own.
 #
-#     sh tools/delivery/run.sh                      10,000 readings of each client, five kills
-#     sh tools/delivery/run.sh paho --count 1000    less
+#     sh testing/delivery/run.sh                      10,000 readings of each client, five kills
+#     sh testing/delivery/run.sh paho --count 1000    less
 #
 # Not part of ./check, because it takes minutes. `cargo xtask test` does the same for rumqttc.
 set -eu

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Checks the tables of `weft export --to` with real engines, and `weft forward` with real servers.
 #
-#     sh tools/history/run.sh                 everything, in some minutes
-#     sh tools/history/run.sh test_engines    one file of tools/history/tests
+#     sh testing/history/run.sh                 everything, in some minutes
+#     sh testing/history/run.sh test_engines    one file of testing/history/tests
 #
 # WEFT and WEFT_DATA name the programs. All servers listen on 127.0.0.1. The last lines name each
 # test that lacked its program: java, weed (SeaweedFS), nats-server, mosquitto, prometheus or tansu
@@ -10,7 +10,7 @@
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 python=$root/target/tools/history/python
-wanted=$root/tools/history/requirements.txt
+wanted=$root/testing/history/requirements.txt
 export WEFT="${WEFT:-$root/target/release/weft}"
 export WEFT_DATA="${WEFT_DATA:-$root/data/target/release/weft-data}"
 # Debian installs servers there.
@@ -28,5 +28,5 @@ if ! cmp -s "$wanted" "$python/installed"; then
         echo "history: this system has no wheel of Ballista" >&2
     cp "$wanted" "$python/installed"
 fi
-cd "$root/tools/history/tests"
+cd "$root/testing/history/tests"
 exec "$python/bin/python" -B -m unittest --verbose "$@"

@@ -2,9 +2,9 @@
 # Drives the explorer in a real browser, on a quiet and a busy network. First brings what this
 # machine lacks for that: Debian's chromium, and Playwright in an environment of its own.
 #
-#     sh tools/browser/run.sh            the checks, at 390 and 1440 pixels
-#     sh tools/browser/run.sh DIR        the same, and pictures of every view into DIR
-#     sh tools/browser/run.sh PART [DIR] one part: quiet, epochs, device, agreement or busy
+#     sh testing/browser/run.sh            the checks, at 390 and 1440 pixels
+#     sh testing/browser/run.sh DIR        the same, and pictures of every view into DIR
+#     sh testing/browser/run.sh PART [DIR] one part: quiet, epochs, device, agreement or busy
 #
 # Not part of ./check: it needs a browser of some hundred megabytes, and minutes.
 set -eu
@@ -40,5 +40,5 @@ weft=${WEFT:-$root/target/release/weft}
 if ! [ -x "$weft" ] || { [ "${only:-busy}" = busy ] && ! [ -x "${weft}-bench" ]; }; then
     (cd "$root" && cargo build --release --package weft --package weft-bench)
 fi
-export PYTHONPATH="$root/tools/compat"
+export PYTHONPATH="$root/testing/compat"
 exec "$venv/bin/python" "$here/explorer.py" --weft "$weft" ${only:+--only "$only"} ${1:+--pictures "$1"}

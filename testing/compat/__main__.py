@@ -1,4 +1,4 @@
-"""Checks that what users have still works: `python3 tools/compat --help`."""
+"""Checks that what users have still works: `python3 testing/compat --help`."""
 
 from __future__ import annotations
 
@@ -113,8 +113,8 @@ def check(program: Path, built: clients.Built) -> int:
 
 NEXT_STEP = """
 What users wrote against an earlier version breaks. Keep the old name, field or format beside the
-new one. If the old answer was wrong, add its place to tools/compat/corrections.json with the
-reason, and a line to CHANGELOG.md. See tools/compat/README.md."""
+new one. If the old answer was wrong, add its place to testing/compat/corrections.json with the
+reason, and a line to CHANGELOG.md. See testing/compat/README.md."""
 
 
 def is_correction(line: str, corrections: dict[str, str]) -> bool:
@@ -124,7 +124,7 @@ def is_correction(line: str, corrections: dict[str, str]) -> bool:
 
 def main() -> int:
     """Reads the command line."""
-    parser = argparse.ArgumentParser(prog="python3 tools/compat", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python3 testing/compat", description=__doc__)
     verbs = parser.add_subparsers(dest="verb", required=True)
     one = verbs.add_parser("check", help="check a program against all samples")
     one.add_argument("--program", type=Path, required=True, help="the program `weft`")

@@ -32,7 +32,7 @@ class RunnerTest(unittest.TestCase):
             + _block("it's", directive="file g")
             + _block("cat g\ntail -f /dev/null", "it's", "background")
             + _block("echo >> n\nwc -l < n", "3", "retry")
-            + _block("ls tools/guides", "page.py", "repository")
+            + _block("ls testing/guides", "page.py", "repository")
             + _block("false", directive="skip needs root")
             + _block("cat f &\nwait $!", "b")
         )

@@ -2,7 +2,7 @@
 # Installs the tools of run.sh, and builds kryoptic, a PKCS #11 software token with ML-DSA, as
 # DIR/libkryoptic_pkcs11.so.
 #
-#     sh tools/hsm/install.sh DIR
+#     sh testing/hsm/install.sh DIR
 #
 # ML-DSA needs OpenSSL 3.5. An older system gets that version from conda-forge, with micromamba.
 set -eu

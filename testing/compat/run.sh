@@ -1,8 +1,8 @@
 #!/bin/sh
 # Upgrades a running network of the first release node by node, then replaces a validator.
 #
-#     sh tools/compat/run.sh                        builds both programs
-#     RELEASED=FILE WEFT=FILE sh tools/compat/run.sh
+#     sh testing/compat/run.sh                        builds both programs
+#     RELEASED=FILE WEFT=FILE sh testing/compat/run.sh
 #
 # Not part of ./check, because the build of the released program takes minutes.
 set -eu
@@ -13,5 +13,5 @@ if [ -z "${RELEASED:-}" ]; then
     (cd target/released && cargo build --locked --package weft --target-dir target)
 fi
 [ -n "${WEFT:-}" ] || cargo build --locked --package weft
-exec python3 tools/compat upgrade \
+exec python3 testing/compat upgrade \
     --released "${RELEASED:-target/released/target/debug/weft}" --program "${WEFT:-target/debug/weft}"

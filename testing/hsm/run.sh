@@ -2,8 +2,8 @@
 # Shows that a validator, a gateway, `weft send` and an agent sign through PKCS #11. First installs
 # the missing tools, and builds the software token kryoptic.
 #
-#     sh tools/hsm/run.sh              builds and uses target/release/weft
-#     WEFT=FILE sh tools/hsm/run.sh    with another build
+#     sh testing/hsm/run.sh              builds and uses target/release/weft
+#     WEFT=FILE sh testing/hsm/run.sh    with another build
 #
 # HSM_DIR is the folder of the token's library (default target/hsm). The nodes use the ports from
 # BASE_PORT (default 24265) to 101 above it.
