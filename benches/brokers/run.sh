@@ -2,8 +2,8 @@
 # Sends the same load to the Weft gateway, NATS JetStream and mosquitto, one after another, and
 # prints readings per second. docs/benchmarks.md explains what each acknowledgement guarantees.
 #
-#     sh tools/peers/run.sh                  100 devices, 32 unacknowledged messages each, 10 s
-#     DEVICES=20 WINDOW=64 DURATION=5 sh tools/peers/run.sh
+#     sh benches/brokers/run.sh                  100 devices, 32 unacknowledged messages each, 10 s
+#     DEVICES=20 WINDOW=64 DURATION=5 sh benches/brokers/run.sh
 #
 # All servers listen on 127.0.0.1, at PORT (default 25883) and the next port, and write below TMPDIR.
 # That folder must be on a real disk: a sync costs nothing on tmpfs.
@@ -21,7 +21,7 @@ mqtt_port=$((nats_port + 1))
 PATH=$PATH:/usr/sbin
 
 fail() {
-    printf 'peers: %s\n' "$*" >&2
+    printf 'brokers: %s\n' "$*" >&2
     exit 1
 }
 
