@@ -5,7 +5,7 @@ use super::{Finding, Repo};
 
 /// Allowed dependencies inside of the workspace. Packages that are not listed may use any.
 const ALLOWED: &[(&str, &[&str])] = &[
-    ("mldsa", &[]),
+    ("core/mldsa", &[]),
     ("modules/sdk", &[]),
     ("modules/templates", &["weft-module"]),
     ("vm", &[]),
