@@ -1,4 +1,4 @@
-// Repeats recorded calls in the engine that runs this file. `vm/tests/vm/golden.rs` defines the
+// Repeats recorded calls in the engine that runs this file. `modules/vm/tests/vm/golden.rs` defines the
 // records.
 import { fromHex, toHex } from "../../node/explorer/bytes.js";
 import { call } from "../../node/explorer/module.js";

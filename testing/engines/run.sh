@@ -1,6 +1,6 @@
 #!/bin/sh
 # Checks that wasmi and both compilers of V8, in Node.js and in Chromium, give the same answers,
-# faults and fuel for the golden records and for random modules. Run it before a change of `vm/` or
+# faults and fuel for the golden records and for random modules. Run it before a change of `modules/vm/` or
 # of the version of wasmi.
 #
 #     sh testing/engines/run.sh                                    2,000 modules
@@ -22,7 +22,7 @@ export WEFT_MODULES="${WEFT_MODULES:-2000}"
 mkdir -p target
 cargo test --quiet --package weft-vm --all-features --test vm -- --ignored write_records
 
-set -- vm/tests/vm/data/steps.txt "$WEFT_RECORDS"
+set -- modules/vm/tests/vm/data/steps.txt "$WEFT_RECORDS"
 for compiler in --liftoff-only --no-liftoff; do
     printf 'Node.js %s: ' "$compiler"
     node "$compiler" testing/engines/compare.mjs "$@"

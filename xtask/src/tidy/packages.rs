@@ -8,7 +8,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("core/mldsa", &[]),
     ("modules/sdk", &[]),
     ("modules/templates", &["weft-module"]),
-    ("vm", &[]),
+    ("modules/vm", &[]),
     // Only its features `host` and `machine`.
     ("core", &["weft-mldsa", "weft-vm"]),
     ("formats", &["weft-core"]),
