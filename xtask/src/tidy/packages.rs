@@ -19,7 +19,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("client", &["weft-core", "weft-formats", "weft-market", "weft-net"]),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
     ("verifier", &["weft-core", "weft-client", "weft-module"]),
-    ("tls", &[]),
+    ("net/tls", &[]),
     (
         "node",
         &[
