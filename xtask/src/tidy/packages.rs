@@ -11,7 +11,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("modules/vm", &[]),
     // Only its features `host` and `machine`.
     ("core", &["weft-mldsa", "weft-vm"]),
-    ("formats", &["weft-core"]),
+    ("client/formats", &["weft-core"]),
     ("net", &["weft-core"]),
     ("storage", &["weft-core"]),
     ("market", &["weft-core"]),
