@@ -26,7 +26,7 @@ const BUILD: &str = "cargo rustc --package weft-verifier --profile browser --cra
 const LINK: &str = "-C link-arg=--compress-relocations";
 const BUILT: &str = "target/wasm32-unknown-unknown/browser/weft_verifier.wasm";
 const SERVED: &str = "node/explorer/verifier.wasm";
-const VECTORS: &str = "node verifier/tests/vectors.mjs";
+const VECTORS: &str = "node client/verifier/tests/vectors.mjs";
 /// Longest that a page should load for one check, in bytes.
 const BYTES_MAX: usize = 512 * 1024;
 

@@ -1,14 +1,14 @@
 // Runs the access cases of core/tests/data/grants.txt through the served WebAssembly verifier.
 //
-//     node verifier/tests/vectors.mjs
+//     node client/verifier/tests/vectors.mjs
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
-import { bind } from "../../node/explorer/wasm.js";
+import { bind } from "../../../node/explorer/wasm.js";
 
 /** @param {string} path relative to the repository */
-const read = (path) => readFileSync(new URL(`../../${path}`, import.meta.url));
+const read = (path) => readFileSync(new URL(`../../../${path}`, import.meta.url));
 
 const { instance } = await WebAssembly.instantiate(read("node/explorer/verifier.wasm"));
 const { call } = bind(instance);
