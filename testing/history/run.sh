@@ -12,7 +12,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 python=$root/target/tools/history/python
 wanted=$root/testing/history/requirements.txt
 export WEFT="${WEFT:-$root/target/release/weft}"
-export WEFT_DATA="${WEFT_DATA:-$root/data/target/release/weft-data}"
+export WEFT_DATA="${WEFT_DATA:-$root/tools/data/target/release/weft-data}"
 # Debian installs servers there.
 PATH=$PATH:/usr/sbin
 

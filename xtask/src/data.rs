@@ -9,7 +9,7 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 use crate::{deny, setup};
 
-const MANIFEST: &str = "--manifest-path data/Cargo.toml";
+const MANIFEST: &str = "--manifest-path tools/data/Cargo.toml";
 
 /// Tests with real processes that need only Python.
 const PROCESS_TESTS: &str = "python3 -B -m unittest test_tables test_fleet test_webhook";

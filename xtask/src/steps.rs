@@ -156,7 +156,7 @@ fn seconds(time: Duration) -> String {
 fn fmt(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new("cargo fmt --all --check"))?;
     // Workspaces of their own, so `--all` does not reach them.
-    for alone in ["core/bare", "client/c", "data"] {
+    for alone in ["core/bare", "client/c", "tools/data"] {
         let fmt = format!("cargo fmt --manifest-path {alone}/Cargo.toml --check");
         shell.run(&Command::new(&fmt))?;
     }

@@ -20,7 +20,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[3]
 WEFT = Path(os.environ.get("WEFT", ROOT / "target/debug/weft")).resolve()
-WEFT_DATA = Path(os.environ.get("WEFT_DATA", ROOT / "data/target/debug/weft-data")).resolve()
+WEFT_DATA = Path(os.environ.get("WEFT_DATA", ROOT / "tools/data/target/debug/weft-data")).resolve()
 DEADLINE_S = 120
 
 # Names with each character that a target treats specially.

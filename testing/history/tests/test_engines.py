@@ -96,7 +96,7 @@ class Engines(NetworkTest):
             polars.scan_delta(self.table).filter(old).collect().height,
             sum(row["time"].startswith("2025") for row in self.all_rows()),
         )
-        for log in (ROOT / "data/tests/compat").glob("*/history/*/_delta_log"):
+        for log in (ROOT / "tools/data/tests/compat").glob("*/history/*/_delta_log"):
             polars.read_delta(str(log.parent))
 
     def test_pandas(self) -> None:

@@ -85,7 +85,7 @@ class Tables(NetworkTest):
         (self.folder / "open").chmod(0o644)
         keys = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}
         plain = keys | {"AWS_ENDPOINT_URL": "http://store.invalid"}
-        shutil.copytree(ROOT / "data/tests/compat/rules-1/history", self.folder / "other")
+        shutil.copytree(ROOT / "tools/data/tests/compat/rules-1/history", self.folder / "other")
         for command, env, code, text in [
             ("export --to other", {}, 2, "another network"),
             ("export --to file/below", {}, 1, "file/below"),
@@ -114,8 +114,8 @@ class Tables(NetworkTest):
         self.assertIn("cargo install", self.weft("export --to new", code=2, PATH=alone))
 
     def test_tables_of_released_versions_give_their_rows_and_proofs(self) -> None:
-        """The samples in data/tests/compat."""
-        for sample in (ROOT / "data/tests/compat").glob("rules-*"):
+        """The samples in tools/data/tests/compat."""
+        for sample in (ROOT / "tools/data/tests/compat").glob("rules-*"):
             history = f"--history={sample / 'history'}"
             exported = self.weft("export hall/room --long", history)
             self.assertEqual(exported, (sample / "room.csv").read_text())
