@@ -1,4 +1,5 @@
-// Runs stored code of an agreement in the engine of a browser or of Node.js, as `modules/vm/src/engine.rs`.
+// Runs stored code of an agreement in the engine of a browser or of Node.js, as
+// `modules/vm/src/engine.rs`.
 
 const OUTPUT_BYTES_MAX = 8192;
 

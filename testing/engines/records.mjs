@@ -1,5 +1,5 @@
-// Repeats recorded calls in the engine that runs this file. `modules/vm/tests/vm/golden.rs` defines the
-// records.
+// Repeats recorded calls in the engine that runs this file. `modules/vm/tests/vm/golden.rs` defines
+// the records.
 import { fromHex, toHex } from "../../node/explorer/bytes.js";
 import { call } from "../../node/explorer/module.js";
 

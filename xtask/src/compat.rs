@@ -1,7 +1,7 @@
 //! Compatibility check: programs and files of users of released versions work with this one.
 //!
-//! `testing/compat` runs the program that the tests run, and the library of step `tiny`, so this step
-//! builds next to nothing. Its README says how a new version adds a sample.
+//! `testing/compat` runs the program that the tests run, and the library of step `tiny`, so this
+//! step builds next to nothing. Its README says how a new version adds a sample.
 
 use anyhow::Result;
 

@@ -94,6 +94,6 @@ fn not_started(error: io::Error) -> Failure {
     }
     let cause = format!("this command needs the program {PROGRAM}, beside weft or in PATH");
     Failure::usage(cause).next(
-        "run `cargo install --locked --path tools/data --features sql` in the source folder of Weft",
+        "run `cargo install --locked --path tools/data --features sql` in Weft's source folder",
     )
 }

@@ -49,7 +49,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if let Some(why) = difference(&baseline.made_with, &processor) {
         return Ok(uncompared(&why));
     }
-    let note = judge(&baseline.instructions, &count(shell)?)?;
+    let note = compare(&baseline.instructions, &count(shell)?)?;
     Ok(Passed { note, unchecked: None })
 }
 
@@ -140,7 +140,7 @@ fn count_one(shell: &Shell, path: &str) -> Result<u64> {
 }
 
 /// Compares the counts with the baseline. Returns a summary, or all paths above the limit.
-fn judge(baseline: &Counts, counted: &Counts) -> Result<String> {
+fn compare(baseline: &Counts, counted: &Counts) -> Result<String> {
     let mut faults = Vec::new();
     let mut better = Vec::new();
     for (path, now) in counted {
@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn more_than_allowed_fails_with_the_name() -> Result<()> {
         let baseline = counts([("decode", 1_000), ("admit", 1_000)]);
-        let verdict = |decode| judge(&baseline, &counts([("decode", decode), ("admit", 1_000)]));
+        let verdict = |decode| compare(&baseline, &counts([("decode", decode), ("admit", 1_000)]));
         assert_eq!(verdict(1_030)?, "2 paths within 3 %");
         assert!(verdict(900)?.contains("`decode` takes 10.0 % less"));
         let said = verdict(1_031).err().map(|error| error.to_string()).unwrap_or_default();
@@ -192,7 +192,7 @@ mod tests {
     fn a_path_without_its_other_half_fails() {
         let (one, two) = (counts([("decode", 1)]), counts([("decode", 1), ("admit", 1)]));
         for (baseline, counted) in [(&one, &two), (&two, &one)] {
-            let said = judge(baseline, counted).err().map(|error| error.to_string());
+            let said = compare(baseline, counted).err().map(|error| error.to_string());
             assert!(said.unwrap_or_default().contains("`admit`"));
         }
     }

@@ -177,8 +177,7 @@ mod tests {
 
     #[test]
     fn a_module_without_a_layer_is_found() {
-        let says =
-            ["core/src/machine/new.rs:1: add `new` to LAYERS in xtask/src/tidy/layers.rs"];
+        let says = ["core/src/machine/new.rs:1: add `new` to LAYERS in xtask/src/tidy/layers.rs"];
         assert_eq!(found("core/src/machine/new.rs", ""), says);
     }
 }

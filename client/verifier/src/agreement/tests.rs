@@ -1,4 +1,4 @@
-//! Tests of the replay in parts. `testing/browser/agreements.py` verifies the proofs of a real node.
+//! Tests of the replay in parts. `testing/browser/agreements.py` verifies proofs of a real node.
 
 use serde_json::{Value, json};
 use weft_core::{

@@ -11,7 +11,8 @@ pub(crate) mod sql {
     use crate::{failure::Failure, output::Output};
 
     pub(crate) async fn run(_: &weft_job::Sql, _: Output) -> Result<(), Failure> {
-        let next = "run `cargo install --locked --path tools/data --features sql` in the source folder";
+        let next =
+            "run `cargo install --locked --path tools/data --features sql` in the source folder";
         Err(Failure::usage("this build of weft-data has no SQL").next(next))
     }
 }

@@ -99,7 +99,8 @@ fn check_refusals(node: &SingleNode) {
 #[test]
 fn indexes_a_store_of_the_first_release() {
     let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
-    let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/compat/samples/ccb3971/files.tar.gz");
+    let sample =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/samples/ccb3971/files.tar.gz");
     ended(Command::new("tar").current_dir(&dir).args(["-xzf", sample])).ok();
     let store = dir.path().join("net/node0/store");
     assert!(!store.join("index").exists());

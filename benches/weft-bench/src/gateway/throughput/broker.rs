@@ -1,7 +1,7 @@
 //! Brokers to compare the gateway with: an MQTT server, or NATS with JetStream.
 //!
-//! The operator starts the broker and chooses its durability (`benches/brokers/run.sh`). NATS gets its
-//! native protocol, which is faster than its MQTT interface, and no message ids to deduplicate.
+//! The operator starts the broker and chooses its durability (`benches/brokers/run.sh`). NATS gets
+//! its native protocol, which is faster than its MQTT interface, and no message ids to deduplicate.
 
 use std::{net::SocketAddr, str::FromStr};
 
