@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use tokio::{
     net::{TcpListener, UdpSocket},
     runtime::Handle,
@@ -133,6 +134,20 @@ impl Gateway {
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> Result<Self, StartError> {
+        Self::start_boxed(config, key, clock).await
+    }
+
+    /// Boxed, so that this package compiles all listeners, and no caller compiles them again.
+    #[inline(never)]
+    fn start_boxed(
+        config: Config,
+        key: Arc<dyn Sign>,
+        clock: Clock,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::start(config, key, clock))
+    }
+
+    async fn start(config: Config, key: Arc<dyn Sign>, clock: Clock) -> Result<Self, StartError> {
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
         let registry = config.gateway.devices_file.clone();

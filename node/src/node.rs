@@ -2,6 +2,7 @@
 
 use std::{future::Future, net::SocketAddr, sync::Arc};
 
+use futures_util::future::BoxFuture;
 use tokio::{sync::watch, task::JoinHandle};
 use weft_core::{digest::NodeId, genesis::Genesis, keys::Scheme};
 use weft_net::{AlpnListener, IdentityError, Net, NetError};
@@ -134,7 +135,18 @@ impl Node {
         Self::start_with(config, genesis, derive_key(seed)?, clock).await
     }
 
-    async fn start_with(
+    /// Boxed, so that this package compiles all tasks of a node, and no caller compiles them again.
+    #[inline(never)]
+    fn start_with(
+        config: Config,
+        genesis: Genesis,
+        key: Key,
+        clock: Clock,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::start_tasks(config, genesis, key, clock))
+    }
+
+    async fn start_tasks(
         config: Config,
         genesis: Genesis,
         key: Key,
