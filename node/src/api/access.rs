@@ -6,6 +6,7 @@
 mod authenticator;
 mod classes;
 mod grant_token;
+#[cfg(test)]
 pub(super) mod openapi;
 mod reader;
 
@@ -22,29 +23,34 @@ use axum::{
 use futures_util::StreamExt as _;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::oneshot, time::timeout};
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::time::Time;
 
 pub(crate) use self::{
     authenticator::Authenticator, classes::RouteClass, grant_token::GrantAccess, reader::Reader,
 };
-use super::{SharedApi, is_event_stream};
+use super::{
+    SharedApi, is_event_stream,
+    routing::{Routes, routes},
+};
 use crate::ops::config::Readers;
 
 /// Interval at which the token of an open event stream is checked, and the timeout of a check.
 const RECHECK: Duration = Duration::from_secs(1);
 const RECHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(access)).routes(routes!(grant_token::issue_token))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/access" => access,
+        post "/v1/access/tokens" => grant_token::issue_token,
+    }
 }
 
 /// Read access of a client.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Access {
     /// Setting of the node: `open` or `tokens`.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     readers: Readers,
     /// Name of the token; missing at an open node.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -59,7 +65,9 @@ struct Access {
 }
 
 /// Returns the streams that the token of the request opens.
-#[utoipa::path(get, path = "/v1/access", tag = "node", responses((status = 200, body = Access)))]
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/access", tag = "node", responses((status = 200, body = Access))
+))]
 async fn access(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

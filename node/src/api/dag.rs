@@ -7,8 +7,6 @@
 //! Invariant: the size of an event is bounded by the requested rate, by the requested number of
 //! stored transactions and by the vertices sent before. The stream cannot be resumed.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 mod sample;
 mod stored;
 mod watcher;
@@ -24,14 +22,13 @@ use axum::{
 };
 use futures_util::{Stream, stream};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 
 use self::watcher::Watcher;
 use super::{
     SharedApi,
     params::Params,
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
 /// Maximum rate that a client can request, in vertices per second.
@@ -41,12 +38,12 @@ const RATE_DEFAULT: u32 = 60;
 /// Maximum number of stored transactions that a client can request.
 const RECENT_MAX: usize = 200;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(dag))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/dag" => dag }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct DagParams {
     /// Maximum number of vertices per second, 1 to 200. Default 60.
     rate: Option<String>,
@@ -56,8 +53,8 @@ struct DagParams {
 }
 
 /// Changes since the previous event.
-#[derive(Debug, Default, PartialEq, Serialize, ToSchema)]
-#[schema(as = Beat)]
+#[derive(Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Beat))]
 struct Update {
     /// Clock of this node, in ms since the Unix epoch.
     at: u64,
@@ -82,7 +79,8 @@ struct Update {
 }
 
 /// Transaction in the sample.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Vertex {
     /// Number that other fields refer to: the position at this node.
     number: u64,
@@ -105,8 +103,8 @@ struct Vertex {
 }
 
 /// Vertex that was ordered by a commit.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
-#[schema(as = Settled)]
+#[derive(Debug, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Settled))]
 struct OrderedVertex {
     /// Number of the vertex.
     number: u64,
@@ -115,8 +113,8 @@ struct OrderedVertex {
 }
 
 /// Checkpoint that led to a commit.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
-#[schema(as = CheckpointShown)]
+#[derive(Debug, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = CheckpointShown))]
 struct CheckpointView {
     /// Index of the commit.
     commit: u64,
@@ -133,14 +131,14 @@ struct CheckpointView {
 /// Streams the growing DAG: four events per second of kind `beat`, each with a sample of the new
 /// transactions and exact totals. Starts with the present, or with `recent` stored transactions,
 /// and cannot be resumed.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/dag", tag = "events", params(DagParams),
     responses(
         (status = 200, body = Update, content_type = "text/event-stream"),
         (status = 400, body = Problem),
         (status = 503, body = Problem),
     )
-)]
+))]
 async fn dag(
     State(api): State<SharedApi>,
     Params(query): Params<DagParams>,

@@ -8,8 +8,8 @@ mod flat;
 use axum::http::StatusCode;
 use serde_json::Value;
 use utoipa::openapi::{
-    Content, ContentBuilder, KnownFormat, Object, ObjectBuilder, OpenApi, Ref, RefOr, Response,
-    ResponseBuilder, SchemaFormat,
+    Content, ContentBuilder, InfoBuilder, KnownFormat, Object, ObjectBuilder, OpenApi, Ref, RefOr,
+    Response, ResponseBuilder, SchemaFormat,
     path::{Operation, Parameter},
     schema::{Schema, Type},
 };
@@ -29,8 +29,14 @@ const PROBLEMS: [&str; 2] = ["Problem", "PaymentRequired"];
 /// Status codes that every operation can return.
 const ANYWHERE: [StatusCode; 2] = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::GATEWAY_TIMEOUT];
 
-/// Completes the document of the macros and encodes it as JSON.
-pub(super) fn complete(mut openapi: OpenApi) -> Vec<u8> {
+/// Completes the document of the macros.
+fn generate() -> Value {
+    let mut openapi: OpenApi = super::routes().into_openapi();
+    openapi.info = InfoBuilder::new()
+        .title("Weft node")
+        .version(crate::VERSION)
+        .description(Some("Positions and cursors are valid at the answering node only."))
+        .build();
     super::access::openapi::describe(&mut openapi);
     for (path, item) in &mut openapi.paths.paths {
         for operation in [&mut item.get, &mut item.post].into_iter().flatten() {
@@ -48,7 +54,7 @@ pub(super) fn complete(mut openapi: OpenApi) -> Vec<u8> {
     let mut document = serde_json::to_value(openapi).expect("what the macros make is JSON");
     let schemas = document.pointer_mut("/components/schemas").and_then(Value::as_object_mut);
     flat::flatten(schemas.expect("handlers answer with schemas"));
-    document.to_string().into_bytes()
+    document
 }
 
 /// Describes binary content as binary; the macros describe a list of numbers.
@@ -181,9 +187,21 @@ mod tests {
     }
 
     #[test]
+    fn served_document_matches_the_attributes() {
+        let is_current = super::super::OPENAPI == format!("{:#}\n", generate());
+        assert!(is_current, "node/src/api/openapi.json is outdated; run `cargo xtask reference`");
+    }
+
+    #[test]
+    #[ignore = "writes a file, for `cargo xtask reference`"]
+    fn write_openapi() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/api/openapi.json");
+        std::fs::write(file, format!("{:#}\n", generate())).unwrap();
+    }
+
+    #[test]
     fn every_reference_has_a_target_and_every_response_a_description() {
-        let document = complete(super::super::documented().1);
-        let document: Value = serde_json::from_slice(&document).unwrap();
+        let document = generate();
         let (mut references, mut responses) = (0, 0);
         each(&document, "", &mut |at, value| {
             if let Some(target) = value["$ref"].as_str() {

@@ -9,8 +9,6 @@
 //! A subscriber that does not keep up loses its place in the buffer of readings. It is told where
 //! to resume and disconnected; other subscribers are not delayed.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 mod commits;
 mod subscriber;
 mod takeover;
@@ -28,8 +26,6 @@ use axum::{
 };
 use futures_util::{Stream, stream};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
@@ -48,25 +44,25 @@ use self::{
 use super::{
     Api, SharedApi,
     access::Reader,
-    agreements::StepView,
-    devices::DeviceEvent,
     params::{Cursor, Params, stream_name},
     problem::{ApiResult, Problem},
     resume::{CommitProgress, Resume},
+    routing::{Routes, routes},
     tx_status::OutcomeView,
-    views::Reading,
 };
+#[cfg(test)]
+use super::{agreements::StepView, devices::DeviceEvent, views::Reading};
 use crate::pipeline::feed::FinalityProgress;
 
 /// Interval of comments that keep an idle connection open.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(events))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/events" => events }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct EventParams {
     /// Stream name.
     stream: Option<String>,
@@ -85,7 +81,8 @@ struct EventParams {
 }
 
 /// Commit of a transaction.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct CommittedEvent {
     /// Index of the commit.
     commit: u64,
@@ -108,7 +105,8 @@ struct CommittedEvent {
 }
 
 /// Data of an event, by kind.
-#[derive(ToSchema)]
+#[cfg(test)]
+#[derive(utoipa::ToSchema)]
 #[serde(untagged)]
 #[expect(dead_code, reason = "describes the events for the OpenAPI document")]
 enum EventData {
@@ -150,7 +148,7 @@ enum EventData {
 /// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
 /// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
 /// commit: then commits start with the next one, or with the first one after cursor 0.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/events", tag = "events",
     params(EventParams, ("Last-Event-ID" = Option<String>, Header)),
     responses(
@@ -159,7 +157,7 @@ enum EventData {
         (status = 404, description = "`pruned`", body = Problem),
         (status = 503, body = Problem),
     )
-)]
+))]
 async fn events(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

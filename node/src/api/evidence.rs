@@ -6,8 +6,6 @@
 use axum::{Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     codec::Encode as _,
     commit::{Evidence, Offence},
@@ -16,16 +14,19 @@ use weft_core::{
 
 use super::{
     SharedApi,
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
 };
+#[cfg(test)]
+use crate::api::problem::Problem;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(evidence))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/evidence" => evidence }
 }
 
 /// Proof that a validator broke the protocol.
-#[derive(Serialize, ToSchema)]
-#[schema(as = EvidenceShown)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = EvidenceShown))]
 struct EvidenceView {
     /// Epoch of the committee.
     epoch: u32,
@@ -54,10 +55,10 @@ impl EvidenceView {
 /// Lists validators that broke the protocol, with the first proof of each kind that this node has.
 /// Other validators then reference them only if no quorum exists without them; there is no further
 /// penalty.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/evidence", tag = "ledger",
     responses((status = 200, body = Vec<EvidenceView>), (status = 503, body = Problem))
-)]
+))]
 async fn evidence(State(api): State<SharedApi>) -> ApiResult<Json<Vec<EvidenceView>>> {
     let found = api.read(|store| Archive::new(store).evidence()).await?;
     Ok(Json(found.iter().map(EvidenceView::of).collect()))

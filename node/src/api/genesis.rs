@@ -5,21 +5,23 @@ use axum::{
     http::{HeaderValue, header},
     response::{IntoResponse, Response},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::codec::Encode as _;
 
-use super::SharedApi;
+use super::{
+    SharedApi,
+    routing::{Routes, routes},
+};
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(genesis))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/genesis" => genesis }
 }
 
 /// Returns the genesis in its canonical bytes. Its id is their digest, so a client that knows the
 /// id can check the answer.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/genesis", tag = "ledger",
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream"))
-)]
+))]
 async fn genesis(State(api): State<SharedApi>) -> Response {
     let octets = HeaderValue::from_static("application/octet-stream");
     ([(header::CONTENT_TYPE, octets)], api.genesis.to_bytes()).into_response()

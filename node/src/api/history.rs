@@ -4,8 +4,6 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
@@ -20,18 +18,24 @@ use weft_storage::Store;
 use super::{
     SharedApi,
     params::{Cursor, Paging, Params, Segment, page},
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
     tx_status::TxStatus,
     views::PayloadView,
 };
+#[cfg(test)]
+use crate::api::problem::Problem;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(history)).routes(routes!(received))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/accounts/{address}/history" => history,
+        get "/v1/accounts/{address}/received" => received,
+    }
 }
 
 /// Transaction that consumed a sequence of its account.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Done)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Done))]
 struct HistoryEntry {
     /// Sequence of the body.
     sequence: u64,
@@ -68,23 +72,24 @@ impl HistoryEntry {
 }
 
 /// Page of an account's history.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct HistoryPage {
     /// Transactions ordered by sequence.
     bodies: Vec<HistoryEntry>,
     /// Cursor of the next page.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     next: Cursor,
 }
 
 /// Lists the transactions that consumed a sequence of the account, ordered by sequence. Unordered
 /// transactions are missing, and so are those that lost their sequence to another body. `received`
 /// lists transfers from other accounts.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/accounts/{address}/history", tag = "ledger",
     params(Paging, ("address" = String,)),
     responses((status = 200, body = HistoryPage), (status = 400, body = Problem))
-)]
+))]
 async fn history(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -106,7 +111,8 @@ async fn history(
 }
 
 /// Transfer to an account.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Received {
     /// Address of the sender.
     from: String,
@@ -118,22 +124,23 @@ struct Received {
 }
 
 /// Page of received transfers.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ReceivedPage {
     /// Transfers in ledger order.
     transfers: Vec<Received>,
     /// Cursor of the next page.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     next: Cursor,
 }
 
 /// Lists executed transfers to an account in ledger order, as far back as this node keeps commits.
 /// The market API lists payouts of channels.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/accounts/{address}/received", tag = "ledger",
     params(Paging, ("address" = String,)),
     responses((status = 200, body = ReceivedPage), (status = 400, body = Problem))
-)]
+))]
 async fn received(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

@@ -3,23 +3,22 @@
 use axum::{Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::digest::KeyId;
 
 use super::{
     SharedApi,
     params::Segment,
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(key))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/keys/{id}" => key }
 }
 
 /// Public key. Its id is its digest, so a client can check the answer.
-#[derive(Serialize, ToSchema)]
-#[schema(as = KeyShown)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = KeyShown))]
 struct KeyView {
     /// Key id.
     id: String,
@@ -30,14 +29,14 @@ struct KeyView {
 }
 
 /// Returns a public key by its id: the first key of an account, or one after a rotation.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/keys/{id}", tag = "ledger", params(("id" = String,)),
     responses(
         (status = 200, body = KeyView),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn key(
     State(api): State<SharedApi>,
     Segment(id): Segment<KeyId>,

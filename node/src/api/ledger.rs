@@ -3,8 +3,6 @@
 use axum::{Extension, Json, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -19,18 +17,21 @@ use super::{
     access::Reader,
     params::Segment,
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
     tx_status::{AsOf, OutcomeView},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(account))
-        .routes(routes!(latest_commit))
-        .routes(routes!(commit))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/accounts/{address}" => account,
+        get "/v1/commits/latest" => latest_commit,
+        get "/v1/commits/{index}" => commit,
+    }
 }
 
 /// Account in the last commit, and the next sequence at this node.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Account {
     /// Address.
     address: String,
@@ -54,7 +55,8 @@ struct Account {
 }
 
 /// Range of unused sequences.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Gap {
     /// First sequence.
     first: u64,
@@ -63,10 +65,10 @@ struct Gap {
 }
 
 /// Returns an account in the state of the last commit.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/accounts/{address}", tag = "ledger", params(("address" = String,)),
     responses((status = 200, body = Account), (status = 400, body = Problem))
-)]
+))]
 async fn account(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -107,7 +109,8 @@ fn is_registration_refused(store: &dyn Store, address: &Address) -> bool {
 }
 
 /// Commit with the ordered transactions.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Commit {
     /// Index; the first commit has index 1.
     index: u64,
@@ -135,8 +138,8 @@ struct Commit {
 }
 
 /// Transaction in a commit.
-#[derive(Serialize, ToSchema)]
-#[schema(as = LeafShown)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = LeafShown))]
 struct LeafView {
     /// Transaction id.
     id: String,
@@ -148,10 +151,10 @@ struct LeafView {
 
 /// Returns the last commit. At a node with reader tokens, `leaves` is empty unless the token opens
 /// all content.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/commits/latest", tag = "ledger",
     responses((status = 200, body = Commit), (status = 404, body = Problem))
-)]
+))]
 async fn latest_commit(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -164,14 +167,14 @@ async fn latest_commit(
 }
 
 /// Returns a commit by its index.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/commits/{index}", tag = "ledger", params(("index" = u64,)),
     responses(
         (status = 200, body = Commit),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn commit(
     State(api): State<SharedApi>,
     Segment(index): Segment<u64>,

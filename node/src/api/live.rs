@@ -24,8 +24,6 @@ use data_encoding::HEXLOWER;
 use futures_util::{Stream, stream};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_client::host::market::Bought;
 use weft_core::{
     digest::BodyId,
@@ -37,6 +35,7 @@ use super::{
     SharedApi,
     params::Segment,
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 use crate::api::{
     purchases::{PurchaseError, PurchaseEvent},
@@ -52,12 +51,13 @@ const PAYMENT_TIME: Duration = Duration::from_secs(60);
 /// Header of x402 with the payment requirements in base64.
 const PAYMENT_REQUIRED: HeaderName = HeaderName::from_static("payment-required");
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(live))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/market/streams/{id}/live" => live }
 }
 
 /// Payment requirements: a problem document with the members of x402 version 2.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "camelCase")]
 struct PaymentRequired {
     /// `/problems/payment_required`.
@@ -83,7 +83,8 @@ struct PaymentRequired {
 }
 
 /// Requested stream.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "camelCase")]
 struct Resource {
     /// Path of the stream.
@@ -95,7 +96,8 @@ struct Resource {
 }
 
 /// Way to pay.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "camelCase")]
 struct Requirement {
     /// `batch-settlement`: a deposit from which proven payments are settled in one transaction.
@@ -115,7 +117,8 @@ struct Requirement {
 }
 
 /// Data to open a channel and to connect to the seller.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "camelCase")]
 struct Extra {
     /// Offer id.
@@ -137,7 +140,8 @@ struct Extra {
 }
 
 /// Purchased reading.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LiveReading {
     /// Number of the chunk.
     chunk: u64,
@@ -182,7 +186,7 @@ impl LiveReading {
 /// offline or chunks are missing, `ended` with the cause before the end, and `lagged` before a slow
 /// client is disconnected. Without a token or a paying account, the response is 402 with the data
 /// that opens a channel.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/streams/{id}/live", tag = "market", params(("id" = String,)),
     responses(
         (status = 200, body = LiveReading, content_type = "text/event-stream"),
@@ -191,7 +195,7 @@ impl LiveReading {
         (status = 404, body = Problem),
         (status = 503, body = Problem),
     )
-)]
+))]
 async fn live(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,

@@ -11,6 +11,7 @@ pub(crate) mod body_locks;
 mod cors;
 mod dag;
 mod devices;
+#[cfg(test)]
 mod document;
 pub(crate) mod events;
 mod evidence;
@@ -38,6 +39,7 @@ mod readings;
 pub(crate) mod reattach;
 mod resume;
 mod retention;
+mod routing;
 pub(crate) mod serve;
 mod state;
 mod status_history;
@@ -47,6 +49,7 @@ mod views;
 mod wait;
 
 use std::{
+    any::Any,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -62,14 +65,11 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use bytes::Bytes;
 use tokio::{
     sync::{Semaphore, watch},
     task::spawn_blocking,
     time::timeout,
 };
-use utoipa::openapi::{InfoBuilder, OpenApi, OpenApiBuilder};
-use utoipa_axum::router::OpenApiRouter;
 use weft_core::{
     address::Address,
     digest::{NodeId, TxId},
@@ -139,12 +139,20 @@ pub(crate) struct Api {
 /// Shared state of all handlers.
 pub(crate) type SharedApi = Arc<Api>;
 
+type BoxedRead = Box<dyn FnOnce(&dyn Store) -> Box<dyn Any + Send> + Send>;
+
 impl Api {
     /// Reads the store on a blocking thread. A failed read ends this request alone.
     async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Store) -> T + Send + 'static,
     ) -> ApiResult<T> {
+        let answer = self.read_boxed(Box::new(|store| Box::new(read(store)))).await?;
+        Ok(*answer.downcast().expect("the answer has the type that `read` returns"))
+    }
+
+    /// Not generic, because each type of task would get its own copy of tokio's task code.
+    async fn read_boxed(&self, read: BoxedRead) -> ApiResult<Box<dyn Any + Send>> {
         let store = self.checks.store.clone();
         let done = spawn_blocking(move || read_for_client(&*store, read));
         let answer = done.await.map_err(|_| Problem::stopping())?;
@@ -154,13 +162,14 @@ impl Api {
     }
 }
 
+/// The OpenAPI document, which `cargo xtask reference` writes.
+const OPENAPI: &str = include_str!("openapi.json");
+
 /// Creates the router of the API and the explorer.
 pub(crate) fn router(api: SharedApi) -> Router {
-    let (router, openapi) = documented();
-    let openapi = Bytes::from(document::complete(openapi));
-    let openapi = ([(CONTENT_TYPE, "application/json")], openapi);
-    let router = router
-        .route("/openapi.json", get(async move || openapi.clone()))
+    let router = Router::new()
+        .merge(routes())
+        .route("/openapi.json", get(async || ([(CONTENT_TYPE, "application/json")], OPENAPI)))
         .merge(explorer::routes())
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
@@ -174,14 +183,9 @@ pub(crate) fn router(api: SharedApi) -> Router {
         .layer(middleware::map_request(readings::encode_stream_name))
 }
 
-/// Routes with their OpenAPI description; the macros require one for each route.
-fn documented() -> (Router<SharedApi>, OpenApi) {
-    let info = InfoBuilder::new()
-        .title("Weft node")
-        .version(crate::VERSION)
-        .description(Some("Positions and cursors are valid at the answering node only."));
-    OpenApiRouter::with_openapi(OpenApiBuilder::new().info(info).build())
-        .merge(submit::routes())
+/// The routes of the OpenAPI document.
+fn routes() -> routing::Routes {
+    submit::routes()
         .merge(query::routes())
         .merge(readings::routes())
         .merge(ledger::routes())
@@ -202,7 +206,6 @@ fn documented() -> (Router<SharedApi>, OpenApi) {
         .merge(state::routes())
         .merge(probes::routes())
         .merge(status_history::routes())
-        .split_for_parts()
 }
 
 /// Tells nginx to forward event streams without buffering.

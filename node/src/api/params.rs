@@ -13,7 +13,6 @@ use bytes::{Bytes, BytesMut};
 use data_encoding::HEXLOWER;
 use futures_util::StreamExt as _;
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
-use utoipa::IntoParams;
 use weft_core::{admit::Refusal, params::TRANSACTION_BYTES_MAX, tx::StreamName, units::Position};
 
 use super::problem::Problem;
@@ -91,8 +90,8 @@ impl Serialize for Cursor {
 }
 
 /// Page of a list.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(crate) struct Paging {
     /// Cursor of the previous page (`next`); missing for the first page.
     after: Option<String>,

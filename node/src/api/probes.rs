@@ -7,37 +7,46 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Api, SharedApi, problem::ApiResult};
+use super::{
+    Api, SharedApi,
+    problem::ApiResult,
+    routing::{Routes, routes},
+};
 use crate::ops::{
     health::{HealthSnapshot, Readiness},
     metrics::{Gauges, signing_kind},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(healthz)).routes(routes!(readyz)).routes(routes!(metrics))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/healthz" => healthz,
+        get "/readyz" => readyz,
+        get "/metrics" => metrics,
+    }
 }
 
 /// Liveness of the process.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Health {
     /// Always `ok`.
     status: &'static str,
 }
 
 /// Returns `ok` while the process responds.
-#[utoipa::path(get, path = "/healthz", tag = "node", responses((status = 200, body = Health)))]
+#[cfg_attr(test, utoipa::path(
+    get, path = "/healthz", tag = "node", responses((status = 200, body = Health))
+))]
 async fn healthz() -> Json<Health> {
     Json(Health { status: "ok" })
 }
 
 /// Runs the health checks. Failed checks name the cause and the next step.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/readyz", tag = "node",
     responses((status = 200, body = Readiness), (status = 503, body = Readiness))
-)]
+))]
 async fn readyz(State(api): State<SharedApi>) -> (StatusCode, Json<Readiness>) {
     let readiness = api.readiness();
     let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
@@ -45,10 +54,10 @@ async fn readyz(State(api): State<SharedApi>) -> (StatusCode, Json<Readiness>) {
 }
 
 /// Returns the metrics in the OpenMetrics format, for Prometheus.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/metrics", tag = "node",
     responses((status = 200, body = String, content_type = "application/openmetrics-text"))
-)]
+))]
 async fn metrics(State(api): State<SharedApi>) -> ApiResult<Response> {
     let text = api.metrics.encode(&api.gauges());
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";

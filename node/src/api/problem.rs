@@ -8,13 +8,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{admit::Refusal, digest::TxId, machine::SubmitRefusal};
 
 use crate::pipeline::submit::SubmitError;
 
 /// An error response.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Problem {
     /// `/problems/` and the code.
     #[serde(rename = "type")]

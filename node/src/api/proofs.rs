@@ -3,8 +3,6 @@
 //! Programs of protocol 1 read only proofs without handovers. If the trusted validators that remain
 //! can still certify a commit, a request therefore waits for their late votes.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 use std::{sync::Arc, time::Duration};
 
 use axum::{
@@ -14,8 +12,6 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
-use utoipa::IntoParams;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     codec::Encode as _,
     committee::Committee,
@@ -29,18 +25,19 @@ use super::{
     Api, SharedApi,
     params::{Params, Segment},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
     tx_status::consumer,
 };
 
 /// Longest wait for late votes: three rounds of an idle network.
 const LATE_VOTES_WAIT: Duration = Duration::from_secs(3);
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(proof))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/proofs/{id}" => proof }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct ProofParams {
     /// Epoch whose committee the verifier trusts. Default 0, the genesis.
     trust: Option<u32>,
@@ -49,7 +46,7 @@ struct ProofParams {
 /// Returns the proof of a transaction and its outcome, or of the attachment that decided a body.
 /// `weft verify` checks the proof with the keys of the trusted committee alone. If too few of its
 /// validators remain, the proof has version 2 and begins with handovers.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/proofs/{id}", tag = "ledger", params(("id" = String,), ProofParams),
     responses(
         (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
@@ -57,7 +54,7 @@ struct ProofParams {
         (status = 404, description = "Unknown, or not certified yet", body = Problem),
         (status = 409, description = "No signatures lead from the trusted epoch", body = Problem),
     )
-)]
+))]
 async fn proof(
     State(api): State<SharedApi>,
     Segment(id): Segment<TxId>,

@@ -1,7 +1,5 @@
 //! Queries of the store: tips, transactions and bodies.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 use axum::{
     Extension, Json,
     extract::State,
@@ -10,8 +8,6 @@ use axum::{
 };
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
@@ -25,6 +21,7 @@ use super::{
     access::Reader,
     params::{Cursor, Paging, Params, Segment, page},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
     tx_status::TxStatus,
     views::TransactionView,
     wait::{FinalityWait, WaitParams},
@@ -32,16 +29,18 @@ use super::{
 
 const OCTETS: &str = "application/octet-stream";
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(tips))
-        .routes(routes!(log))
-        .routes(routes!(transaction))
-        .routes(routes!(body))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/tips" => tips,
+        get "/v1/transactions" => log,
+        get "/v1/transactions/{id}" => transaction,
+        get "/v1/bodies/{id}" => body,
+    }
 }
 
 /// Parameters for new transactions.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Tips {
     /// Tips to attach to, at most 64, in random order.
     tips: Vec<String>,
@@ -60,10 +59,10 @@ struct Tips {
 }
 
 /// Returns tips and network parameters for new transactions.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/tips", tag = "query",
     responses((status = 200, body = Tips), (status = 503, body = Problem))
-)]
+))]
 async fn tips(State(api): State<SharedApi>) -> ApiResult<Json<Tips>> {
     let status = api.status.borrow().clone();
     if status.sync.is_some() {
@@ -83,10 +82,11 @@ async fn tips(State(api): State<SharedApi>) -> ApiResult<Json<Tips>> {
 }
 
 /// Entry of the transaction log.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LogLine {
     /// Cursor of the transaction at this node.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     cursor: Cursor,
     /// Transaction id.
     id: String,
@@ -95,20 +95,21 @@ struct LogLine {
 }
 
 /// Page of the transaction log.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LogPage {
     /// Entries in ascending order.
     transactions: Vec<LogLine>,
     /// Cursor of the next page.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     next: Cursor,
 }
 
 /// Lists the transaction log of this node in ascending order.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/transactions", tag = "query", params(Paging),
     responses((status = 200, body = LogPage), (status = 400, body = Problem))
-)]
+))]
 async fn log(
     State(api): State<SharedApi>,
     Params(paging): Params<Paging>,
@@ -123,15 +124,15 @@ async fn log(
     Ok(Json(LogPage { transactions, next }))
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct TransactionParams {
     /// Returns the bytes instead of JSON if set to 1.
     raw: Option<String>,
 }
 
 /// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept: application/octet-stream`).
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/transactions/{id}", tag = "query", params(TransactionParams, ("id" = String,)),
     responses(
         (status = 200, content(
@@ -143,7 +144,7 @@ struct TransactionParams {
         (status = 403, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn transaction(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -191,14 +192,14 @@ fn resubmit() -> Problem {
 /// Returns the first attachment of a body with the ids of all attachments and the status of the
 /// body. At a node with reader tokens, only a token for all content gets more than ids, expiry and
 /// status: otherwise `content.kind` is `withheld`, and the other fields are empty.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/bodies/{id}", tag = "query", params(WaitParams, ("id" = String,)),
     responses(
         (status = 200, body = TransactionView),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn body(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{time::Span, tx::Payload};
 use weft_storage::read_for_client;
 
@@ -19,7 +18,8 @@ use crate::ops::{config::ByteSize, retention::RetentionState};
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// Limits of the history, and disk use.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct RetentionStatus {
     /// Whether the node deletes nothing and refuses new readings at the limit.
     archive: bool,

@@ -2,8 +2,6 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     machine::{By, Status, SyncStatus, WaitsFor},
     time::Time,
@@ -11,19 +9,27 @@ use weft_core::{
 };
 use weft_net::PeerInfo;
 
-use super::{SharedApi, params::Cursor, retention::RetentionStatus};
+use super::{
+    SharedApi,
+    params::Cursor,
+    retention::RetentionStatus,
+    routing::{Routes, routes},
+};
 use crate::ops::{
     metrics::signing_kind,
     throughput::{ThroughputView, millis},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(status)).routes(routes!(peers))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/status" => status,
+        get "/v1/peers" => peers,
+    }
 }
 
 /// Number of items and their size.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Amount)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Amount))]
 struct Volume {
     /// Number of items.
     count: usize,
@@ -32,7 +38,8 @@ struct Volume {
 }
 
 /// State of the store.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct StoreStatus {
     /// Synced transactions that were missing at the last start.
     lost: u64,
@@ -45,7 +52,8 @@ struct StoreStatus {
 }
 
 /// Node status.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct StatusAnswer {
     /// Node id.
     node: String,
@@ -60,7 +68,7 @@ struct StatusAnswer {
     /// Time since the start, in ms.
     uptime_ms: u64,
     /// Cursor of the newest transaction, and thereby the number of transactions.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     position: Cursor,
     /// Number of tips.
     tips: usize,
@@ -97,7 +105,8 @@ struct StatusAnswer {
 }
 
 /// Progress of finality at this node.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct FinalityStatus {
     /// Index of the last commit; 0 is the genesis.
     committed: u64,
@@ -130,8 +139,8 @@ struct FinalityStatus {
 }
 
 /// Progress of state sync.
-#[derive(Serialize, ToSchema)]
-#[schema(as = SyncShown)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SyncShown))]
 struct SyncView {
     /// `commits`: the node executes each commit; `snapshot`: the node fetches a snapshot of the
     /// ledger.
@@ -172,9 +181,9 @@ impl SyncView {
 }
 
 /// Returns the node status.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/status", tag = "node", responses((status = 200, body = StatusAnswer))
-)]
+))]
 async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
     let status = api.status.borrow().clone();
     let stats = api.checks.store.stats();
@@ -225,7 +234,8 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
 }
 
 /// Connected peer.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Peer {
     /// Node id.
     id: String,
@@ -258,14 +268,17 @@ struct Peer {
 }
 
 /// Connected peers.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Peers {
     /// Peers ordered by id.
     peers: Vec<Peer>,
 }
 
 /// Lists the connected peers.
-#[utoipa::path(get, path = "/v1/peers", tag = "node", responses((status = 200, body = Peers)))]
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/peers", tag = "node", responses((status = 200, body = Peers))
+))]
 async fn peers(State(api): State<SharedApi>) -> Json<Peers> {
     let status = api.status.borrow().clone();
     let mut infos = api.net.peers();

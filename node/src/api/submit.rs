@@ -12,8 +12,6 @@ use std::{
 
 use axum::{Extension, Json, extract::State, http::StatusCode};
 use bytes::Bytes;
-use utoipa::IntoResponses;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::Address,
     admit::{Candidate, Refusal, check_signatures},
@@ -27,6 +25,7 @@ use super::{
     Api, SharedApi,
     params::{Octets, Params},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
     tx_status::TxStatus,
     views::Submitted,
     wait::{FinalityWait, WaitParams},
@@ -43,7 +42,8 @@ use crate::{
 type Acknowledged = ApiResult<(StatusCode, Json<Submitted>)>;
 
 /// Responses that both submit operations share.
-#[derive(IntoResponses)]
+#[cfg(test)]
+#[derive(utoipa::IntoResponses)]
 #[expect(dead_code, reason = "describes the responses for the OpenAPI document")]
 enum SubmitResponses {
     #[response(status = 200, description = "Attached before, and on disk")]
@@ -60,16 +60,17 @@ enum SubmitResponses {
     Timeout(Problem),
 }
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(post_transaction))
-        .routes(routes!(post_body))
-        .routes(routes!(batch::post_bodies))
-        .routes(routes!(batch::post_transactions))
+pub(super) fn routes() -> Routes {
+    routes! {
+        post "/v1/transactions" => post_transaction,
+        post "/v1/bodies" => post_body,
+        post "/v1/bodies/batch" => batch::post_bodies,
+        post "/v1/transactions/batch" => batch::post_transactions,
+    }
 }
 
 /// Submits a complete transaction, attached by the client. Responds once it is on disk.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post,
     path = "/v1/transactions",
     tag = "submit",
@@ -83,7 +84,7 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         (status = 413, description = "Transaction too long", body = Problem),
         (status = 429, description = "The account exceeds its share of the queue", body = Problem),
     )
-)]
+))]
 async fn post_transaction(
     State(api): State<SharedApi>,
     Params(WaitParams { wait }): Params<WaitParams>,
@@ -111,7 +112,7 @@ async fn post_transaction(
 
 /// Submits a signed body. The node chooses the parents and does the proof of work, within the quota
 /// of the client.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post,
     path = "/v1/bodies",
     tag = "submit",
@@ -125,7 +126,7 @@ async fn post_transaction(
         (status = 429, body = Problem, description =
             "Proof-of-work quota exhausted, or the account exceeds its share of the queue"),
     )
-)]
+))]
 async fn post_body(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,

@@ -4,7 +4,6 @@
 //! attachments do not change it.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     codec::Decode as _,
     digest::TxId,
@@ -33,8 +32,8 @@ impl AsOf {
 }
 
 /// Status of a transaction or body.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[schema(as = Fate)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Fate))]
 pub(crate) struct TxStatus {
     /// `attached`: stored on disk at this node; `committed`: ordered by a commit with a final
     /// outcome; `certified`: a quorum of validators signed the commit.
@@ -58,8 +57,8 @@ pub(crate) struct TxStatus {
 }
 
 /// Result of the execution of a body.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[schema(as = OutcomeShown)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OutcomeShown))]
 pub(crate) struct OutcomeView {
     /// `applied`, `bad_anchor`, `no_account`, `bad_key`, `expired`, `seq_used`, `insufficient`,
     /// `dust`, `no_offer`, `offer_differs`, `no_channel`, `not_yours`, `bad_expiry`, `bad_claim`,

@@ -7,7 +7,6 @@ mod payload;
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     codec::{Decode as _, Encode as _},
@@ -26,14 +25,15 @@ use super::{params::Cursor, tx_status::TxStatus};
 const DECODED_BYTES_MAX: usize = 64 * 1024;
 
 /// Result of a submission.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Submitted {
     /// Transaction id.
     pub(crate) id: String,
     /// Body id.
     pub(crate) body: String,
     /// Cursor of the transaction at this node.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     pub(crate) position: Cursor,
     /// Status of the body; only with `wait=committed`.
     #[serde(flatten)]
@@ -49,7 +49,8 @@ impl Submitted {
 }
 
 /// Reading. Its content is in `text` if it is valid UTF-8, else in `data`.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Content {
     /// Stream name.
     stream: String,
@@ -96,10 +97,11 @@ impl Content {
 }
 
 /// Reading with its transaction.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Reading {
     /// Cursor of the transaction at this node.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     pub(crate) cursor: Cursor,
     /// Transaction id.
     id: String,
@@ -173,15 +175,15 @@ impl Reading {
 }
 
 /// Transaction.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Described)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Described))]
 pub(crate) struct TransactionView {
     /// Transaction id.
     id: String,
     /// Body id.
     body: String,
     /// Cursor of the transaction at this node.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     position: Cursor,
     /// Parent transactions.
     parents: Vec<String>,

@@ -7,23 +7,23 @@ use tokio::{
     sync::broadcast::{self, error::RecvError},
     time::timeout_at,
 };
-use utoipa::{IntoParams, ToSchema};
 use weft_core::digest::BodyId;
 
 use super::{Api, problem::ApiResult, tx_status::TxStatus};
 use crate::pipeline::feed::Finality;
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct WaitParams {
     /// `attached` (default): respond once the body is on disk. `committed`: respond once the body
     /// has an outcome, or without one after some 20 s.
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     pub(super) wait: Option<Wait>,
 }
 
 /// The state to wait for.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Wait {
     /// Stored on disk at this node.

@@ -3,7 +3,6 @@
 //! Invariant: each failed check names the cause and the next step.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     committee::{Author, Committee},
     digest::NodeId,
@@ -73,7 +72,8 @@ impl From<StoreError> for StopCause {
 }
 
 /// Result of all health checks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Readiness {
     /// Whether all checks passed.
     pub(crate) ready: bool,
@@ -82,7 +82,8 @@ pub(crate) struct Readiness {
 }
 
 /// Result of one health check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Check {
     /// `store`, `machine`, `peers`, `sync`, `finality`, `validator` or `evidence`.
     name: &'static str,

@@ -14,7 +14,6 @@ use std::{
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::time::Time;
 
 use self::history::SampleHistory;
@@ -49,8 +48,8 @@ struct Slot {
 }
 
 /// Throughput and commit latency.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-#[schema(as = PaceShown)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PaceShown))]
 pub(crate) struct ThroughputView {
     /// Transactions attached per second, over the last 10 complete seconds.
     attached_per_second: f64,

@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn every_route_has_a_class() {
-        let paths = serde_json::to_value(crate::api::documented().1.paths).unwrap();
+        let paths = serde_json::to_value(crate::api::routes().into_openapi().paths).unwrap();
         let paths = paths.as_object().unwrap();
         assert!(paths.len() > 25);
         for (route, operations) in paths {

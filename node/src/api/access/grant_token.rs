@@ -15,7 +15,6 @@ use axum::{Json, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use utoipa::ToSchema;
 use weft_client::host::{devices::TokenRequest, machine_time};
 use weft_core::{
     address::Address,
@@ -154,7 +153,8 @@ impl Api {
 }
 
 /// Reader token for a Grant.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct IssuedToken {
     /// The token, for the header `Authorization`. Valid at this node only.
     token: String,
@@ -166,7 +166,7 @@ pub(super) struct IssuedToken {
 
 /// Takes a request of `weft grant token`, signed by an account with a Grant `read`. The token opens
 /// queries by time for the readings of one device since its last change of owner.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/v1/access/tokens", tag = "devices",
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses(
@@ -175,7 +175,7 @@ pub(super) struct IssuedToken {
         (status = 403, description = "Invalid signature or time, or no access", body = Problem),
         (status = 413, description = "Request too long", body = Problem),
     )
-)]
+))]
 pub(super) async fn issue_token(
     State(api): State<SharedApi>,
     Octets(bytes): Octets<REQUEST_BYTES_MAX>,

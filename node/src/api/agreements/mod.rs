@@ -13,7 +13,6 @@ mod steps;
 pub(super) use self::{payloads::AgreementPayload, step_view::StepView};
 
 use data_encoding::BASE64;
-use utoipa_axum::router::OpenApiRouter;
 use weft_core::{
     agreement::{Action, Spec},
     codec::Encode,
@@ -21,9 +20,9 @@ use weft_core::{
     machine::Archive,
 };
 
-use super::{SharedApi, problem::Problem};
+use super::{problem::Problem, routing::Routes};
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
+pub(super) fn routes() -> Routes {
     objects::routes().merge(steps::routes()).merge(proofs::routes())
 }
 

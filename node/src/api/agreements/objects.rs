@@ -3,8 +3,6 @@
 use axum::{Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::NetworkKind,
     agreement::{Agreement, Party, Pledge, Source, Status},
@@ -19,17 +17,20 @@ use crate::api::{
     ledger_state::LedgerState,
     params::{Paging, Params, Segment, page},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(agreement))
-        .routes(routes!(agreements))
-        .routes(routes!(module))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/agreements/{id}" => agreement,
+        get "/v1/accounts/{address}/agreements" => agreements,
+        get "/v1/modules/{id}" => module,
+    }
 }
 
 /// Agreement. Times are ledger times, in ms since the Unix epoch.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct AgreementView {
     /// Id of the body that proposed the agreement.
     id: String,
@@ -77,7 +78,8 @@ struct AgreementView {
 }
 
 /// Party of an agreement. Amounts are base units, as decimal strings.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct PartyView {
     /// Address of the account.
     address: String,
@@ -90,7 +92,8 @@ struct PartyView {
 }
 
 /// Device that a party pledges.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct PledgeView {
     /// Address of the device.
     address: String,
@@ -101,7 +104,8 @@ struct PledgeView {
 }
 
 /// Stream of one account.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct SourceView {
     /// Address of the account that posts the readings.
     account: String,
@@ -165,14 +169,14 @@ impl PartyView {
 }
 
 /// Returns an agreement. Agreements exist from protocol 6 on, and stay for 30 days after their end.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/agreements/{id}", tag = "agreements", params(("id" = String,)),
     responses(
         (status = 200, body = AgreementView),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn agreement(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -184,7 +188,8 @@ async fn agreement(
 }
 
 /// Page of agreements.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct AgreementPage {
     /// Agreements in ascending order of their ids.
     agreements: Vec<AgreementView>,
@@ -194,11 +199,11 @@ struct AgreementPage {
 
 /// Lists the agreements that name an account as a party, an arbiter, a device, or the account of a
 /// source.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/accounts/{address}/agreements", tag = "agreements",
     params(Paging, ("address" = String,)),
     responses((status = 200, body = AgreementPage), (status = 400, body = Problem))
-)]
+))]
 async fn agreements(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -216,7 +221,8 @@ async fn agreements(
 }
 
 /// Module on the ledger.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ModuleView {
     /// Id of the published code.
     id: String,
@@ -235,14 +241,14 @@ struct ModuleView {
 }
 
 /// Returns a module.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/modules/{id}", tag = "agreements", params(("id" = String,)),
     responses(
         (status = 200, body = ModuleView),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn module(
     State(api): State<SharedApi>,
     Segment(id): Segment<ModuleId>,

@@ -1,7 +1,6 @@
 //! JSON representation of agreement payloads. A reading for an agreement is shown as a reading.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     digest::ModuleId,
@@ -9,7 +8,8 @@ use weft_core::{
 };
 
 /// Operation on a module or an agreement.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct AgreementPayload {
     /// The operation in one line, for people.
     summary: String,

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use axum::{extract::State, http::StatusCode, response::Response};
 use tokio::time::{Instant, timeout_at};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     digest::{BodyId, TxId},
     machine::Archive,
@@ -18,19 +17,23 @@ use crate::api::{
     params::Segment,
     problem::{ApiResult, Problem},
     proofs::decisive,
+    routing::{Routes, routes},
 };
 
 /// Longest wait for a certified state root: two periods of state roots. An agreement with frequent
 /// readings has a proof only from such a certificate to its next step, which polling would miss.
 const CERTIFICATE_WAIT: Duration = Duration::from_secs(4);
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(agreement_proof)).routes(routes!(reading_evidence))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/proofs/objects/agreement/{id}" => agreement_proof,
+        get "/v1/proofs/reading/{id}" => reading_evidence,
+    }
 }
 
 /// Returns a state proof of an agreement and its module, signed by the committee in force. The
 /// answer is 503 with the code `not_proven` if the current state is not certified within 4 s.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/proofs/objects/agreement/{id}", tag = "agreements",
     params(("id" = String,)),
     responses(
@@ -38,7 +41,7 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn agreement_proof(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -61,7 +64,7 @@ async fn agreement_proof(
 /// Returns the evidence of an applied reading for payload 29, by the id of its transaction or body.
 /// The evidence leads to the last commit, and the ledger accepts it for 30 s. The answer is 503
 /// with the code `not_proven` until a commit follows that of the reading.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/proofs/reading/{id}", tag = "agreements", params(("id" = String,)),
     responses(
         (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
@@ -69,7 +72,7 @@ async fn agreement_proof(
         (status = 404, body = Problem),
         (status = 409, description = "No applied reading", body = Problem),
     )
-)]
+))]
 async fn reading_evidence(
     State(api): State<SharedApi>,
     Segment(id): Segment<TxId>,

@@ -1,7 +1,6 @@
 //! JSON representation of steps and their effects.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     agreement::{Action, Answer, Effect, Event, Member, Origin, Step},
@@ -13,7 +12,8 @@ use super::{base64, is_last_step};
 use crate::api::views::text_or_hex;
 
 /// Step of an agreement. Fields that do not apply to the action are missing.
-#[derive(Default, Serialize, ToSchema)]
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct StepView {
     /// Id of the agreement.
     agreement: String,
@@ -65,7 +65,8 @@ pub(crate) struct StepView {
 }
 
 /// Effect of a step. Parties and devices are indexes into the lists of the agreement.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum EffectView {
     /// Payment from a deposit.

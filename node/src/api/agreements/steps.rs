@@ -2,23 +2,22 @@
 //!
 //! Invariant: a page begins with the requested step and has no gap.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 use std::time::Duration;
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{digest::BodyId, units::CommitIndex};
 
 use super::{StepView, no_agreement};
+#[cfg(test)]
+use crate::api::problem::Problem;
 use crate::api::{
     SharedApi,
     ledger_state::LedgerState,
     params::{LIMIT_DEFAULT, LIMIT_MAX, Params, Segment, positive},
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
 };
 
 /// Length of the encoded steps after which a page ends, in bytes.
@@ -27,12 +26,12 @@ const PAGE_BYTES_MAX: usize = 512 * 1024;
 /// Steps per read of the store. A step can have 40 KiB.
 const STEPS_PER_READ: usize = 16;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(steps))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/agreements/{id}/steps" => steps }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct StepParams {
     /// Number of the first step. Default 0, the proposal.
     from: Option<u64>,
@@ -43,7 +42,8 @@ struct StepParams {
 }
 
 /// Page of steps.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct StepPage {
     /// Steps in ascending order. The page can end before the limit.
     steps: Vec<StepView>,
@@ -61,7 +61,7 @@ enum NoPage {
 }
 
 /// Lists the steps of an agreement whose commits are certified.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/agreements/{id}/steps", tag = "agreements",
     params(StepParams, ("id" = String,)),
     responses(
@@ -69,7 +69,7 @@ enum NoPage {
         (status = 400, body = Problem),
         (status = 404, description = "Unknown, or the step is `pruned`", body = Problem),
     )
-)]
+))]
 async fn steps(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,

@@ -10,7 +10,6 @@ use axum::{
 };
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::Address,
     device::DeviceState,
@@ -26,24 +25,25 @@ use crate::api::{
     history::{place_at, stored},
     params::{Cursor, Segment},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
 const CONTEXT: [&str; 2] = ["https://www.w3.org/ns/did/v1", "https://w3id.org/security/jwk/v1"];
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(did))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/devices/{address}/did" => did }
 }
 
 /// Returns the DID document of a device. Its id is `did:weft:NETWORK:ADDRESS`, where NETWORK is the
 /// genesis id. The owner is the `controller`. A disabled device has no verification method.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/devices/{address}/did", tag = "devices", params(("address" = String,)),
     responses(
         (status = 200, body = Object, content_type = "application/did+ld+json"),
         (status = 400, body = Problem),
         (status = 404, description = "Not claimed, `retired`, or unknown key", body = Problem),
     )
-)]
+))]
 async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> ApiResult<Response> {
     let address = api.address(&text)?;
     let device = api.read_ledger(move |ledger| ledger.device(&address)).await??;

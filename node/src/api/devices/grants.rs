@@ -1,11 +1,7 @@
 //! Grants and requests: one by its id, and those of a giver or receiver.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 use axum::{Json, extract::State};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     device::{AccountRef, Grant, GrantState, Receiver},
     digest::BodyId,
@@ -18,14 +14,19 @@ use crate::api::{
     network::hex,
     params::{Paging, Params, Segment, page},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(grant)).routes(routes!(grants))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/grants/{id}" => grant,
+        get "/v1/grants" => grants,
+    }
 }
 
 /// Grant or request.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct GrantView {
     /// Grant id: the id of the body that created the Grant.
     id: String,
@@ -120,14 +121,14 @@ impl LedgerState<'_> {
 }
 
 /// Returns a Grant or request. Grants exist from protocol 4 on.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/grants/{id}", tag = "devices", params(("id" = String,)),
     responses(
         (status = 200, body = GrantView),
         (status = 400, body = Problem),
         (status = 404, description = "Unknown, revoked, expired or not final yet", body = Problem),
     )
-)]
+))]
 async fn grant(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -135,8 +136,8 @@ async fn grant(
     api.read_ledger(move |ledger| Ok(Json(GrantView::of(&ledger.grant(&id)?, ledger)))).await?
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct PartyParams {
     /// Address of the giver: selects its Grants, and the requests to it.
     giver: Option<String>,
@@ -145,7 +146,8 @@ struct PartyParams {
 }
 
 /// Page of Grants.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct GrantPage {
     /// Grants in ascending order of their ids.
     grants: Vec<GrantView>,
@@ -154,10 +156,10 @@ struct GrantPage {
 }
 
 /// Lists the Grants of a giver or of a receiver. Exactly one of both parameters is required.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/grants", tag = "devices", params(PartyParams, Paging),
     responses((status = 200, body = GrantPage), (status = 400, body = Problem))
-)]
+))]
 async fn grants(
     State(api): State<SharedApi>,
     Params(party): Params<PartyParams>,

@@ -16,11 +16,9 @@ pub(super) use self::{
     recovery::RecoveryPayload,
 };
 
-use utoipa_axum::router::OpenApiRouter;
+use super::{ledger_state::LedgerState, routing::Routes};
 
-use super::{SharedApi, ledger_state::LedgerState};
-
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
+pub(super) fn routes() -> Routes {
     let parts = [registry::routes, did::routes, grants::routes, proofs::routes, recovery::routes];
-    parts.into_iter().fold(OpenApiRouter::new(), |all, part| all.merge(part()))
+    parts.into_iter().fold(Routes::new(), |all, part| all.merge(part()))
 }

@@ -1,7 +1,6 @@
 //! JSON representation of device and grant payloads, and of their commits.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     digest::TxId,
@@ -13,7 +12,8 @@ use weft_storage::Store;
 use crate::api::{history::stored, views::PayloadView};
 
 /// Change of a device or of Grants.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct DevicePayload {
     /// The change in one line, for people.
     pub(super) summary: String,
@@ -45,7 +45,8 @@ impl DevicePayload {
 }
 
 /// Applied change of a device or of Grants.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct DeviceEvent {
     /// Index of the commit.
     pub(super) commit: u64,

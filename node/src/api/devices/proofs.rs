@@ -1,29 +1,31 @@
 //! State proofs of devices and Grants, under the newest certificate of this node.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 use std::collections::BTreeSet;
 
 use axum::{extract::State, response::Response};
 use serde::Deserialize;
-use utoipa::IntoParams;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{digest::BodyId, object::ObjectKey};
 
 use super::LedgerState;
+#[cfg(test)]
+use crate::api::problem::Problem;
 use crate::api::{
     SharedApi,
     params::{Params, Segment},
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(device_proof)).routes(routes!(grant_proof))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/proofs/objects/device/{address}" => device_proof,
+        get "/v1/proofs/objects/grant/{id}" => grant_proof,
+    }
 }
 
 /// Returns a state proof of a device, signed by the committee in force. After a change of the
 /// ledger, the answer is 503 with the code `not_proven` until the next state root is certified.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/proofs/objects/device/{address}", tag = "devices",
     params(("address" = String,)),
     responses(
@@ -31,7 +33,7 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn device_proof(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -41,8 +43,8 @@ async fn device_proof(
         .await
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct DeviceParam {
     /// Address of a further device to prove. A Grant for all devices of an owner names none.
     device: Option<String>,
@@ -50,7 +52,7 @@ struct DeviceParam {
 
 /// Returns a state proof of a Grant, its parent, and the Devices that they name, like that of a
 /// device.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/proofs/objects/grant/{id}", tag = "devices",
     params(DeviceParam, ("id" = String,)),
     responses(
@@ -58,7 +60,7 @@ struct DeviceParam {
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 async fn grant_proof(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,

@@ -2,8 +2,6 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::NetworkKind,
     recovery::RecoveryPolicy,
@@ -17,14 +15,16 @@ use crate::api::{
     network::hex,
     params::Segment,
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(recovery_policy))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/accounts/{address}/recovery" => recovery_policy }
 }
 
 /// Change of a recovery policy.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct RecoveryPayload {
     /// The change in one line, for people.
     summary: String,
@@ -44,7 +44,8 @@ impl RecoveryPayload {
 }
 
 /// Recovery policy of an account.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct RecoveryView {
     /// Number of guardians that must approve one key.
     required: u8,
@@ -70,7 +71,8 @@ struct RecoveryView {
 }
 
 /// Guardian of an account.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct GuardianView {
     /// Address of the guardian.
     address: String,
@@ -100,7 +102,7 @@ impl RecoveryView {
 }
 
 /// Returns the recovery policy of an account. Policies exist from protocol 5 on.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/accounts/{address}/recovery", tag = "devices",
     params(("address" = String,)),
     responses(
@@ -108,7 +110,7 @@ impl RecoveryView {
         (status = 400, body = Problem),
         (status = 404, description = "The account has no policy", body = Problem),
     )
-)]
+))]
 async fn recovery_policy(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

@@ -1,11 +1,7 @@
 //! Devices: one by its address, those of an owner, and the history of one.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::Address,
     device::{Device, DeviceState},
@@ -20,14 +16,20 @@ use crate::api::{
     network::hex,
     params::{Cursor, Paging, Params, Segment, page},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(device)).routes(routes!(devices)).routes(routes!(changes))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/devices/{address}" => device,
+        get "/v1/devices" => devices,
+        get "/v1/devices/{address}/history" => changes,
+    }
 }
 
 /// Claimed device.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct DeviceView {
     /// Address of the device.
     address: String,
@@ -59,7 +61,8 @@ struct DeviceView {
 }
 
 /// Statement of a manufacturer. Every account can make one.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct OriginView {
     /// Address of the account that published the batch.
     manufacturer: String,
@@ -70,7 +73,8 @@ struct OriginView {
 }
 
 /// Offer to sell a device.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct SaleView {
     /// Address of the only account that may buy; null for any account.
     buyer: Option<String>,
@@ -128,14 +132,14 @@ impl LedgerState<'_> {
 }
 
 /// Returns a device. Devices exist from protocol 4 on.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/devices/{address}", tag = "devices", params(("address" = String,)),
     responses(
         (status = 200, body = DeviceView),
         (status = 400, body = Problem),
         (status = 404, description = "Not claimed, or `retired`", body = Problem),
     )
-)]
+))]
 async fn device(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -145,15 +149,16 @@ async fn device(
         .await?
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct OwnerParam {
     /// Address of the owner.
     owner: String,
 }
 
 /// Page of devices.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct DevicePage {
     /// Devices in ascending order of the bytes of their addresses.
     devices: Vec<DeviceView>,
@@ -162,10 +167,10 @@ struct DevicePage {
 }
 
 /// Lists the devices of an owner.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/devices", tag = "devices", params(OwnerParam, Paging),
     responses((status = 200, body = DevicePage), (status = 400, body = Problem))
-)]
+))]
 async fn devices(
     State(api): State<SharedApi>,
     Params(OwnerParam { owner }): Params<OwnerParam>,
@@ -185,22 +190,23 @@ async fn devices(
 }
 
 /// Page of the history of a device.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct DeviceHistoryPage {
     /// Changes in ledger order.
     changes: Vec<DeviceEvent>,
     /// Cursor of the next page, valid at every node.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     next: Cursor,
 }
 
 /// Lists the claim, updates and purchases of a device, as far back as this node keeps commits. Key
 /// rotations by the device are in the history of its account.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/devices/{address}/history", tag = "devices",
     params(Paging, ("address" = String,)),
     responses((status = 200, body = DeviceHistoryPage), (status = 400, body = Problem))
-)]
+))]
 async fn changes(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

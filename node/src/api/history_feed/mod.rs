@@ -3,8 +3,6 @@
 //! Invariant: at most [`READS_MAX`] requests read the store at once, so exports leave the other
 //! blocking threads to queries.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 mod page;
 mod view;
 
@@ -18,8 +16,6 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
-use utoipa::IntoParams;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{codec::Encode as _, machine::SubmitRefusal};
 use weft_formats::history::{HistoryPage, HistoryPosition};
 
@@ -31,6 +27,7 @@ use super::{
     Api, SharedApi,
     params::Params,
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
 /// Maximum number of requests that read the store. Further requests wait.
@@ -41,12 +38,12 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 
 const OCTETS: &str = "application/octet-stream";
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(ledger_history))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/history" => ledger_history }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct FeedParams {
     /// Position as `COMMIT.LEAF`, such as the `next` of the previous page; valid at every node.
     /// Missing: the page begins with the oldest stored commit.
@@ -58,7 +55,7 @@ struct FeedParams {
 /// Returns up to 4 MiB of commits and transactions in ledger order, up to the newest certified
 /// commit. Waits up to 20 s for a commit. With `Accept: application/octet-stream`, the response has
 /// the bytes of docs/HISTORY.md.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/history", tag = "ledger", params(FeedParams),
     responses(
         (status = 200, content(
@@ -68,7 +65,7 @@ struct FeedParams {
         (status = 400, body = Problem),
         (status = 404, description = "The next commit is pruned", body = Problem),
     )
-)]
+))]
 async fn ledger_history(
     State(api): State<SharedApi>,
     headers: HeaderMap,

@@ -1,14 +1,14 @@
 //! JSON view of a history page.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{address::NetworkKind, tx::Body};
 use weft_formats::history::{HistoryCommit, HistoryPage, HistoryPosition, HistoryTransaction};
 
 use crate::api::views::PayloadView;
 
 /// Consecutive part of the ledger.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct LedgerPage {
     /// All commits, also empty ones. A large commit continues on the next page.
     commits: Vec<LedgerCommit>,
@@ -19,7 +19,8 @@ pub(super) struct LedgerPage {
 }
 
 /// Commit with consecutive transactions.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LedgerCommit {
     /// Index of the commit.
     index: u64,
@@ -34,7 +35,8 @@ struct LedgerCommit {
 }
 
 /// Ordered transaction.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LedgerTransaction {
     /// Index of the transaction in its commit.
     leaf: u32,
@@ -49,7 +51,8 @@ struct LedgerTransaction {
 }
 
 /// Fields that an issuer signed.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LedgerBody {
     /// Address of the issuer.
     issuer: String,

@@ -2,8 +2,6 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::NetworkKind,
     digest::BodyId,
@@ -12,19 +10,25 @@ use weft_core::{
 };
 
 use super::{ChannelTerms, Now};
+#[cfg(test)]
+use crate::api::problem::Problem;
 use crate::api::{
     SharedApi,
     params::{Paging, Params, Segment, page},
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(channel)).routes(routes!(of_account))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/market/channels/{id}" => channel,
+        get "/v1/accounts/{address}/channels" => of_account,
+    }
 }
 
 /// Payment channel.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ChannelShown)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ChannelShown))]
 struct ChannelView {
     /// Channel id: the id of the body that opened the channel.
     id: String,
@@ -54,7 +58,8 @@ struct ChannelView {
 }
 
 /// End of a channel.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Ended {
     /// Index of the commit.
     commit: u64,
@@ -91,14 +96,14 @@ impl ChannelView {
 }
 
 /// Returns a channel. An ended channel is available while this node keeps the commit that ended it.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/channels/{id}", tag = "market", params(("id" = String,)),
     responses(
         (status = 200, body = ChannelView),
         (status = 400, body = Problem),
         (status = 404, description = "Unknown, not final yet, or ended long ago", body = Problem),
     )
-)]
+))]
 async fn channel(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -118,7 +123,8 @@ async fn channel(
 }
 
 /// Page of channels.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ChannelPage {
     /// Channels in ascending order of their ids.
     channels: Vec<ChannelView>,
@@ -127,11 +133,11 @@ struct ChannelPage {
 }
 
 /// Lists the open channels of an account as payer or payee.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/accounts/{address}/channels", tag = "market",
     params(Paging, ("address" = String,)),
     responses((status = 200, body = ChannelPage), (status = 400, body = Problem))
-)]
+))]
 async fn of_account(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

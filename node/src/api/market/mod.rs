@@ -14,13 +14,12 @@ pub(super) use self::views::{
     TopUpPayload,
 };
 
-use utoipa_axum::router::OpenApiRouter;
 use weft_core::{machine::Archive, time::Time, units::CommitIndex};
 
-use super::SharedApi;
+use super::routing::Routes;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().merge(offers::routes()).merge(channels::routes())
+pub(super) fn routes() -> Routes {
+    offers::routes().merge(channels::routes())
 }
 
 /// Commit of an answer.

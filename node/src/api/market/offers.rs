@@ -1,12 +1,8 @@
 //! Offers of streams.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 use axum::{Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::{Address, NetworkKind},
     digest::{BodyId, StreamId},
@@ -19,15 +15,19 @@ use crate::api::{
     SharedApi,
     params::{Paging, Params, Segment, stream_name},
     problem::{ApiResult, Problem},
+    routing::{Routes, routes},
 };
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(offers)).routes(routes!(offer))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/market/offers" => offers,
+        get "/v1/market/offers/{id}" => offer,
+    }
 }
 
 /// Listed offer.
-#[derive(Serialize, ToSchema)]
-#[schema(as = OfferShown)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OfferShown))]
 struct ListedOffer {
     /// Offer id: the id of the body that made the offer.
     id: String,
@@ -54,8 +54,8 @@ impl ListedOffer {
     }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct OfferParams {
     /// Stream name.
     stream: Option<String>,
@@ -64,7 +64,8 @@ struct OfferParams {
 }
 
 /// Page of offers.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct OfferPage {
     /// Offers, grouped by stream name.
     offers: Vec<ListedOffer>,
@@ -82,10 +83,10 @@ struct Wanted {
 
 /// Lists the offers. A page can have fewer items than `limit`, or none. The list ends where `next`
 /// no longer changes.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/offers", tag = "market", params(Paging, OfferParams),
     responses((status = 200, body = OfferPage), (status = 400, body = Problem))
-)]
+))]
 async fn offers(
     State(api): State<SharedApi>,
     Params(paging): Params<Paging>,
@@ -130,14 +131,14 @@ fn found(wanted: &Wanted, archive: Archive<'_>, kind: NetworkKind, now: Now) -> 
 }
 
 /// Returns a listed offer.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/offers/{id}", tag = "market", params(("id" = String,)),
     responses(
         (status = 200, body = ListedOffer),
         (status = 400, body = Problem),
         (status = 404, description = "Unknown, ended, expired or not final yet", body = Problem),
     )
-)]
+))]
 async fn offer(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,

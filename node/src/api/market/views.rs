@@ -5,7 +5,6 @@
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     tx::{
@@ -15,8 +14,8 @@ use weft_core::{
 };
 
 /// Offer of a stream.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = OfferSaid)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OfferSaid))]
 pub(crate) struct OfferPayload {
     /// Stream name.
     stream: String,
@@ -62,8 +61,8 @@ impl OfferPayload {
 }
 
 /// End of an offer.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = OfferNamed)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OfferNamed))]
 pub(crate) struct OfferReference {
     /// Offer id.
     offer: String,
@@ -76,8 +75,8 @@ impl OfferReference {
 }
 
 /// Terms of a payment channel.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = OpenSaid)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OpenSaid))]
 pub(crate) struct ChannelTerms {
     /// Offer id.
     offer: String,
@@ -116,8 +115,8 @@ impl ChannelTerms {
 }
 
 /// Change of a payment channel.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = TopUpSaid)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TopUpSaid))]
 pub(crate) struct TopUpPayload {
     /// Channel id.
     channel: String,
@@ -138,8 +137,8 @@ impl TopUpPayload {
 }
 
 /// Claim of paid ticks.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = ClaimSaid)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ClaimSaid))]
 pub(crate) struct ClaimPayload {
     /// Channel id.
     channel: String,
@@ -157,8 +156,8 @@ impl ClaimPayload {
 }
 
 /// End of a channel by the payee.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = CloseSaid)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = CloseSaid))]
 pub(crate) struct ClosePayload {
     /// Channel id.
     channel: String,
@@ -175,8 +174,8 @@ impl ClosePayload {
 }
 
 /// Request of the payer to end a channel.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = ChannelNamed)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ChannelNamed))]
 pub(crate) struct ChannelReference {
     /// Channel id.
     channel: String,

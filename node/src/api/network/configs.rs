@@ -2,7 +2,6 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::Address,
     committee::Author,
@@ -19,7 +18,8 @@ use crate::api::{
 };
 
 /// An epoch in the chain of epochs.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct EpochInfo {
     /// The config of the epoch.
     config: ConfigInfo,
@@ -41,7 +41,8 @@ pub(super) struct EpochInfo {
 }
 
 /// A network config.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ConfigInfo {
     /// Number of the config and of its epoch.
     epoch: u32,
@@ -68,7 +69,8 @@ pub(super) struct ConfigInfo {
 }
 
 /// Network parameters.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ParamsInfo {
     /// Proof of work for a small transaction, in zero bits.
     work_bits: u8,
@@ -83,7 +85,8 @@ struct ParamsInfo {
 }
 
 /// A validator in a config.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MemberInfo {
     /// Node id.
     node: String,
@@ -92,7 +95,8 @@ struct MemberInfo {
 }
 
 /// An account that approves proposals.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct GovernorInfo {
     /// Address.
     address: String,
@@ -138,14 +142,14 @@ impl ConfigInfo {
 
 /// Returns the config of an epoch, and the handover that proves the config to a client that trusts
 /// the epoch before. Epoch 0 is the genesis. Numbers can have gaps: follow `next` or `previous`.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/network/configs/{epoch}", tag = "network", params(("epoch" = u32,)),
     responses(
         (status = 200, body = EpochInfo),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
-)]
+))]
 pub(super) async fn network_config(
     State(api): State<SharedApi>,
     Segment(number): Segment<u32>,

@@ -8,8 +8,6 @@ mod validators;
 use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_core::{
     address::NetworkKind,
     codec::Encode,
@@ -21,18 +19,23 @@ use self::{configs::ConfigInfo, payloads::ProposalPayload, validators::Validator
 use super::{
     SharedApi,
     access::Reader,
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
 };
+#[cfg(test)]
+use crate::api::problem::Problem;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(network))
-        .routes(routes!(configs::network_config))
-        .routes(routes!(recovery::post_recovery))
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/network" => network,
+        get "/v1/network/configs/{epoch}" => configs::network_config,
+        post "/v1/network/recovery" => recovery::post_recovery,
+    }
 }
 
 /// The current epoch, as one node sees it.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct NetworkInfo {
     /// The config in force.
     config: ConfigInfo,
@@ -78,7 +81,8 @@ struct NetworkInfo {
 }
 
 /// The last commit of a node.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LastCommit {
     /// Index of the commit; 0 is the genesis.
     index: u64,
@@ -93,7 +97,8 @@ struct LastCommit {
 }
 
 /// An approved config that is not in force yet.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct PendingInfo {
     /// The config.
     config: ConfigInfo,
@@ -102,7 +107,8 @@ struct PendingInfo {
 }
 
 /// A proposal that lacks approvals.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ProposalInfo {
     /// Id of the body that made the proposal.
     id: String,
@@ -134,10 +140,10 @@ impl ProposalInfo {
 
 /// Returns the current epoch: its config, the state of the validators, the pending config and the
 /// open proposals.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/network", tag = "network",
     responses((status = 200, body = NetworkInfo), (status = 503, body = Problem))
-)]
+))]
 async fn network(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -1,14 +1,14 @@
 //! JSON representation of governance payloads.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     tx::{GovernanceApproval, GovernanceProposal},
 };
 
 /// Proposed changes of the network config.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct ProposalPayload {
     /// The changes, one line each, for people.
     changes: Vec<String>,
@@ -24,7 +24,8 @@ impl ProposalPayload {
 }
 
 /// Reference to an approved proposal.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct ApprovalPayload {
     /// Id of the body that made the proposal.
     proposal: String,

@@ -9,7 +9,6 @@ use axum::{Json, extract::State, http::StatusCode};
 use bytes::Bytes;
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use utoipa::ToSchema;
 use weft_client::host::network::RecoveryCommand;
 use weft_core::{
     codec::{Decode as _, DecodeError, Reader},
@@ -72,7 +71,8 @@ impl OperatorAuth {
 }
 
 /// Result of a recovery command.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct RecoveryAccepted {
     /// Number of the epoch in force after the command.
     epoch: u32,
@@ -80,7 +80,7 @@ pub(super) struct RecoveryAccepted {
 
 /// Takes a command of `weft committee recover`, signed by the key of this node. Responds once the
 /// effect is on disk.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/v1/network/recovery", tag = "network",
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses(
@@ -91,7 +91,7 @@ pub(super) struct RecoveryAccepted {
         (status = 413, description = "Request too long", body = Problem),
         (status = 503, description = "Another command runs, or the node stops", body = Problem),
     )
-)]
+))]
 pub(super) async fn post_recovery(
     State(api): State<SharedApi>,
     Octets(request): Octets<BYTES_MAX>,

@@ -1,7 +1,6 @@
 //! State of the validators, from their checkpoints and reports.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     committee::Author,
     digest::NodeId,
@@ -13,7 +12,8 @@ use weft_core::{
 use crate::ops::health::COMMIT_PAUSE_MAX;
 
 /// State of a validator.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ValidatorInfo {
     /// Index in the committee.
     place: u16,
@@ -38,7 +38,8 @@ pub(super) struct ValidatorInfo {
 }
 
 /// Index and id of a commit.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct CommitInfo {
     /// Index of the commit.
     index: u64,

@@ -1,7 +1,6 @@
 //! Query by time: one page of the final readings of a stream.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::tx::StreamName;
 use weft_storage::time_index::{RowOrder, Series};
 
@@ -19,7 +18,8 @@ use crate::api::{
 const MERGED_MAX: usize = 1_024;
 
 /// Fields of the answer to a query by time.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TimePageFields {
     /// Whether further readings can follow `next`.
     more: bool,

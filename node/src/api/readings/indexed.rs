@@ -10,7 +10,6 @@ use std::{
 use axum::http::StatusCode;
 use serde::Serialize;
 use tokio::time::timeout;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     digest::{StreamId, TxId},
@@ -48,7 +47,8 @@ const ISSUERS_LISTED: usize = 16;
 
 /// Decoded reading with its position in the ledger. Ledger time replaces a device time before the
 /// year 2000 or more than 1 h after the commit.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct FinalReading {
     #[serde(flatten)]
     decoded: Decoded,
@@ -64,7 +64,8 @@ impl FinalReading {
 }
 
 /// Transaction that contains a final reading.
-#[derive(Clone, Serialize, ToSchema)]
+#[derive(Clone, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ReadingOrigin {
     /// Stream name.
     stream: String,
@@ -75,7 +76,7 @@ struct ReadingOrigin {
     /// Body id.
     body: String,
     /// Cursor of the transaction at this node.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     cursor: Cursor,
     /// Sequence of the body.
     sequence: u64,
@@ -88,7 +89,8 @@ struct ReadingOrigin {
 }
 
 /// Accounts that post to a stream. Empty for a grant token.
-#[derive(Default, Serialize, ToSchema)]
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct IssuerList {
     /// The first 16 issuers, in the order of their first posts.
     issuers: Vec<IssuerSummary>,
@@ -97,7 +99,8 @@ pub(super) struct IssuerList {
 }
 
 /// Stored readings of one issuer in one stream.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct IssuerSummary {
     /// Address of the issuer.
     issuer: String,

@@ -1,7 +1,5 @@
 //! Readings of a stream: by cursor in the order of arrival, or by time from the time index.
 
-#![expect(unused_qualifications, reason = "utoipa's macro repeats the names of parameters")]
-
 mod by_cursor;
 mod by_time;
 mod indexed;
@@ -13,9 +11,8 @@ use axum::{
     extract::{Request, State},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 
+#[cfg(test)]
 pub(super) use self::selection::{EVERY_MAX_MS, LAST_MAX};
 use self::{
     by_time::TimePageFields,
@@ -26,22 +23,26 @@ use super::{
     Api, SharedApi,
     access::Reader,
     params::{Paging, Params, Segment, stream_name},
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
     views::Reading,
 };
+#[cfg(test)]
+use crate::api::problem::Problem;
 
 /// Bytes that one page may read and decode. A page ends early above this size.
 const PAGE_BYTES: usize = 4 << 20;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(readings))
-        .routes(routes!(readings_of))
-        .merge(streams::routes())
+pub(super) fn routes() -> Routes {
+    streams::routes().merge(routes! {
+        get "/v1/readings" => readings,
+        get "/v1/streams/{stream}/readings" => readings_of,
+    })
 }
 
 /// Page of readings.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ReadingPage {
     /// Readings: `Reading` in a query by cursor, `FinalReading` in a query by time.
     readings: Vec<PageItem>,
@@ -57,7 +58,8 @@ struct ReadingPage {
 }
 
 /// Item of a page of readings.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(untagged)]
 enum PageItem {
     /// Body, in a query by cursor.
@@ -66,8 +68,8 @@ enum PageItem {
     Final(FinalReading),
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct StreamParam {
     /// Stream name.
     stream: String,
@@ -81,10 +83,10 @@ struct StreamParam {
 ///
 /// Otherwise the request is a query by cursor: each body once, in the order of arrival at this
 /// node, final or not. The list ends where `next` no longer changes.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/readings", tag = "query", params(StreamParam, Paging, ReadingParams),
     responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
-)]
+))]
 async fn readings(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -97,11 +99,11 @@ async fn readings(
 
 /// Lists readings like `/v1/readings`, with the stream in the path. A slash in the name can be
 /// written as `/` or as `%2F`; many reverse proxies reject `%2F`.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/streams/{stream}/readings", tag = "query",
     params(Paging, ReadingParams, ("stream" = String,)),
     responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
-)]
+))]
 async fn readings_of(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

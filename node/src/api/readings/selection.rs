@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use serde::Deserialize;
-use utoipa::{IntoParams, ToSchema};
 use weft_client::host::time_text::{self, TimeZone};
 use weft_core::{
     address::Address,
@@ -26,8 +25,8 @@ pub(in crate::api) const EVERY_MAX_MS: u64 = 366 * 86_400_000;
 /// Parameters that other parts of the API read.
 const READ_ELSEWHERE: [&str; 4] = ["stream", "after", "limit", "access_token"];
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct ReadingParams {
     /// Address of the issuer, or `all`. Default in a query by time: the account that posted to the
     /// stream first. Default in a query by cursor: all.
@@ -42,7 +41,7 @@ pub(super) struct ReadingParams {
     /// Limits the range to this many newest readings; also the default of `limit`.
     last: Option<String>,
     /// Order by time. Default `asc`.
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     order: Option<Order>,
     /// Selects the first reading, in this order, of each interval of this many ms; for charts.
     every: Option<String>,
@@ -50,12 +49,13 @@ pub(super) struct ReadingParams {
     #[serde(rename = "final")]
     final_only: Option<String>,
     #[serde(flatten)]
-    #[param(ignore)]
+    #[cfg_attr(test, param(ignore))]
     others: BTreeMap<String, String>,
 }
 
 /// Order by time.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum Order {
     /// Oldest reading first.

@@ -2,36 +2,38 @@
 
 use axum::{Extension, Json, extract::State};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::{router::OpenApiRouter, routes};
 use weft_client::host::StreamPattern;
 use weft_storage::time_index::{Row, RowOrder};
 
 use super::indexed::{FinalReading, IndexedStore, IssuerList};
+#[cfg(test)]
+use crate::api::problem::Problem;
 use crate::api::{
     SharedApi,
     access::Reader,
     params::{LIMIT_MAX, Paging, Params, stream_name},
-    problem::{ApiResult, Problem},
+    problem::ApiResult,
+    routing::{Routes, routes},
 };
 
 /// Number of newest readings from which the rate is calculated.
 const RATE_SAMPLE: usize = 64;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(streams))
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/streams" => streams }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct StreamsParams {
     /// Stream name in which `*` stands for any characters, such as `hall/*`. Default: all streams.
-    #[param(value_type = Option<String>)]
+    #[cfg_attr(test, param(value_type = Option<String>))]
     pattern: Option<StreamPattern>,
 }
 
 /// Page of streams.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct StreamPage {
     /// Streams, sorted by name.
     streams: Vec<StreamSummary>,
@@ -45,7 +47,8 @@ struct StreamPage {
 }
 
 /// Stream with the figures of its default issuer.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct StreamSummary {
     /// Stream name.
     name: String,
@@ -62,10 +65,10 @@ struct StreamSummary {
 }
 
 /// Lists the streams that have final readings at this node. The default of `limit` is 1,000 here.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/v1/streams", tag = "query", params(StreamsParams, Paging),
     responses((status = 200, body = StreamPage), (status = 400, body = Problem))
-)]
+))]
 async fn streams(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -7,7 +7,6 @@
 use axum::{Extension, Json, extract::State};
 use futures_util::future::join_all;
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     admit::Refusal,
     codec::{Decode, Encode as _, Reader},
@@ -25,7 +24,8 @@ const BODIES_MAX: usize = 64;
 const BYTES_MAX: usize = 1 << 20;
 
 /// Result of a batch: the attached bodies and the first error.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct SubmittedBodies {
     /// The attached bodies, in the order of the request and on disk.
     submitted: Vec<Submitted>,
@@ -42,7 +42,7 @@ enum Queued {
 
 /// Submits up to 64 signed bodies in one request: their bytes without separators, at most 1 MiB.
 /// The node attaches them in order up to the first error, and responds once they are on disk.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post,
     path = "/v1/bodies/batch",
     tag = "submit",
@@ -54,7 +54,7 @@ enum Queued {
         (status = 413, description = "Request too long; none was attached", body = Problem),
         (status = 503, description = "Overloaded or stopping", body = Problem),
     )
-)]
+))]
 pub(super) async fn post_bodies(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,
@@ -91,7 +91,7 @@ pub(super) async fn post_bodies(
 /// 1 MiB. A transaction may have earlier ones of the request as parents. The response lists the
 /// transactions before the first error, once they are on disk. A later transaction may be attached
 /// too, unless it descends from the rejected one.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post,
     path = "/v1/transactions/batch",
     tag = "submit",
@@ -103,7 +103,7 @@ pub(super) async fn post_bodies(
         (status = 413, description = "Request too long; none was attached", body = Problem),
         (status = 503, description = "Overloaded or stopping", body = Problem),
     )
-)]
+))]
 pub(super) async fn post_transactions(
     State(api): State<SharedApi>,
     Octets(bytes): Octets<BYTES_MAX>,

@@ -1,7 +1,6 @@
 //! JSON representation of payloads, by kind.
 
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::{
     address::NetworkKind,
     tx::{self, Body, CallInput, Payload, Transfer},
@@ -19,9 +18,10 @@ use crate::api::{
 };
 
 /// Payload of a body.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
-#[schema(as = Said)]
+#[cfg_attr(test, schema(as = Said))]
 pub(crate) enum PayloadView {
     /// Reading.
     Data(Content),
@@ -133,7 +133,8 @@ impl PayloadView {
 }
 
 /// Transfer. Its reference is in `text` if it is valid UTF-8, else in `data`.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Outputs {
     /// Receivers and amounts.
     outputs: Vec<Output>,
@@ -158,7 +159,8 @@ impl Outputs {
 }
 
 /// Receiver and amount.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Output {
     /// Address of the receiver.
     to: String,
@@ -167,7 +169,8 @@ pub(crate) struct Output {
 }
 
 /// Key that signs all later bodies.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct NextKey {
     /// Key id.
     key: String,

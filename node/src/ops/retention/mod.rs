@@ -19,7 +19,6 @@ use std::{
 
 use serde::Serialize;
 use tokio::{task::spawn_blocking, time::timeout};
-use utoipa::ToSchema;
 use weft_core::units::CommitIndex;
 use weft_storage::{Space, Store, read_for_client};
 
@@ -36,7 +35,8 @@ const PAUSE_FACTOR: u32 = 50;
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Reaction of a node to its disk limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RetentionState {
     /// The node deletes nothing for lack of space.

@@ -10,7 +10,6 @@ use std::{collections::VecDeque, mem, time::Duration};
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
-use utoipa::ToSchema;
 use weft_core::time::Time;
 
 use super::{millis, percentile, times};
@@ -21,7 +20,8 @@ const INTERVAL_MS: u64 = 10_000;
 const INTERVALS_MAX: u64 = 360;
 
 /// Counters of one interval.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct ThroughputSample {
     /// End of the interval, in ms since the Unix epoch.
     time: u64,
