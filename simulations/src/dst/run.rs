@@ -44,6 +44,7 @@ pub struct Report {
     /// Time from the end of the load until everything was known, or final, on all nodes.
     pub rest_after: Span,
     /// Received transactions per 100 stored ones, duplicates included; the maximum over all nodes.
+    /// Arrivals during a frozen clock do not count, because a node needs a timer to prune a link.
     pub copies: u64,
     /// Event counts: frames by type, outcomes, evidence and others.
     pub counts: BTreeMap<&'static str, u64>,
@@ -179,7 +180,8 @@ impl Plan {
         let (mut copies, mut steps) = (0, [0, 0]);
         for (number, node) in world.nodes().enumerate() {
             let held = node.status().map_or(0, |status| status.next.0).max(1);
-            copies = copies.max(world.traffic(number).of("transaction").frames * 100 / held);
+            let received = world.traffic(number).of("transaction").frames;
+            copies = copies.max(received.saturating_sub(node.received_frozen) * 100 / held);
             let [all, ticks] = steps;
             steps = [all + node.step_stats().steps, ticks + node.step_stats().ticks];
         }

@@ -175,7 +175,7 @@ mod tests {
     use crate::validate::RowStatus;
 
     #[test]
-    fn committee_latencies_match_the_derived_values() {
+    fn slow_committee_latencies_match_the_derived_values() {
         let bench = Bench::brief();
         let rows = [leaders(&bench), transactions(&bench), silent_leader(&bench)];
         for row in rows.into_iter().flatten() {

@@ -91,6 +91,10 @@ impl Clock {
         self.frozen = frozen;
     }
 
+    pub(crate) const fn is_frozen(&self) -> bool {
+        self.frozen
+    }
+
     fn rate(&self) -> u128 {
         u128::from((WHOLE + self.ppm).unsigned_abs())
     }

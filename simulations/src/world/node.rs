@@ -79,6 +79,8 @@ pub struct Node {
     pub(super) paused: bool,
     /// Equivocators only: own checkpoints from the twin that are newer than the node's last one.
     pub(super) delayed: Vec<(NodeId, Source, Message)>,
+    /// Number of transactions that arrived while the clock was frozen.
+    pub(crate) received_frozen: u64,
     pub(crate) step_stats: StepStats,
     pub(crate) meter: Meter,
     /// Maximum queue lengths of earlier runs.
@@ -140,6 +142,7 @@ impl Node {
             ambush: None,
             paused: false,
             delayed: Vec::new(),
+            received_frozen: 0,
             step_stats: StepStats::default(),
             meter: Meter::default(),
             peak: QueueLengths::default(),

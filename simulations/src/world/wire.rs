@@ -209,6 +209,9 @@ impl World {
         if let Some(traffic) = self.traffic.get_mut(to) {
             traffic.add(kind, bytes);
         }
+        if let Some(node) = self.node_mut(to).filter(|node| node.clock.is_frozen()) {
+            node.received_frozen += u64::from(kind == "transaction");
+        }
     }
 
     /// Closes a request that timed out.

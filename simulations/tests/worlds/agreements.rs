@@ -44,7 +44,7 @@ const EVENTS: [&str; 32] = [
 ];
 
 #[test]
-fn agreements_end_with_equal_steps_on_all_nodes() {
+fn slow_agreements_end_with_equal_steps_on_all_nodes() {
     let reports = SEEDS.map(|seed| Plan::draw(CampaignKind::Agreements, seed).end().unwrap());
     let counts = reports.iter().flat_map(|report| &report.counts);
     let seen: BTreeSet<&str> = counts.filter(|(_, n)| **n > 0).map(|(name, _)| *name).collect();

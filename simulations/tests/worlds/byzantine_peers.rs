@@ -146,7 +146,7 @@ fn answers_keep_the_upload_rate_per_peer() {
 
 /// Cheap attacks that look like bad luck are not punished, but their cost is limited.
 #[test]
-fn floods_have_a_limited_cost() {
+fn slow_floods_have_a_limited_cost() {
     for attack in [Attack::FalseHave, Attack::FalseAddresses, Attack::Greed] {
         let (world, honest, _) = against(&[attack], Answers::Silence);
         for node in honest {

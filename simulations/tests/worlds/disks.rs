@@ -21,7 +21,7 @@ fn busy(settings: Settings) -> (World, Vec<usize>) {
 
 /// The validator loses power repeatedly, each time at the same point of a step that syncs.
 #[test]
-fn validator_never_equivocates_after_crashes_at_any_point() {
+fn slow_validator_never_equivocates_after_crashes_at_any_point() {
     let boundaries = [
         Boundary::BeforeWrite,
         Boundary::AfterWrite,
@@ -97,7 +97,7 @@ fn full_disk_stops_a_node_at_each_start_until_space_is_free() {
 
 /// Each sync takes 80 ms longer on every disk: rounds get longer, and nothing fails.
 #[test]
-fn slow_disks_increase_the_commit_latency() {
+fn a_slow_disk_increases_the_commit_latency() {
     let latency = |slow_ms: u64| {
         let (mut world, nodes) = busy(Settings::new(23));
         for node in &nodes {

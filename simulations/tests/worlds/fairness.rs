@@ -109,24 +109,24 @@ fn latency_is_kept_beside_one_funded_spammer() {
 }
 
 #[test]
-fn latency_is_kept_beside_ten_funded_spammers() {
+fn slow_latency_is_kept_beside_ten_funded_spammers() {
     assert_latency_is_kept(10, 10);
 }
 
 #[test]
-fn latency_is_kept_beside_ten_unfunded_spammers() {
+fn slow_latency_is_kept_beside_ten_unfunded_spammers() {
     assert_latency_is_kept(10, 0);
 }
 
 #[test]
-fn latency_is_kept_beside_a_thousand_unfunded_spammers() {
+fn slow_latency_is_kept_beside_a_thousand_unfunded_spammers() {
     assert_latency_is_kept(1_000, 0);
 }
 
 /// All demand more than the capacity: four issuers with weights from 1 to 8, and a thousand
 /// identities without funds.
 #[test]
-fn shares_follow_the_weights_under_overload() {
+fn slow_shares_follow_the_weights_under_overload() {
     let weights = [1_u64, 2, 4, 8];
     let funds = weights.map(|weight| Amount(weight * 1_000)).into();
     let mut world = World::new(narrow(3, funds));

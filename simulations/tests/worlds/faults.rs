@@ -74,7 +74,7 @@ fn late_joiner_receives_transactions_without_children() {
 /// Submissions continue, and short pages and walks force the new node to read the plain log in many
 /// answers.
 #[test]
-fn late_joiner_catches_up_under_load() {
+fn slow_late_joiner_catches_up_under_load() {
     let mut settings = Settings::new(4);
     settings.limits.ancestors_bytes = 64 << 10;
     settings.limits.ancestors_walk_max = 200;
@@ -119,7 +119,7 @@ fn partitioned_nodes_agree_after_reconnection() {
 /// No node has configured peers, and 12 nodes are split until each side has enough connections.
 /// Afterwards, both sides must reconnect although no node lacks peers.
 #[test]
-fn separate_networks_merge_after_a_long_partition() {
+fn slow_separate_networks_merge_after_a_long_partition() {
     let mut settings = Settings::new(6);
     settings.limits.peers_target = 3;
     let mut world = World::new(settings);

@@ -27,7 +27,7 @@ fn commits(world: &World, node: usize) -> usize {
 }
 
 #[test]
-fn committees_of_all_sizes_agree_on_the_order() {
+fn slow_committees_of_all_sizes_agree_on_the_order() {
     for validators in [1, 2, 3, 4, 7] {
         let (mut world, nodes) = busy(validators, validators, secs(10));
         world.run(secs(10)).unwrap();

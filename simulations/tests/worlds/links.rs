@@ -72,7 +72,7 @@ fn limited_uplink_delays_transactions() {
 
 /// The number of bytes in flight to a slow peer is limited: the connection breaks first.
 #[test]
-fn slow_peer_is_disconnected() {
+fn a_slow_peer_is_disconnected() {
     let mut settings = Settings::new(3);
     settings.links.bytes_per_ms = Some(20);
     settings.links.backlog_bytes_max = 200_000;

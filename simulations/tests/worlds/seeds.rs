@@ -1,9 +1,12 @@
 //! Deterministic simulation tests: random faults by seed.
 //!
+//! The checkers must pass for each seed. Coverage and efficiency vary by chance, so the tests
+//! assert them for the kept seeds, and efficiency also for the median.
+//!
 //! To run more seeds, from `WEFT_SEED` on: `WEFT_SEEDS=1000 cargo test -p weft-simulations --test
-//! worlds seeds:: -- --nocapture`
+//! worlds seeds::slow -- --nocapture`
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use weft_simulations::dst::{
     CampaignKind, Plan, Report,
@@ -42,13 +45,13 @@ const FAILED_EPOCHS: [u64; 4] = [
     27,  // a proposal of a round time was malformed at a node with an anchor before the upgrade
 ];
 
-/// A seed with all rare events of [`SOMETIMES_FINAL`], which twenty random seeds may lack.
+/// A seed with all rare events of [`SOMETIMES_FINAL`].
 const SHOWS_RARE: u64 = 5006;
 
-/// A seed of the epochs campaign with a recovery, which twenty random seeds may lack.
+/// A seed of the epochs campaign with a recovery.
 const SHOWS_RECOVERY: u64 = 9;
 
-/// Events that must occur in some run; otherwise the campaign does not test them.
+/// Events that must occur with a kept seed; otherwise the campaign does not test them.
 const SOMETIMES_SPREAD: [&str; 13] = [
     "transaction",
     "attachment",
@@ -85,17 +88,36 @@ const SOMETIMES_FINAL: [&str; 17] = [
     "trades with complete delivery",
 ];
 
+/// The clock of node 2 is frozen for 19 s.
 #[test]
-fn all_nodes_agree_after_random_faults() {
-    let kept = FAILED_TO_SPREAD.map(|seed| Plan::draw(CampaignKind::Spread, seed));
-    let reports = campaign(CampaignKind::Spread, kept.into(), &SOMETIMES_SPREAD);
-    for report in reports.iter().filter(|report| !report.tiny) {
-        assert!(report.copies <= 300, "seed {}: {} copies of 100", report.seed, report.copies);
-    }
+fn all_nodes_agree_after_a_long_freeze() {
+    assert_few_copies(&Plan::draw(CampaignKind::Spread, 1_382_840_363).end().unwrap());
 }
 
 #[test]
-fn all_bodies_become_final_after_random_faults() {
+fn all_bodies_become_final_after_rare_faults() {
+    let report = Plan::draw(CampaignKind::Finality, SHOWS_RARE).end().unwrap();
+    assert!(report.counts["certified"] > 0);
+}
+
+#[test]
+fn all_nodes_reach_the_last_epoch_after_a_recovery() {
+    let report = Plan::draw(CampaignKind::Epochs, SHOWS_RECOVERY).end().unwrap();
+    assert!(report.counts["recoveries"] > 0);
+}
+
+#[test]
+fn slow_all_nodes_agree_after_random_faults() {
+    let kept = FAILED_TO_SPREAD.map(|seed| Plan::draw(CampaignKind::Spread, seed));
+    let reports = campaign(CampaignKind::Spread, kept.into(), &SOMETIMES_SPREAD);
+    let mut full = Vec::from_iter(reports.iter().filter(|report| !report.tiny));
+    full.sort_by_key(|report| report.copies);
+    let kept = full.iter().filter(|report| FAILED_TO_SPREAD.contains(&report.seed));
+    kept.chain(full.get(full.len() / 2)).for_each(|report| assert_few_copies(report));
+}
+
+#[test]
+fn slow_all_bodies_become_final_after_random_faults() {
     let draw = |seed| Plan::draw(CampaignKind::Finality, seed);
     let unsold = FAILED_UNSOLD.map(Plan::unsold);
     let kept = [&FAILED_TO_END.map(draw)[..], &unsold, &[draw(SHOWS_RARE)]].concat();
@@ -103,7 +125,7 @@ fn all_bodies_become_final_after_random_faults() {
 }
 
 #[test]
-fn all_nodes_reach_the_last_epoch_after_random_faults() {
+fn slow_all_nodes_reach_the_last_epoch_after_random_faults() {
     let kept = FAILED_EPOCHS.into_iter().chain([SHOWS_RECOVERY]);
     let kept = kept.map(|seed| Plan::draw(CampaignKind::Epochs, seed));
     let sometimes = [
@@ -125,17 +147,19 @@ fn seed_determines_the_run() {
     }
 }
 
+fn assert_few_copies(report: &Report) {
+    assert!(report.copies <= 300, "seed {}: {} copies of 100", report.seed, report.copies);
+}
+
 fn campaign(campaign: CampaignKind, kept: Vec<Plan>, sometimes: &[&'static str]) -> Vec<Report> {
-    let Runs { reports, broken, others } = run_all(campaign, kept);
+    let kept_count = kept.len();
+    let Runs { reports, broken, .. } = run_all(campaign, kept);
     println!("{}", summary(&reports));
     assert!(broken.is_empty(), "{} runs failed:\n{}", broken.len(), broken.join("\n"));
-    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
-    for (what, often) in reports.iter().flat_map(|report| &report.counts) {
-        *counts.entry(what).or_default() += often;
-    }
-    for what in sometimes.iter().filter(|_| others >= 20) {
-        assert!(counts.get(what).is_some_and(|often| *often > 0), "no {what} in any run");
-    }
+    let counts = reports[..kept_count].iter().flat_map(|report| &report.counts);
+    let seen: BTreeSet<&str> = counts.filter(|(_, n)| **n > 0).map(|(name, _)| *name).collect();
+    let missing = Vec::from_iter(sometimes.iter().filter(|name| !seen.contains(**name)));
+    assert!(missing.is_empty(), "no kept seed has {missing:?}; keep one that has");
     reports
 }
 

@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_fail_when_the_engine_uses_one_more_parent() {
+    fn slow_rows_fail_when_the_engine_uses_one_more_parent() {
         let tampered = Bench { tamper: Some(|model| model.parents += 1), ..Bench::brief() };
         let right = run_checks(SHORT, &Bench::brief(), 1).unwrap();
         let wrong = run_checks(SHORT, &tampered, 1).unwrap();
