@@ -76,8 +76,7 @@ mod tests {
 
     #[test]
     fn taken_port_moves_the_whole_range() {
-        // At least one range of two nodes is free on any machine.
-        let first = free_run(20_000, 2).unwrap();
+        let first = free_run(weft_testing::base_port(), 2).unwrap();
         let base = first[0].api;
         let _taken = UdpSocket::bind(first[1].p2p_address()).unwrap();
         let second = free_run(base, 2).unwrap();

@@ -1,7 +1,5 @@
 //! All libraries agree on valid and mutated signatures, and signatures are not malleable.
 
-use std::thread;
-
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{Rng, SeedableRng as _},
@@ -110,23 +108,23 @@ fn mutate_signatures(scheme: Scheme, rounds: usize, seed: u64) -> usize {
 }
 
 #[test]
-fn a_hundred_thousand_mutated_signatures() {
-    // 100,000 of schemes 1 and 2, and 20,000 of scheme 3; the threads take about the same time.
-    let shares = [
-        vec![(Scheme::MlDsa44, 60_000), (Scheme::Dilithium2, 20_000)],
-        vec![(Scheme::MlDsa65, 40_000)],
-    ];
-    thread::scope(|scope| {
-        for share in shares {
-            scope.spawn(move || {
-                for (scheme, rounds) in share {
-                    let accepted = mutate_signatures(scheme, rounds, u64::from(scheme.tag()));
-                    // An eighth is unchanged on purpose, a few by chance.
-                    assert!((rounds / 9..rounds / 6).contains(&accepted), "{scheme}: {accepted}");
-                }
-            });
-        }
-    });
+fn mutated_signatures_get_one_verdict() {
+    mutate_all_schemes(1_000);
+}
+
+#[test]
+fn slow_mutated_signatures_get_one_verdict() {
+    mutate_all_schemes(20_000);
+}
+
+/// Mutates six shares of signatures.
+fn mutate_all_schemes(share: usize) {
+    for (scheme, shares) in [(Scheme::MlDsa44, 3), (Scheme::MlDsa65, 2), (Scheme::Dilithium2, 1)] {
+        let rounds = shares * share;
+        let accepted = mutate_signatures(scheme, rounds, u64::from(scheme.tag()));
+        // An eighth is unchanged on purpose, a few by chance.
+        assert!((rounds / 9..rounds / 6).contains(&accepted), "{scheme}: {accepted}");
+    }
 }
 
 /// Valid signatures with unused positions in the hint and at least two hints in the first row.

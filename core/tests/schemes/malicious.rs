@@ -61,7 +61,7 @@ fn the_malicious_signer_has_valid_keys() {
 }
 
 #[test]
-fn the_signer_reproduces_the_golden_cases() {
+fn slow_the_signer_reproduces_the_golden_cases() {
     assert!(rendered(&made()) == FROZEN, "not the frozen bytes; see `freeze`");
 }
 

@@ -1,7 +1,5 @@
 //! MQTT with an independent client (rumqttc, with its own codec), in both versions.
 
-use std::time::Duration;
-
 use rumqttc::v5::mqttbytes::v5::{
     ConnectReturnCode, DisconnectReasonCode, Packet as PacketV5, PubAckReason, PublishProperties,
     SubscribeReasonCode,
@@ -257,7 +255,7 @@ async fn a_disabled_device_is_disconnected_within_five_seconds() {
         }
     };
     // The client reports a DISCONNECT as an error.
-    let told = tokio::time::timeout(Duration::from_secs(5), told).await.unwrap();
+    let told = tokio::time::timeout(DEADLINE, told).await.unwrap();
     let v5::ConnectionError::MqttState(v5::StateError::ServerDisconnect { reason_code, .. }) = told
     else {
         panic!("{told:?}")

@@ -37,7 +37,9 @@ async fn a_queue_uses_only_nodes_of_its_network() {
     let (network, mut other) = (TestNetwork::new(), TestNetwork::new());
     other.genesis.params.work_bits += 1;
     let token = network.device("a");
-    let ((node, own), (other_node, foreign)) = tokio::join!(network.node(), other.node());
+    let address = weft_testing::reserve_address();
+    let starting = network.node_with(NodeClock::start(), |it| it.api.listen = address);
+    let ((node, own), (other_node, foreign)) = tokio::join!(starting, other.node());
     let (own, foreign, down) = (own.url(), foreign.url(), unreachable_node());
     for nodes in [format!("{down},{own}"), format!("{foreign},{own}")] {
         let gateway = network.gateway(&nodes).await;
@@ -49,7 +51,6 @@ async fn a_queue_uses_only_nodes_of_its_network() {
     assert!(error.contains("network mismatch") && error.contains(foreign), "{error}");
 
     // The gateway waits for its own node, until another network appears at that address.
-    let address = node.api_addr();
     node.shutdown().await;
     let gateway = network.gateway(&format!("{foreign},{own},{down}")).await;
     other_node.shutdown().await;

@@ -73,7 +73,8 @@ async fn log_in(gateway: &Gateway, user: &str, password: &str) -> u8 {
 async fn readers_get_last_and_new_values_of_the_first_issuer_across_restarts() {
     let network = TestNetwork::new();
     let token = network.device("hall");
-    let (node, api) = network.node().await;
+    let address = weft_testing::reserve_address();
+    let (node, api) = network.node_with(NodeClock::start(), |it| it.api.listen = address).await;
     let gateway = network.gateway(api.url()).await;
     let stranger = network.other_gateway_at(api.url(), &Clock::default()).await;
     post_final(&gateway, "hall/temp", &token, b"20").await;
@@ -90,7 +91,6 @@ async fn readers_get_last_and_new_values_of_the_first_issuer_across_restarts() {
     post_final(&gateway, "hall/a+%23", &token, &[0xff, 0]).await;
     assert_eq!(message(&mut events).await, ("weft/hall/a%2B%23".into(), vec![0xff, 0], false));
 
-    let address = node.api_addr();
     node.shutdown().await;
     assert_eq!(log_in(&gateway, "", "").await, 3, "server unavailable");
     assert_eq!(post(&gateway, "/up/hall/temp", &token, &[], "22").await.0, 201);

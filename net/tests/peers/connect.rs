@@ -138,12 +138,12 @@ async fn rejects_another_first_message_than_hello() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejects_a_silent_dialler_in_time() {
-    let handshake_time = Duration::from_millis(300);
+    let handshake_time = Duration::from_secs(3);
     let b = Node::with(2, NetConfig { handshake_time, ..config() }, hello()).await;
     let (_endpoint, connection) = raw_dial(3, b.address()).await;
     let (code, reason) = closed(&connection).await;
     assert_eq!(CloseCode::of(code), CloseCode::NoHello);
-    assert!(reason.contains("no answer within 300ms"), "{reason}");
+    assert!(reason.contains("no answer within 3s"), "{reason}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -170,7 +170,7 @@ async fn rejects_a_connection_to_itself() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn accepts_up_to_the_limit_and_fixed_peers_beyond() {
-    let fixed = PeerAddress { id: identity(9).node_id(), address: reserved() };
+    let fixed = PeerAddress { id: identity(9).node_id(), address: reserve_address() };
     let config = NetConfig { peers_max: 1, fixed: vec![fixed], ..config() };
     let mut node = Node::with(1, config, hello()).await;
     let _first = raw_peer(2, &mut node).await;

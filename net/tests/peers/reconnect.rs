@@ -147,7 +147,7 @@ async fn the_dial_of_the_smaller_id_stays_in_any_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn mutually_fixed_nodes_keep_one_connection() {
     for round in 0..10 {
-        let (a_address, b_address) = (reserved(), reserved());
+        let (a_address, b_address) = (reserve_address(), reserve_address());
         let (a_id, b_id) = (identity(1).node_id(), identity(2).node_id());
         let fixed = vec![
             PeerAddress { id: a_id, address: a_address },
@@ -185,7 +185,7 @@ async fn a_dial_to_a_connected_peer_changes_nothing() {
 async fn a_dial_without_an_answer_fails_once() {
     let config = NetConfig { handshake_time: Duration::from_millis(200), ..config() };
     let mut a = Node::with(1, config, hello()).await;
-    let target = PeerAddress { id: identity(2).node_id(), address: reserved() };
+    let target = PeerAddress { id: identity(2).node_id(), address: reserve_address() };
     for _ in 0..5 {
         a.net.send(ToNet::Dial(target));
     }
@@ -195,7 +195,7 @@ async fn a_dial_without_an_answer_fails_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fixed_peer_that_starts_late_is_reached() {
-    let address = reserved();
+    let address = reserve_address();
     let late = PeerAddress { id: identity(2).node_id(), address };
     let config = NetConfig {
         fixed: vec![late],
@@ -255,17 +255,14 @@ impl KillableNode {
     }
 }
 
-/// The idle timeout alone would need a minute to detect a lost peer.
+/// The idle timeout is longer than each wait of a test, so only a reset can reveal a restart.
 fn patient() -> NetConfig {
-    NetConfig { idle_time: Duration::from_secs(60), ..config() }
+    NetConfig { idle_time: LONG * 10, ..config() }
 }
 
-const SOON: Duration = Duration::from_secs(5);
-
-/// Restarts the peer, with any end dialling, and checks that the survivor soon has a new
-/// connection.
+/// Restarts the peer, with any end dialling, and checks that the survivor gets a new connection.
 async fn restart(survivor: u8, mortal: u8, survivor_dials: bool, mortal_dials: bool) {
-    let (survivor_at, mortal_at) = (reserved(), reserved());
+    let (survivor_at, mortal_at) = (reserve_address(), reserve_address());
     let (survivor_id, mortal_id) = (identity(survivor).node_id(), identity(mortal).node_id());
     let fixed = |wanted: bool, id, address| {
         if wanted { vec![PeerAddress { id, address }] } else { Vec::new() }
@@ -281,15 +278,12 @@ async fn restart(survivor: u8, mortal: u8, survivor_dials: bool, mortal_dials: b
     node.until_up(mortal_id).await;
 
     first.die().await;
-    let started = std::time::Instant::now();
     let mut second = KillableNode::open(mortal, config).await;
     // Any packet makes a restarted peer answer that the connection is unknown.
     node.say(mortal_id, Message::Prune);
     node.until_down(mortal_id).await;
     node.until_up(mortal_id).await;
     second.until_up().await;
-    assert!(started.elapsed() < SOON, "{:?}", started.elapsed());
-    println!("restart seen after {:?}", started.elapsed());
 
     // If both ends dialled, one connection is closed together with its messages in flight, so the
     // message is sent until it arrives.

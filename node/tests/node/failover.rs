@@ -40,9 +40,8 @@ async fn a_stream_continues_at_another_node_without_gaps_or_repeats() {
     a.shutdown().await;
     let [missed, both, last] = ["missed", "both", "last"].map(|text| account.reading("s", text));
     Api::of(&b).post_body(&both).await.expect(201);
-    let reserved = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let mut config = world.config("a", &[]);
-    config.api.listen = reserved.local_addr().unwrap();
+    config.api.listen = weft_testing::reserve_address();
     let client = NodeClient::new(&format!("{},{}", b.api_addr(), config.api.listen)).unwrap();
     let (after, kinds) = (Some(Cursor::START), EventKinds::ALL);
     let mut events =
@@ -50,7 +49,6 @@ async fn a_stream_continues_at_another_node_without_gaps_or_repeats() {
     assert_eq!(texts(&mut events, None).await, ["old", "both"]);
     b.shutdown().await;
 
-    drop(reserved);
     let a = world.start_with("a", config).await;
     let at_a = Api::of(&a);
     at_a.settle(&missed).await.expect(201);

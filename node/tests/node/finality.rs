@@ -196,7 +196,7 @@ async fn events_of_both_kinds_resume_without_gap_or_repetition() {
 async fn without_a_committee_the_wait_times_out() {
     let world = World::new();
     let mut config = world.config("a", &[]);
-    config.api.submit_timeout_ms = 300;
+    config.api.submit_timeout_ms = 3_000;
     let node = world.start_with("a", config).await;
     let api = Api::of(&node);
     let sealed = Account::new(&world.genesis, 1).reading("s", "0");

@@ -40,7 +40,7 @@ fn is_dated_now(dir: &Path, stream: &str, node: &str) {
 
 #[test]
 fn readings_get_the_network_time_if_the_clock_is_wrong() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (dir, node) = (nodes.dir(), nodes.url(0));
     for (stream, seconds) in [("ahead", 3 * 3_600), ("boot", -i64::try_from(now_s()).unwrap() + 60)]
     {

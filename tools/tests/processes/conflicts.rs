@@ -66,7 +66,7 @@ struct Ended {
 
 impl ConflictTest {
     async fn start() -> Self {
-        let nodes = Nodes::start_all_with_little_work(NODES);
+        let nodes = Nodes::start_all(NODES);
         // Uses both modes to attach. The key of the poster does not matter for sealed bodies.
         let modes = [Attach::Here, Attach::AtNode].into_iter().cycle();
         let posters = (0..NODES).zip(modes).map(|(at, mode)| nodes.poster(at, 1, mode));

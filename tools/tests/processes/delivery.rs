@@ -47,7 +47,7 @@ async fn reach(heard: &mut watch::Receiver<usize>, count: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rumqttc_loses_no_message_and_repeats_at_most_a_window_per_kill() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (dir, node) = (nodes.dir(), nodes.url(0));
     let made = json(&run(dir, &["device", "new", "r", "--json", "--work", "99999999999"]).ok());
     let port = base_port();

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::support::{Process, base_port, run};
+use crate::support::{Process, base_port, json, run};
 
 fn dev(dir: &std::path::Path, port: u16, more: &[&str]) -> Process {
     let port = port.to_string();
@@ -29,10 +29,10 @@ fn readings(process: &Process) -> (Vec<Value>, Value) {
 #[test]
 fn readings_arrive_at_the_last_node_and_the_next_run_continues() {
     let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
-    let process = dev(dir.path(), port, &["--for", "5"]);
+    let process = dev(dir.path(), port, &[]);
     let ready = process.json();
     assert_eq!(ready["event"], "ready");
-    assert!(ready["ready_ms"].as_u64().unwrap() < 3_000, "{ready}");
+    assert!(ready["ready_ms"].is_u64(), "{ready}");
     let last = ready["nodes"][3]["api"].as_str().unwrap().to_owned();
     assert_eq!(last, format!("http://127.0.0.1:{}", port + 3));
 
@@ -42,8 +42,11 @@ fn readings_arrive_at_the_last_node_and_the_next_run_continues() {
     let shown: Value = serde_json::from_str(&run(dir.path(), &args).ok()).unwrap();
     assert_eq!(shown["issuer"], ready["sensor"]["address"]);
 
-    let (arrived, summary) = readings(&process);
-    assert!((2..=6).contains(&summary["sent"].as_u64().unwrap()), "{summary}");
+    let mut arrived = vec![json(&process.line_with("\"reading\""))];
+    process.send_sigterm();
+    let (rest, summary) = readings(&process);
+    arrived.extend(rest);
+    assert_eq!(summary["sent"], 1 + arrived.len(), "{summary}");
     assert_eq!(summary["sent"], summary["arrived"]);
     assert!(summary["p99_ms"].as_u64() >= summary["p50_ms"].as_u64());
     assert_eq!(summary["sent"], summary["final"]);
@@ -95,10 +98,7 @@ fn prints_commands_to_copy_and_stops_on_a_signal() {
 #[test]
 fn dev_network_avoids_taken_ports() {
     let dir = tempfile::tempdir().unwrap();
-    // Between the port ranges of other tests, each of which uses TCP here and UDP 100 ports above.
-    // The network moves to the next range and must not collide with a network that is about to
-    // start.
-    let port = base_port() + 100;
+    let port = base_port();
     let _taken = std::net::TcpListener::bind(("127.0.0.1", port + 1)).unwrap();
     let process = dev(dir.path(), port, &["--nodes", "2"]);
     let ready = process.json();

@@ -248,7 +248,7 @@ fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
 
 #[test]
 fn commands_name_the_protocol_that_they_need() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     for line in ["device show", "grant list", "org list"] {
         let args = Vec::from_iter(line.split(' '));
         let ended = run(nodes.dir(), &[&args[..], &["--node", &nodes.url(0)]].concat());

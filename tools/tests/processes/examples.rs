@@ -15,7 +15,7 @@ mod sell;
 
 #[tokio::test]
 async fn buy_example_buys_from_sell_example() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (url, dir) = (nodes.url(0), nodes.dir());
     let key = |name: &str| dir.join("net").join(name).display().to_string();
     let (offered, mut offers) = mpsc::channel(1);

@@ -169,7 +169,7 @@ fn killed_gateway_keeps_acknowledged_messages() {
 
 #[test]
 fn killed_gateway_delivers_messages_of_many_devices_exactly_once() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let node = nodes.url(0);
     for (how, more) in [("one by one", &["--one-by-one"][..]), ("together", &[])] {
         let bench = ["bench", "gateway", "--json", "--node", &node, "--devices", "20"];

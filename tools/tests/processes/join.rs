@@ -6,7 +6,7 @@ use crate::support::{Nodes, Process, json, run};
 
 #[test]
 fn joined_node_gets_the_history_and_serves_clients() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (dir, url) = (nodes.dir(), nodes.url(0));
     run(dir, &["post", "hall/temp", "--data", "before", "--node", &url]).ok();
     let status = json(&run(dir, &["--json", "status", "--node", &url]).ok())["status"].take();

@@ -25,7 +25,7 @@ struct Market {
 
 impl Market {
     fn open() -> Self {
-        let (nodes, port) = (Nodes::start_all_with_little_work(4), base_port() + 150);
+        let (nodes, port) = (Nodes::start_all(4), base_port());
         Self { nodes, port }
     }
 

@@ -114,7 +114,7 @@ async fn node_killed_under_load_keeps_acknowledged_transactions_and_syncs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn late_node_syncs_all_transactions() {
+async fn slow_late_node_syncs_all_transactions() {
     const POSTS: usize = 2_000;
     let mut nodes = Nodes::init(5);
     (0..4).for_each(|index| nodes.start(index));

@@ -12,7 +12,7 @@ struct Wallet {
 
 impl Wallet {
     async fn open() -> Self {
-        let nodes = Nodes::start_all_with_little_work(4);
+        let nodes = Nodes::start_all(4);
         run(nodes.dir(), &["key", "new", "old.key"]).ok();
         let address = run(nodes.dir(), &["address", "--key", "old.key"]).ok().trim().to_owned();
         let wallet = Self { nodes, address };

@@ -6,11 +6,8 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::Future,
-    net::{Ipv4Addr, SocketAddr, UdpSocket},
-    sync::{
-        Arc,
-        atomic::{AtomicU32, Ordering},
-    },
+    net::Ipv4Addr,
+    sync::Arc,
     time::Duration,
 };
 
@@ -25,6 +22,7 @@ use weft_net::{
     Events, FrameDecoder, FromNet, Identity, Net, NetConfig, encode_frame,
     tls::{SERVER_NAME, Tls},
 };
+pub(crate) use weft_testing::reserve_address;
 
 /// Upper time limit of a step, even on a busy machine.
 pub(crate) const LONG: Duration = Duration::from_secs(30);
@@ -50,24 +48,6 @@ pub(crate) fn hello() -> Hello {
 
 pub(crate) fn config() -> NetConfig {
     NetConfig { listen: (Ipv4Addr::LOCALHOST, 0).into(), ..NetConfig::default() }
-}
-
-/// A free address that a later endpoint can bind.
-///
-/// The port is below the ephemeral range, so no endpoint with port 0 takes it in between. The
-/// process id selects a block of ports, since a runner can start one process per test.
-pub(crate) fn reserved() -> SocketAddr {
-    const FIRST: u32 = 10_000;
-    const BLOCKS: u32 = 200;
-    const BLOCK_PORTS: u32 = 100;
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    let block = FIRST + std::process::id() % BLOCKS * BLOCK_PORTS;
-    loop {
-        let port = u16::try_from(block + TAKEN.fetch_add(1, Ordering::Relaxed)).unwrap();
-        if let Ok(socket) = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)) {
-            return socket.local_addr().unwrap();
-        }
-    }
 }
 
 pub(crate) fn transaction(number: u32, bytes: usize) -> Message {

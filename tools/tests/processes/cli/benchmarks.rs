@@ -21,7 +21,7 @@ fn pipeline_benchmark_compares_a_node_with_bare_libraries() {
 }
 
 #[test]
-fn committee_benchmark_keeps_all_readings_while_validators_are_killed() {
+fn slow_committee_benchmark_keeps_all_readings_while_validators_are_killed() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "committee", "--changes", "2", "--kill", "--rate", "10"];
     let measured = json(&run(dir.path(), &args).ok());
@@ -39,7 +39,7 @@ fn growth_benchmark_compares_two_numbers_of_devices() {
 }
 
 #[test]
-fn growth_benchmark_measures_each_size() {
+fn slow_growth_benchmark_measures_each_size() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "growth", "--sizes", "1000,2000", "--idle-seconds", "1"];
     let text = run(dir.path(), &[&args[..], &["--export", "--dir", "files"]].concat()).ok();
@@ -65,7 +65,7 @@ fn growth_benchmark_measures_each_size() {
 }
 
 #[test]
-fn report_benchmark_writes_text_json_and_chart() {
+fn slow_report_benchmark_writes_text_json_and_chart() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["bench", "report", "--short", "--only", "pipeline", "--dir", "report"];
     let text = run(dir.path(), &args).ok();
@@ -105,7 +105,7 @@ fn sync_benchmark_measures_snapshot_and_archive() {
 }
 
 #[test]
-fn network_benchmark_measures_saturation_and_lower_rates() {
+fn slow_network_benchmark_measures_saturation_and_lower_rates() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "network", "--nodes", "2", "--count", "1000", "--seconds", "1"];
     let measured = json(&run(dir.path(), &[&args[..], &["--dir", "files"]].concat()).ok());
@@ -130,7 +130,7 @@ fn network_benchmark_measures_saturation_and_lower_rates() {
 }
 
 #[test]
-fn overload_benchmark_measures_flood_and_attacks() {
+fn slow_overload_benchmark_measures_flood_and_attacks() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "overload", "--nodes", "2", "--count", "1000", "--seconds", "1"];
     let set = ["--set", "machine.take_bytes_per_s=200000", "--dir", "files"];
@@ -150,7 +150,7 @@ fn overload_benchmark_measures_flood_and_attacks() {
 }
 
 #[test]
-fn overload_benchmark_measures_an_attack_on_the_compute_budget() {
+fn slow_overload_benchmark_measures_an_attack_on_the_compute_budget() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "overload", "--compute", "--nodes", "2", "--seconds", "1"];
     let measured = json(&run(dir.path(), &args).ok());
@@ -161,7 +161,7 @@ fn overload_benchmark_measures_an_attack_on_the_compute_budget() {
 }
 
 #[test]
-fn agree_benchmark_delivers_each_step_while_processes_are_killed() {
+fn slow_agree_benchmark_delivers_each_step_while_processes_are_killed() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "agree", "--agreements", "12", "--rate", "10", "--seconds", "3"];
     let measured = json(&run(dir.path(), &[&args[..], &["--kill-every", "1"]].concat()).ok());

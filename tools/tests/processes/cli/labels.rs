@@ -6,7 +6,7 @@ use crate::support::{Nodes, json, run};
 
 #[test]
 fn labels_are_accepted_and_shown_in_text_only() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (dir, url) = (nodes.dir(), nodes.url(0));
     let on = |args: &[&str]| run(dir, &[args, &["--node", &url]].concat());
     let [ann, ben] = [("ann", "net/demo0.key"), ("ben", "net/demo1.key")].map(|(name, key)| {

@@ -95,7 +95,7 @@ fn doctor_finds_start_problems() {
 
     let genesis = dir.join("net/genesis.toml");
     let text = fs::read_to_string(&genesis).unwrap();
-    fs::write(&genesis, text.replace("work_bits = 12", "work_bits = 13")).unwrap();
+    fs::write(&genesis, text.replace("work_bits = 4", "work_bits = 5")).unwrap();
     let found = doctor();
     assert!(found.out.contains("use an unchanged copy"), "{found:?}");
     found.fails(2, &["1 problem"]);

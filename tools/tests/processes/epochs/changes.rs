@@ -12,7 +12,7 @@ const BOTH: &str = "--yes --key net/node0/node.key --key net/node1/node.key";
 
 #[test]
 fn validators_are_added_replaced_and_removed_and_proofs_span_the_epochs() {
-    let mut nodes = Nodes::start_all_with_little_work(2);
+    let mut nodes = Nodes::start_all(2);
     let [third, _fourth] = ["third", "fourth"].map(|folder| {
         join(&nodes, folder);
         start(&nodes, folder, &[]).0
@@ -53,7 +53,7 @@ fn validators_are_added_replaced_and_removed_and_proofs_span_the_epochs() {
 
 #[test]
 fn governors_change_parameters_and_cancel_a_pending_config() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let [ann, ben] = ["ann", "ben"].map(|key| field(&nodes, &format!("key new {key}"), "address"));
     assert_eq!(result(&nodes, &format!("network set governors {ann} {FIRST}"))["epoch"], 1);
     command(&nodes, &format!("network set dust 5 {FIRST}")).fails(4, &["is not a governor"]);
@@ -71,7 +71,7 @@ fn governors_change_parameters_and_cancel_a_pending_config() {
 
 #[test]
 fn invalid_proposals_are_not_posted() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let own = node_id(&nodes, "net/node0");
     for (line, code, part) in [
         ("committee add net/node0/node.pub", 2, "is a validator already"),
@@ -98,7 +98,7 @@ fn invalid_proposals_are_not_posted() {
 
 #[test]
 fn protocol_3_sets_the_round_time_and_survives_a_kill() {
-    let nodes = Nodes::init_with(1, &["--work-bits", "4"]);
+    let nodes = Nodes::init(1);
     let start = || {
         let args = ["node", "--json", "--config=net/node0.toml", "--set=machine.protocol_max=3"];
         let process = Process::start(nodes.dir(), "node0", &args);
@@ -120,7 +120,7 @@ fn protocol_3_sets_the_round_time_and_survives_a_kill() {
 
 #[test]
 fn too_old_node_ends_with_code_2_and_continues_after_its_upgrade() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     join(&nodes, "old");
     let (old, _) = start(&nodes, "old", &["--set", "machine.protocol_max=1"]);
     assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["protocol"], 2);

@@ -49,7 +49,7 @@ fn transfer(key: &Key, amount: u64) -> Body {
 
 #[test]
 fn daily_amount_and_kinds_hold_after_a_crash() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (dir, node) = (nodes.dir(), nodes.url(0));
     let receiver = address(dir, "net/faucet.key");
     let on_node = |args: &[&str]| run(dir, &[args, &["--key", AGENT, "--node", &node]].concat());

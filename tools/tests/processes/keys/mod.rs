@@ -28,7 +28,7 @@ fn address(dir: &Path, key: &str) -> String {
 
 #[test]
 fn credential_and_agent_sign_for_a_rotated_account() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (dir, node) = (nodes.dir(), nodes.url(0));
     let (account, receiver) = (address(dir, "net/demo1.key"), address(dir, "net/faucet.key"));
     let pays = |key: &str| {

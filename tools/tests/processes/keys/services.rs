@@ -23,7 +23,7 @@ async fn waits_for_key(service: &Process, count: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn validator_waits_for_its_agent_without_an_alarm() {
-    let mut nodes = Nodes::init_with(2, &["--work-bits", "4"]);
+    let mut nodes = Nodes::init(2);
     nodes.start(1);
     let (dir, other) = (nodes.dir(), nodes.url(1));
     let setting = format!("node.key_file={AGENT}");
@@ -60,7 +60,7 @@ async fn validator_waits_for_its_agent_without_an_alarm() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_keeps_readings_while_its_agent_is_down() {
-    let nodes = Nodes::start_all_with_little_work(1);
+    let nodes = Nodes::start_all(1);
     let (dir, node) = (nodes.dir(), nodes.url(0));
     run(dir, &["key", "new", "key"]).ok();
     let device = json(&run(dir, &["device", "new", "k", "--json"]).ok());

@@ -19,7 +19,7 @@ struct Shipment {
 
 impl Shipment {
     fn start() -> Self {
-        let mut nodes = Nodes::init_with(1, &["--work-bits", "4"]);
+        let mut nodes = Nodes::init(1);
         let config = nodes.dir().join("net/node0.toml");
         let mut settings: toml::Table = fs::read_to_string(&config).unwrap().parse().unwrap();
         let machine = settings.entry("machine").or_insert_with(|| toml::Table::new().into());

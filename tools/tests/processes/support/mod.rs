@@ -5,10 +5,9 @@ mod process;
 
 use std::{
     io::{Read as _, Write as _},
-    net::{TcpListener, TcpStream, UdpSocket},
+    net::TcpStream,
     path::Path,
     process::{Command, Stdio},
-    sync::atomic::{AtomicU16, Ordering},
     time::Duration,
 };
 
@@ -16,6 +15,7 @@ use serde_json::Value;
 
 pub(crate) use nodes::Nodes;
 pub(crate) use process::Process;
+pub(crate) use weft_testing::base_port;
 
 /// Timeout for any step. Long enough for slow machines.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
@@ -95,28 +95,4 @@ pub(crate) fn http(
     stream.read_to_string(&mut answer).ok()?;
     let status = answer.split(' ').nth(1)?.parse().ok()?;
     Some((status, answer.split("\r\n\r\n").nth(1)?.to_owned()))
-}
-
-/// Returns the first API port for a network of at most 64 nodes. Each call in this process returns
-/// another range.
-///
-/// The ports are below the ephemeral range of the system.
-pub(crate) fn base_port() -> u16 {
-    const FIRST: u16 = 15_000;
-    const APART: u16 = 200;
-    const RUNS: u16 = 80;
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let own = u16::try_from(std::process::id() % u32::from(RUNS)).unwrap();
-    for _ in 0..RUNS {
-        let run = (own + NEXT.fetch_add(1, Ordering::Relaxed)) % RUNS;
-        let base = FIRST + run * APART;
-        let mut ports = (base..base + 8).map(|port| ("127.0.0.1", port));
-        let is_free = |place: (&str, u16)| {
-            TcpListener::bind(place).is_ok() && UdpSocket::bind((place.0, place.1 + 100)).is_ok()
-        };
-        if ports.all(is_free) {
-            return base;
-        }
-    }
-    panic!("no free ports");
 }

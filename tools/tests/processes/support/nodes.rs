@@ -22,8 +22,10 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     /// Creates a network of `count` nodes without starting them.
+    ///
+    /// The proof of work is small, because its time is random. `weft dev` tests the usual one.
     pub(crate) fn init(count: usize) -> Self {
-        Self::init_with(count, &[])
+        Self::init_with(count, &["--work-bits", "4"])
     }
 
     pub(crate) fn init_with(count: usize, more: &[&str]) -> Self {
@@ -36,17 +38,9 @@ impl Nodes {
 
     /// Creates a network and starts all nodes.
     pub(crate) fn start_all(count: usize) -> Self {
-        Self::init(count).all_started()
-    }
-
-    /// Like `start_all`, with little proof of work: for tests that register many accounts.
-    pub(crate) fn start_all_with_little_work(count: usize) -> Self {
-        Self::init_with(count, &["--work-bits", "4"]).all_started()
-    }
-
-    fn all_started(mut self) -> Self {
-        (0..self.running.len()).for_each(|index| self.start(index));
-        self
+        let mut nodes = Self::init(count);
+        (0..count).for_each(|index| nodes.start(index));
+        nodes
     }
 
     /// Starts a node and waits until it is ready.

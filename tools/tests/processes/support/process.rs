@@ -92,10 +92,14 @@ impl Process {
 
     /// Sends SIGTERM and waits until the process has ended.
     pub(crate) fn terminate(self) -> ExitStatus {
+        self.send_sigterm();
+        self.wait()
+    }
+
+    pub(crate) fn send_sigterm(&self) {
         let id = self.child.id().to_string();
         let asked = Command::new("kill").args(["-TERM", &id]).status().unwrap();
         assert!(asked.success());
-        self.wait()
     }
 
     /// Waits until the process ends by itself.
