@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result, bail};
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-const UNITS: [&str; 2] = ["weft-node.service", "weft-gateway.service"];
+const UNITS: [&str; 3] = ["weft-node.service", "weft-gateway.service", "weft-data.service"];
 const PROGRAM: &str = "/usr/local/bin/weft";
 const FOLDER: &str = "target/unit";
 
