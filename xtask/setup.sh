@@ -3,6 +3,7 @@
 #
 #     sh xtask/setup.sh          what ./dev and ./package need
 #     sh xtask/setup.sh check    what ./check needs besides
+#     sh xtask/setup.sh release  what ./check --release needs besides
 #
 # A script and not part of xtask: xtask is Rust, and even that does not link without a C compiler.
 set -eu
@@ -47,33 +48,41 @@ if ! has cargo; then
     exit 1
 fi
 
-[ "${1:-}" = check ] || exit 0
+[ $# -gt 0 ] || exit 0
 
-# Clients that are not ours, for the tests of gateway and guides; without them those are left out.
-if ! has mosquitto_pub || ! has coap-client-notls || ! has curl || ! has jq; then
-    clients="mosquitto-clients libcoap3-bin curl jq"
+# want PURPOSE PACKAGE..: installs Debian packages if it can. A check names what it lacked.
+want() {
+    purpose=$1
+    shift
     if has apt-get && [ "$(id -u)" -eq 0 ]; then
-        say "apt-get install $clients"
+        say "apt-get install $*"
         export DEBIAN_FRONTEND=noninteractive
         { apt-get update --quiet --quiet &&
-            apt-get install --yes --no-install-recommends $clients >/dev/null; } ||
-            say "went on without: $clients"
+            apt-get install --yes --no-install-recommends "$@" >/dev/null; } ||
+            say "went on without: $*"
     else
-        say "to test gateway and guides with them, please install: $clients"
+        say "to $purpose, please install: $*"
     fi
-fi
+}
 
-# The Python package of the tiny client is installed into a fresh environment by the tests.
-if ! python3 -c 'import ensurepip, venv' >/dev/null 2>&1; then
-    if has apt-get && [ "$(id -u)" -eq 0 ]; then
-        say "apt-get install python3-venv"
-        export DEBIAN_FRONTEND=noninteractive
-        apt-get update --quiet --quiet
-        apt-get install --yes --no-install-recommends python3-venv >/dev/null
-    else
-        say "to test the Python package, please install: python3-venv"
+# unpack PACKAGE PATH: takes one program out of a Debian package, so that no service is installed.
+unpack() {
+    folder=target/tools/debian
+    if ! has "${2##*/}" && [ ! -x "$folder/$2" ] && has apt-get && has dpkg-deb; then
+        say "unpack $2 into $folder"
+        mkdir -p "$folder"
+        (cd "$folder" && apt-get download "$1" >/dev/null 2>&1 &&
+            dpkg-deb --fsys-tarfile "$1"_*.deb | tar -x "./$2" &&
+            rm "$1"_*.deb) || say "went on without: ${2##*/}"
     fi
-fi
+}
+
+{ has mosquitto_pub && has coap-client-notls && has curl && has jq; } ||
+    want "test gateway and guides" mosquitto-clients libcoap3-bin curl jq
+python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || want "test the Python package" python3-venv
+has npm || want "check JavaScript" nodejs npm
+has valgrind || want "count instructions" valgrind
+unpack prometheus usr/bin/promtool
 
 components=
 cargo fmt --version >/dev/null 2>&1 || components="rustfmt"
@@ -87,44 +96,22 @@ if [ -n "$components" ]; then
     rustup component add $components
 fi
 
-# `./check` reads new files in JavaScript with eslint and tsc, which npm brings.
-if ! has npm; then
-    if has apt-get && [ "$(id -u)" -eq 0 ]; then
-        say "apt-get install nodejs npm"
-        export DEBIAN_FRONTEND=noninteractive
-        { apt-get update --quiet --quiet &&
-            apt-get install --yes --no-install-recommends nodejs npm >/dev/null; } ||
-            say "went on without: npm"
-    else
-        say "to check JavaScript, please install: nodejs npm"
-    fi
-fi
-
-# `./check` counts instructions with valgrind, and builds the verifier for browsers and the client
-# for microcontrollers for these targets; without them it says what it left out. Where there is no way to them, that is found out soon.
-if ! has valgrind; then
-    if has apt-get && [ "$(id -u)" -eq 0 ]; then
-        say "apt-get install valgrind"
-        export DEBIAN_FRONTEND=noninteractive
-        { apt-get update --quiet --quiet &&
-            apt-get install --yes --no-install-recommends valgrind >/dev/null; } ||
-            say "went on without: valgrind"
-    else
-        say "to count instructions, please install: valgrind"
-    fi
-fi
-# Of Debian's package only the program that tests rules, and no server.
-promtool=target/tools/prometheus
-if ! has promtool && [ ! -x "$promtool/usr/bin/promtool" ] && has apt-get && has dpkg-deb; then
-    say "unpack promtool into $promtool"
-    mkdir -p "$promtool"
-    (cd "$promtool" && apt-get download prometheus >/dev/null 2>&1 &&
-        dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool &&
-        rm prometheus_*.deb) || say "went on without: promtool"
-fi
+# For the verifier in browsers and the client on microcontrollers.
 for target in wasm32-unknown-unknown thumbv7em-none-eabihf; do
     if has rustup && ! rustup target list --installed | grep -q "^$target\$"; then
         say "rustup target add $target"
         timeout 60 rustup target add "$target" >/dev/null 2>&1 || say "went on without: $target"
     fi
 done
+
+[ "$1" = release ] || exit 0
+
+# Debian installs some programs there.
+PATH=$PATH:/usr/sbin
+has chromium || want "test the explorer" chromium
+has ip || want "test multicast DNS" iproute2
+has java || want "test Spark" default-jre-headless
+has mosquitto || want "test the delivery over MQTT" mosquitto
+has openssl || want "test the guides" openssl
+unpack nats-server usr/sbin/nats-server
+unpack prometheus usr/bin/prometheus

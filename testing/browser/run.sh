@@ -6,7 +6,7 @@
 #     sh testing/browser/run.sh DIR        the same, and pictures of every view into DIR
 #     sh testing/browser/run.sh PART [DIR] one part: quiet, epochs, device, agreement or busy
 #
-# Not part of ./check: it needs a browser of some hundred megabytes, and minutes.
+# Only in ./check --release: it needs a browser of some hundred megabytes, and minutes.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

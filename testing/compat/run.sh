@@ -4,7 +4,7 @@
 #     sh testing/compat/run.sh                        builds both programs
 #     RELEASED=FILE WEFT=FILE sh testing/compat/run.sh
 #
-# Not part of ./check, because the build of the released program takes minutes.
+# Only in ./check --release, because the build of the released program takes minutes.
 set -eu
 cd "$(dirname "$0")/../.."
 if [ -z "${RELEASED:-}" ]; then

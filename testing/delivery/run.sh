@@ -5,11 +5,13 @@
 #     sh testing/delivery/run.sh                      10,000 readings of each client, five kills
 #     sh testing/delivery/run.sh paho --count 1000    less
 #
-# Not part of ./check, because it takes minutes. `cargo xtask test` does the same for rumqttc.
+# Only in ./check --release, because it takes minutes. `cargo xtask test` does the same for rumqttc.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 kept=$root/target/delivery
+# Debian installs the broker there.
+PATH=$PATH:/usr/sbin
 
 say() {
     printf 'delivery: %s\n' "$*" >&2

@@ -1,12 +1,12 @@
 #!/bin/sh
 # Checks that wasmi and both compilers of V8, in Node.js and in Chromium, give the same answers,
-# faults and fuel for the golden records and for random modules. Run it before a change of `modules/vm/` or
-# of the version of wasmi.
+# faults and fuel for the golden records and for random modules. Run it before a change of
+# `modules/vm/` or of the version of wasmi.
 #
 #     sh testing/engines/run.sh                                    2,000 modules
 #     WEFT_SEED=5000 WEFT_MODULES=20000 sh testing/engines/run.sh
 #
-# Not part of ./check, whose time is limited. It needs Node.js 20 or later, and Chromium.
+# Only in ./check --release. It needs Node.js 20 or later, and Chromium.
 set -eu
 cd "$(dirname "$0")/../.."
 for program in node chromium; do
@@ -20,7 +20,7 @@ done
 export WEFT_RECORDS="$PWD/target/engine-records.txt"
 export WEFT_MODULES="${WEFT_MODULES:-2000}"
 mkdir -p target
-cargo test --quiet --package weft-vm --all-features --test vm -- --ignored write_records
+cargo test --quiet --workspace --all-features --test vm -- --ignored write_records
 
 set -- modules/vm/tests/vm/data/steps.txt "$WEFT_RECORDS"
 for compiler in --liftoff-only --no-liftoff; do

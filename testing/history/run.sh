@@ -10,23 +10,15 @@
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 python=$root/target/tools/history/python
-wanted=$root/testing/history/requirements.txt
 export WEFT="${WEFT:-$root/target/release/weft}"
 export WEFT_DATA="${WEFT_DATA:-$root/tools/data/target/release/weft-data}"
 # Debian installs servers there.
 PATH=$PATH:/usr/sbin
 
 if [ ! -x "$WEFT" ] || [ ! -x "$WEFT_DATA" ]; then
-    echo "history: run 'cargo build --release', and the same with '--features sql' in data/" >&2
+    echo "history: run 'cargo build --release', and the same with '--features sql' in tools/data/" >&2
     exit 2
 fi
-if ! cmp -s "$wanted" "$python/installed"; then
-    python3 -m venv "$python"
-    "$python/bin/pip" install --quiet --requirement "$wanted"
-    # The wheel needs glibc 2.39, and a build from source takes an hour.
-    "$python/bin/pip" install --quiet --only-binary :all: ballista==54.1.0 2>/dev/null ||
-        echo "history: this system has no wheel of Ballista" >&2
-    cp "$wanted" "$python/installed"
-fi
+sh "$root/testing/history/install.sh"
 cd "$root/testing/history/tests"
 exec "$python/bin/python" -B -m unittest --verbose "$@"

@@ -8,7 +8,7 @@
 # HSM_DIR is the folder of the token's library (default target/hsm). The nodes use the ports from
 # BASE_PORT (default 24265) to 101 above it.
 #
-# Not part of ./check: the token needs OpenSSL 3.5 and a build of its own.
+# Only in ./check --release: the token needs OpenSSL 3.5 and a build of its own.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

@@ -6,7 +6,7 @@
 #
 # The robot and the doors are two hosts in network namespaces, so no packet leaves this machine.
 #
-# Not part of ./check: it needs Linux with user namespaces and iproute2.
+# Only in ./check --release: it needs Linux with user namespaces and iproute2.
 set -eu
 if [ "${1:-}" != inside ]; then
     root=$(cd "$(dirname "$0")/../.." && pwd)

@@ -11,7 +11,7 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 /// Path of the installation by `xtask/setup.sh`.
-const PROMTOOL: &str = "target/tools/prometheus/usr/bin/promtool";
+const PROMTOOL: &str = "target/tools/debian/usr/bin/promtool";
 
 /// Tests the rules if the machine has `promtool`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {

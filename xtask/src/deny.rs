@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::setup;
+use crate::setup::DENY;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
@@ -28,14 +28,13 @@ pub(crate) const CHECKS: &str = "check --hide-inclusion-graph bans licenses sour
 
 /// Runs the checks of `deny.toml`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    let deny = setup::cargo_deny(shell)?;
-    shell.run(&Command::new(&format!("cargo-deny {CHECKS}")).at(&deny))?;
-    let cause = match advisories(shell, &Command::new("cargo-deny check advisories").at(&deny))? {
+    shell.run(&DENY.command(shell, CHECKS)?)?;
+    let cause = match advisories(shell, &DENY.command(shell, "check advisories")?)? {
         Verdict::Clean => return Ok(Passed::default()),
         Verdict::Failed { cause, is_unreachable: true } => cause,
         Verdict::Failed { cause, .. } => bail!("cargo-deny could not run: {cause}"),
     };
-    let offline = Command::new("cargo-deny --offline check advisories").at(&deny);
+    let offline = DENY.command(shell, "--offline check advisories")?;
     let note = match advisories(shell, &offline)? {
         Verdict::Clean => "advisories: checked against an OLD COPY",
         Verdict::Failed { .. } => "advisories: NOT CHECKED",
@@ -73,7 +72,7 @@ fn advisories(shell: &Shell, command: &Command) -> Result<Verdict> {
     };
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     shell.say(&said)?;
-    judge(output.status.success(), &said).with_context(|| format!("this failed: {command}"))
+    classify(output.status.success(), &said).with_context(|| format!("this failed: {command}"))
 }
 
 /// The output of `child`; `None` if it exceeded the time limit.
@@ -97,7 +96,7 @@ fn wait(child: Child, time: Duration) -> Result<Option<Output>> {
 }
 
 /// Distinguishes a network failure from an advisory. Only the advisory is an error.
-fn judge(passed: bool, said: &str) -> Result<Verdict> {
+fn classify(passed: bool, said: &str) -> Result<Verdict> {
     if passed {
         return Ok(Verdict::Clean);
     }
@@ -123,22 +122,22 @@ fatal: unable to access 'https://host/db/': Could not resolve host: host
 ";
         let cause = "fatal: unable to access 'https://host/db/': Could not resolve host: host";
         let verdict = Verdict::Failed { cause: cause.to_owned(), is_unreachable: true };
-        assert_eq!(judge(false, said)?, verdict);
+        assert_eq!(classify(false, said)?, verdict);
         Ok(())
     }
 
     #[test]
     fn any_other_failure_is_not_taken_for_the_network() {
         let said = "2026-11-23 [ERROR] failed to parse deny.toml";
-        let verdict = judge(false, said);
+        let verdict = classify(false, said);
         assert!(matches!(verdict, Ok(Verdict::Failed { is_unreachable: false, .. })));
     }
 
     #[test]
     fn a_found_advisory_fails_and_silence_passes() {
         let found = "error[vulnerability]: use after free\n\nadvisories FAILED\n";
-        assert!(judge(false, found).is_err());
-        assert!(matches!(judge(true, "advisories ok"), Ok(Verdict::Clean)));
+        assert!(classify(false, found).is_err());
+        assert!(matches!(classify(true, "advisories ok"), Ok(Verdict::Clean)));
     }
 
     #[test]

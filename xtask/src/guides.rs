@@ -1,21 +1,26 @@
 //! Test of the guides: `testing/guides` runs the commands of `docs/guide`.
 //!
-//! The check runs the short pages with the program of step `test`. The other pages take minutes or
-//! need release builds.
+//! The step `guides` runs the short pages with the program of step `test`. The step `all-guides`
+//! runs all pages with the release programs.
 
 use anyhow::Result;
 
 use crate::compat::BUILD;
+use crate::report::skipped;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
+use crate::{data, suites};
 
 const TEST: &str = "python3 -m unittest discover --start-directory testing/guides";
 
-/// Pages of the check: at most 45 s together on two cores.
+/// Pages of the step `guides`: at most 45 s together on two cores.
 const SHORT_PAGES: &[&str] = &["first-five-minutes", "from-blocks-to-the-tangle"];
 
 /// Programs that the script and the short pages use.
 const PROGRAMS: [&str; 4] = ["python3", "bash", "curl", "jq"];
+
+/// Folder of the Python that `testing/history/install.sh` makes.
+const ENGINES: &str = "target/tools/history/python/bin";
 
 /// Runs `pages` with `program`; all pages if `pages` is empty.
 pub(crate) fn run(shell: &Shell, program: &str, pages: &[&str]) -> Result<()> {
@@ -31,6 +36,19 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new(TEST))?;
     shell.run(&Command::new(BUILD))?;
     run(shell, "target/debug/weft", SHORT_PAGES)?;
-    let note = format!("{} pages; `cargo xtask guides PROGRAM` runs all", SHORT_PAGES.len());
-    Ok(Passed { note, unchecked: None })
+    Ok(Passed { note: format!("{} pages", SHORT_PAGES.len()), unchecked: None })
+}
+
+/// Runs all pages. The page on analyses needs `weft-data`, Prometheus, Polars and Spark.
+pub(crate) fn all_step(shell: &Shell) -> Result<Passed> {
+    let installs = ["sh xtask/setup.sh release", "sh testing/history/install.sh"];
+    for command in installs.into_iter().chain([suites::BUILD, data::BUILD_SQL]) {
+        shell.run(&Command::new(command))?;
+    }
+    let folders = [suites::data_folder(shell), shell.root().join(ENGINES)];
+    let pages = Command::new("python3 testing/guides target/release/weft");
+    shell.run(&pages.find_in(shell, &folders)?)?;
+    let transcript = shell.transcript();
+    let note = transcript.lines().find(|line| line.ends_with("pages passed")).unwrap_or_default();
+    Ok(Passed { note: note.to_owned(), unchecked: skipped(&transcript) })
 }

@@ -1,30 +1,40 @@
 //! Checks of the whole repository: `cargo xtask check`.
 //!
-//! A laptop and the build server run the same steps in the same order, the cheapest first. They
-//! stop at the first failure with the command that reproduces it. The last lines name everything
-//! that could not be checked.
+//! A laptop and the build server run the same steps in the same order. The steps have three tiers
+//! ([`steps::Tier`]). The last lines of a run name each check that failed or did not run.
 //!
 //! Left out on purpose: checks that change the sources. Separate commands do that.
 
 use std::env;
 use std::process::ExitCode;
 
+use anyhow::{Context as _, Result};
+
+use crate::check::Scope;
+use crate::shell::Shell;
+
 mod alerts;
 mod bare;
+mod check;
 mod compat;
 mod counts;
 mod data;
 mod deny;
 mod guides;
 mod header;
+mod inputs;
+mod lints;
 mod lock;
 mod mutants;
+mod nextest;
 mod reference;
 mod report;
 mod scripts;
+mod semver;
 mod setup;
 mod shell;
 mod steps;
+mod suites;
 mod templates;
 mod tidy;
 mod tiny;
@@ -34,17 +44,24 @@ mod wasm;
 const HELP: &str = "\
 usage: cargo xtask <command>
 
-  check          run every step, in order, and stop at the first failure
-  check --data   also check weft-data
-  check --all    also check weft-data with SQL
+  check          run the steps of the commit tier, and stop at the first failure
+  check --since <commit>
+                 also the steps of the submission tier whose inputs differ from that commit
+  check --data   also the whole submission tier, which includes weft-data
+  check --all    as --data, and weft-data with SQL
+  check --release
+                 run every step, and continue after a failure (hours)
   check --list   name the steps
+  test <package> [name..]
+                 run the tests of one package that are not slow, in the build of the checks
   setup          install missing tools of the checks
-  mutants [name,name..] break rules on purpose and check that tests fail (minutes)
+  mutants <name,name..>
+                 break these rules on purpose and check that tests fail
   mutants --seeds [name,name..]
                  search for them with the simulator's campaign
   counts --bless write the present instruction counts as the baseline
   tidy --lower   lower the limits in style.toml to the old places that are left
-  reference      write the generated pages of docs/reference
+  reference      write the OpenAPI document and the generated pages of docs/reference
   reference --check
                  fail if one of them is outdated
   guides <program> [page..]
@@ -56,26 +73,30 @@ fn main() -> ExitCode {
     let args: Vec<String> = env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let result = match args.as_slice() {
-        ["check"] => steps::check(0),
-        ["check", "--data"] => steps::check(1),
-        ["check", "--all"] => steps::check(2),
+        ["check"] => check::run(Scope::Commit),
+        ["check", "--since", base] => check::run(Scope::Since(base)),
+        ["check", "--data"] => check::run(Scope::Data),
+        ["check", "--all"] => check::run(Scope::All),
+        ["check", "--release"] => check::run(Scope::Release),
         ["check", "--list"] => {
             print!("{}", steps::list());
             Ok(())
         }
+        ["test", package, names @ ..] => nextest::run_package(package, names),
         ["setup"] => setup::all(),
-        ["tidy", "--lower"] => shell::Shell::streaming().and_then(|shell| tidy::lower(&shell)),
+        ["tidy", "--lower"] => Shell::streaming().and_then(|shell| tidy::lower(&shell)),
         ["counts", "--bless"] => counts::bless(),
         ["reference"] => reference::write(),
-        ["reference", "--check"] => steps::one("reference"),
+        ["reference", "--check"] => one("reference"),
         ["guides", program, pages @ ..] => {
-            shell::Shell::streaming().and_then(|shell| guides::run(&shell, program, pages))
+            Shell::streaming().and_then(|shell| guides::run(&shell, program, pages))
         }
-        ["mutants"] => mutants::run(""),
         ["mutants", "--seeds"] => mutants::hunt(""),
         ["mutants", "--seeds", name] => mutants::hunt(name),
-        ["mutants", name] => mutants::run(name),
-        [step] if steps::find(step).is_some() => steps::one(step),
+        ["mutants", name] => {
+            Shell::streaming().and_then(|shell| mutants::run(&shell, name).map(drop))
+        }
+        [name] if steps::find(name).is_some() => one(name),
         _ => {
             eprint!("{HELP}\n{}", steps::list());
             return ExitCode::from(2);
@@ -88,4 +109,8 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn one(name: &str) -> Result<()> {
+    check::one(steps::find(name).with_context(|| format!("no step is called {name}"))?)
 }

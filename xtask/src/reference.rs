@@ -6,6 +6,7 @@
 use anyhow::Result;
 
 use crate::compat::BUILD;
+use crate::nextest;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
@@ -21,9 +22,12 @@ fn run(shell: &Shell, option: &str) -> Result<()> {
     shell.run(&python(&format!("{PAGES} {option}")))
 }
 
-/// Writes the pages.
+/// Writes the OpenAPI document of the node, and then the pages.
 pub(crate) fn write() -> Result<()> {
-    run(&Shell::streaming()?, "")
+    let shell = Shell::streaming()?;
+    let openapi = format!("{} --lib --run-ignored only write_openapi", nextest::WORKSPACE);
+    shell.run(&nextest::command(&shell, &openapi)?)?;
+    run(&shell, "")
 }
 
 /// Fails if a page is outdated, and names the command that updates it.

@@ -9,24 +9,22 @@ pub(crate) fn tail(text: &str) -> String {
     text.lines().skip(count.saturating_sub(TAIL_LINES)).map(|line| format!("{line}\n")).collect()
 }
 
-/// How many tests ran, from the output of `cargo test`; empty if there is none.
-pub(crate) fn tests_summary(text: &str) -> String {
-    let results = || text.lines().filter_map(|line| line.strip_prefix("test result: ok. "));
-    if results().next().is_none() {
-        return String::new();
-    }
-    let total = |kind: &str| results().filter_map(|line| count(line, kind)).sum::<u32>();
-    match total("ignored") {
-        0 => format!("{} tests", total("passed")),
-        // A test that is left out is not a passed one: say so.
-        ignored => format!("{} tests, {ignored} IGNORED", total("passed")),
-    }
+/// Number of passed tests in the output of cargo-nextest and `cargo test`, if there is such output.
+pub(crate) fn tests_summary(text: &str) -> Option<String> {
+    let is_result = |line: &&str| line.starts_with("test result:") || line.contains(" Summary [");
+    let passed = |line: &str| line.split_once(" passed")?.0.rsplit(' ').next()?.parse::<u32>().ok();
+    let total = text.lines().filter(is_result).filter_map(passed).reduce(|a, b| a + b)?;
+    Some(format!("{total} tests"))
 }
 
-/// The number before `kind` in `12 passed; 0 failed; 1 ignored; ..`.
-fn count(line: &str, kind: &str) -> Option<u32> {
-    let part = line.split(';').map(str::trim).find(|part| part.ends_with(kind))?;
-    part.split(' ').next()?.parse().ok()
+/// Lines in which a suite names a test or a block of a guide that it skipped.
+pub(crate) fn skipped(text: &str) -> Option<String> {
+    let line = |line: &str| match line.split_once(" ... skipped ") {
+        Some((test, reason)) => Some(format!("not run: {test}: {reason}")),
+        None => line.starts_with("not run: ").then(|| line.to_owned()),
+    };
+    let lines: Vec<String> = text.lines().map(str::trim).filter_map(line).collect();
+    (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
 #[cfg(test)]
@@ -42,14 +40,21 @@ mod tests {
     }
 
     #[test]
-    fn tests_are_summed_over_all_crates() {
+    fn tests_are_summed_over_both_runners() {
         let text = "\
 running 3 tests
+     Summary [  61.204s] 40 tests run: 40 passed (1 slow), 2 skipped
 test result: ok. 3 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.1s
-test result: ok. 40 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out; finished in 0.1s
 ";
-        assert_eq!(tests_summary(text), "43 tests, 2 IGNORED");
-        assert_eq!(tests_summary(text.lines().nth(1).unwrap_or_default()), "3 tests");
-        assert_eq!(tests_summary(""), "");
+        assert_eq!(tests_summary(text).as_deref(), Some("43 tests"));
+        assert_eq!(tests_summary(""), None);
+    }
+
+    #[test]
+    fn skipped_tests_and_blocks_are_named() {
+        let text = "test_a ... ok\ntest_b ... skipped 'no java'\n  not run: a.md:9: needs root\n";
+        let named = "not run: test_b: 'no java'\nnot run: a.md:9: needs root";
+        assert_eq!(skipped(text).as_deref(), Some(named));
+        assert_eq!(skipped("test_a ... ok"), None);
     }
 }

@@ -1,105 +1,89 @@
-//! Installation of the tools that the checks need.
+//! Installation of the Rust programs that the checks need.
+//!
+//! Invariant: a program is installed below `target/`, and only if the machine has no suitable one.
 
-use std::env;
 use std::fs;
-use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 
 use crate::shell::{Command, Shell};
 
-/// Version of cargo-deny that is installed if the machine has no suitable one.
-const DENY_VERSION: &str = "0.20.2";
-/// Versions that read `deny.toml` in the same way.
-const DENY_SUITABLE: &str = "cargo-deny 0.20.";
-
-/// System packages, then cargo-deny.
-pub(crate) fn all() -> Result<()> {
-    let shell = Shell::streaming()?;
-    shell.run(&Command::new("sh xtask/setup.sh check"))?;
-    let deny = cargo_deny(&shell)?;
-    println!("setup: ok, cargo-deny is {}", deny.display());
-    Ok(())
+/// A program from crates.io.
+pub(crate) struct Tool {
+    name: &'static str,
+    /// Version that is installed. Later patch versions are suitable too.
+    version: &'static str,
 }
 
-/// Path of a suitable cargo-deny. Installs one below `target/` if necessary.
-///
-/// A check changes nothing outside of `target/`.
-pub(crate) fn cargo_deny(shell: &Shell) -> Result<PathBuf> {
-    if let Some(found) = suitable(shell) {
-        return Ok(found);
-    }
-    shell.run(&install())?;
-    fs::remove_dir_all(shell.root().join(BUILD)).context("cannot remove target/tools/build")?;
-    Ok(own(shell))
-}
-
-/// Installation of cargo-deny beside the steps of a check. It ends when this value is dropped.
-///
-/// Its priority is the lowest, so it takes the processor time that linkers and tests leave.
-pub(crate) struct Installing {
-    cargo: Child,
-    /// Folder of the build, removed afterwards.
-    built: PathBuf,
-}
-
-impl Installing {
-    /// Starts the installation, unless this machine has a suitable cargo-deny.
-    pub(crate) fn begin() -> Result<Option<Self>> {
-        let shell = Shell::logging("setup")?;
-        if suitable(&shell).is_some() {
-            return Ok(None);
-        }
-        let mut install = install().prepare(shell.root());
-        install.stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
-        let cargo = install.spawn().context("cannot run cargo")?;
-        Ok(Some(Self { cargo, built: shell.root().join(BUILD) }))
-    }
-
-    /// Waits until cargo ends. If cargo failed, [`cargo_deny`] installs again and shows the cause.
-    pub(crate) fn finish(mut self) -> Result<()> {
-        self.cargo.wait().context("cannot wait for cargo")?;
-        if self.built.exists() {
-            fs::remove_dir_all(&self.built).with_context(|| format!("cannot remove {BUILD}"))?;
-        }
-        Ok(())
-    }
-}
-
-impl Drop for Installing {
-    fn drop(&mut self) {
-        if matches!(self.cargo.try_wait(), Ok(None)) {
-            // Ends cargo and its compilers. If that fails, cargo ends by itself.
-            let group = format!("kill -KILL -- -{}", self.cargo.id());
-            let _ = Command::new(&group).prepare(".".as_ref()).status();
-            let _ = self.cargo.wait();
-        }
-    }
-}
+pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.20.2" };
+pub(crate) const NEXTEST: Tool = Tool { name: "cargo-nextest", version: "0.9.143" };
+pub(crate) const SEMVER: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
 
 const BUILD: &str = "target/tools/build";
 
-fn install() -> Command {
-    // It runs for seconds: to optimise it would take longer than all its runs.
-    let install = format!("nice -n 19 cargo install cargo-deny --locked --version {DENY_VERSION}");
-    let place = format!("--force --debug --root target/tools --target-dir {BUILD}");
-    let install = Command::new(&format!("{install} {place}"));
-    install.env("CARGO_PROFILE_DEV_DEBUG", "0").env("CARGO_INCREMENTAL", "0")
+/// Installs system packages, and the programs of all steps before the release tier.
+pub(crate) fn all() -> Result<()> {
+    let shell = Shell::streaming()?;
+    shell.run(&Command::new("sh xtask/setup.sh check"))?;
+    for tool in [NEXTEST, DENY] {
+        println!("setup: ok, {} is {}", tool.name, tool.path(&shell)?.display());
+    }
+    Ok(())
 }
 
-fn own(shell: &Shell) -> PathBuf {
-    let name = format!("cargo-deny{}", env::consts::EXE_SUFFIX);
-    shell.root().join("target/tools/bin").join(name)
+impl Tool {
+    /// The program with these arguments. Installs the program if necessary.
+    pub(crate) fn command(&self, shell: &Shell, arguments: &str) -> Result<Command> {
+        Ok(Command::new(&format!("{} {arguments}", self.name)).at(&self.path(shell)?))
+    }
+
+    fn path(&self, shell: &Shell) -> Result<PathBuf> {
+        let Self { name, version } = self;
+        let own = shell.root().join("target/tools/bin").join(name);
+        for program in [PathBuf::from(name), own.clone()] {
+            let mut ask = Command::new("tool --version").at(&program).prepare(shell.root());
+            if ask.output().is_ok_and(|ran| self.is_suitable(&String::from_utf8_lossy(&ran.stdout)))
+            {
+                return Ok(program);
+            }
+        }
+        // Unoptimised: an optimised build would take longer than all runs of the program.
+        let install = Command::new(&format!(
+            "cargo install {name} --locked --version {version} --force --debug \
+             --root target/tools --target-dir {BUILD}"
+        ));
+        shell.run(&install.env("CARGO_PROFILE_DEV_DEBUG", "0").env("CARGO_INCREMENTAL", "0"))?;
+        let build = shell.root().join(BUILD);
+        fs::remove_dir_all(build).with_context(|| format!("cannot remove {BUILD}"))?;
+        Ok(own)
+    }
+
+    /// Whether the output of `--version` names a suitable version.
+    fn is_suitable(&self, output: &str) -> bool {
+        let found = output.split_whitespace().nth(1).and_then(split_patch);
+        found.zip(split_patch(self.version)).is_some_and(|(found, wanted)| {
+            let ((series, patch), (wanted_series, wanted_patch)) = (found, wanted);
+            series == wanted_series && patch >= wanted_patch
+        })
+    }
 }
 
-fn suitable(shell: &Shell) -> Option<PathBuf> {
-    let candidates = [PathBuf::from("cargo-deny"), own(shell)];
-    candidates.into_iter().find(|candidate| is_suitable(shell, candidate))
+fn split_patch(version: &str) -> Option<(&str, u32)> {
+    let (series, patch) = version.rsplit_once('.')?;
+    Some((series, patch.parse().ok()?))
 }
 
-fn is_suitable(shell: &Shell, program: &Path) -> bool {
-    let version = shell.output(&Command::new("cargo-deny --version").at(program));
-    version.is_ok_and(|(ran, said)| ran && said.starts_with(DENY_SUITABLE))
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_later_patch_versions_are_suitable() {
+        let tool = Tool { name: "a", version: "0.9.43" };
+        assert!(tool.is_suitable("a 0.9.43") && tool.is_suitable("a 0.9.100 (60fa45f63)\n"));
+        for other in ["a 0.9.5", "a 0.10.43", "a", ""] {
+            assert!(!tool.is_suitable(other), "{other}");
+        }
+    }
 }

@@ -1,11 +1,15 @@
 //! Runs programs in the top folder of the repository and keeps their output.
 
+use std::env;
 use std::fmt;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 
 use anyhow::{Context as _, Result, bail};
+
+/// Folders of the servers that `setup.sh` unpacks from Debian packages, without their services.
+const UNPACKED: [&str; 2] = ["target/tools/debian/usr/bin", "target/tools/debian/usr/sbin"];
 
 /// A program with its arguments. `Display` shows the command as one would type it.
 #[derive(Clone)]
@@ -32,6 +36,14 @@ impl Command {
     pub(crate) fn at(mut self, path: &Path) -> Self {
         self.program = path.display().to_string();
         self
+    }
+
+    /// Puts `folders`, and the programs that `setup.sh` unpacks, at the start of `PATH`.
+    pub(crate) fn find_in(self, shell: &Shell, folders: &[PathBuf]) -> Result<Self> {
+        let unpacked = UNPACKED.map(|folder| shell.root.join(folder));
+        let inherited = env::var_os("PATH").unwrap_or_default();
+        let all = folders.iter().cloned().chain(unpacked).chain(env::split_paths(&inherited));
+        Ok(self.env("PATH", &env::join_paths(all)?.to_string_lossy()))
     }
 
     /// The same command for the standard library, in the folder `root`.
@@ -111,6 +123,19 @@ impl Shell {
             bail!("this failed ({status}): {command}");
         }
         Ok(())
+    }
+
+    /// Replaces `folder` by the files of `commit`.
+    pub(crate) fn export(&self, commit: &str, folder: &str) -> Result<()> {
+        let path = self.root.join(folder);
+        if path.exists() {
+            fs::remove_dir_all(&path).with_context(|| format!("cannot empty {path:?}"))?;
+        }
+        fs::create_dir_all(&path).with_context(|| format!("cannot make {path:?}"))?;
+        let archive = format!("git -c safe.directory=* archive --output {folder}.tar {commit}");
+        self.run(&Command::new(&archive))?;
+        // With the present time (-m). Else cargo would keep what it built from other files here.
+        self.run(&Command::new(&format!("tar -xmf {folder}.tar -C {folder}")))
     }
 
     /// Tells whether this machine has `program`, which must know `--version`.

@@ -1,14 +1,12 @@
-//! Steps of a check, in their order.
+//! Steps of the checks, with their tiers and their order.
 
-use std::time::{Duration, Instant};
+use anyhow::Result;
 
-use anyhow::{Result, anyhow, bail};
-
-use crate::report::{tail, tests_summary};
-use crate::shell::{Command, Shell};
+use crate::inputs::{self, Inputs};
+use crate::shell::Shell;
 use crate::{
-    alerts, bare, compat, counts, data, deny, guides, reference, scripts, setup, tidy, tiny, unit,
-    wasm,
+    alerts, bare, compat, counts, data, deny, guides, lints, mutants, nextest, reference, scripts,
+    semver, suites, tidy, tiny, unit, wasm,
 };
 
 /// Result of a step that passed.
@@ -22,187 +20,111 @@ pub(crate) struct Passed {
 
 /// A named check.
 pub(crate) struct Step {
-    name: &'static str,
+    pub(crate) name: &'static str,
     about: &'static str,
-    run: fn(&Shell) -> Result<Passed>,
+    pub(crate) tier: Tier,
+    pub(crate) run: fn(&Shell) -> Result<Passed>,
 }
 
-/// The cheapest steps are first, so that a small error costs seconds, not minutes.
-const STEPS: &[Step] = &[
-    Step { name: "fmt", about: "every file is formatted", run: fmt },
-    Step {
-        name: "tidy",
-        about: "sizes, language, layers, links, dead files, commit messages",
-        run: tidy::step,
-    },
-    Step {
-        name: "scripts",
-        about: "linters and types of files in Python and JavaScript",
-        run: scripts::step,
-    },
-    Step { name: "unit", about: "systemd accepts the units", run: unit::step },
-    Step { name: "alerts", about: "each alert rule can fire", run: alerts::step },
-    Step { name: "bare", about: "weft-core builds without std", run: bare::step },
-    Step {
-        name: "tiny",
-        about: "the C client builds without an allocator; its size",
-        run: tiny::step,
-    },
-    Step { name: "wasm", about: "the committed WebAssembly matches the sources", run: wasm::step },
-    Step { name: "clippy", about: "no warning, in every set of features", run: clippy },
-    Step { name: "doc", about: "docs of public and private items, no warning", run: doc },
-    Step {
-        name: "counts",
-        about: "the hot paths take no more instructions than before",
-        run: counts::step,
-    },
-    Step { name: "test", about: "all tests, examples in docs included", run: test },
-    Step {
-        name: "compat",
-        about: "files and programs of users of released versions still work",
-        run: compat::step,
-    },
-    Step {
-        name: "reference",
-        about: "the generated pages of docs/reference are up to date",
-        run: reference::step,
-    },
-    Step { name: "guides", about: "the commands of the short guides work", run: guides::step },
-    Step {
-        name: "deny",
-        about: "licences, sources and advisories of dependencies",
-        run: deny::step,
-    },
-];
+/// The most frequent occasion on which a step runs.
+#[derive(Clone, Copy)]
+pub(crate) enum Tier {
+    /// Each commit: `./check`.
+    Commit,
+    /// Each submission that changes these inputs: `./check --since COMMIT`.
+    Submission(Inputs),
+    /// Each release: `./check --release`.
+    Release,
+}
 
-/// Steps of `check --data` (the first) and `check --all`, which build large libraries.
-const OPTIONAL_STEPS: &[Step] = &[
-    Step { name: "data", about: "weft-data; only with --data or --all", run: data::step },
-    Step { name: "sql", about: "weft-data with SQL; only with --all", run: data::sql_step },
+const fn commit(name: &'static str, about: &'static str, run: Run) -> Step {
+    Step { name, about, tier: Tier::Commit, run }
+}
+
+const fn submission(name: &'static str, about: &'static str, inputs: Inputs, run: Run) -> Step {
+    Step { name, about, tier: Tier::Submission(inputs), run }
+}
+
+const fn release(name: &'static str, about: &'static str, run: Run) -> Step {
+    Step { name, about, tier: Tier::Release, run }
+}
+
+type Run = fn(&Shell) -> Result<Passed>;
+
+/// The cheapest steps of a tier are first, so that a small error costs seconds, not minutes.
+pub(crate) const STEPS: &[Step] = &[
+    commit("fmt", "every file is formatted", lints::fmt),
+    commit("tidy", "sizes, language, layers, links, dead files, commit messages", tidy::step),
+    commit("scripts", "linters and types of files in Python and JavaScript", scripts::step),
+    commit("clippy", "no warning, with all features", lints::clippy),
+    commit("test", "the tests that are not slow, and the examples in docs", nextest::step),
+    commit("compat", "files and programs of users of released versions work", compat::step),
+    commit("reference", "the generated pages of docs/reference are up to date", reference::step),
+    submission("unit", "systemd accepts the units", inputs::DEPLOY, unit::step),
+    submission("alerts", "each alert rule can fire", inputs::DEPLOY, alerts::step),
+    submission("guides", "the commands of the short guides work", inputs::GUIDES, guides::step),
+    submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
+    submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
+    submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step),
+    submission("features", "no warning with fewer features", inputs::CLIENT, lints::features),
+    submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc),
+    submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
+    submission("slow", "the slow tests", inputs::TESTED, nextest::slow_step),
+    submission("counts", "the hot paths take no more instructions", inputs::COUNTED, counts::step),
+    submission("data", "weft-data passes lints and tests", inputs::DATA, data::step),
+    release("sql", "weft-data passes with the feature sql", data::sql_step),
+    release("engines", "V8 and wasmi agree on random modules", suites::engines),
+    release("delivery", "MQTT clients lose no reading when a gateway dies", suites::delivery),
+    release("mdns", "devices find each other by multicast DNS", suites::mdns),
+    release("hsm", "node, gateway and commands sign through PKCS #11", suites::hsm),
+    release("openapi", "a node answers as its OpenAPI document says", suites::openapi),
+    release("browser", "the explorer works in Chromium", suites::browser),
+    release("history", "real engines and servers read tables and messages", suites::history),
+    release("all-guides", "the commands of all guides work", guides::all_step),
+    release("upgrade", "a running network of the first release upgrades", suites::upgrade),
+    release("package", "the Debian package and `cargo install` work", suites::package),
+    release("semver", "the released Rust API is unchanged", semver::step),
+    release("mutants", "a test fails for each rule that is broken on purpose", mutants::step),
 ];
 
 /// The step of that name.
 pub(crate) fn find(name: &str) -> Option<&'static Step> {
-    STEPS.iter().chain(OPTIONAL_STEPS).find(|step| step.name == name)
+    STEPS.iter().find(|step| step.name == name)
 }
 
-/// The names of all steps with what they check, one per line.
+/// All steps with their tiers and what they check, one per line.
 pub(crate) fn list() -> String {
-    STEPS
-        .iter()
-        .chain(OPTIONAL_STEPS)
-        .map(|step| format!("  {:<9} {}\n", step.name, step.about))
-        .collect()
+    let line = |step: &Step| {
+        let tier = match step.tier {
+            Tier::Commit => "commit",
+            Tier::Submission(_) => "submission",
+            Tier::Release => "release",
+        };
+        format!("  {:<10}  {tier:<10}  {}\n", step.name, step.about)
+    };
+    STEPS.iter().map(line).collect()
 }
 
-/// Runs one step, its output straight to the terminal.
-pub(crate) fn one(name: &str) -> Result<()> {
-    let step = find(name).ok_or_else(|| anyhow!("no step is called {name}"))?;
-    let passed = (step.run)(&Shell::streaming()?)?;
-    println!("{name}: ok {}", passed.note);
-    if let Some(unchecked) = passed.unchecked {
-        println!("{unchecked}");
-    }
-    Ok(())
-}
+#[cfg(test)]
+mod tests {
+    use std::fs;
 
-/// Runs all usual steps and this number of `optional` ones, and stops at the first that fails.
-pub(crate) fn check(optional: usize) -> Result<()> {
-    let start = Instant::now();
-    let mut unchecked = Vec::new();
-    let mut installing = setup::Installing::begin()?;
-    for step in STEPS.iter().chain(OPTIONAL_STEPS.iter().take(optional)) {
-        if step.name == "deny"
-            && let Some(installing) = installing.take()
-        {
-            installing.finish()?;
+    use super::*;
+
+    #[test]
+    fn each_suite_of_testing_has_a_step() -> Result<()> {
+        for entry in fs::read_dir(Shell::streaming()?.root().join("testing"))? {
+            let name = entry?.file_name().display().to_string();
+            assert!(name == "support" || find(&name).is_some(), "add testing/{name} to STEPS");
         }
-        unchecked.extend(logged(step)?);
+        Ok(())
     }
-    println!("{:<9} ok     {:>7}", "all", seconds(start.elapsed()));
-    for line in unchecked {
-        println!("{line}");
-    }
-    Ok(())
-}
 
-/// Runs one step with its output in a log, and shows the end of the log if it fails.
-fn logged(step: &Step) -> Result<Option<String>> {
-    let shell = Shell::logging(step.name)?;
-    let start = Instant::now();
-    print!("{:<9} ", step.name);
-    // Else the name appears only once the step is over: standard output is buffered by line.
-    std::io::Write::flush(&mut std::io::stdout())?;
-    let result = (step.run)(&shell);
-    let time = seconds(start.elapsed());
-    match result {
-        Ok(passed) => {
-            println!("{}", format!("ok     {time:>7}  {}", passed.note).trim_end());
-            Ok(passed.unchecked)
-        }
-        Err(error) => {
-            println!("FAILED {time:>7}");
-            print!("{}", tail(&shell.transcript()));
-            let (name, error) = (step.name, format!("{error:#}"));
-            bail!("{error}\nall output: target/check/{name}.log\nto reproduce: cargo xtask {name}")
+    #[test]
+    fn the_contributor_guide_names_each_step() {
+        let page = include_str!("../../CONTRIBUTING.md");
+        for step in STEPS {
+            assert!(page.contains(&format!("\n| {} |", step.name)), "{}", step.name);
         }
     }
-}
-
-fn seconds(time: Duration) -> String {
-    format!("{}.{} s", time.as_secs(), time.subsec_millis() / 100)
-}
-
-fn fmt(shell: &Shell) -> Result<Passed> {
-    shell.run(&Command::new("cargo fmt --all --check"))?;
-    // Workspaces of their own, so `--all` does not reach them.
-    for alone in ["core/bare", "client/c", "tools/data"] {
-        let fmt = format!("cargo fmt --manifest-path {alone}/Cargo.toml --check");
-        shell.run(&Command::new(&fmt))?;
-    }
-    Ok(Passed::default())
-}
-
-fn clippy(shell: &Shell) -> Result<Passed> {
-    let sets = [
-        "cargo clippy --workspace --all-targets --all-features -- -D warnings",
-        "cargo clippy --package weft-core --no-default-features -- -D warnings",
-        "cargo clippy --package weft-core --no-default-features --features machine -- -D warnings",
-        "cargo clippy --package weft-client --no-default-features -- -D warnings",
-        "cargo clippy --package weft-client --features peer -- -D warnings",
-        // A workspace of its own, in the folder where `tiny` built its macros and build scripts.
-        "cargo clippy --release --locked --manifest-path client/c/Cargo.toml \
-         --target-dir target/tiny -- -D warnings",
-        "cargo clippy --release --locked --manifest-path client/c/Cargo.toml \
-         --target-dir target/tiny --features verify -- -D warnings",
-    ];
-    for set in sets {
-        shell.run(&Command::new(set))?;
-    }
-    Ok(Passed { note: format!("{} sets of features", sets.len()), unchecked: None })
-}
-
-fn doc(shell: &Shell) -> Result<Passed> {
-    let doc = "cargo doc --workspace --all-features --no-deps --document-private-items";
-    // With an example, dependencies have the features that they had for `clippy`, which checked
-    // them. Without one, cargo checks some fifty packages again.
-    let targets =
-        "--lib --bin counts --bin weft --bin weft-bench --bin xtask --example weft-compat-client";
-    shell.run(&Command::new(&format!("{doc} {targets}")).env("RUSTDOCFLAGS", "-D warnings"))?;
-    Ok(Passed::default())
-}
-
-/// The campaigns run the seeds that failed once, and fresh ones that follow from the commit.
-fn test(shell: &Shell) -> Result<Passed> {
-    let seed = fresh_seed(shell).to_string();
-    shell.run(&Command::new("cargo test --workspace --all-features").env("WEFT_SEED", &seed))?;
-    let note = format!("{}, fresh seeds from {seed}", tests_summary(&shell.transcript()));
-    Ok(Passed { note, unchecked: None })
-}
-
-/// The first of the seeds of this commit; 0 outside of a repository.
-fn fresh_seed(shell: &Shell) -> u64 {
-    let head = shell.output(&Command::new("git -c safe.directory=* rev-parse HEAD"));
-    let id = head.map(|(_, id)| id).unwrap_or_default();
-    id.get(..8).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or(0)
 }

@@ -5,7 +5,7 @@ use super::change::Change::{Body, If, Swap, Without};
 
 const LEDGER: &str = "-p weft-core --all-features --lib -- ledger::tests::agreements";
 const STEPS: &str = "-p weft-core --all-features --lib -- agreement::tests";
-const CAMPAIGN: &str = "-p weft-simulations --test worlds agreements::";
+const CAMPAIGN: &str = "--test worlds agreements::";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

@@ -10,7 +10,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Components::config_after_leader",
         change: Swap("ordered()", "accepted()"),
-        tests: "-p weft-simulations --test worlds epochs::boundary::nodes_with_different",
+        tests: "--test worlds epochs::boundary::nodes_with_different",
     },
     Mutant {
         name: "epoch-commits-after-last-leader",
@@ -18,7 +18,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "EpochChange::may_commit",
         change: Body("true"),
-        tests: "-p weft-simulations --test worlds epochs::each_kind",
+        tests: "--test worlds epochs::each_kind",
     },
     Mutant {
         name: "epoch-window-keeps-old-rounds",
@@ -30,7 +30,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             "committee.authors().filter(|a| self.epochs.activity.round(*a).is_some()) \
              .all(|a| ready.contains(&a))",
         ),
-        tests: "-p weft-simulations --test worlds epochs::stopped_validator",
+        tests: "--test worlds epochs::stopped_validator",
     },
     Mutant {
         name: "epoch-no-signing-while-closing",
@@ -38,7 +38,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "EpochChange::may_sign",
         change: Swap("!self.is_recovering()", "self.closing.is_none()"),
-        tests: "-p weft-simulations --test worlds epochs::boundary::ambush",
+        tests: "--test worlds epochs::boundary::ambush",
     },
     Mutant {
         name: "epoch-handover-not-served",
@@ -46,7 +46,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "ReportAnswer::new",
         change: Swap("handovers.len() < HANDOVER_BYTES", "false"),
-        tests: "-p weft-simulations --test worlds epochs::late_nodes::validator_that",
+        tests: "--test worlds epochs::late_nodes::validator_that",
     },
     Mutant {
         name: "epoch-signal-as-handover-vote",
@@ -57,7 +57,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             "Signal::Handover(self.config.number, id, self.last.id())",
             "Signal::Ready(self.config.number, id)",
         ),
-        tests: "-p weft-simulations --test worlds epochs::each_kind",
+        tests: "--test worlds epochs::each_kind",
     },
     Mutant {
         name: "epoch-last-round-lost",
@@ -65,7 +65,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Memory::read",
         change: Swap("Signed::last(tables)", "Signed::last(tables).filter(|_| epoch == 0)"),
-        tests: "-p weft-simulations --test worlds epochs::boundary::crash",
+        tests: "--test worlds epochs::boundary::crash",
     },
     Mutant {
         name: "epoch-memory-by-place",
@@ -73,7 +73,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Memory::read",
         change: Swap("newest.round.epoch() == epoch", "true"),
-        tests: "-p weft-simulations --test worlds epochs::new_validators",
+        tests: "--test worlds epochs::new_validators",
     },
     Mutant {
         name: "epoch-resumes-at-once",
@@ -81,7 +81,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Validator::advance",
         change: Swap("JUMP_MIN", "0"),
-        tests: "-p weft-simulations --test worlds epochs::recovery::two_disks",
+        tests: "--test worlds epochs::recovery::two_disks",
     },
     Mutant {
         name: "epoch-recovers-from-own-commit",
@@ -92,7 +92,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             "report.commit != commit || report.is_syncing",
             "node == cx.shared.own && report.commit != commit",
         ),
-        tests: "-p weft-simulations --test worlds epochs::recovery::recovery_needs",
+        tests: "--test worlds epochs::recovery::recovery_needs",
     },
     Mutant {
         name: "epoch-stops-at-the-switch",
@@ -100,7 +100,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "simulations",
         function: "may_stop",
         change: Swap("status.certified >= epoch.first_commit", "true"),
-        tests: "-p weft-simulations --test worlds epochs::boundary::removed",
+        tests: "--test worlds epochs::boundary::removed",
     },
     Mutant {
         name: "epoch-checked-with-old-committee",
@@ -111,7 +111,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             "self.epoch(round.epoch(), state)",
             "self.epoch(round.epoch(), state).or(self.epoch(0, state))",
         ),
-        tests: "-p weft-simulations --test worlds epochs::late_nodes::validator_that",
+        tests: "--test worlds epochs::late_nodes::validator_that",
     },
     Mutant {
         name: "epoch-citations-kept",
@@ -119,7 +119,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Components::switch",
         change: Swap("self.dag.citations.enter_epoch(place, horizon, self.consensus.round())", ""),
-        tests: "-p weft-simulations --test worlds epochs::each_kind",
+        tests: "--test worlds epochs::each_kind",
     },
     Mutant {
         name: "epoch-ready-without-quorum",
@@ -127,7 +127,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Components::is_ready_for",
         change: Swap("committee.quorum()", "0"),
-        tests: "-p weft-simulations --test worlds epochs::to_nobody",
+        tests: "--test worlds epochs::to_nobody",
     },
     Mutant {
         name: "epoch-newest-rules-for-old-anchor",
@@ -139,7 +139,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             "crate::machine::Archive::new(state.reads()).handovers_after(0).last() \
              .map_or(0, |newest| newest.config.number)",
         ),
-        tests: "-p weft-simulations --test worlds epochs::late_nodes::archive",
+        tests: "--test worlds epochs::late_nodes::archive",
     },
     Mutant {
         name: "epoch-places-reassigned",

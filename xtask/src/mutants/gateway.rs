@@ -3,9 +3,9 @@
 use super::Mutant;
 use super::change::Change::{Body, Swap};
 
-const DISABLED: &str = "-p weft-gateway --test gateway -- disabled::";
-const CONTROL: &str = "-p weft-gateway --test gateway -- control::";
-const LOGIN: &str = "-p weft-gateway --test gateway -- login::";
+const DISABLED: &str = "--test gateway -- disabled::";
+const CONTROL: &str = "--test gateway -- control::";
+const LOGIN: &str = "--test gateway -- login::";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

@@ -3,7 +3,7 @@
 use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};
 
-const KEYS: &str = "-p weft --test processes -- keys::";
+const KEYS: &str = "--test processes -- keys::";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

@@ -5,12 +5,12 @@ use super::change::Change::{Body, If, Swap, Without};
 
 const CONSENSUS: &str = "-p weft-core --all-features --lib -- consensus";
 const CORE: &str = "-p weft-core --all-features --lib";
-const ATTACHMENTS: &str = "-p weft-simulations --test worlds attachments::";
-const FAIRNESS: &str = "-p weft-simulations --test worlds fairness::";
-const FINALITY: &str = "-p weft-simulations --test worlds finality::";
-const ORDERS: &str = "-p weft-core --all-features --test orders";
-const SEEDS: &str = "-p weft-simulations --test worlds seeds::";
-const SYNC: &str = "-p weft-simulations --test worlds sync::";
+const ATTACHMENTS: &str = "--test worlds attachments::";
+const FAIRNESS: &str = "--test worlds fairness::";
+const FINALITY: &str = "--test worlds finality::";
+const ORDERS: &str = "--test orders";
+const SEEDS: &str = "--test worlds seeds::";
+const SYNC: &str = "--test worlds sync::";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
@@ -235,7 +235,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Reader::finish",
         change: Body("Ok(())"),
-        tests: "-p weft-core --test wire",
+        tests: "--test wire",
     },
     Mutant {
         name: "certified-by-few",
@@ -302,6 +302,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Components::send_requests",
         change: Without("request_dropped"),
-        tests: "-p weft-core --all-features --test orders cited::",
+        tests: "--test orders cited::",
     },
 ];

@@ -3,7 +3,7 @@
 //! Each mutant, of a node ([`list`]), of [`epochs`], of [`devices`] or of paid [`sessions`], names
 //! an invariant, a function and the change that breaks the rule. A mutant is *killed* when the
 //! tests named beside it fail. A mutant that does not compile is an error. Each one builds anew, so
-//! all take some minutes.
+//! all take about an hour.
 //!
 //! With `--seeds`, the campaign of the simulator searches for each mutant, and the command prints
 //! how many seeds that took. The campaign does not find all mutants within its time limit.
@@ -36,7 +36,9 @@ use std::{
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
 use self::change::Change;
+use crate::nextest;
 use crate::shell::{Command, Shell};
+use crate::steps::Passed;
 
 /// A rule with a change that breaks it.
 struct Mutant {
@@ -49,7 +51,7 @@ struct Mutant {
     /// `Type::function`, a free function or a constant. One item of the package has this name.
     function: &'static str,
     change: Change,
-    /// Arguments of `cargo test` for the tests that must fail.
+    /// Arguments of cargo-nextest for the tests that must fail: `--test NAME`, or `-p NAME --lib`.
     tests: &'static str,
 }
 
@@ -126,37 +128,51 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(agreements::MUTANTS)
 }
 
-/// Runs all mutants, or those whose name contains a part of `only` (separated by commas).
-pub(crate) fn run(only: &str) -> Result<()> {
-    let mut survivors = Vec::new();
-    each(only, |mutant, grounds| {
+/// Runs all mutants.
+pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    Ok(Passed { note: format!("{} killed", run(shell, "")?), unchecked: None })
+}
+
+/// Runs the mutants whose name contains a part of `only` (separated by commas). Returns their
+/// number.
+pub(crate) fn run(shell: &Shell, only: &str) -> Result<usize> {
+    let (mut count, mut survivors) = (0, Vec::new());
+    each(shell, only, |mutant, grounds| {
         let is_killed = grounds.fails_tests(mutant)?;
         let Mutant { name, invariant, .. } = mutant;
-        println!("{} {name}: {invariant}", if is_killed { "killed  " } else { "SURVIVED" });
+        count += 1;
         if !is_killed {
             survivors.push(mutant.name);
         }
-        Ok(())
+        let verdict = if is_killed { "killed  " } else { "SURVIVED" };
+        shell.say(&format!("{verdict} {name}: {invariant}"))
     })?;
     ensure!(survivors.is_empty(), "no test noticed: {}", survivors.join(", "));
-    Ok(())
+    Ok(count)
 }
 
 /// Lets the campaign of the simulator search for the selected mutants.
 pub(crate) fn hunt(only: &str) -> Result<()> {
-    each(only, |mutant, grounds| {
+    each(&Shell::streaming()?, only, |mutant, grounds| {
         println!("{}: {}", mutant.name, grounds.seeds(mutant)?);
         Ok(())
     })
 }
 
 /// Makes one selected mutant after the other, and calls `look` with each.
-fn each(only: &str, mut look: impl FnMut(&Mutant, &Grounds) -> Result<()>) -> Result<()> {
-    let shell = Shell::streaming()?;
-    let folder = shell.root().join("target/mutants");
-    let grounds = Grounds { tree: fresh_tree(&shell, &folder)?, build: folder.join("build") };
+fn each(
+    shell: &Shell,
+    only: &str,
+    mut look: impl FnMut(&Mutant, &Grounds<'_>) -> Result<()>,
+) -> Result<()> {
     let is_selected = |mutant: &&Mutant| only.split(',').any(|part| mutant.name.contains(part));
-    for mutant in all().filter(is_selected) {
+    let mut selected: Vec<&Mutant> = all().filter(is_selected).collect();
+    ensure!(!selected.is_empty(), "no mutant has `{only}` in its name; see xtask/src/mutants");
+    // Neighbours then build the same packages again.
+    selected.sort_by_key(|mutant| (mutant.package, mutant.tests));
+    shell.export("HEAD", TREE)?;
+    let grounds = Grounds { shell, tree: shell.root().join(TREE) };
+    for mutant in selected {
         let Mutated { path, good, broken } = mutant.apply(&grounds.tree)?;
         fs::write(&path, broken)?;
         let looked = look(mutant, &grounds);
@@ -166,63 +182,53 @@ fn each(only: &str, mut look: impl FnMut(&Mutant, &Grounds) -> Result<()>) -> Re
     Ok(())
 }
 
-/// Copies the sources of the last commit to a separate folder.
-fn fresh_tree(shell: &Shell, folder: &Path) -> Result<PathBuf> {
-    let tree = folder.join("tree");
-    if tree.exists() {
-        fs::remove_dir_all(&tree).with_context(|| format!("cannot empty {tree:?}"))?;
-    }
-    fs::create_dir_all(&tree).with_context(|| format!("cannot make {tree:?}"))?;
-    let archive = folder.join("tree.tar");
-    let [archive_text, tree_text] = [&archive, &tree].map(|path| path.display().to_string());
-    shell.run(&Command::new(&format!("git archive --output {archive_text} HEAD")))?;
-    // With the present time (-m): an interrupted run left files of a mutant that are newer than the
-    // commit, and cargo would not build them again.
-    shell.run(&Command::new(&format!("tar -xmf {archive_text} -C {tree_text}")))?;
-    Ok(tree)
-}
+const TREE: &str = "target/mutants/tree";
+const BUILD: &str = "target/mutants/build";
 
-/// Folders in which mutants are built and run.
-struct Grounds {
+/// Exit code of cargo-nextest if the tests were built, and one of them failed.
+const TEST_FAILED: i32 = 100;
+
+/// The copy of the sources in which mutants are built and run.
+struct Grounds<'a> {
+    shell: &'a Shell,
     tree: PathBuf,
-    build: PathBuf,
 }
 
-impl Grounds {
-    fn cargo(&self, line: &str) -> Result<process::Output> {
-        let command = Command::new(&format!("cargo {line}"))
-            .env("CARGO_TARGET_DIR", &self.build.display().to_string())
-            .env("RUSTFLAGS", "--cap-lints allow");
-        command.prepare(&self.tree).output().context("cannot run cargo")
+impl Grounds<'_> {
+    fn run(&self, command: Command) -> Result<process::Output> {
+        let build = self.shell.root().join(BUILD).display().to_string();
+        let command = command.env("CARGO_TARGET_DIR", &build).env("RUSTFLAGS", "--cap-lints allow");
+        let command = command.env("CARGO_INCREMENTAL", "1");
+        command.prepare(&self.tree).output().with_context(|| format!("cannot run: {command}"))
     }
 
-    fn build(&self, mutant: &Mutant, line: &str) -> Result<()> {
-        let built = self.cargo(line)?;
-        if !built.status.success() {
-            bail!("{} does not compile:\n{}", mutant.name, String::from_utf8_lossy(&built.stderr));
-        }
-        Ok(())
-    }
-
-    /// Whether a test fails for a mutant that compiles.
+    /// Whether a test fails for a mutant that compiles. The first failure ends the tests.
     fn fails_tests(&self, mutant: &Mutant) -> Result<bool> {
-        let build = mutant.tests.split(" -- ").next().unwrap_or_default();
-        self.build(mutant, &format!("test --no-run {build}"))?;
-        Ok(!self.cargo(&format!("test {}", mutant.tests))?.status.success())
+        // Test programs share one build of the libraries. `--lib` would select all packages.
+        let packages = if mutant.tests.starts_with("-p ") { "" } else { nextest::WORKSPACE };
+        let arguments = format!("--profile mutants {packages} {}", mutant.tests);
+        let ran = self.run(nextest::command(self.shell, &arguments)?)?;
+        match ran.status.code() {
+            Some(0) => Ok(false),
+            Some(TEST_FAILED) => Ok(true),
+            _ => bail!("{} ran no test:\n{}", mutant.name, String::from_utf8_lossy(&ran.stderr)),
+        }
     }
 
     /// Runs the campaign on a mutant. Returns the first seed that fails, or the number of seeds.
     fn seeds(&self, mutant: &Mutant) -> Result<String> {
-        self.build(mutant, "build --package weft-simulations")?;
+        let built = self.run(Command::new("cargo build --package weft-simulations"))?;
+        let errors = String::from_utf8_lossy(&built.stderr);
+        ensure!(built.status.success(), "{} does not compile:\n{errors}", mutant.name);
         let name = match mutant.name.split('-').next() {
             Some("epoch") => "epochs",
             Some("agreement") => "agreements",
             _ => "finality",
         };
         let campaign = format!(
-            "run --package weft-simulations -- dst --campaign {name} --until-broken {MINUTES}"
+            "cargo run --package weft-simulations -- dst --campaign {name} --until-broken {MINUTES}"
         );
-        let ran = self.cargo(&campaign)?;
+        let ran = self.run(Command::new(&campaign))?;
         let said = String::from_utf8_lossy(&ran.stdout);
         let broken = said.lines().filter(|line| line.contains(": seed "));
         let range = said.lines().filter(|line| line.contains("seeds from"));

@@ -3,7 +3,7 @@
 use super::Mutant;
 use super::change::Change::{If, Swap};
 
-const VECTORS: &str = "-p weft-client --test offline";
+const VECTORS: &str = "--test offline";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

@@ -3,7 +3,7 @@
 use super::Mutant;
 use super::change::Change::{Swap, Without};
 
-const HANDSHAKE: &str = "-p weft-client --features peer --test handshake";
+const HANDSHAKE: &str = "--test handshake";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

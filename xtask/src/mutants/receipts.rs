@@ -3,8 +3,8 @@
 use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};
 
-const SESSIONS: &str = "-p weft-market --test sessions -- access::";
-const GATEWAY: &str = "-p weft-gateway --test gateway -- private::";
+const SESSIONS: &str = "--test sessions -- access::";
+const GATEWAY: &str = "--test gateway -- private::";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

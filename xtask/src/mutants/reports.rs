@@ -3,8 +3,8 @@
 use super::Mutant;
 use super::change::Change::{Body, Swap};
 
-const API: &str = "-p weft-node --test node -- agreements::";
-const REPORTS: &str = "-p weft --test processes -- reports::";
+const API: &str = "--test node -- agreements::";
+const REPORTS: &str = "--test processes -- reports::";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

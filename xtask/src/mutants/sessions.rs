@@ -3,7 +3,7 @@
 use super::Mutant;
 use super::change::Change::{Body, If, Swap};
 
-const SESSIONS: &str = "-p weft-market --test sessions";
+const SESSIONS: &str = "--test sessions";
 const LIB: &str = "-p weft-market --lib";
 
 pub(super) const MUTANTS: &[Mutant] = &[

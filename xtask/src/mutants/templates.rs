@@ -4,7 +4,7 @@ use super::Mutant;
 use super::change::Change::{Body, Swap};
 
 /// These tests run natively only. The others fail for every mutant, by the compiled modules.
-const OMISSIONS: &str = "-p weft-templates --test templates -- omissions::";
+const OMISSIONS: &str = "--test templates -- omissions::";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {

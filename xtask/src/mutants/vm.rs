@@ -3,13 +3,13 @@
 use super::Mutant;
 use super::change::Change::{Body, Swap, Without};
 
-const VM: &str = "-p weft-vm --all-features --test vm";
+const VM: &str = "--test vm";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "vm-engine-stack-first",
         invariant: "A5: the stack counter stops a module before the engine does",
-        package: "vm",
+        package: "modules/vm",
         function: "ENGINE_FRAMES_MAX",
         change: Body("200"),
         tests: VM,
@@ -17,7 +17,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "vm-return-keeps-frame",
         invariant: "A5: each exit of a function returns its frame to the stack counter",
-        package: "vm",
+        package: "modules/vm",
         function: "Counters::replace",
         change: Swap("br(label)", "return_()"),
         tests: VM,
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "vm-segment-not-checked",
         invariant: "A6: creating an instance of accepted code cannot fail",
-        package: "vm",
+        package: "modules/vm",
         function: "check_data",
         change: Without("check_segment"),
         tests: VM,
@@ -33,7 +33,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "vm-loop-operators-unpaid",
         invariant: "A6: an iteration pays for all operators of its loop",
-        package: "vm",
+        package: "modules/vm",
         function: "plan_function",
         change: Swap("Edit::Iteration(fuel)", "Edit::Iteration(ITERATION_FUEL)"),
         tests: VM,
@@ -41,7 +41,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "vm-stored-bytes-change",
         invariant: "A7: the same code gives the same stored bytes in each release",
-        package: "vm",
+        package: "modules/vm",
         function: "Sections::write",
         change: Swap("Some(self.pages)", "None"),
         tests: VM,

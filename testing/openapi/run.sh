@@ -1,0 +1,17 @@
+#!/bin/sh
+# Sends valid and invalid requests to a node of its own, and compares the answers with the OpenAPI
+# document of that node. First installs Schemathesis.
+#
+#     sh testing/openapi/run.sh              builds and uses target/release/weft
+#     WEFT=FILE sh testing/openapi/run.sh    with another build
+#
+# Only in ./check --release, because it takes minutes.
+set -eu
+root=$(cd "$(dirname "$0")/../.." && pwd)
+python=$root/target/tools/openapi
+
+[ -x "$python/bin/pip" ] || python3 -m venv "$python"
+"$python/bin/pip" install --quiet --disable-pip-version-check schemathesis==4.32.5
+[ -n "${WEFT:-}" ] || (cd "$root" && cargo build --release --package weft)
+export PYTHONPATH="$root/testing/compat"
+exec "$python/bin/python" -B "$root/testing/openapi/conformance.py" "${WEFT:-$root/target/release/weft}"

@@ -1,0 +1,57 @@
+//! Format, lints and docs of the Rust sources.
+
+use anyhow::Result;
+
+use crate::shell::{Command, Shell};
+use crate::steps::Passed;
+
+/// Sets of features that devices build, and that `--all-features` hides.
+const FEATURE_SETS: &[&str] = &[
+    "--package weft-core --no-default-features",
+    "--package weft-core --no-default-features --features machine",
+    "--package weft-client --no-default-features",
+    "--package weft-client --features peer",
+    // A workspace of its own, in the folder where `tiny` built its macros and build scripts.
+    "--release --locked --manifest-path client/c/Cargo.toml --target-dir target/tiny",
+    "--release --locked --manifest-path client/c/Cargo.toml --target-dir target/tiny \
+     --features verify",
+];
+
+/// Checks the format in all workspaces.
+pub(crate) fn fmt(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new("cargo fmt --all --check"))?;
+    // Workspaces of their own, so `--all` does not reach them.
+    for alone in ["core/bare", "client/c", "tools/data"] {
+        let fmt = format!("cargo fmt --manifest-path {alone}/Cargo.toml --check");
+        shell.run(&Command::new(&fmt))?;
+    }
+    Ok(Passed::default())
+}
+
+/// Lints all targets of the workspace with all features.
+pub(crate) fn clippy(shell: &Shell) -> Result<Passed> {
+    lint(shell, "--workspace --all-targets --all-features")?;
+    Ok(Passed::default())
+}
+
+/// Lints the smaller sets of features.
+pub(crate) fn features(shell: &Shell) -> Result<Passed> {
+    FEATURE_SETS.iter().try_for_each(|set| lint(shell, set))?;
+    Ok(Passed { note: format!("{} sets", FEATURE_SETS.len()), unchecked: None })
+}
+
+/// Runs clippy with these arguments; a warning is an error.
+pub(crate) fn lint(shell: &Shell, arguments: &str) -> Result<()> {
+    shell.run(&Command::new(&format!("cargo clippy {arguments} -- -D warnings")))
+}
+
+/// Builds the docs of public and private items.
+pub(crate) fn doc(shell: &Shell) -> Result<Passed> {
+    let doc = "cargo doc --workspace --all-features --no-deps --document-private-items";
+    // With an example, dependencies have the features that they had for `clippy`, which checked
+    // them. Without one, cargo checks some fifty packages again.
+    let targets =
+        "--lib --bin counts --bin weft --bin weft-bench --bin xtask --example weft-compat-client";
+    shell.run(&Command::new(&format!("{doc} {targets}")).env("RUSTDOCFLAGS", "-D warnings"))?;
+    Ok(Passed::default())
+}

@@ -1,0 +1,62 @@
+//! Comparison of the Rust API of the last commit with the released one, by cargo-semver-checks.
+//!
+//! The tool would build the dependencies of each package anew, twice. This step lets rustdoc
+//! describe each whole workspace in one build folder, and passes the descriptions to the tool.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::setup::SEMVER;
+use crate::shell::{Command, Shell};
+use crate::steps::Passed;
+
+/// The release whose API must keep working.
+const RELEASED: &str = "7eac6116";
+const FOLDER: &str = "target/semver";
+const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format json --document-private-items \
+                             --document-hidden-items --cap-lints allow";
+
+/// Fails if a library of the release is gone, or has lost or changed a public item.
+pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    describe(shell, RELEASED, "released")?;
+    describe(shell, "HEAD", "current")?;
+    let (mut count, mut broken) = (0, Vec::new());
+    for entry in fs::read_dir(shell.root().join(FOLDER).join("released"))? {
+        let file = entry?.file_name().display().to_string();
+        let Some(library) = file.strip_suffix(".json") else { continue };
+        // Without a release type, the tool would derive the permitted changes from the versions.
+        let compare = format!(
+            "semver-checks --release-type minor --baseline-rustdoc {FOLDER}/released/{file} \
+             --current-rustdoc {FOLDER}/current/{file}"
+        );
+        if shell.run(&SEMVER.command(shell, &compare)?).is_err() {
+            broken.push(library.to_owned());
+        }
+        count += 1;
+    }
+    ensure!(count > 0, "rustdoc described no library of {RELEASED}");
+    ensure!(broken.is_empty(), "the API of {RELEASED} is broken in {}", broken.join(", "));
+    Ok(Passed { note: format!("{count} libraries as at {RELEASED}"), unchecked: None })
+}
+
+/// Writes one JSON file per library of `commit` to the folder `name`.
+fn describe(shell: &Shell, commit: &str, name: &str) -> Result<()> {
+    shell.export(commit, &format!("{FOLDER}/tree"))?;
+    let doc = Command::new(&format!(
+        "cargo doc --locked --workspace --all-features --lib --no-deps \
+         --manifest-path {FOLDER}/tree/Cargo.toml --target-dir {FOLDER}/build"
+    ));
+    // The variable lets a stable rustdoc write JSON.
+    shell.run(&doc.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))?;
+    let folder = shell.root().join(FOLDER);
+    replace(&folder.join("build/doc"), &folder.join(name))
+}
+
+fn replace(from: &Path, to: &Path) -> Result<()> {
+    if to.exists() {
+        fs::remove_dir_all(to).with_context(|| format!("cannot remove {to:?}"))?;
+    }
+    fs::rename(from, to).with_context(|| format!("cannot move {from:?}"))
+}

@@ -1,0 +1,65 @@
+//! Suites in `testing/`, which run the release programs with real clients, servers and browsers.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+
+use crate::report::skipped;
+use crate::shell::{Command, Shell};
+use crate::steps::Passed;
+
+/// Builds the programs that users get.
+pub(crate) const BUILD: &str =
+    "cargo build --release --locked --package weft --package weft-bench --package weft-simulations";
+
+pub(crate) fn browser(shell: &Shell) -> Result<Passed> {
+    run(shell, "browser")
+}
+
+pub(crate) fn delivery(shell: &Shell) -> Result<Passed> {
+    run(shell, "delivery")
+}
+
+pub(crate) fn engines(shell: &Shell) -> Result<Passed> {
+    run(shell, "engines")
+}
+
+pub(crate) fn history(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new(crate::data::BUILD_SQL))?;
+    run(shell, "history")
+}
+
+pub(crate) fn hsm(shell: &Shell) -> Result<Passed> {
+    run(shell, "hsm")
+}
+
+pub(crate) fn mdns(shell: &Shell) -> Result<Passed> {
+    run(shell, "mdns")
+}
+
+pub(crate) fn openapi(shell: &Shell) -> Result<Passed> {
+    run(shell, "openapi")
+}
+
+pub(crate) fn package(shell: &Shell) -> Result<Passed> {
+    run(shell, "package")
+}
+
+pub(crate) fn upgrade(shell: &Shell) -> Result<Passed> {
+    run(shell, "compat")
+}
+
+/// Folder of `weft-data` after [`crate::data::BUILD_SQL`].
+pub(crate) fn data_folder(shell: &Shell) -> PathBuf {
+    shell.root().join("tools/data/target/debug")
+}
+
+fn run(shell: &Shell, folder: &str) -> Result<Passed> {
+    shell.run(&Command::new("sh xtask/setup.sh release"))?;
+    shell.run(&Command::new(BUILD))?;
+    let programs = [shell.root().join("target/release/weft"), data_folder(shell).join("weft-data")];
+    let [weft, data] = programs.map(|path| path.display().to_string());
+    let suite = Command::new(&format!("sh testing/{folder}/run.sh"));
+    shell.run(&suite.env("WEFT", &weft).env("WEFT_DATA", &data).find_in(shell, &[])?)?;
+    Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
+}
