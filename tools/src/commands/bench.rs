@@ -30,7 +30,7 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
          installed: it is neither beside weft nor in PATH"
     );
     Err(Failure::usage(cause).next(format!(
-        "run `cargo build --release --package {PROGRAM}` in the source folder of Weft, and copy \
-         target/release/{PROGRAM} to the folder of weft"
+        "run `cargo build --release --package {PROGRAM} --package weft` in the source folder of \
+         Weft, and copy target/release/{PROGRAM} to the folder of weft"
     )))
 }
