@@ -1,6 +1,8 @@
 //! Run of a check: selects the steps, runs them in order, and names each check that did not run.
 
 use std::io::{Write as _, stdout};
+use std::panic::resume_unwind;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
@@ -8,7 +10,7 @@ use anyhow::{Result, bail};
 use crate::inputs::Changes;
 use crate::report::tail;
 use crate::shell::Shell;
-use crate::steps::{STEPS, Step, Tier};
+use crate::steps::{MUTANTS, Passed, STEPS, Step, Tier};
 
 /// Extent of a check. Each scope includes the commit tier.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,13 +33,28 @@ pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
     let omissions = STEPS.iter().map(|step| omission(step, scope));
     let omissions = omissions.collect::<Result<Vec<_>>>()?;
     let mut summary = Summary::default();
-    for (step, omission) in STEPS.iter().zip(omissions) {
-        let has_stopped = !summary.failed.is_empty() && scope != Scope::Release;
-        match omission.or(has_stopped.then_some("an earlier step failed")) {
-            Some(reason) => summary.omit(step, reason),
-            None => summary.run(step)?,
+    thread::scope(|threads| {
+        let mut early = None;
+        for (step, omission) in STEPS.iter().zip(omissions) {
+            let has_stopped = !summary.failed.is_empty() && scope != Scope::Release;
+            if let Some(reason) = omission.or(has_stopped.then_some("an earlier step failed")) {
+                summary.omit(step, reason);
+                continue;
+            }
+            if scope == Scope::Release && matches!(step.tier, Tier::Release) {
+                early.get_or_insert_with(|| threads.spawn(|| StepRun::of(&MUTANTS)));
+            }
+            print!("{:<10} ", step.name);
+            // Standard output is buffered by line, and the name must appear before the step ends.
+            stdout().flush()?;
+            let run = match early.take_if(|_| step.name == MUTANTS.name) {
+                Some(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                None => StepRun::of(step),
+            };
+            summary.report(step, run?);
         }
-    }
+        anyhow::Ok(())
+    })?;
     let verdict = if summary.failed.is_empty() { "ok" } else { "FAILED" };
     println!("{:<10} {verdict:<6} {:>8}", "all", seconds(start.elapsed()));
     summary.end()
@@ -67,6 +84,21 @@ fn omission(step: &Step, scope: Scope<'_>) -> Result<Option<&'static str>> {
     })
 }
 
+/// A step that ran with its output in a log.
+struct StepRun {
+    result: Result<Passed>,
+    time: Duration,
+    shell: Shell,
+}
+
+impl StepRun {
+    fn of(step: &Step) -> Result<Self> {
+        let (shell, start) = (Shell::logging(step.name)?, Instant::now());
+        let result = (step.run)(&shell);
+        Ok(Self { result, time: start.elapsed(), shell })
+    }
+}
+
 /// Content of the last lines.
 #[derive(Default)]
 struct Summary {
@@ -85,14 +117,9 @@ impl Summary {
         }
     }
 
-    /// Runs one step with its output in a log, and shows the end of the log if the step fails.
-    fn run(&mut self, step: &Step) -> Result<()> {
-        let (name, shell, start) = (step.name, Shell::logging(step.name)?, Instant::now());
-        print!("{name:<10} ");
-        // Else the name appears only once the step is over: standard output is buffered by line.
-        stdout().flush()?;
-        let result = (step.run)(&shell);
-        let time = seconds(start.elapsed());
+    /// Completes the line of a step, and shows the end of the log if the step failed.
+    fn report(&mut self, step: &Step, StepRun { result, time, shell }: StepRun) {
+        let time = seconds(time);
         match result {
             Ok(passed) => {
                 println!("{}", format!("ok     {time:>8}  {}", passed.note).trim_end());
@@ -100,10 +127,9 @@ impl Summary {
             }
             Err(error) => {
                 println!("FAILED {time:>8}\n{}{error:#}", tail(&shell.transcript()));
-                self.failed.push(name);
+                self.failed.push(step.name);
             }
         }
-        Ok(())
     }
 
     /// Prints the checks that did not run. Fails if a step failed.

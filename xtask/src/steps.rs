@@ -84,8 +84,12 @@ pub(crate) const STEPS: &[Step] = &[
     release("upgrade", "a running network of the first release upgrades", suites::upgrade),
     release("package", "the Debian package and `cargo install` work", suites::package),
     release("semver", "the released Rust API is unchanged", semver::step),
-    release("mutants", "a test fails for each rule that is broken on purpose", mutants::step),
+    MUTANTS,
 ];
+
+/// The longest step. It has its own sources and build, so it runs beside the other release steps.
+pub(crate) const MUTANTS: Step =
+    release("mutants", "a test fails for each rule that is broken on purpose", mutants::step);
 
 /// The step of that name.
 pub(crate) fn find(name: &str) -> Option<&'static Step> {

@@ -11,11 +11,15 @@ use crate::tidy::tokens::{Token, body, tokens};
 /// `Type::name` is a function of any `impl` of the type, or of the trait. A single name is a
 /// function outside of them, or a constant.
 pub(super) fn find(text: &str, name: &str) -> Vec<Range<usize>> {
+    let (owner, name) = name.rsplit_once("::").unwrap_or(("", name));
+    // Most files lack the name, and lexing takes far longer than this search.
+    if !["fn", "const"].iter().any(|kind| text.contains(&format!("{kind} {name}"))) {
+        return Vec::new();
+    }
     let source = Source::new(text);
     let tokens = tokens(&source.code);
     let tokens = tokens.iter().take_while(|token| token.line <= source.lines_before_tests);
     let tokens: Vec<Token<'_>> = tokens.copied().collect();
-    let (owner, name) = name.rsplit_once("::").unwrap_or(("", name));
     let mut found = Vec::new();
     let mut owners: Vec<(&str, usize)> = Vec::new();
     for (at, token) in tokens.iter().enumerate() {

@@ -138,14 +138,17 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
 pub(crate) fn run(shell: &Shell, only: &str) -> Result<usize> {
     let (mut count, mut survivors) = (0, Vec::new());
     each(shell, only, |mutant, grounds| {
-        let is_killed = grounds.fails_tests(mutant)?;
         let Mutant { name, invariant, .. } = mutant;
+        let killed = grounds.fails_tests(mutant);
         count += 1;
-        if !is_killed {
-            survivors.push(mutant.name);
+        if !matches!(killed, Ok(true)) {
+            survivors.push(*name);
         }
-        let verdict = if is_killed { "killed  " } else { "SURVIVED" };
-        shell.say(&format!("{verdict} {name}: {invariant}"))
+        shell.say(&match killed {
+            Ok(true) => format!("killed   {name}: {invariant}"),
+            Ok(false) => format!("SURVIVED {name}: {invariant}"),
+            Err(error) => format!("{error:#}"),
+        })
     })?;
     ensure!(survivors.is_empty(), "no test noticed: {}", survivors.join(", "));
     Ok(count)
@@ -184,6 +187,8 @@ fn each(
 
 const TREE: &str = "target/mutants/tree";
 const BUILD: &str = "target/mutants/build";
+const EDIT: &str = ".cargo/edit.toml";
+const OPTIMISED_CORE: &str = "profile.dev.package.weft-core.opt-level=2";
 
 /// Exit code of cargo-nextest if the tests were built, and one of them failed.
 const TEST_FAILED: i32 = 100;
@@ -197,16 +202,16 @@ struct Grounds<'a> {
 impl Grounds<'_> {
     fn run(&self, command: Command) -> Result<process::Output> {
         let build = self.shell.root().join(BUILD).display().to_string();
-        let command = command.env("CARGO_TARGET_DIR", &build).env("RUSTFLAGS", "--cap-lints allow");
-        let command = command.env("CARGO_INCREMENTAL", "1");
+        let command = command.env("CARGO_TARGET_DIR", &build).env("CARGO_INCREMENTAL", "1");
         command.prepare(&self.tree).output().with_context(|| format!("cannot run: {command}"))
     }
 
     /// Whether a test fails for a mutant that compiles. The first failure ends the tests.
     fn fails_tests(&self, mutant: &Mutant) -> Result<bool> {
-        // Test programs share one build of the libraries. `--lib` would select all packages.
-        let packages = if mutant.tests.starts_with("-p ") { "" } else { nextest::WORKSPACE };
-        let arguments = format!("--profile mutants {packages} {}", mutant.tests);
+        // Test programs share one build, and run whole networks. `--lib` would select all packages.
+        let shared = format!("{} --config {OPTIMISED_CORE}", nextest::WORKSPACE);
+        let build = if mutant.tests.starts_with("-p ") { "" } else { &shared };
+        let arguments = format!("--profile mutants --config {EDIT} {build} {}", mutant.tests);
         let ran = self.run(nextest::command(self.shell, &arguments)?)?;
         match ran.status.code() {
             Some(0) => Ok(false),
