@@ -1,9 +1,15 @@
 #!/bin/sh
-# Installs the engines and clients of run.sh into target/tools/history/python.
+# Installs the engines and clients of run.sh into target/tools/history.
 set -eu
 cd "$(dirname "$0")/../.."
 python=target/tools/history/python
 wanted=testing/history/requirements.txt
+
+# SeaweedFS is the S3 store of the tests. Debian has no package of it.
+if [ ! -d target/tools/history/seaweedfs ] && command -v micromamba >/dev/null 2>&1; then
+    micromamba create --quiet --yes --prefix "$PWD/target/tools/history/seaweedfs" \
+        --channel conda-forge seaweedfs || echo "history: went on without SeaweedFS" >&2
+fi
 
 cmp -s "$wanted" "$python/installed" && exit 0
 python3 -m venv "$python"

@@ -12,8 +12,8 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 python=$root/target/tools/history/python
 export WEFT="${WEFT:-$root/target/release/weft}"
 export WEFT_DATA="${WEFT_DATA:-$root/tools/data/target/release/weft-data}"
-# Debian installs servers there.
-PATH=$PATH:/usr/sbin
+# Debian and install.sh put servers there.
+PATH=$PATH:/usr/sbin:$root/target/tools/history/seaweedfs/bin
 
 if [ ! -x "$WEFT" ] || [ ! -x "$WEFT_DATA" ]; then
     echo "history: run 'cargo build --release', and the same with '--features sql' in tools/data/" >&2
