@@ -13,7 +13,7 @@ fn metric(text: &str, name: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_an_outage_the_queue_drains_in_order_and_live_data_has_priority() {
+async fn slow_after_an_outage_the_queue_drains_in_order_and_live_data_has_priority() {
     const COUNT: usize = 300;
     let network = TestNetwork::new();
     let (old, live) = (network.device("old"), network.device("live"));

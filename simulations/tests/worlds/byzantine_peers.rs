@@ -59,7 +59,7 @@ fn banned(world: &World, honest: &[usize], byzantine: usize) -> bool {
 }
 
 #[test]
-fn invalid_messages_end_the_connection_at_once() {
+fn slow_invalid_messages_end_the_connection_at_once() {
     for attack in [Attack::ForgedSeal, Attack::Garbage, Attack::TooLittleWork, Attack::OtherNetwork]
     {
         let settings = Settings { work_bits: 8, ..Settings::new(7) };
@@ -118,7 +118,7 @@ fn too_many_requests_end_the_connection() {
 /// Valid transactions are accepted regardless of size and timestamp; known ones count as
 /// duplicates.
 #[test]
-fn unusual_valid_transactions_are_accepted() {
+fn slow_unusual_valid_transactions_are_accepted() {
     for attack in [Attack::Huge, Attack::StrangeTimes, Attack::Repeats] {
         let (world, honest, byzantine) = against(&[attack], Answers::Empty);
         assert_eq!(blamed(&world, &honest, byzantine), [0; 4], "{attack:?}");

@@ -209,7 +209,7 @@ fn followers_in_a_line_and_late_joiners_get_every_commit() {
 /// d crashes; 64 leaders later it is no longer a leader; a restarts before, at and after that time
 /// ```
 #[test]
-fn restart_around_a_schedule_change_keeps_agreement() {
+fn slow_restart_around_a_schedule_change_keeps_agreement() {
     for (seed, leaders) in (21..).zip([62, 63, 64, 65, 127, 128, 130]) {
         let (mut world, nodes) = busy(seed, 4, secs(40));
         world.plan_fault(secs(2), Fault::Crash(nodes[3]));

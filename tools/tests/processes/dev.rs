@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::support::{Process, base_port, json, run};
+use crate::support::{Process, base_port, run};
 
 fn dev(dir: &std::path::Path, port: u16, more: &[&str]) -> Process {
     let port = port.to_string();
@@ -37,16 +37,18 @@ fn readings_arrive_at_the_last_node_and_the_next_run_continues() {
     assert_eq!(last, format!("http://127.0.0.1:{}", port + 3));
 
     // Checks the address of the banner: reads from the last node directly.
-    process.line_with("\"reading\"");
+    let is_of_sensor = |line: &Value| line["reading"]["issuer"] == ready["sensor"]["address"];
+    let next_reading = || std::iter::repeat_with(|| process.json()).find(is_of_sensor).unwrap();
+    let mut arrived = vec![next_reading()];
     let args = ["tail", "telemetry", "--from", "0", "--limit", "1", "--node", &last];
     let shown: Value = serde_json::from_str(&run(dir.path(), &args).ok()).unwrap();
     assert_eq!(shown["issuer"], ready["sensor"]["address"]);
 
-    let mut arrived = vec![json(&process.line_with("\"reading\""))];
+    arrived.push(next_reading());
     process.send_sigterm();
     let (rest, summary) = readings(&process);
-    arrived.extend(rest);
-    assert_eq!(summary["sent"], 1 + arrived.len(), "{summary}");
+    arrived.extend(rest.into_iter().filter(is_of_sensor));
+    assert_eq!(summary["sent"], arrived.len(), "{summary}");
     assert_eq!(summary["sent"], summary["arrived"]);
     assert!(summary["p99_ms"].as_u64() >= summary["p50_ms"].as_u64());
     assert_eq!(summary["sent"], summary["final"]);
@@ -69,7 +71,8 @@ fn readings_arrive_at_the_last_node_and_the_next_run_continues() {
     assert_eq!(again["gateway"]["token"], ready["gateway"]["token"]);
     let (next, _) = readings(&process);
     let sequence = |reading: &Value| reading["reading"]["sequence"].as_u64();
-    assert!(sequence(&next[0]) > sequence(arrived.last().unwrap()), "it counts on");
+    let next = next.into_iter().find(is_of_sensor).unwrap();
+    assert!(sequence(&next) > sequence(arrived.last().unwrap()), "it counts on");
     assert!(process.wait().success());
 
     let process = dev(dir.path(), port, &["--for", "1", "--reset"]);

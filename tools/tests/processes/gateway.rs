@@ -113,10 +113,8 @@ fn others(dir: &Path, gateway: &Value, last: &str) {
 #[test]
 fn killed_gateway_keeps_acknowledged_messages() {
     let dir = tempfile::tempdir().unwrap();
-    let api = base_port().to_string();
-    let args = ["dev", "--json", "--nodes", "1", "--api-port", &api, "--dir", "net"];
-    let dev = Process::start(dir.path(), "dev", &args);
-    let node = dev.json()["nodes"][0]["api"].as_str().unwrap().to_owned();
+    let nodes = Nodes::start_all(1);
+    let node = nodes.url(0);
     let made: Value =
         serde_json::from_str(&run(dir.path(), &["device", "new", "k", "--json"]).ok()).unwrap();
     let token = made["token"].as_str().unwrap();
@@ -164,7 +162,6 @@ fn killed_gateway_keeps_acknowledged_messages() {
     let args =
         ["tail", "k/n", "--from", "0", "--limit", &(sent.len() + 1).to_string(), "--node", &node];
     assert!(run(dir.path(), &args).ok().lines().last().unwrap().contains("after"));
-    assert!(dev.terminate().success());
 }
 
 #[test]

@@ -42,7 +42,7 @@ async fn posters(nodes: &Nodes, count: u8) -> Vec<Poster> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_nodes_store_the_same_thousand_transactions() {
+async fn slow_all_nodes_store_the_same_thousand_transactions() {
     let nodes = Nodes::start_all(4);
     let posters = posters(&nodes, 4).await;
     let posted = post(&posters, 1_000).await;

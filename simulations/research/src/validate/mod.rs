@@ -86,7 +86,7 @@ mod tests {
     const SHORT: &[Check] = &[tips::more_parents, tips::rounds];
 
     #[test]
-    fn results_do_not_depend_on_the_number_of_threads() {
+    fn slow_results_do_not_depend_on_the_number_of_threads() {
         let run = |threads| run_checks(SHORT, &Bench::brief(), threads).unwrap();
         let (one, two) = (run(1), run(2));
         assert!(one == two && table(&one) == table(&two));
