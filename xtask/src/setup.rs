@@ -48,7 +48,7 @@ impl Tool {
                 return Ok(program);
             }
         }
-        // Unoptimised: an optimised build would take longer than all runs of the program.
+        // The dev profile: a release build would take longer than all runs of the program.
         let install = Command::new(&format!(
             "cargo install {name} --locked --version {version} --force --debug \
              --root target/tools --target-dir {BUILD}"
