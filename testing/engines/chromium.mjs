@@ -36,8 +36,10 @@ export async function compareInChromium(files, flag) {
   const browser = spawn("chromium", ["--headless", ...OFFLINE,
     ...process.getuid?.() === 0 ? ["--no-sandbox"] : [], `--js-flags=${flag}`,
     `--user-data-dir=${profile}`, `http://127.0.0.1:${port}/`,
-  ], { stdio: "ignore", timeout: TIMEOUT_MS });
-  const ended = once(browser, "exit");
+  ], { stdio: ["ignore", "ignore", "pipe"], timeout: TIMEOUT_MS });
+  // Child processes of Chromium write to the profile too. The pipe closes with the last of them.
+  browser.stderr.resume();
+  const ended = once(browser, "close");
   try {
     const [report] = await Promise.race([once(server, "report"),
       ended.then(() => [{ isEqual: false, lines: ["Chromium ended without a report"] }])]);
