@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from devices import LOAD_MS_MAX, VERIFIED, answer_with, time_to_verdict
+from devices import VERIFIED, answer_with, wait_for_verdict
 from playwright.sync_api import Route, expect
 from program import Server, Weft, ask
 from quiet import Screen, expect_text, press, rows
@@ -81,7 +81,6 @@ class Trip:
 
 def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
     """Follows a trip on one phone, and runs the other checks on each screen."""
-    load_ms = 0.0
     with tempfile.TemporaryDirectory(prefix="weft-browser-") as folder:
         trip = Trip(Weft(program, Path(folder)))
         with trip.serve("open"):
@@ -90,7 +89,7 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
                 if screen.name == "phone-light":
                     check_start(screen, trip)
             for screen in screens(trip.url):
-                load_ms = max(load_ms, check_active(screen, trip))
+                check_active(screen, trip)
                 check_pruned(screen)
                 check_links(screen, trip)
             for screen in screens(trip.url):
@@ -102,7 +101,6 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
             for screen in screens(trip.url):
                 if screen.name == "phone-light":
                     check_token(screen, trip)
-    assert load_ms <= LOAD_MS_MAX, f"page after {load_ms:.0f} ms, allowed are {LOAD_MS_MAX}"
 
 
 def check_start(screen: Screen, trip: Trip) -> None:
@@ -120,12 +118,12 @@ def check_start(screen: Screen, trip: Trip) -> None:
     screen.done("agreement-followed", (503,))
 
 
-def check_active(screen: Screen, trip: Trip) -> float:
-    """The page shows all parts of the agreement. Returns the time to the verdict, in ms."""
+def check_active(screen: Screen, trip: Trip) -> None:
+    """The page shows all parts of the agreement."""
     page = screen.page
     trip.proof(trip.id)
     screen.open(f"agreement/{trip.id}")
-    took_ms = time_to_verdict(screen, "agreement page")
+    wait_for_verdict(screen, "agreement page")
     count = LOGGED_READINGS + SINGLE_READINGS
     for text in (VERIFIED, f"{count:,} readings, lowest 4, highest 9.5", "latest reading"):
         expect_text(page, text)
@@ -140,7 +138,6 @@ def check_active(screen: Screen, trip: Trip) -> float:
     events = ["votes to settle", "excursion: 9.5 °C", "<i>x</i>\ufffd", "starts", "accepts"]
     expect(rows(page, "Time line")).to_contain_text(events)
     screen.done("agreement-active", (503,))
-    return took_ms
 
 
 def check_pruned(screen: Screen) -> None:

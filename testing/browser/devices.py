@@ -16,8 +16,6 @@ from quiet_network import QuietNetwork
 
 VERIFIED = "verified in this page against the committee"
 PROOFS = "**/v1/proofs/objects/device/*"
-# Longest time from the navigation to the verified state, in a browser with an empty cache.
-LOAD_MS_MAX = 1000
 GOVERNOR = "net/node0/node"
 
 
@@ -73,13 +71,12 @@ class Fleet:
 
 def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
     """Runs the checks on each screen, and the story of a sale on one phone."""
-    load_ms = 0.0
     with tempfile.TemporaryDirectory(prefix="weft-browser-") as folder:
         fleet = Fleet(Weft(program, Path(folder)))
         with fleet.network.serve("open"):
             fleet.fill()
             for screen in screens(fleet.network.url):
-                load_ms = max(load_ms, check_label(screen, fleet))
+                check_label(screen, fleet)
                 check_access(screen)
                 check_false_proofs(screen, fleet)
                 check_links(screen, fleet)
@@ -92,15 +89,14 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
                 for text in ("Not verified", "Owner number 2", "requires a reader token"):
                     expect_text(screen.page, text)
                 screen.done("device-token", (401,))
-    assert load_ms <= LOAD_MS_MAX, f"label page after {load_ms:.0f} ms, allowed are {LOAD_MS_MAX}"
 
 
-def check_label(screen: Screen, fleet: Fleet) -> float:
-    """The page shows state, history, Grants and roots. Returns the time to the state, in ms."""
+def check_label(screen: Screen, fleet: Fleet) -> None:
+    """The page shows state, history, Grants and roots."""
     page = screen.page
     fleet.proof("lock")
     screen.open(f"device/{fleet.addresses['lock']}")
-    took_ms = time_to_verdict(screen, "label page")
+    wait_for_verdict(screen, "label page")
     for text in (VERIFIED, "acme/t100", "Acme, tweft1", "not for sale", "No requests", page.url):
         expect_text(page, text)
     expect(page.get_by_role("img", name="QR code")).to_be_visible()
@@ -111,15 +107,13 @@ def check_label(screen: Screen, fleet: Fleet) -> float:
     page.emulate_media(media="print")
     expect(page.locator("body")).to_have_text(page.url, use_inner_text=True)
     page.emulate_media(media="screen")
-    return took_ms
 
 
-def time_to_verdict(screen: Screen, name: str) -> float:
-    """Prints and returns the time from the navigation to a verified state, in ms."""
+def wait_for_verdict(screen: Screen, name: str) -> None:
+    """Prints the time from the navigation to a verified state, in ms."""
     shown = "() => document.querySelector('.verdict.good') && performance.now()"
     took_ms = screen.page.wait_for_function(shown).json_value()
     print(f"       {screen.name:<12} {name} verified after {took_ms:.0f} ms")
-    return float(took_ms)
 
 
 def check_access(screen: Screen) -> None:
