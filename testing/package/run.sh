@@ -16,6 +16,6 @@ dpkg-deb --extract target/package/weft_*.deb "$work/debian"
 [ -z "${WEFT_DATA:-}" ] || [ -x "$work/debian/usr/bin/weft-data" ]
 python3 -B testing/package/installed.py "$work/debian/usr"
 
-# The build folder has the libraries already.
-cargo install --locked --git "file://$PWD" --root "$work/cargo" --target-dir target weft
+# Without a shared build folder: cargo would take packages that it built from other sources.
+cargo install --locked --git "file://$PWD" --root "$work/cargo" weft
 python3 -B testing/package/installed.py "$work/cargo"
