@@ -19,6 +19,7 @@ mod cbor;
 mod clock;
 mod decimal;
 mod decoded;
+pub mod foreign;
 pub mod history;
 mod json;
 mod rows;

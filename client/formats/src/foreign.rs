@@ -1,0 +1,105 @@
+//! Foreign text: any account can post any text, which must stay text in each kind of output.
+//!
+//! | Output | Function |
+//! |---|---|
+//! | a field in a line for people | [`line()`] |
+//! | whole lines, also of JSON | [`lines`] |
+//! | any bytes on standard output | [`Stdout`] |
+//! | a cell that a spreadsheet can open | [`cell`] |
+
+use std::{
+    borrow::Cow,
+    io::{self, IsTerminal as _, Write},
+    mem,
+};
+
+/// Whether a character controls a terminal, breaks a line, or reorders the characters around it.
+fn is_active(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}')
+        || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+fn escaped(
+    text: &str,
+    is_escaped: impl Fn(char) -> bool,
+    escape: impl Fn(char) -> String,
+) -> Cow<'_, str> {
+    if !text.contains(&is_escaped) {
+        return text.into();
+    }
+    text.chars().map(|one| if is_escaped(one) { escape(one) } else { one.into() }).collect()
+}
+
+/// Escapes all active characters, so that the text can neither add lines nor control a terminal.
+pub fn line(text: &str) -> Cow<'_, str> {
+    escaped(text, is_active, |one| one.escape_default().collect())
+}
+
+/// As [`line()`], but keeps line feeds and tabs. JSON keeps its value.
+pub fn lines(text: &str) -> Cow<'_, str> {
+    let is_escaped = |one| is_active(one) && !matches!(one, '\n' | '\t');
+    escaped(text, is_escaped, |one| format!("\\u{:04x}", u32::from(one)))
+}
+
+/// Puts an apostrophe before text that a spreadsheet would execute. Numbers stay unchanged.
+pub fn cell(text: &str) -> Cow<'_, str> {
+    let start = text.trim_start_matches(|one: char| one.is_whitespace() || one.is_control());
+    let is_formula =
+        start.starts_with(['=', '+', '-', '@']) && !text.parse().is_ok_and(f64::is_finite);
+    if is_formula { format!("'{text}").into() } else { text.into() }
+}
+
+/// Standard output. A terminal gets the bytes as [`lines`]; a pipe or a file gets them unchanged.
+#[derive(Debug, Default)]
+pub struct Stdout {
+    /// The start of a character that the next write completes.
+    incomplete: Vec<u8>,
+}
+
+impl Write for Stdout {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut out = io::stdout().lock();
+        if !out.is_terminal() {
+            return out.write_all(bytes).map(|()| bytes.len());
+        }
+        let mut text = mem::take(&mut self.incomplete);
+        text.extend(bytes);
+        let tail = text.utf8_chunks().last().map_or(0, |last| last.invalid().len());
+        self.incomplete = text.split_off(text.len() - tail);
+        out.write_all(lines(&String::from_utf8_lossy(&text)).as_bytes()).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stdout().flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn no_active_character_passes_and_json_keeps_its_value(
+            text in "[\\x00-\\xa0\u{2020}-\u{2070}]{0,40}",
+        ) {
+            prop_assert!(!line(&text).contains(is_active));
+            let json = lines(&serde_json::to_string(&text).unwrap()).into_owned();
+            prop_assert!(!json.contains(is_active));
+            prop_assert_eq!(serde_json::from_str::<String>(&json).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn formulas_become_text_and_numbers_stay() {
+        for text in ["=1+1", "\t@SUM(A1)", "\0=A1", "-2+3", "+cmd|x", "-inf"] {
+            assert_eq!(cell(text), format!("'{text}"));
+        }
+        for text in ["-21.4", "+1e3", "a=b", ""] {
+            assert_eq!(cell(text), text);
+        }
+    }
+}
