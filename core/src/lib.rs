@@ -30,6 +30,8 @@ pub mod admit;
 #[cfg(feature = "alloc")]
 pub mod agreement;
 #[cfg(feature = "alloc")]
+pub mod authenticity;
+#[cfg(feature = "alloc")]
 pub mod checkpoint;
 pub mod codec;
 #[cfg(feature = "alloc")]

@@ -7,8 +7,14 @@
 //! ```
 
 use super::{
-    consensus::Consensus, dag::Dag, epochs::EpochChange, execution::Execution, mempool::Mempool,
-    network::Network, sync::StateSync,
+    consensus::Consensus,
+    dag::Dag,
+    epochs::EpochChange,
+    execution::Execution,
+    mempool::Mempool,
+    network::Network,
+    open_bodies::OpenBodies,
+    sync::{Join, StateSync},
 };
 
 /// The components of one node.
@@ -21,4 +27,6 @@ pub(super) struct Components {
     pub(super) execution: Execution,
     pub(super) epochs: EpochChange,
     pub(super) sync: StateSync,
+    pub(super) join: Join,
+    pub(super) open_bodies: OpenBodies,
 }

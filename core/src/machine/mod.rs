@@ -15,6 +15,7 @@
 //! | `execution` | ledger, commit records, certificates, snapshots |
 //! | `epochs` | closing phase, handovers, reports of peers |
 //! | `sync` | state sync of a node that is far behind |
+//! | `open_bodies` | acknowledged bodies without a settled outcome |
 //!
 //! Components do not call each other. `dispatch` and `step` compose them: read `step` first.
 
@@ -28,10 +29,12 @@ mod fair_queue;
 mod interface;
 mod mempool;
 mod network;
+mod open_bodies;
 mod restore;
 mod step;
 mod sync;
 
+use alloc::vec::Vec;
 use core::fmt;
 
 use rand_chacha::ChaCha8Rng;
@@ -42,7 +45,7 @@ use self::{
     interface::{Context, Shared, Tables, Timers},
     restore::{Restored, stored_epoch},
 };
-use crate::{time::Time, units::CommitIndex};
+use crate::{time::Time, tx::SealedBody, units::CommitIndex};
 
 pub(crate) use self::dag::{IdHasher, IdMap};
 
@@ -51,11 +54,15 @@ pub use self::{
     interface::{
         Attached, Batch, By, DropReason, Epoch, EpochStatus, Event, Fault, History, Input, Limits,
         LogEntry, Outbox, PeerStatus, Phase, Reads, Records, Recovery, RecoveryRefusal, Report,
-        RoundLimits, ShareLimits, Signing, Source, Status, SubmitRefusal, SyncStatus, Table,
-        Ticket, ToNet, ValidatorStatus, WaitsFor,
+        RoundLimits, ShareLimits, Signing, Source, Status, SubmissionStatus, SubmitRefusal,
+        SyncStatus, Table, Ticket, ToNet, ValidatorStatus, WaitsFor,
     },
     restore::Setup,
 };
+
+/// Earlier name of [`RoundLimits`].
+#[deprecated(note = "use `RoundLimits`")]
+pub type PaceLimits = RoundLimits;
 
 /// The protocol of one node.
 pub struct Machine {
@@ -129,6 +136,31 @@ impl Machine {
         self.shared.prune_below = commit;
     }
 
+    /// Guards the start with an empty store; call it before the first input. A node that
+    /// `has_peers` refuses submissions until it has reached the commit of one peer. A validator
+    /// that is a quorum alone cannot tell a new network from a lost disk. Without
+    /// `may_start_chain`, it also signs nothing until a peer has supplied a commit.
+    pub fn join(&mut self, has_peers: bool, may_start_chain: bool) {
+        self.components.begin_join(has_peers, may_start_chain, &self.shared);
+    }
+
+    /// Returns acknowledged bodies that need another attachment. Call it with an empty outbox.
+    ///
+    /// The caller submits the bodies in this order, each as a child of the one before with the same
+    /// issuer. A body whose submission fails is returned again later.
+    pub fn take_due_bodies(&mut self, reads: &dyn Reads) -> Vec<SealedBody> {
+        self.components.open_bodies.take_due(self.now, reads)
+    }
+
+    /// The state of local submissions.
+    pub fn submission_status(&self) -> SubmissionStatus {
+        SubmissionStatus {
+            open_bodies: self.components.open_bodies.len(),
+            is_joining: self.components.is_joining(),
+            lacks_chain: self.components.lacks_chain(),
+        }
+    }
+
     /// When [`Input::Tick`] is due.
     pub fn deadline(&self) -> Option<Time> {
         self.timers.next()
@@ -137,7 +169,8 @@ impl Machine {
     /// A summary for queries, with a new sample of tips.
     pub fn status(&mut self) -> Status {
         let Self { shared, components, random, now, .. } = self;
-        let epoch = components.epoch_status(shared, *now);
+        let (epoch, lacks_chain) =
+            (components.epoch_status(shared, *now), components.lacks_chain());
         let Components { network, mempool, dag, consensus, execution, sync, .. } = components;
         let (committee, validator) = (&shared.committee, consensus.validator.as_ref());
         let (certified, anchor) = (execution.certifier.certified(), execution.anchor.round);
@@ -161,7 +194,9 @@ impl Machine {
             unordered: dag.citations.len(),
             sync: sync.status(execution.chain.last().index),
             lowest: execution.floor.commit,
-            signing: validator.map_or(Signing::Follower, |validator| validator.signing(committee)),
+            signing: validator.map_or(Signing::Follower, |validator| {
+                if lacks_chain { Signing::Observer } else { validator.signing(committee) }
+            }),
             signs_from: validator.and_then(Validator::signs_from),
             convicted: consensus.convicted.iter().copied().collect(),
             live_count: dag.tangle.count(),

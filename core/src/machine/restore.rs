@@ -23,7 +23,8 @@ use super::{
     },
     mempool::{Mempool, Scheduler, Solidifier},
     network::Network,
-    sync::StateSync,
+    open_bodies::OpenBodies,
+    sync::{Join, StateSync},
 };
 use crate::{
     checkpoint::{Checkpoint, VerifiedCheckpoint},
@@ -88,6 +89,7 @@ impl Restored {
             prune_below: CommitIndex::ZERO,
         };
         let execution = read_execution(&shared, &mut tables);
+        let open_bodies = OpenBodies::restore(now, execution.anchor.round, &mut tables);
         let is_lost = tables.state_bytes(StateKey::Syncing).is_some();
         let limits = &shared.limits;
         let mut components = Components {
@@ -101,6 +103,8 @@ impl Restored {
             execution,
             epochs: EpochChange::default(),
             sync: StateSync::new(is_lost),
+            join: Join::default(),
+            open_bodies,
         };
         let (mut timers, mut random) = (Timers::default(), ChaCha8Rng::from_seed(seed));
         let mut out = Outbox::default();
@@ -160,7 +164,7 @@ impl Components {
             for entry in page.iter().take_while(|entry| entry.position < first) {
                 if is_open(entry) {
                     self.dag.tangle.add_unordered(entry.position);
-                    self.dag.citations.add(citable(entry, reads));
+                    self.dag.citations.add(citable(entry, &cx.tables()));
                 }
             }
             let Some(last) = page.last() else { break };
@@ -171,7 +175,7 @@ impl Components {
             let order = if is_open { Order::Open(None) } else { Order::Closed };
             self.dag.insert(entry, order, true, cx);
             if is_open {
-                self.dag.citations.add(citable(entry, reads));
+                self.dag.citations.add(citable(entry, &cx.tables()));
             }
         }
         // Other nodes attach a body again in place of a void attachment, so this node must too. A
@@ -228,6 +232,9 @@ fn read_execution(shared: &Shared, tables: &mut Tables<'_>) -> Execution {
     let next_vote = tables.read_state(StateKey::NextVote).unwrap_or(CommitIndex(1));
     let mut execution = Execution::new(chain, ledger, snapshots, Floor::read(tables), next_vote);
     execution.read_governance(shared.network, tables);
+    if let Some(newest) = Archive::new(tables.store).newest_certificate(execution.anchor.index) {
+        execution.certifier.note_certified(newest.vote);
+    }
     execution
 }
 
@@ -250,10 +257,10 @@ fn empty_dag(shared: &Shared, hasher: IdHasher) -> Dag {
     }
 }
 
-fn citable(entry: &LogEntry, reads: &dyn Reads) -> Citable {
-    let sealed = reads.sealed_body(&entry.body).expect("what is attached has its body");
+fn citable(entry: &LogEntry, tables: &Tables<'_>) -> Citable {
+    let sealed = tables.store.sealed_body(&entry.body).expect("what is attached has its body");
     let sealed = SealedBody::from_bytes(&sealed).expect("a body is what was written");
-    Citable::new(entry, &sealed.body)
+    Citable::new(entry, &sealed.body, Execution::flow(&sealed.body, tables))
 }
 
 /// State of consensus at the last commit, with the checkpoint that was signed last in its epoch.

@@ -17,6 +17,7 @@ mod attach;
 mod commit;
 mod epoch_status;
 mod handover;
+mod join;
 mod node_policy;
 mod peers;
 mod recovery;
@@ -33,6 +34,7 @@ use core::cmp::Ordering;
 use super::{
     components::Components,
     consensus::CheckpointStatus,
+    execution::Execution,
     interface::{Context, Source, SubmitRefusal, Timer},
     mempool::ReadyTx,
     network::Item,
@@ -74,8 +76,16 @@ impl Components {
         }
     }
 
-    /// Handles a transaction that is attached, or that arrives during state sync: then only those
-    /// of certified commits are taken. Returns false for any other.
+    /// Refuses a local submission that this node could not bring to an outcome.
+    fn check_submission(&self, tx: &Verified, cx: &mut Context<'_>) -> Result<(), SubmitRefusal> {
+        if self.is_joining() {
+            return Err(SubmitRefusal::Behind);
+        }
+        self.open_bodies.check_room(tx, &cx.tables())
+    }
+
+    /// Handles a transaction that is refused or attached, or that arrives during state sync: then
+    /// only those of certified commits are taken. Returns false for any other.
     fn finish_early(
         &mut self,
         source: Source,
@@ -84,7 +94,16 @@ impl Components {
         cx: &mut Context<'_>,
     ) -> bool {
         let id = tx.id();
+        if source == Source::Local
+            && let Err(reason) = self.check_submission(tx, cx)
+        {
+            cx.refuse(id, source, reason);
+            return true;
+        }
         if let Some(position) = self.dag.find(&id, absent_below, cx.reads) {
+            if source == Source::Local {
+                self.open_bodies.add_again(tx, self.execution.anchor.round, cx);
+            }
             cx.acknowledge_again(source, tx.clone(), position);
             return true;
         }
@@ -153,7 +172,8 @@ impl Components {
                     entering.extend(self.mempool.solidifier.resolve(&id));
                 }
             }
-            let Some(ready) = entering.pop() else { break };
+            let Some(mut ready) = entering.pop() else { break };
+            ready.flow = Execution::flow(&ready.tx.transaction().body, &cx.tables());
             let in_flight = self.dag.citations.in_flight();
             if self.mempool.scheduler.try_admit(cx.now, in_flight, &ready) {
                 admitted.push(ready);

@@ -93,6 +93,14 @@ impl Chunk {
         &self.0
     }
 
+    /// The readings without a last one of the type [`ContentType::BLINDING`].
+    pub fn without_blinding(&self) -> &[Reading] {
+        match self.readings() {
+            [readings @ .., last] if last.content_type == ContentType::BLINDING => readings,
+            readings => readings,
+        }
+    }
+
     /// Consumes the chunk and returns its readings.
     pub fn into_readings(self) -> Vec<Reading> {
         self.0

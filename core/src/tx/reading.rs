@@ -104,6 +104,8 @@ impl ContentType {
     pub const BATCH: Self = Self(65_001);
     /// The Merkle root over access receipts of a gateway (docs/DEVICES.md).
     pub const ACCESS_RECEIPTS: Self = Self(65_002);
+    /// Random bytes at the end of a paid chunk, which keep its root from revealing the readings.
+    pub const BLINDING: Self = Self(65_010);
 
     const NAMES: [(Self, &'static str); 8] = [
         (Self::TEXT, "text"),

@@ -49,6 +49,11 @@ impl<'a> Iterator for Readings<'a> {
 }
 
 impl Reading<'_> {
+    /// Whether these are the random bytes at the end of a paid chunk. They are never a number.
+    pub const fn is_blinding(&self) -> bool {
+        self.content_type == 65_010
+    }
+
     /// The value in thousandths; `None` unless the content is exactly one number below 10^12.
     ///
     /// The content is a number as text (`4.1`, `4,1`, `-2.5e1`), a JSON object with one member, or

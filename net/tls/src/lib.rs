@@ -175,6 +175,7 @@ mod tests {
         let put = |file: &Path, text: &str| {
             // Replaces the file atomically, like tools that renew certificates.
             fs::write(dir.path().join("new"), text).unwrap();
+            #[expect(clippy::disallowed_methods, reason = "as another program does")]
             fs::rename(dir.path().join("new"), file).unwrap();
         };
         let (old, new) = (made("old.example"), made("a-new-name.example"));

@@ -17,6 +17,7 @@ pub(crate) use self::{
 };
 
 use crate::{
+    address::Address,
     admit::Verified,
     digest::{BodyId, TxId},
     machine::interface::{Attached, Context, LogEntry, Reads, SubmitRefusal, Timer},
@@ -58,6 +59,7 @@ impl Dag {
     pub(crate) fn attach(
         &mut self,
         tx: &Arc<Verified>,
+        flow: Address,
         (is_own, is_offered, is_needed): (bool, bool, bool),
         absent_below: Position,
         cx: &mut Context<'_>,
@@ -76,7 +78,7 @@ impl Dag {
         let attached = Attached { position, first_of_body, is_own, tx: tx.clone() };
         let entry = LogEntry::of(&attached);
         self.insert(&entry, Order::Open(Some(tx.clone())), is_offered, cx);
-        self.citations.add(Citable::new(&entry, &tx.transaction().body));
+        self.citations.add(Citable::new(&entry, &tx.transaction().body, flow));
         for far in self.citations.drop_far() {
             self.tangle.untrack(&far, cx.reads);
         }

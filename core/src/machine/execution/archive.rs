@@ -8,10 +8,12 @@
 mod agreements;
 mod devices;
 mod epochs;
+mod issuers;
 mod market;
 mod state_proof;
 
 use alloc::vec::Vec;
+use core::iter;
 
 pub use self::epochs::NoProof;
 use super::{
@@ -102,6 +104,15 @@ impl<'a> Archive<'a> {
         let found = self.0.records(Table::Certificate, &index.0.to_be_bytes(), 1);
         let (_, bytes) = found.first()?;
         Some(Certificate::from_bytes(bytes).expect("a stored certificate decodes"))
+    }
+
+    /// The newest stored certificate. `last` is the last commit.
+    pub(crate) fn newest_certificate(&self, last: CommitIndex) -> Option<Certificate> {
+        // Tables are read upwards, so the search starts ever further below the last commit.
+        let distances = iter::successors(Some(1), |far| (*far < last.0).then(|| far * 2));
+        let mut starts = distances.map(|far| CommitIndex(last.0.saturating_sub(far)));
+        let first = starts.find_map(|from| self.certificate(from));
+        iter::successors(first, |one| self.certificate(CommitIndex(one.vote.index.0 + 1))).last()
     }
 
     /// At most `limit` used sequences of `issuer` from `from` on, ascending, each with the

@@ -4,6 +4,7 @@ use alloc::sync::Arc;
 
 use super::{Archive, Execution, ledger::governance::network_state};
 use crate::{
+    authenticity::Authentic,
     checkpoint::Vote,
     epoch::{PendingConfig, Signal},
     machine::interface::{Context, Reads, Shared, Tables},
@@ -36,9 +37,9 @@ impl Execution {
 
     /// Whether a governor signed `body` with the current key of its account.
     pub(crate) fn is_by_governor(&self, body: &Body, reads: &dyn Reads) -> bool {
-        let account = Archive::new(reads).account(&body.issuer).unwrap_or_default();
+        let account = Archive::new(reads).account(&body.issuer);
         self.ledger.config.approval_weight(&[body.issuer]) > 0
-            && body.signing_key() == account.key_in_force(&body.issuer)
+            && Authentic::under(body, account.as_ref()).is_some()
     }
 
     /// The pending config and its readiness signal.

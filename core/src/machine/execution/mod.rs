@@ -25,7 +25,10 @@ pub use self::{
 pub(crate) use self::{
     certify::{Certifier, Divergence, DoubleVote},
     chain::Chain,
-    ledger::{Ledger, Part, address_index, consumed_key, fill_positions, part_root},
+    ledger::{
+        KeyRange, Ledger, Part, Subtree, SubtreePage, account, address_index, consumed_key,
+        fill_positions,
+    },
     ordered::OrderedTx,
     prune::Floor,
     snapshot::{Offer, Snapshots},
@@ -33,10 +36,11 @@ pub(crate) use self::{
 
 use crate::{
     address::Address,
+    authenticity::Authentic,
     checkpoint::{Checkpoint, CheckpointRef, Vote},
     codec::Encode as _,
     commit::{CommitRecord, Leaf, Signer},
-    digest::{DIGEST_BYTES, TxId},
+    digest::{DIGEST_BYTES, KeyId},
     epoch::{PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
     machine::{
         consensus::ConsensusState,
@@ -44,7 +48,7 @@ use crate::{
     },
     outcome::Outcome,
     time::Time,
-    tx::CommitRef,
+    tx::{Body, CommitRef},
     units::{CommitIndex, Position},
 };
 
@@ -92,8 +96,7 @@ pub(crate) struct CommitHeader {
 /// Result of a commit record.
 pub(crate) struct Recorded {
     pub(crate) record: Arc<CommitRecord>,
-    /// Attachments without effect. Their bodies may be attached again.
-    pub(crate) void: Vec<TxId>,
+    pub(crate) leaves: Arc<[Leaf]>,
     /// Present if the committee certified another record.
     pub(crate) divergence: Option<Divergence>,
 }
@@ -144,6 +147,15 @@ impl Execution {
     /// Whether a commit with transactions waits for the vote of this validator.
     pub(crate) fn has_vote_due(&self) -> bool {
         self.next_vote <= self.last_filled
+    }
+
+    /// The flow of a body in fair queueing. Anybody can send a foreign body, or repeat an executed
+    /// one, so all those share one flow without a key.
+    pub(crate) fn flow(body: &Body, tables: &Tables<'_>) -> Address {
+        let account = account(&body.issuer, tables);
+        Authentic::under(body, account.as_ref())
+            .filter(|body| account.is_none_or(|account| account.is_fresh(body.sequence)))
+            .map_or(Address::of(KeyId::ZERO), |body| body.issuer)
     }
 
     /// Weight of an account in fair queueing.
@@ -209,7 +221,6 @@ impl Execution {
         let at = ledger::Moment { index: self.chain.next(), time };
         self.ledger.settle_due(at, &mut tables);
         let mut leaves = Vec::with_capacity(transactions.len());
-        let mut void = Vec::new();
         for tx in transactions {
             let executed = ledger::Executed {
                 id: tx.id,
@@ -218,9 +229,6 @@ impl Execution {
                 anchor_ok: self.chain.has_anchor(&tx.anchor),
             };
             let outcome = self.ledger.execute(at, executed, &mut tables);
-            if outcome.is_void() {
-                void.push(tx.id);
-            }
             leaves.push(Leaf { tx: tx.id, body: tx.body_id, outcome });
         }
         let bodies = transactions.iter().map(OrderedTx::body);
@@ -245,8 +253,9 @@ impl Execution {
             self.last_filled = record.index;
         }
         let divergence = self.certifier.note_executed(record.vote());
-        cx.out.events.push(Event::Committed { record: record.clone(), leaves: leaves.into() });
-        Recorded { record, void, divergence }
+        let leaves: Arc<[Leaf]> = leaves.into();
+        cx.out.events.push(Event::Committed { record: record.clone(), leaves: leaves.clone() });
+        Recorded { record, leaves, divergence }
     }
 
     /// Keeps a snapshot at `record`, the last of the chain, so that other nodes can start from it.
@@ -264,11 +273,13 @@ impl Execution {
     }
 
     /// Writes the state after all records of a leader, and deletes some expired history. Returns
-    /// the position below which transactions leave the store, if it rose.
+    /// the position below which transactions leave the store, if it rose. The log stays from
+    /// `keep_from` on.
     pub(crate) fn finish_commit(
         &mut self,
         state: &ConsensusState,
         unordered_from: Position,
+        keep_from: Position,
         cx: &mut Context<'_>,
     ) -> Option<Position> {
         self.anchor = self.chain.last();
@@ -279,6 +290,6 @@ impl Execution {
         tables.write_state(StateKey::Consensus, abridged.as_ref().unwrap_or(state));
         tables.write_state(StateKey::UnorderedFrom, &unordered_from);
         cx.out.durable = true;
-        self.prune(cx)
+        self.prune(keep_from, cx)
     }
 }

@@ -127,7 +127,7 @@ impl Archive<'_> {
 impl Execution {
     /// Deletes a limited part of the expired history. Returns the position below which transactions
     /// leave the store, if it rose.
-    pub(super) fn prune(&mut self, cx: &mut Context<'_>) -> Option<Position> {
+    pub(super) fn prune(&mut self, keep_from: Position, cx: &mut Context<'_>) -> Option<Position> {
         let (oldest, state) = self.snapshots.oldest()?;
         let (horizons, consensus) = (&cx.shared.horizons, &state.consensus);
         let (window, gc_round) = (state.window, consensus.gc_round(horizons.at(consensus.start)));
@@ -151,6 +151,7 @@ impl Execution {
         if floor.round > Round::ZERO {
             let horizon = horizons.at(floor.round);
             prune_log(&mut floor, horizon, reads);
+            floor.position = floor.position.min(keep_from).max(before.position);
         }
         if floor != before {
             floor.write(&mut tables);

@@ -15,7 +15,7 @@ use alloc::{sync::Arc, vec::Vec};
 use super::{
     archive::Archive,
     chain::Chain,
-    ledger::{Ledger, PARTS},
+    ledger::{KeyRange, Ledger, PARTS, Subtree, SubtreePage},
 };
 use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
@@ -53,8 +53,10 @@ pub(crate) struct SnapshotState {
 }
 
 impl SnapshotState {
-    pub(crate) fn part_root(&self, part: u8) -> [u8; DIGEST_BYTES] {
-        self.parts.get(usize::from(part)).map_or(trie::EMPTY, |root| root.0)
+    /// The parts of the ledger, ascending.
+    pub(crate) fn subtrees(&self) -> impl DoubleEndedIterator<Item = Subtree> {
+        let parts = (0..=u8::MAX).zip(&self.parts);
+        parts.map(|(part, root)| Subtree { range: KeyRange::of_part(part), root: root.0 })
     }
 }
 
@@ -122,16 +124,17 @@ impl Snapshots {
         })
     }
 
-    /// A part of the ledger at a stored snapshot.
+    /// The first page of a range of the ledger at a stored snapshot.
     pub(crate) fn part(
         &self,
         snapshot: CommitIndex,
-        part: u8,
+        range: KeyRange,
+        bytes_max: u64,
         reads: &dyn Reads,
-    ) -> Option<super::ledger::Part> {
+    ) -> Option<SubtreePage> {
         self.indexes().any(|index| index == snapshot).then(|| {
             let since = self.indexes().filter(|index| *index >= snapshot);
-            Ledger::part(part, since.collect::<Vec<_>>().into_iter(), reads)
+            SubtreePage::of(Ledger::part(range, since, reads), bytes_max)
         })
     }
 }

@@ -103,8 +103,8 @@ pub struct Limits {
     /// transactions. Default 5 s.
     pub frontier_every: Span,
 
-    /// Length of an answer with ancestors, at least that of one transaction. The peer requests the
-    /// rest. Default 1 MiB.
+    /// Length of an answer with ancestors or ledger objects, at least that of one transaction. The
+    /// peer requests the rest. Default 1 MiB.
     pub ancestors_bytes: u64,
     /// Transactions visited for one answer. A longer history is sent in log order, which costs the
     /// peer more bytes and this node less time. Default 16,384.

@@ -33,5 +33,5 @@ pub use self::{
     reads::{LogEntry, Reads},
     records::{Records, Table},
     recovery::{Recovery, RecoveryRefusal},
-    status::{By, PeerStatus, Signing, Status, SyncStatus, WaitsFor},
+    status::{By, PeerStatus, Signing, Status, SubmissionStatus, SyncStatus, WaitsFor},
 };

@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::{Attached, Batch, Table};
 use crate::{
+    address::Address,
     digest::{BodyId, KeyId, TxId},
     keys::PublicKey,
     message::PeerAddress,
@@ -60,6 +61,11 @@ pub trait Reads {
     /// Whether the store has a body.
     fn has_body(&self, id: &BodyId) -> bool {
         self.sealed_body(id).is_some()
+    }
+    /// Attachments of the newest stored body of `issuer` with sequence 0. Empty for a store that
+    /// cannot find that body.
+    fn registration_attachments(&self, _issuer: &Address) -> Vec<TxId> {
+        Vec::new()
     }
     /// A key.
     fn key(&self, id: &KeyId) -> Option<PublicKey>;

@@ -89,6 +89,13 @@ pub enum Table {
     Timers = 29,
 }
 
+impl Table {
+    /// Earlier name of [`Self::State`].
+    #[deprecated(note = "use `State`")]
+    #[expect(non_upper_case_globals, reason = "was a variant")]
+    pub const Standing: Self = Self::State;
+}
+
 /// Pending writes. `None` deletes a record.
 #[derive(Clone, Debug, Default)]
 pub struct Records(BTreeMap<Table, PendingTable>);

@@ -10,6 +10,7 @@ use super::{Records, Table, Tables};
 use crate::{
     codec::{Decode, Encode},
     committee::Author,
+    digest::BodyId,
 };
 
 /// A value in [`Table::State`].
@@ -17,6 +18,10 @@ use crate::{
 pub(crate) enum StateKey {
     /// Cause of the alarm after which this validator signs nothing.
     Alarm,
+    /// Copy of an open body, with its seal.
+    OpenBody(BodyId),
+    /// Log position below which each open body has a copy.
+    OpenFrom,
     /// State of consensus after the last commit.
     Consensus,
     /// The handover that this node votes for, in the closing phase of an epoch.
@@ -46,6 +51,8 @@ impl StateKey {
     pub(crate) fn to_bytes(self) -> Vec<u8> {
         let letter = match self {
             Self::Alarm => b'a',
+            Self::OpenBody(id) => return [b"b".as_slice(), id.as_bytes()].concat(),
+            Self::OpenFrom => b'B',
             Self::Consensus => b'c',
             Self::Closing => b'e',
             Self::ChainHead => b'h',

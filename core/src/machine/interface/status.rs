@@ -157,3 +157,15 @@ pub enum By {
     /// The ledger is fetched as a snapshot.
     Snapshot,
 }
+
+/// The state of local submissions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SubmissionStatus {
+    /// Number of acknowledged bodies without a settled outcome.
+    pub open_bodies: usize,
+    /// Whether the node started with an empty store, and refuses submissions so far.
+    pub is_joining: bool,
+    /// Whether the node signs nothing, because it could start a second chain.
+    pub lacks_chain: bool,
+}

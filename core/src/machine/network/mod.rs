@@ -51,7 +51,8 @@ impl Network {
 
     /// Reports a fault of a peer, and disconnects it after too many.
     pub(crate) fn report_fault(&mut self, peer: NodeId, fault: Fault, cx: &mut Context<'_>) {
-        self.peers.report_fault(cx.now, peer, fault, cx.out);
+        let is_validator = cx.shared.committee.author_of(&peer).is_some();
+        self.peers.report_fault(cx.now, (peer, is_validator), fault, cx.out);
     }
 
     /// Requests an item from `source`, unless it arrives by gossip before.

@@ -215,7 +215,13 @@ impl Peers {
 
     /// Reports a fault of a peer, and disconnects the peer if it reaches the limit. Faults that
     /// arrive after that are not reported, since there may be hundreds.
-    pub(crate) fn report_fault(&mut self, now: Time, id: NodeId, fault: Fault, out: &mut Outbox) {
+    pub(crate) fn report_fault(
+        &mut self,
+        now: Time,
+        (id, is_validator): (NodeId, bool),
+        fault: Fault,
+        out: &mut Outbox,
+    ) {
         if self.connected.get(&id).is_some_and(|peer| peer.fault_points_at(now) >= FAULT_POINTS_MAX)
         {
             return;
@@ -229,7 +235,9 @@ impl Peers {
         if peer.fault_points < FAULT_POINTS_MAX {
             return;
         }
-        if !peer.fixed {
+        // An honest validator can collect minor faults, and finality needs its connection.
+        let is_excused = is_validator && fault_points(&fault) < FAULT_POINTS_MAX;
+        if !peer.fixed && !is_excused {
             self.banned.insert(id, now + self.limits.ban);
             if self.banned.len() > self.limits.bans_max {
                 let soonest = self.banned.iter().min_by_key(|(_, until)| **until);
@@ -470,9 +478,9 @@ mod tests {
         for (peer, fixed) in [(id(1), true), (id(2), false)] {
             peers.add_connection(at(0), peer, None, fixed).unwrap();
             let mut out = Outbox::default();
-            peers.report_fault(at(0), peer, Fault::Misplaced { name: "hello" }, &mut out);
+            peers.report_fault(at(0), (peer, true), Fault::Misplaced { name: "hello" }, &mut out);
             assert!(matches!(out.messages[..], [ToNet::Drop { .. }]));
-            peers.report_fault(at(0), peer, Fault::Misplaced { name: "hello" }, &mut out);
+            peers.report_fault(at(0), (peer, true), Fault::Misplaced { name: "hello" }, &mut out);
             assert_eq!(
                 (out.events.len(), out.messages.len()),
                 (1, 1),
@@ -480,6 +488,20 @@ mod tests {
             );
             peers.remove_connection(at(0), &peer);
             assert_eq!(peers.add_connection(at(1), peer, None, fixed).is_ok(), fixed);
+        }
+    }
+
+    #[test]
+    fn minor_faults_ban_no_validator() {
+        for is_validator in [false, true] {
+            let mut peers = Peers::new(&Limits::default(), NodeId::ZERO, Vec::new());
+            let (peer, mut out) = (NodeId([1; 32]), Outbox::default());
+            peers.add_connection(at(0), peer, None, false).unwrap();
+            for _ in 0..100 {
+                peers.report_fault(at(0), (peer, is_validator), Fault::EmptyAnswer, &mut out);
+            }
+            peers.remove_connection(at(0), &peer);
+            assert_eq!(peers.add_connection(at(1), peer, None, false).is_ok(), is_validator);
         }
     }
 }

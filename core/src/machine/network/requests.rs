@@ -358,8 +358,10 @@ impl RequestManager {
             return None;
         }
         self.retry_later(now, &remaining);
+        // A timeout or a broken stream says nothing about the peer.
+        let lacks_items = end.is_some() && next.is_none() && !remaining.is_empty();
         Some(RequestOutcome {
-            is_empty: request.claimed && !request.is_useful && next.is_none(),
+            is_empty: request.claimed && !request.is_useful && lacks_items,
             is_bulk: request.is_for_ancestors() && request.is_bulk(),
         })
     }
@@ -557,6 +559,22 @@ mod tests {
                 &mut Outbox::default(),
             );
             assert_eq!(outcome.unwrap().is_empty, is_empty);
+        }
+    }
+
+    #[test]
+    fn only_a_complete_answer_without_a_needed_item_is_empty() {
+        for (is_complete, is_needed) in [(true, true), (true, false), (false, true), (false, false)]
+        {
+            let mut requests = RequestManager::new(&Limits::default());
+            requests.add(at(0), ancestors(1), ALICE, Span::default());
+            send_due(&mut requests, 0);
+            if !is_needed {
+                requests.complete(ancestors(1));
+            }
+            let outcome =
+                end(&mut requests, 10, Ticket(0), is_complete.then_some(End { next: None }));
+            assert_eq!(outcome.unwrap().is_empty, is_complete && is_needed);
         }
     }
 }

@@ -20,21 +20,22 @@ impl Components {
     /// false if it was rejected.
     pub(super) fn attach(&mut self, ready: ReadyTx, cx: &mut Context<'_>) -> bool {
         let allowed = self.check_epoch(&ready, cx);
-        let ReadyTx { tx, source, since, is_offered, was_queued, absent_below } = ready;
+        let ReadyTx { tx, source, flow, since, is_offered, was_queued, absent_below } = ready;
         if self.is_expired(source, &tx) {
             self.attach_closed(source, tx, cx);
             return true;
         }
         let id = tx.id();
         let flags = (source == Source::Local, is_offered, self.is_awaited(&id));
-        let attached = match allowed.and_then(|()| self.dag.attach(&tx, flags, absent_below, cx)) {
-            Ok(attached) => attached,
-            Err(reason) => {
-                cx.refuse(id, source, reason);
-                self.reject(id);
-                return false;
-            }
-        };
+        let attached =
+            match allowed.and_then(|()| self.dag.attach(&tx, flow, flags, absent_below, cx)) {
+                Ok(attached) => attached,
+                Err(reason) => {
+                    cx.refuse(id, source, reason);
+                    self.reject(id);
+                    return false;
+                }
+            };
         self.mempool.scheduler.handle_attached(cx.now, id);
         for key in tx.transaction().new_keys() {
             self.add_key(key.clone(), cx);
@@ -43,6 +44,9 @@ impl Components {
         // Other nodes did not queue it, so it is new to them.
         let since = if was_queued { cx.now } else { since };
         self.network.broadcast((source, since), &tx, attached.first_of_body, cx);
+        if attached.is_own {
+            self.open_bodies.add(&tx, Some(attached.position), self.execution.anchor.round, cx);
+        }
         cx.write_attached(attached, source);
         true
     }
@@ -101,8 +105,7 @@ impl Components {
         let id = ready.tx.id();
         self.network.gossip.handle_arrival(&id);
         self.network.end_requests(id);
-        let issuer = &ready.tx.transaction().body.issuer;
-        let weight = Execution::weight(issuer, cx.shared.limits.shares, &cx.tables());
+        let weight = Execution::weight(&ready.flow, cx.shared.limits.shares, &cx.tables());
         self.mempool.enqueue(ready, weight, cx);
     }
 

@@ -68,8 +68,11 @@ impl Components {
         }
         self.consensus.known.forget(self.consensus.engine.gc_round());
         self.dag.tangle.prune_frontier(self.consensus.engine.lowest_useful_round(), cx.reads);
+        self.open_bodies.review(leader_ref.round, self.dag.tangle.next(), cx);
+        let keep_from = self.open_bodies.keep_from();
         let unordered_from = self.dag.tangle.unordered_from();
-        if let Some(position) = self.execution.finish_commit(&state, unordered_from, cx) {
+        if let Some(position) = self.execution.finish_commit(&state, unordered_from, keep_from, cx)
+        {
             self.dag.tangle.drop_below(position);
         }
         self.enforce_node_policy(cx);
@@ -106,8 +109,12 @@ impl Components {
         transactions: &[OrderedTx],
         cx: &mut Context<'_>,
     ) -> Arc<CommitRecord> {
-        let Recorded { record, void, divergence } = self.execution.record(header, transactions, cx);
-        void.iter().for_each(|id| self.dag.tangle.mark_void(id));
+        let Recorded { record, leaves, divergence } =
+            self.execution.record(header, transactions, cx);
+        for void in leaves.iter().filter(|leaf| leaf.outcome.is_void()) {
+            self.dag.tangle.mark_void(&void.tx);
+        }
+        self.open_bodies.handle_commit(transactions, &leaves, cx);
         if let Some(divergence) = divergence {
             self.consensus.alarm(divergence.to_string(), cx);
         }

@@ -10,10 +10,10 @@ use rand_chacha::rand_core::Rng as _;
 use super::super::{
     components::Components,
     epochs::{ReportAnswer, Reports},
-    execution::Archive,
+    execution::{Archive, KeyRange},
     interface::{Context, Fault, RequestId, Ticket, Timer},
     network::{Item, Mesh, Server},
-    sync::{Objects, Page},
+    sync::{Objects, Page, PartRequest},
 };
 use crate::{
     digest::{KeyId, NodeId, TxId},
@@ -163,8 +163,16 @@ impl Components {
                 server.value(Some(ReportAnswer::new(report, recovery, epoch, reads)), &mut spend)
             }
             Message::GetObjects(GetObjects { snapshot, part }) => {
-                let part = snapshots.part(*snapshot, *part, reads);
-                server.value(part.map(Objects), &mut spend)
+                let page =
+                    snapshots.part(*snapshot, KeyRange::of_part(*part), Objects::BYTES_MAX, reads);
+                let whole = page.filter(|page| page.rest.is_empty());
+                server.value(whole.map(|page| Objects(page.objects)), &mut spend)
+            }
+            Message::GetCommits(request)
+                if let Some((snapshot, range)) = PartRequest::parse(request) =>
+            {
+                let bytes_max = cx.shared.limits.ancestors_bytes;
+                server.value(snapshots.part(snapshot, range, bytes_max, reads), &mut spend)
             }
             Message::GetCommits(request) => {
                 server.value(Page::of(request, &Archive::new(reads)), &mut spend)
@@ -230,6 +238,9 @@ impl Components {
         }
         self.send_frontier(&[peer], cx);
         self.consensus.send_newest(peer, cx);
+        if self.is_joining() {
+            self.request_report(peer, cx);
+        }
         let peers = &self.network.peers;
         self.consensus.ask_newest(peer, &|peer| peers.is_connected(peer), cx);
         cx.timers.set(Timer::Catchup, cx.now);

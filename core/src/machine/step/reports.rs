@@ -48,6 +48,9 @@ impl Components {
     }
 
     fn needs_report(&self, peer: &NodeId, cx: &Context<'_>) -> bool {
+        if self.is_joining() {
+            return true;
+        }
         let is_waiting = self.epochs.closing.is_some() || self.is_at_standstill(cx);
         if let Some(author) = cx.shared.committee.author_of(peer) {
             let round = self.consensus.engine.quorum_round();
@@ -124,12 +127,19 @@ impl Components {
         cx: &mut Context<'_>,
     ) {
         let bytes = self.epochs.reports.close(&peer, id);
-        let Some(bytes) = bytes.filter(|bytes| is_whole && !bytes.is_empty()) else { return };
+        let Some(bytes) = bytes.filter(|_| is_whole) else { return };
+        if bytes.is_empty() {
+            // A program of protocol 1 has no report.
+            return self.lower_join_target(CommitIndex::ZERO);
+        }
         let Ok(ReportAnswer { report, recovery, handovers }) = ReportAnswer::from_bytes(&bytes)
         else {
             return self.network.report_fault(peer, Fault::BadAnswer, cx);
         };
         self.epochs.reports.note(peer, report, cx.now);
+        if !report.is_syncing {
+            self.lower_join_target(report.commit.index);
+        }
         match self.add_handovers(&handovers, cx) {
             Ok(false) => {}
             Ok(true) => {

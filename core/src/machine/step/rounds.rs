@@ -108,7 +108,8 @@ impl Components {
 
     /// The key of this validator, if it may sign. State sync pauses signing.
     fn signing_key(&self) -> Option<Arc<dyn Sign>> {
-        self.consensus.signing_key().filter(|_| !self.sync.is_active() && self.epochs.may_sign())
+        let is_paused = self.sync.is_active() || self.lacks_chain();
+        self.consensus.signing_key().filter(|_| !is_paused && self.epochs.may_sign())
     }
 
     /// Signs the checkpoint of `round`, and sends it.

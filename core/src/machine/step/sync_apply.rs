@@ -115,6 +115,7 @@ impl Components {
         }
         let bodies = transactions.iter().map(OrderedTx::body);
         address_index::insert_all(record.index, &leaves, bodies, &mut tables);
+        self.open_bodies.handle_commit(transactions, &leaves, cx);
         if is_new {
             let (record, leaves) = (Arc::new(record), leaves.into());
             cx.out.events.push(Event::Committed { record, leaves });

@@ -6,16 +6,16 @@ use alloc::vec::Vec;
 
 use super::super::{
     components::Components,
-    execution::{Ledger, part_root},
+    execution::{Ledger, Subtree},
     interface::{Context, Fault, RequestId, Timer},
-    sync::{Objects, Page, Stage, SyncRequest, Target},
+    sync::{Page, PartRequest, Stage, SyncRequest, Target},
 };
 use crate::{
     codec::Decode as _,
     digest::NodeId,
-    message::{End, GetCommits, GetObjects, Message},
+    message::{End, GetCommits, Message},
     time::Span,
-    trie::EMPTY,
+    trie::{EMPTY, leaf, root},
     units::Round,
 };
 
@@ -65,16 +65,20 @@ impl Components {
         end: Option<End>,
         cx: &mut Context<'_>,
     ) {
-        let Some((peer, ask, bytes)) = self.sync.close(id) else { return };
+        let Some((peer, mut ask, bytes)) = self.sync.close(id) else { return };
         let is_whole = end.is_some() && !bytes.is_empty();
         let has_brought = match &ask {
             SyncRequest::Offer => is_whole && self.handle_offer(peer, &bytes, cx),
-            SyncRequest::Part(part) => is_whole && self.handle_part(peer, *part, &bytes, cx),
+            SyncRequest::Part(part) => is_whole && self.handle_part(peer, part, &bytes, cx),
             SyncRequest::Commits(request) => {
                 is_whole && self.handle_commits(peer, request, &bytes, cx)
             }
             SyncRequest::Bodies(ids) => self.sync.still_missing(ids).count() < ids.len(),
             SyncRequest::Checkpoints { had } => self.sync.has_new_checkpoints(*had),
+        };
+        let may_be_old = match &mut ask {
+            SyncRequest::Part(part) if !has_brought => part.alternate() && end.is_some(),
+            _ => false,
         };
         let (is_offer, is_bodies) =
             (ask == SyncRequest::Offer, matches!(ask, SyncRequest::Bodies(_)));
@@ -86,7 +90,7 @@ impl Components {
         if !has_brought && is_bodies {
             let server = self.sync.servers.get_mut(&peer);
             server.into_iter().for_each(|server| server.paused_until = cx.now + PEER_PAUSE);
-        } else if !has_brought && !is_offer {
+        } else if !has_brought && !is_offer && !may_be_old {
             // It deleted what it offered, or is overloaded: its next offer tells.
             self.sync.servers.remove(&peer);
         }
@@ -97,17 +101,23 @@ impl Components {
     }
 
     /// Handles a part of the ledger. Returns whether it is valid.
-    fn handle_part(&mut self, peer: NodeId, part: u8, bytes: &[u8], cx: &mut Context<'_>) -> bool {
-        let Stage::Fetching(fetch) = &self.sync.stage else { return false };
-        let Some(offer) = &fetch.target.offer else { return false };
-        let expected = offer.state.part_root(part);
-        let objects = Objects::from_bytes(bytes).ok();
-        let Some(objects) = objects.filter(|objects| part_root(&objects.0) == expected) else {
+    fn handle_part(
+        &mut self,
+        peer: NodeId,
+        part: &PartRequest,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let Stage::Fetching(fetch) = &mut self.sync.stage else { return false };
+        let page = part.decode_answer(bytes).ok();
+        let verified = page.and_then(|page| Some((page.verify(&part.subtree)?, page.objects)));
+        let Some(((range, remaining), objects)) = verified else {
             self.network.report_fault(peer, Fault::BadAnswer, cx);
             return false;
         };
+        fetch.parts.extend(remaining.into_iter().map(PartRequest::new));
         let mut tables = cx.tables();
-        Ledger::replace_part(part, &objects.0, &mut tables);
+        Ledger::replace_part(range, &objects, &mut tables);
         Ledger::state_root(&mut tables);
         true
     }
@@ -173,10 +183,7 @@ impl Components {
                 let Some(ask) = fetch.next(&server, at) else { continue };
                 let message = match &ask {
                     SyncRequest::Offer => Message::GetSnapshot,
-                    SyncRequest::Part(part) => Message::GetObjects(GetObjects {
-                        snapshot: fetch.target.record.index,
-                        part: *part,
-                    }),
+                    SyncRequest::Part(part) => part.message(fetch.target.record.index),
                     SyncRequest::Commits(request) => Message::GetCommits(*request),
                     SyncRequest::Bodies(ids) => Message::GetTransactions(ids.clone()),
                     SyncRequest::Checkpoints { .. } => Message::GetCheckpoints(
@@ -194,16 +201,16 @@ impl Components {
         let Stage::Fetching(fetch) = &mut self.sync.stage else { return };
         let reads = cx.reads;
         let mut tables = cx.tables();
-        while let Some(part) = fetch.parts.last().copied()
-            && let Some(offer) = &fetch.target.offer
-        {
-            let expected = offer.state.part_root(part);
-            let here = Ledger::part(part, [].into_iter(), reads);
-            if part_root(&here) != expected {
+        while let Some(part) = fetch.parts.last_mut().filter(|part| !part.differs) {
+            let Subtree { range, root: expected } = part.subtree;
+            let here = Ledger::part(range, [].into_iter(), reads);
+            if root(&Vec::from_iter(here.map(|(key, value)| (key, leaf(&key, &value))))) != expected
+            {
                 if expected != EMPTY {
+                    part.differs = true;
                     return;
                 }
-                Ledger::replace_part(part, &Vec::new(), &mut tables);
+                Ledger::replace_part(range, &Vec::new(), &mut tables);
                 Ledger::state_root(&mut tables);
             }
             fetch.parts.pop();

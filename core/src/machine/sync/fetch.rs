@@ -11,7 +11,7 @@ use alloc::{
 };
 
 use super::{
-    SyncServer, Target,
+    PartRequest, SyncServer, Target,
     page::{COMMITS_MAX, Commit, Page},
 };
 use crate::{
@@ -38,7 +38,7 @@ const BODIES_AT_ONCE: usize = 256;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SyncRequest {
     Offer,
-    Part(u8),
+    Part(PartRequest),
     Commits(GetCommits),
     Bodies(Vec<TxId>),
     /// Checkpoints below the offer, with the number of those received before the request.
@@ -55,7 +55,7 @@ pub(crate) struct Fetch {
     /// The horizon of the target's epoch.
     horizon: Horizon,
     /// Parts of the ledger that are neither received nor in flight.
-    pub(crate) parts: Vec<u8>,
+    pub(crate) parts: Vec<PartRequest>,
     pub(crate) parts_open: usize,
     /// Ranges of commits that are neither received nor in flight: first and last commit.
     pub(crate) ranges: BTreeMap<CommitIndex, CommitIndex>,
@@ -96,7 +96,8 @@ impl Fetch {
         let to = target.record.index;
         let snapshot = target.offer.as_ref().filter(|_| by == By::Snapshot);
         let first = snapshot.map_or(CommitIndex(at.0 + 1), |offer| offer.state.window);
-        let parts = if by == By::Commits { Vec::new() } else { (0..=u8::MAX).rev().collect() };
+        let subtrees = snapshot.into_iter().flat_map(|offer| offer.state.subtrees());
+        let parts = subtrees.rev().map(PartRequest::new).collect();
         let starts = (first.0..=to.0).step_by(COMMITS_MAX);
         let ranges = starts
             .map(|from| (CommitIndex(from), CommitIndex(to.0.min(from + COMMITS_MAX as u64 - 1))))

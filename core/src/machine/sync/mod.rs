@@ -19,6 +19,7 @@
 //! snapshots fetches the checkpoints (`consensus`) and commits leaders itself.
 
 mod fetch;
+mod join;
 mod page;
 mod part;
 mod target;
@@ -32,8 +33,9 @@ use alloc::{
 
 pub(crate) use self::{
     fetch::{Fetch, PendingCommit, SyncRequest},
+    join::Join,
     page::{Commit, Page},
-    part::Objects,
+    part::{Objects, PartRequest},
     target::Target,
 };
 

@@ -8,15 +8,16 @@ pub(crate) struct Citable {
     pub(crate) id: TxId,
     pub(crate) parents: [TxId; 2],
     pub(crate) anchor: Round,
+    /// The flow in fair queueing: the issuer of an authentic body.
     pub(crate) issuer: Address,
     /// Cost in fair queueing: the length, and the cost of computing.
     pub(crate) bytes: u32,
 }
 
 impl Citable {
-    pub(crate) fn new(entry: &LogEntry, body: &Body) -> Self {
+    pub(crate) fn new(entry: &LogEntry, body: &Body, flow: Address) -> Self {
         let (parents, anchor) = (entry.attachment.parents, entry.attachment.anchor.round);
         let bytes = entry.bytes + body.payload.fuel_bytes();
-        Self { id: entry.id, parents, anchor, issuer: body.issuer, bytes }
+        Self { id: entry.id, parents, anchor, issuer: flow, bytes }
     }
 }

@@ -25,13 +25,17 @@ pub(crate) mod market;
 mod object_index;
 mod plan;
 mod snapshots;
+mod subtrees;
 #[cfg(test)]
 pub(crate) mod tests;
 mod trie;
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
-pub(crate) use self::snapshots::{PARTS, Part, part_root};
+pub(crate) use self::{
+    snapshots::{PARTS, Part, part_root},
+    subtrees::{KeyRange, Subtree, SubtreePage},
+};
 
 use crate::{
     account::Account,
@@ -228,7 +232,7 @@ pub(crate) fn balance(address: &Address, tables: &Tables<'_>) -> Amount {
     account(address, tables).map_or(Amount::ZERO, |account| account.balance)
 }
 
-fn account(address: &Address, tables: &Tables<'_>) -> Option<Account> {
+pub(crate) fn account(address: &Address, tables: &Tables<'_>) -> Option<Account> {
     match object(&ObjectKey::account(address), tables)? {
         Object::Account(account) => Some(account),
         other => panic!("the key of an account has no account, but {other:?}"),

@@ -18,6 +18,7 @@ use super::{
 use crate::{
     account::Account,
     address::Address,
+    authenticity::Authentic,
     epoch::NetworkConfig,
     machine::interface::Tables,
     market::objects::Settlement,
@@ -116,8 +117,7 @@ fn issuer(body: &Body, tables: &Tables<'_>) -> Result<Change, Outcome> {
 }
 
 fn key_in_force(body: &Body, issuer: &Account) -> Result<(), Outcome> {
-    let in_force = issuer.key_in_force(&body.issuer);
-    if body.signing_key() == in_force { Ok(()) } else { Err(Outcome::BadKey) }
+    Authentic::under(body, Some(issuer)).map(drop).ok_or(Outcome::BadKey)
 }
 
 fn not_expired(body: &Body, time: Time) -> Result<(), Outcome> {

@@ -7,15 +7,16 @@
 //!
 //! A snapshot is sent in [`PARTS`] parts. A part has all objects whose keys begin with one byte.
 //! Each part has a node in the state trie, and these nodes make up the state root. So each part is
-//! verified on arrival.
+//! verified on arrival. A large part needs several pages (`subtrees`).
 //!
 //! Invariant: a part of a stored snapshot hashes to its node in the state root of the snapshot.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
+use core::iter;
 
 use bytes::Bytes;
 
-use super::{Ledger, key_at, object_index::update, trie};
+use super::{KeyRange, Ledger, key_at, object_index::update, trie};
 use crate::{
     codec::Decode as _,
     digest::DIGEST_BYTES,
@@ -67,33 +68,34 @@ impl Ledger {
         parts
     }
 
-    /// A part of the ledger at a snapshot. `later` are the snapshots from this one on.
+    /// The objects of a range at a snapshot, ascending. `later` are the snapshots from this one on.
     pub(crate) fn part(
-        part: u8,
+        range: KeyRange,
         later: impl DoubleEndedIterator<Item = CommitIndex>,
         reads: &dyn Reads,
-    ) -> Part {
-        let mut found: BTreeMap<Vec<u8>, Bytes> =
-            of_part(Table::Object, &[], part, reads).collect();
+    ) -> impl Iterator<Item = (ObjectKey, Bytes)> {
+        let mut preserved = BTreeMap::new();
         for snapshot in later.rev() {
-            let place = snapshot.0.to_be_bytes();
-            for (key, before) in of_part(Table::Before, &place, part, reads) {
-                let key = key.get(place.len()..).unwrap_or_default().to_vec();
-                if before.is_empty() {
-                    found.remove(&key);
-                } else {
-                    found.insert(key, before);
-                }
-            }
+            preserved.extend(in_range(
+                Table::Before,
+                snapshot.0.to_be_bytes().into(),
+                range,
+                reads,
+            ));
         }
-        found.into_iter().map(|(key, value)| (key_at(&key), value)).collect()
+        let mut current = in_range(Table::Object, Vec::new(), range, reads).peekable();
+        let merged = iter::from_fn(move || {
+            let Some((changed, _)) = preserved.first_key_value() else { return current.next() };
+            let unchanged =
+                current.next_if(|(key, _)| key <= changed).filter(|(key, _)| key < changed);
+            unchanged.or_else(|| preserved.pop_first())
+        });
+        merged.filter(|(_, value)| !value.is_empty())
     }
 
-    /// Replaces a part of the ledger.
-    pub(crate) fn replace_part(part: u8, objects: &Part, tables: &mut Tables<'_>) {
-        let here: Vec<_> = of_part(Table::Object, &[], part, tables.store).collect();
-        for (key, value) in here {
-            let key = key_at(&key);
+    /// Replaces the objects of a range.
+    pub(crate) fn replace_part(range: KeyRange, objects: &Part, tables: &mut Tables<'_>) {
+        for (key, value) in in_range(Table::Object, Vec::new(), range, tables.store) {
             update(Some(&object(&value)), None, tables);
             if objects.binary_search_by_key(&key, |(key, _)| *key).is_err() {
                 tables.remove(Table::Object, &key.0);
@@ -117,13 +119,14 @@ fn object(value: &[u8]) -> Object {
     Object::from_bytes(value).expect("a certified object decodes")
 }
 
-/// Records of `table` whose keys begin with `place` and the byte of a part.
-fn of_part<'a>(
+/// Records of `table` whose keys are `place` and the key of an object in `range`.
+fn in_range(
     table: Table,
-    place: &[u8],
-    part: u8,
-    reads: &'a dyn Reads,
-) -> impl Iterator<Item = (Vec<u8>, Bytes)> + use<'a> {
-    let prefix = [place, &[part]].concat();
-    scan(table, prefix.clone(), reads).take_while(move |(key, _)| key.starts_with(&prefix))
+    place: Vec<u8>,
+    range: KeyRange,
+    reads: &dyn Reads,
+) -> impl Iterator<Item = (ObjectKey, Bytes)> {
+    scan(table, [place.as_slice(), &range.start()].concat(), reads)
+        .map_while(move |(key, value)| Some((key_at(key.strip_prefix(place.as_slice())?), value)))
+        .take_while(move |(key, _)| range.contains(key))
 }

@@ -200,7 +200,7 @@ impl Scheduler {
         self.charge_admission(now, ready);
         // The weight of the issuer is unknown here. Its flow is the one with queued transactions,
         // if there is one.
-        let issuer = ready.tx.transaction().body.issuer;
+        let issuer = ready.flow;
         let funded = Flow::new(issuer, 1, None);
         let deferred = (ready.fuel_cost() > 0).then_some(&mut self.deferred);
         for FlowQueues { fair_queue, .. } in deferred.into_iter().chain([&mut self.admissible]) {
@@ -231,7 +231,7 @@ impl Scheduler {
     /// Adds a transaction to the queue, with the weight of its issuer; 0 for an unfunded one.
     /// Returns the transactions that were rejected for it, which may include itself.
     pub(crate) fn enqueue(&mut self, now: Time, ready: ReadyTx, weight: u64) -> Vec<Rejected> {
-        let flow = Flow::new(ready.tx.transaction().body.issuer, weight, ready.source.peer());
+        let flow = Flow::new(ready.flow, weight, ready.source.peer());
         let fuel = ready.fuel_cost();
         let has_fuel = !self.has_deferred_parent(&ready)
             && (fuel == 0 || (flow.is_funded() && self.fuel.try_allow(now, flow.issuer(), fuel)));

@@ -2,13 +2,18 @@
 
 use alloc::sync::Arc;
 
-use crate::{admit::Verified, machine::interface::Source, time::Time, units::Position};
+use crate::{
+    address::Address, admit::Verified, digest::KeyId, machine::interface::Source, time::Time,
+    units::Position,
+};
 
 /// A transaction whose parents are attached or queued.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadyTx {
     pub(crate) tx: Arc<Verified>,
     pub(crate) source: Source,
+    /// The flow in fair queueing. The step sets it before admission.
+    pub(crate) flow: Address,
     /// The time at which it arrived.
     pub(crate) since: Time,
     /// Whether new transactions may approve it. False for a transaction beyond the share of its
@@ -25,7 +30,8 @@ impl ReadyTx {
     /// A transaction that has not been queued.
     pub(crate) const fn new(tx: Arc<Verified>, source: Source, since: Time) -> Self {
         let absent_below = Position::ZERO;
-        Self { tx, source, since, is_offered: true, was_queued: false, absent_below }
+        let flow = Address::of(KeyId::ZERO);
+        Self { tx, source, flow, since, is_offered: true, was_queued: false, absent_below }
     }
 
     /// Cost in fair queueing, in bytes.

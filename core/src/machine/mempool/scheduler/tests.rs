@@ -51,7 +51,7 @@ fn tx_with(issuer: u8, number: u64, parents: [TxId; 2], payload: Payload) -> Arc
 }
 
 fn ready(issuer: u8, number: u64) -> ReadyTx {
-    ReadyTx::new(tx(issuer, number, [TxId::ZERO; 2]), PEER, Time::ZERO)
+    authentic(tx(issuer, number, [TxId::ZERO; 2]))
 }
 
 fn id(issuer: u8, number: u64) -> TxId {
@@ -81,6 +81,10 @@ fn drained(scheduler: &mut Scheduler) -> Vec<TxId> {
         taken.extend(scheduler.next(due.max(at(0)), 0).map(|ready| ready.tx.id()));
     }
     taken
+}
+
+fn authentic(tx: Arc<Verified>) -> ReadyTx {
+    ReadyTx { flow: tx.transaction().body.issuer, ..ReadyTx::new(tx, PEER, Time::ZERO) }
 }
 
 #[test]
@@ -117,7 +121,7 @@ fn parents_are_admitted_first_and_charged_to_the_issuer_of_the_child() {
         let mut scheduler = Scheduler::new(&slow());
         (0..5).for_each(|number| drop(scheduler.enqueue(at(0), ready(1, number), weight)));
         let child = tx(2, 0, [TxId::ZERO, id(1, 4)]);
-        scheduler.enqueue(at(0), ReadyTx::new(child.clone(), PEER, Time::ZERO), 1);
+        scheduler.enqueue(at(0), authentic(child.clone()), 1);
         scheduler.enqueue(at(0), ready(3, 0), 1);
         let taken = drained(&mut scheduler);
         let place = |wanted: TxId| taken.iter().position(|one| *one == wanted).unwrap();
@@ -170,7 +174,7 @@ fn cited_ancestors_are_taken_at_once_parents_first() {
     let b = tx(2, 0, [TxId::ZERO, a.id()]);
     let c = tx(3, 0, [TxId::ZERO, b.id()]);
     for tx in [&a, &b, &c] {
-        scheduler.enqueue(at(0), ReadyTx::new(tx.clone(), PEER, Time::ZERO), 0);
+        scheduler.enqueue(at(0), authentic(tx.clone()), 0);
     }
     scheduler.enqueue(at(0), ready(4, 0), 0);
     let ancestors = scheduler.take_with_ancestors(at(0), [c.id(), id(5, 5)]);
@@ -190,7 +194,7 @@ fn a_chain_of_any_depth_is_admitted_parents_first() {
     }
     // Children are queued before their parents, which were rejected and arrived again.
     for tx in chain.iter().rev() {
-        scheduler.enqueue(at(0), ReadyTx::new(tx.clone(), PEER, Time::ZERO), 1);
+        scheduler.enqueue(at(0), authentic(tx.clone()), 1);
     }
     let ids: Vec<TxId> = chain.iter().map(|tx| tx.id()).collect();
     assert_eq!(drained(&mut scheduler), ids);

@@ -11,7 +11,10 @@ use super::{
 use crate::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, NodeId},
-    machine::{Archive, execution::ledger::Ledger},
+    machine::{
+        Archive,
+        execution::{KeyRange, ledger::Ledger},
+    },
     market::{
         chain::{ClaimPath, PayChain, PayWord, Salt},
         objects::Channel,
@@ -307,8 +310,12 @@ fn fetched_ledger_has_the_market_indexes() {
     joiner.execute(1, &body(0, 0, offer("other", 9, 2 * HOUR)), true);
     joiner.store.flush();
     for part in 0..=u8::MAX {
-        let objects = Ledger::part(part, [].into_iter(), &pair.store.written);
-        Ledger::replace_part(part, &objects, &mut joiner.store.tables());
+        let objects = Vec::from_iter(Ledger::part(
+            KeyRange::of_part(part),
+            [].into_iter(),
+            &pair.store.written,
+        ));
+        Ledger::replace_part(KeyRange::of_part(part), &objects, &mut joiner.store.tables());
     }
     for table in [Table::Object, Table::Due, Table::Offers, Table::Channels] {
         assert_eq!(joiner.store.all(table), pair.store.all(table), "{table:?}");

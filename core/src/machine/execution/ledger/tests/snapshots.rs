@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     codec::Encode as _,
+    machine::execution::{KeyRange, Subtree, SubtreePage},
     object::{Object, ObjectKey},
     trie::join,
     units::{Amount, CommitIndex},
@@ -77,7 +78,8 @@ proptest! {
             let since = snapshots.iter().map(|(index, ..)| *index).filter(|later| later >= index);
             let since: Vec<CommitIndex> = since.collect();
             for part in 0..=u8::MAX {
-                let here = Ledger::part(part, since.iter().copied(), &store.written);
+                let (range, since) = (KeyRange::of_part(part), since.iter().copied());
+                let here = Vec::from_iter(Ledger::part(range, since, &store.written));
                 prop_assert_eq!(part_root(&here), parts[usize::from(part)]);
                 prop_assert_eq!(here, part_of(objects, part));
             }
@@ -99,11 +101,47 @@ proptest! {
         store.flush();
         let mut root = [0; 32];
         for part in 0..=u8::MAX {
-            Ledger::replace_part(part, &part_of(&other, part), &mut store.tables());
+            let range = KeyRange::of_part(part);
+            Ledger::replace_part(range, &part_of(&other, part), &mut store.tables());
             root = Ledger::state_root(&mut store.tables());
             store.flush();
         }
         prop_assert_eq!(root, expected);
         prop_assert_eq!(store.all(Table::Object).len(), other.len());
+    }
+
+    /// Pages of any size replace a part, and no page verifies after a change.
+    #[test]
+    fn pages_replace_a_part_of_any_size(
+        own in vec(any::<[u8; 2]>(), 0..40),
+        other in vec(any::<[u8; 2]>(), 1..40),
+        bytes_max in 0..400_u64,
+    ) {
+        let [(_, mut store), (root, server)] = [own, other].map(|keys| {
+            let mut store = TestStore::default();
+            for [high, low] in keys {
+                let mut key = [low; 32];
+                key[..2].copy_from_slice(&[7, high & 0xc3]);
+                set(&mut store, None, key, Some(high));
+            }
+            let root = Ledger::state_root(&mut store.tables());
+            store.flush();
+            (root, store)
+        });
+        let mut open = Vec::from([Subtree { range: KeyRange::of_part(7), root }]);
+        while let Some(subtree) = open.pop() {
+            let all = Ledger::part(subtree.range, [].into_iter(), &server.written);
+            let mut page = SubtreePage::of(all, bytes_max);
+            prop_assert!(page.objects.len() as u64 <= 1 + bytes_max / 32);
+            let (range, remaining) = page.verify(&subtree).unwrap();
+            Ledger::replace_part(range, &page.objects, &mut store.tables());
+            store.flush();
+            open.extend(remaining);
+            if bytes_max % 2 == 0 || page.rest.pop().is_none() {
+                page.objects.pop();
+            }
+            prop_assert_eq!(page.verify(&subtree), None);
+        }
+        prop_assert_eq!(Ledger::state_root(&mut store.tables()), root);
     }
 }

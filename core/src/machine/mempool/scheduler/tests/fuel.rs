@@ -13,7 +13,7 @@ const RATE: u64 = 2 * (32 << 20);
 fn call(issuer: u8, number: u64, fuel: u32) -> ReadyTx {
     let call = AgreementCall { agreement: BodyId::ZERO, fuel, input: CallInput::Acceptance };
     let payload = Payload::AgreementCall(call.into());
-    ReadyTx::new(tx_with(issuer, number, [TxId::ZERO; 2], payload), PEER, Time::ZERO)
+    authentic(tx_with(issuer, number, [TxId::ZERO; 2], payload))
 }
 
 /// Offers transactions as the machine does. Returns all that are admitted at this time.
@@ -76,7 +76,7 @@ fn a_child_does_not_carry_its_parent_past_the_rate() {
     let calls = Vec::from_iter((0..40).map(|number| call(1, number, FUEL_MAX)));
     let parent = calls[39].tx.id();
     assert!(offer(&mut scheduler, 0, calls, 0).len() < 10);
-    let child = ReadyTx::new(tx(2, 0, [TxId::ZERO, parent]), PEER, Time::ZERO);
+    let child = authentic(tx(2, 0, [TxId::ZERO, parent]));
     let child_id = child.tx.id();
     assert!(offer(&mut scheduler, 0, vec![child], 64).is_empty());
     let taken = drained(&mut scheduler);
@@ -134,7 +134,7 @@ fn a_deferred_parent_that_arrives_after_its_child_is_admitted_first() {
     let mut scheduler = Scheduler::new(&Limits::default());
     (0..20).for_each(|number| scheduler.charge_urgent(at(0), &call(1, number, FUEL_MAX)));
     let parent = call(2, 0, 1);
-    let child = ReadyTx::new(tx(3, 0, [TxId::ZERO, parent.tx.id()]), PEER, Time::ZERO);
+    let child = authentic(tx(3, 0, [TxId::ZERO, parent.tx.id()]));
     let ids = [parent.tx.id(), child.tx.id()];
     scheduler.enqueue(at(0), child, 1);
     scheduler.enqueue(at(0), parent, 0);

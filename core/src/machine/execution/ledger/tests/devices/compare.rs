@@ -16,7 +16,7 @@ use crate::{
     address::Address,
     device::{AccessError, Actions, DeviceState, GrantState, check_access},
     digest::BodyId,
-    machine::Archive,
+    machine::{Archive, execution::KeyRange},
     time::Time,
 };
 
@@ -111,8 +111,12 @@ impl Fleet {
     pub(super) fn sync_to(&mut self, store: &mut TestStore) {
         self.pair.store.flush();
         for part in 0..=u8::MAX {
-            let objects = Ledger::part(part, iter::empty(), &self.pair.store.written);
-            Ledger::replace_part(part, &objects, &mut store.tables());
+            let objects = Vec::from_iter(Ledger::part(
+                KeyRange::of_part(part),
+                iter::empty(),
+                &self.pair.store.written,
+            ));
+            Ledger::replace_part(KeyRange::of_part(part), &objects, &mut store.tables());
         }
         store.flush();
         for table in [Table::Object, Table::Due, Table::Devices, Table::GrantsBy, Table::GrantsTo] {
