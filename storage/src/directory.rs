@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      held by the process that has the store open
-//! format    the line `weft-store 4`; 5 to 8 with data of protocol 2 to 5
+//! format    the line `weft-store 4`; 5 to 9 with data of protocol 2 to 6
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -12,8 +12,7 @@
 //! verified.
 
 use std::{
-    fs::{self, File, TryLockError},
-    io::{self, Write as _},
+    io::{self},
     path::{Path, PathBuf},
     sync::atomic::{AtomicU8, Ordering},
 };
@@ -22,6 +21,7 @@ use weft_core::{
     epoch::{PROTOCOL_AGREEMENTS, PROTOCOL_DEVICES, PROTOCOL_RECOVERY, PROTOCOL_ROUND_TIME},
     machine::Batch,
 };
+use weft_durable::{DirectoryError, LockedDirectory};
 
 use crate::StoreError;
 
@@ -39,42 +39,32 @@ const FORMAT_RECOVERY: u8 = 8;
 /// The same records, and modules and agreements, which programs of protocol 5 cannot read.
 const FORMAT_AGREEMENTS: u8 = 9;
 
-/// Number of characters of an unknown format that an error shows.
-const SHOWN_MAX: usize = 24;
-
-const LOCK: &str = "lock";
-const FORMAT_FILE: &str = "format";
-/// Renamed to [`FORMAT_FILE`] once it is on disk; left over only by a crash in between.
-const FORMAT_NEW: &str = "format.new";
-
 /// A directory that this process alone uses.
 #[derive(Debug)]
 pub(crate) struct Directory {
-    path: PathBuf,
+    locked: LockedDirectory,
     format: AtomicU8,
-    _lock: File,
 }
 
 impl Directory {
     /// Creates `path` if it is missing, locks it, and checks that it is empty or a store of a known
     /// format.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
-        let failed = |path: &Path| {
-            let path = path.to_path_buf();
-            move |source| StoreError::File { path, source }
-        };
-        fs::create_dir_all(path).map_err(failed(path))?;
-        let lock = lock(path)?;
-        let format = match fs::read(path.join(FORMAT_FILE)) {
-            Ok(found) => known_format(path, &found)?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                empty(path)?;
-                write_format(path, FORMAT).map_err(failed(&path.join(FORMAT_FILE)))?;
-                FORMAT
-            }
-            Err(error) => return Err(failed(&path.join(FORMAT_FILE))(error)),
-        };
-        Ok(Self { path: path.to_path_buf(), format: AtomicU8::new(format), _lock: lock })
+        let dir = || path.to_owned();
+        let (locked, actual) =
+            LockedDirectory::open(path, &format_line(FORMAT)).map_err(|error| match error {
+                DirectoryError::Locked => StoreError::Locked { dir: dir() },
+                DirectoryError::Foreign(found) => StoreError::NotAStore { dir: dir(), found },
+                DirectoryError::File(path, source) => StoreError::File { path, source },
+            })?;
+        match (FORMAT..=FORMAT_AGREEMENTS).find(|known| format_line(*known) == actual) {
+            Some(format) => Ok(Self { locked, format: AtomicU8::new(format) }),
+            None => Err(StoreError::Format {
+                dir: dir(),
+                expected: format_line(FORMAT_AGREEMENTS),
+                actual,
+            }),
+        }
     }
 
     /// Raises the format durably if `batch` needs that. The single writer calls this first.
@@ -99,7 +89,7 @@ impl Directory {
     /// Raises the format durably, unless it is `format` already.
     fn raise_format(&self, format: u8) -> io::Result<()> {
         if self.format.load(Ordering::Relaxed) < format {
-            write_format(&self.path, format)?;
+            self.locked.write_format(&format_line(format))?;
             self.format.store(format, Ordering::Relaxed);
             tracing::info!(format, "store format raised: older programs refuse this store");
         }
@@ -107,80 +97,26 @@ impl Directory {
     }
 
     pub(crate) fn path(&self) -> &Path {
-        &self.path
+        self.locked.path()
     }
 
     pub(crate) fn database(&self) -> PathBuf {
-        self.path.join("data")
+        self.path().join("data")
     }
 
     pub(crate) fn witness(&self) -> PathBuf {
-        self.path.join("witness")
+        self.path().join("witness")
     }
-}
-
-fn lock(dir: &Path) -> Result<File, StoreError> {
-    let path = dir.join(LOCK);
-    let opened = File::options().create(true).truncate(false).write(true).open(&path);
-    let file = opened.map_err(|source| StoreError::File { path: path.clone(), source })?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(StoreError::Locked { dir: dir.to_path_buf() }),
-        Err(TryLockError::Error(source)) => Err(StoreError::File { path, source }),
-    }
-}
-
-fn known_format(dir: &Path, found: &[u8]) -> Result<u8, StoreError> {
-    let actual = String::from_utf8_lossy(found);
-    let actual = actual.lines().next().unwrap_or_default();
-    if let Some(known) = (FORMAT..=FORMAT_AGREEMENTS).find(|known| format_line(*known) == actual) {
-        return Ok(known);
-    }
-    Err(StoreError::Format {
-        dir: dir.to_path_buf(),
-        expected: format_line(FORMAT_AGREEMENTS),
-        actual: actual.chars().take(SHOWN_MAX).collect(),
-    })
 }
 
 fn format_line(format: u8) -> String {
     format!("weft-store {format}")
 }
 
-fn empty(dir: &Path) -> Result<(), StoreError> {
-    let failed = |source| StoreError::File { path: dir.to_path_buf(), source };
-    for file in fs::read_dir(dir).map_err(failed)? {
-        let name = file.map_err(failed)?.file_name();
-        if name != LOCK && name != FORMAT_NEW {
-            let found = name.to_string_lossy().into_owned();
-            return Err(StoreError::NotAStore { dir: dir.to_path_buf(), found });
-        }
-    }
-    Ok(())
-}
-
-fn write_format(dir: &Path, format: u8) -> io::Result<()> {
-    let new = dir.join(FORMAT_NEW);
-    let mut file = File::create(&new)?;
-    writeln!(file, "{}", format_line(format))?;
-    file.sync_all()?;
-    fs::rename(new, dir.join(FORMAT_FILE))?;
-    sync_directory(dir)
-}
-
-/// A new name is durable once its directory is synced.
-#[cfg(unix)]
-fn sync_directory(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
-}
-
-#[cfg(not(unix))]
-fn sync_directory(_: &Path) -> io::Result<()> {
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

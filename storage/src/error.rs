@@ -59,10 +59,7 @@ pub enum StoreError {
         source: io::Error,
     },
     /// The disk is full.
-    #[error(
-        "the disk with {} is full; make room, at least 256 MiB, and start the node again",
-        .dir.display()
-    )]
+    #[error("{}", weft_durable::full_disk_text(.dir))]
     Full {
         /// The directory.
         dir: PathBuf,

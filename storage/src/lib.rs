@@ -91,8 +91,14 @@ pub trait Store: Reads + Send + Sync {
     /// The first [`ATTACHMENTS_LISTED_MAX`] remaining attachments of a body.
     fn attachments(&self, body: &BodyId) -> Vec<TxId>;
 
-    /// The highest sequence among the stored bodies of `issuer`.
+    /// The highest sequence among the stored bodies that name `issuer`, foreign ones included.
     fn highest_sequence(&self, issuer: &Address) -> Option<Sequence>;
+
+    /// At most `limit` stored bodies that name `issuer` and a sequence from `from` on, the highest
+    /// sequence first. Foreign bodies are included. Empty for a store that cannot find them.
+    fn highest_bodies(&self, _issuer: &Address, _from: Sequence, _limit: usize) -> Vec<BodyId> {
+        Vec::new()
+    }
 
     /// The newest stored body of `issuer` with sequence 0. `None` for a store that cannot find it.
     fn last_registration(&self, _issuer: &Address) -> Option<BodyId> {

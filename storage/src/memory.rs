@@ -285,6 +285,10 @@ impl Reads for MemoryStore {
         self.contents().bodies.get(id).map(|stored| stored.sealed.clone())
     }
 
+    fn registration_attachments(&self, issuer: &Address) -> Vec<TxId> {
+        self.last_registration(issuer).map(|body| self.attachments(&body)).unwrap_or_default()
+    }
+
     fn key(&self, id: &KeyId) -> Option<PublicKey> {
         self.contents().keys.get(id).cloned()
     }
@@ -351,6 +355,13 @@ impl Store for MemoryStore {
         let Some(stored) = contents.bodies.get(body) else { return Vec::new() };
         let positions = stored.positions.iter().take(ATTACHMENTS_LISTED_MAX);
         positions.filter_map(|position| Some(contents.at(*position)?.id)).collect()
+    }
+
+    fn highest_bodies(&self, issuer: &Address, from: Sequence, limit: usize) -> Vec<BodyId> {
+        let contents = self.contents();
+        let [from, to] = [from, Sequence(u64::MAX)].map(|at| (*issuer, at, Position::ZERO));
+        let found = contents.issued.range(from..=to).rev().take(limit);
+        found.filter_map(|(.., position)| Some(contents.at(*position)?.body)).collect()
     }
 
     fn last_registration(&self, issuer: &Address) -> Option<BodyId> {

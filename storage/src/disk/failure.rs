@@ -1,19 +1,15 @@
 //! Error texts for a stopped store: the cause and the next step.
-//!
-//! The database reports a failure of its threads only as "poisoned", at the next write. A full disk
-//! is the usual cause, so the free space is checked then.
 
-use std::{error::Error, io, iter, path::Path};
+use std::{error::Error, path::Path};
 
-use super::{damage::renewal, read::ReadError, space::free_and_total};
+use weft_durable::is_disk_full;
+
+use super::{damage::renewal, read::ReadError};
 use crate::StoreError;
-
-/// Minimum free space for the database, in bytes: a merge writes eight tables of 32 MiB.
-const FREE_BYTES_MIN: u64 = 256 << 20;
 
 /// Describes a write that failed.
 pub(super) fn of_write(what: &str, error: &(dyn Error + 'static), dir: &Path) -> String {
-    if is_full(error, dir) {
+    if is_disk_full(error, dir) {
         return StoreError::Full { dir: dir.to_path_buf() }.to_string();
     }
     format!("{what}: {error}; check the disk and start the node again")
@@ -27,29 +23,17 @@ pub(super) fn of_read(error: &ReadError, dir: &Path) -> String {
 /// Describes a database that does not open.
 pub(crate) fn of_opening(source: Box<dyn Error + Send + Sync>, dir: &Path) -> StoreError {
     let dir = dir.to_path_buf();
-    if is_full(&*source, &dir) {
+    if is_disk_full(&*source, &dir) {
         StoreError::Full { dir }
     } else {
         StoreError::Open { dir, source }
     }
 }
 
-fn is_full(error: &(dyn Error + 'static), dir: &Path) -> bool {
-    let is_poisoned = matches!(error.downcast_ref(), Some(fjall::Error::Poisoned));
-    let mut causes = iter::successors(Some(error), |error| (*error).source());
-    let is_told = causes.any(|cause| {
-        let kind = cause.downcast_ref().map(io::Error::kind);
-        matches!(kind, Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
-    });
-    is_told || (is_poisoned && lacks_space(dir))
-}
-
-fn lacks_space(dir: &Path) -> bool {
-    free_and_total(dir).is_some_and(|(free, _)| free < FREE_BYTES_MIN)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::io;
+
     use super::*;
 
     #[test]

@@ -31,7 +31,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, OnceLock},
 };
 
-use fjall::{Database, Guard, Keyspace, OwnedWriteBatch, PersistMode};
+use fjall::{Guard, Keyspace, OwnedWriteBatch, PersistMode};
 use weft_core::{
     codec::{Encode as _, encode_list},
     digest::BodyId,
@@ -40,6 +40,7 @@ use weft_core::{
     tx::Body,
     units::Position,
 };
+use weft_durable::Database;
 
 use self::{
     damage::Damage, database::open_database, entries::Entries, extent::Extent, read::ReadError,
@@ -168,7 +169,7 @@ impl Disk {
         raised.map_err(|error| self.stop_writing("the format file was not written", &error))?;
         let mut extent = *lock(&self.extent);
         let capacity = RECORDS_PER_ATTACHMENT * batch.attached.len() + batch.records.iter().count();
-        let mut records = OwnedWriteBatch::with_capacity(self.database.clone(), capacity)
+        let mut records = OwnedWriteBatch::with_capacity(self.database.inner().clone(), capacity)
             .durability(Some(PersistMode::Buffer));
         let drops = batch.drop_below.filter(|below| *below > extent.floor());
         let mut adopted = BTreeSet::new();
@@ -205,7 +206,9 @@ impl Disk {
                 None => records.remove(&self.records, key),
             }
         }
-        records.commit().map_err(|error| self.stop_writing("a batch was not written", &error))?;
+        self.database
+            .write(records)
+            .map_err(|error| self.stop_writing("a batch was not written", &error))?;
         drop(cache);
         *lock(&self.extent) = extent;
         if durable { self.sync(&mut witness, extent.totals) } else { Ok(()) }
@@ -274,7 +277,7 @@ impl Disk {
 
     /// Syncs the journal, then updates the witness.
     fn sync(&self, witness: &mut Witness, totals: Totals) -> Result<(), StoreError> {
-        let synced = database::sync(&self.database);
+        let synced = self.database.sync();
         synced.map_err(|error| self.stop_writing("a sync failed", &error))?;
         witness.write(totals).map_err(|error| self.stop_writing("no witness was written", &error))
     }

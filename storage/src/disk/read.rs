@@ -212,6 +212,10 @@ impl Reads for FjallStore {
         self.answer(self.disk.records.contains_key(record::body(id)).map_err(ReadError::from))
     }
 
+    fn registration_attachments(&self, issuer: &Address) -> Vec<TxId> {
+        self.last_registration(issuer).map(|body| self.attachments(&body)).unwrap_or_default()
+    }
+
     fn key(&self, id: &KeyId) -> Option<PublicKey> {
         self.answer(self.disk.try_key(id))
     }
@@ -287,6 +291,14 @@ impl Store for FjallStore {
         Some(self.answer(self.disk.try_last_issued(issuer, u64::MAX))?.0)
     }
 
+    fn highest_bodies(&self, issuer: &Address, from: Sequence, limit: usize) -> Vec<BodyId> {
+        let from = record::issued(issuer, from, Position::ZERO);
+        let to = record::issued(issuer, Sequence(u64::MAX), Position::ZERO);
+        let found = self.disk.database.snapshot().range(&self.disk.records, from..=to);
+        let id = |guard: Guard| Ok(BodyId::from_bytes(&guard.value()?)?);
+        self.answer(found.rev().take(limit).map(id).collect())
+    }
+
     fn last_registration(&self, issuer: &Address) -> Option<BodyId> {
         let (_, position) = self.answer(self.disk.try_last_issued(issuer, 0))?;
         Some(self.log(position, 1).pop().filter(|entry| entry.position == position)?.body)
@@ -306,8 +318,9 @@ impl Store for FjallStore {
 
     fn stats(&self) -> Stats {
         Stats {
-            disk_bytes: self.answer(self.disk.database.disk_space().map_err(ReadError::from)),
-            journals: self.disk.database.journal_count() as u64,
+            disk_bytes: self
+                .answer(self.disk.database.inner().disk_space().map_err(ReadError::from)),
+            journals: self.disk.database.inner().journal_count() as u64,
         }
     }
 }

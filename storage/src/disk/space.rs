@@ -8,7 +8,8 @@
 
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc, thread, time::Duration};
 
-use fjall::{AbstractTree as _, PersistMode, compaction::Leveled};
+use fjall::{AbstractTree as _, compaction::Leveled};
+use weft_durable::DiskSpace;
 
 use super::Disk;
 use crate::Space;
@@ -33,7 +34,7 @@ const FLUSH_POLL: Duration = Duration::from_millis(10);
 impl Disk {
     pub(super) fn space(&self) -> Option<Space> {
         let dir = self.directory.path();
-        let (free_bytes, total_bytes) = free_and_total(dir)?;
+        let DiskSpace { free: free_bytes, total: total_bytes, .. } = DiskSpace::of(dir)?;
         let (used_bytes, compaction_bytes) = (directory_bytes(dir), self.compaction_bytes());
         Some(Space { used_bytes, free_bytes, total_bytes, compaction_bytes })
     }
@@ -73,14 +74,16 @@ impl Disk {
 
     /// Writes the memtable to a table. fjall's own wait would never end after a failed flush.
     fn flush_memtable(&self) -> fjall::Result<()> {
-        UNUSED_KEYS.into_iter().try_for_each(|key| self.records.remove(key))?;
+        let mut unused = self.database.batch();
+        UNUSED_KEYS.into_iter().for_each(|key| unused.remove(&self.records, key));
+        self.database.write(unused)?;
         let written = self.records.tree.get_highest_memtable_seqno();
-        self.records.rotate_memtable()?;
+        self.database.seal_memtable()?;
         while self.records.sealed_memtable_count() > 0
             && self.records.tree.get_highest_persisted_seqno() < written
         {
             // Fails once a thread of the database has failed.
-            self.database.persist(PersistMode::Buffer)?;
+            self.database.check()?;
             thread::sleep(FLUSH_POLL);
         }
         Ok(())
@@ -98,17 +101,4 @@ fn directory_bytes(dir: &Path) -> u64 {
         _ => 0,
     });
     sizes.sum()
-}
-
-/// Free space and size of the file system with `dir`, in bytes.
-#[cfg(unix)]
-pub(super) fn free_and_total(dir: &Path) -> Option<(u64, u64)> {
-    // Some network file systems report a size of zero.
-    let disk = rustix::fs::statvfs(dir).ok().filter(|disk| disk.f_blocks > 0)?;
-    Some((disk.f_bavail.saturating_mul(disk.f_frsize), disk.f_blocks.saturating_mul(disk.f_frsize)))
-}
-
-#[cfg(not(unix))]
-pub(super) fn free_and_total(_: &Path) -> Option<(u64, u64)> {
-    None
 }

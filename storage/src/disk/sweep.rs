@@ -23,7 +23,7 @@ use weft_core::{
     units::Position,
 };
 
-use super::{Disk, Extent, database::sync, read::ReadError};
+use super::{Disk, Extent, read::ReadError};
 use crate::record;
 
 /// Approximate number of records removed per batch.
@@ -59,8 +59,8 @@ impl Disk {
             self.flush(&mut removed)?;
         }
         removed.insert(&self.records, record::EXTENT, whole.to_bytes());
-        removed.commit()?;
-        Ok(sync(&self.database)?)
+        self.database.write(removed)?;
+        Ok(self.database.sync()?)
     }
 
     /// Every body is indexed by its issuer at its first attachment. If that position is outside the
@@ -111,7 +111,7 @@ impl Disk {
     /// Writes the collected removals once there are enough of them.
     fn flush(&self, removed: &mut OwnedWriteBatch) -> Result<(), ReadError> {
         if removed.len() >= REMOVED_AT_ONCE {
-            std::mem::replace(removed, self.database.batch()).commit()?;
+            self.database.write(std::mem::replace(removed, self.database.batch()))?;
         }
         Ok(())
     }

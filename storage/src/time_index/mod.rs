@@ -18,13 +18,14 @@ mod write;
 use std::{fmt, fs, io, path::Path};
 
 use fjall::{
-    Database, Keyspace, KeyspaceCreateOptions,
+    Keyspace, KeyspaceCreateOptions,
     config::{FilterPolicy, PartitioningPolicy},
 };
 use weft_core::{
     codec::{Decode, DecodeError},
     machine::{Archive, Reads},
 };
+use weft_durable::Database;
 
 pub use self::{
     prune::Sweep,
@@ -33,10 +34,7 @@ pub use self::{
 };
 use crate::{
     StoreError,
-    disk::{
-        database::{open_at_low_priority, replace_missing_journal},
-        writeback::Writeback,
-    },
+    disk::{database::open_at_low_priority, writeback::Writeback},
 };
 
 /// Name of the keyspace, with the version of its records. An index of another version is rebuilt.
@@ -88,17 +86,14 @@ impl TimeIndex {
     }
 
     fn open_database(dir: &Path) -> fjall::Result<Self> {
-        replace_missing_journal(dir)?;
-        let database = Database::builder(dir).cache_size(CACHE_BYTES).worker_threads(1).open()?;
         // A table has a million rows. Its whole filter or block index would not stay in the cache,
         // so each query would read megabytes. Range scans do not use filters.
-        let options = || {
-            KeyspaceCreateOptions::default()
-                .max_memtable_size(MEMTABLE_BYTES)
-                .filter_policy(FilterPolicy::disabled())
-                .index_block_partitioning_policy(PartitioningPolicy::all(true))
-        };
-        let records = database.keyspace(KEYSPACE, options)?;
+        let options = KeyspaceCreateOptions::default()
+            .max_memtable_size(MEMTABLE_BYTES)
+            .filter_policy(FilterPolicy::disabled())
+            .index_block_partitioning_policy(PartitioningPolicy::all(true));
+        let (database, records) =
+            Database::open(dir, (KEYSPACE, options), CACHE_BYTES, MEMTABLE_BYTES)?;
         Ok(Self { _writeback: Writeback::start(&records), database, records })
     }
 
@@ -107,7 +102,7 @@ impl TimeIndex {
         let is_stored = |Progress { commit, id, .. }| {
             commit < archive.lowest() || archive.record(commit).is_some_and(|it| it.id() == id)
         };
-        self.database.keyspace_count() == 1
+        self.database.inner().keyspace_count() == 1
             && self.progress().is_ok_and(|progress| progress.is_none_or(is_stored))
     }
 
@@ -123,7 +118,7 @@ fn discard(dir: &Path) -> io::Result<()> {
         fs::remove_dir_all(&old)?;
     }
     if dir.try_exists()? {
-        fs::rename(dir, &old)?;
+        weft_durable::rename(dir, &old)?;
         fs::remove_dir_all(old)?;
     }
     Ok(())

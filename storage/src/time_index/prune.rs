@@ -77,7 +77,7 @@ impl TimeIndex {
                 count => writes.insert(&self.records, record::stream(name), count.to_le_bytes()),
             }
         }
-        writes.commit()?;
+        self.database.write(writes)?;
         Ok(first.is_some())
     }
 }

@@ -103,7 +103,7 @@ fn unusable_index_is_replaced_by_an_empty_index() {
             let ahead = Progress { commit: CommitIndex(5), ..START };
             index.write(&IndexBatch::default(), ahead).unwrap();
         },
-        |index, _| drop(index.database.keyspace("time-index-2", Default::default).unwrap()),
+        |index, _| drop(index.database.inner().keyspace("time-index-2", Default::default).unwrap()),
         |index, _| index.records.insert(record::PROGRESS, [1]).unwrap(),
         |_, dir| fs::write(dir.join("index/version"), "damaged").unwrap(),
     ];

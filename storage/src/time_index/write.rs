@@ -47,6 +47,6 @@ impl TimeIndex {
             }
         }
         writes.insert(&self.records, record::PROGRESS, progress.to_bytes());
-        Ok(writes.commit()?)
+        Ok(self.database.write(writes)?)
     }
 }

@@ -87,10 +87,13 @@ fn a_handover_to_a_newer_protocol_raises_the_format_whichever_program_stored_it(
 fn a_batch_is_not_written_without_its_format() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path()).unwrap().store;
-    fs::create_dir(dir.path().join("format.new")).unwrap();
+    // No file can replace a folder.
+    let file = dir.path().join("format");
+    fs::remove_file(&file).and_then(|()| fs::create_dir(&file)).unwrap();
     let error = store.commit(&record(Table::Handover, b"k", b"handover"), true).unwrap_err();
     assert!(error.to_string().contains("the format file was not written"), "{error}");
     drop(store);
+    fs::remove_dir(&file).and_then(|()| fs::write(&file, "weft-store 4\n")).unwrap();
     assert_eq!(open(dir.path()).unwrap().store.record(Table::Handover, b"k"), None);
     assert_eq!(format(dir.path()), "weft-store 4\n");
 }

@@ -34,6 +34,7 @@ pub(crate) fn open(dir: &Path) -> Result<Opened, StoreError> {
 /// Opens the database of a store directly.
 pub(crate) fn database(dir: &Path) -> (Database, Keyspace) {
     let _guard = CHILD_STARTS.read().unwrap();
+    #[expect(clippy::disallowed_methods, reason = "changes the store from outside")]
     let database = Database::builder(dir.join("data")).open().unwrap();
     let records = database.keyspace("records", Default::default).unwrap();
     (database, records)

@@ -1,0 +1,221 @@
+//! A fjall database with one keyspace, so that batches stay atomic after damage to the journal.
+//!
+//! In fjall 3.1.13, each write to a full memtable queues a message for the worker. During a long
+//! compaction these messages fill the channel, and the worker then blocks for ever on a message to
+//! itself (fjall-rs/fjall#323). So the writer seals each full memtable itself, and waits while too
+//! many are sealed. The channel then holds a few messages per memtable.
+
+use std::{
+    error::Error,
+    fs, io, iter,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+    time::{Duration, Instant},
+};
+
+use fjall::{
+    AbstractTree as _, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Snapshot,
+};
+
+use crate::{
+    DiskSpace, FREE_BYTES_MIN,
+    file::{sync_folder, sync_parent},
+    journal,
+};
+
+/// One thread both flushes and merges. With several, the first one spins while another merges.
+const WORKERS: usize = 1;
+/// Sealed memtables at which a writer waits. At four, fjall would wait, even for a failed worker.
+const SEALED_MAX: usize = 3;
+/// Interval at which a writer looks for the end of a flush.
+const FLUSH_POLL: Duration = Duration::from_millis(10);
+/// Wait for a flush from which a database counts as stalled.
+const STALL: Duration = Duration::from_secs(5);
+
+/// An open database. All writes go through [`Self::write`].
+pub struct Database {
+    inner: fjall::Database,
+    records: Keyspace,
+    dir: PathBuf,
+    memtable_bytes: u64,
+    is_stalled: AtomicBool,
+}
+
+impl Database {
+    /// Opens or creates the database in `dir` with one keyspace, which is returned for reads.
+    /// `memtable_bytes` must not exceed the size with which the keyspace was created.
+    ///
+    /// Repairs the journals first. A panic of fjall over a damaged file becomes an error.
+    #[expect(clippy::disallowed_methods, reason = "the home of this call")]
+    pub fn open(
+        dir: &Path,
+        (keyspace, options): (&str, KeyspaceCreateOptions),
+        cache_bytes: u64,
+        memtable_bytes: u64,
+    ) -> fjall::Result<(Self, Keyspace)> {
+        let is_new = !dir.join("version").try_exists()?;
+        if !is_new {
+            check_keyspaces(dir)?;
+            journal::repair(dir)?;
+        }
+        let open = AssertUnwindSafe(|| {
+            let inner = fjall::Database::builder(dir)
+                .cache_size(cache_bytes)
+                .worker_threads(WORKERS)
+                .open()?;
+            inner.keyspace(keyspace, || options).map(|records| (inner, records))
+        });
+        let (inner, records) = catch_unwind(open).map_err(|panic| {
+            let text = panic.downcast_ref::<String>().map(String::as_str);
+            let text = text.or_else(|| panic.downcast_ref().copied()).unwrap_or("no reason given");
+            io::Error::other(format!("a file is damaged: {text}"))
+        })??;
+        // fjall syncs its new folders, but not their entries in the folders above.
+        sync_tree(dir)?;
+        if is_new {
+            sync_parent(dir)?;
+        }
+        let (dir, is_stalled) = (dir.to_owned(), AtomicBool::new(false));
+        Ok((Self { inner, records: records.clone(), dir, memtable_bytes, is_stalled }, records))
+    }
+
+    /// Begins a batch.
+    pub fn batch(&self) -> OwnedWriteBatch {
+        self.inner.batch()
+    }
+
+    /// A view that has each batch completely or not at all.
+    pub fn snapshot(&self) -> Snapshot {
+        self.inner.snapshot()
+    }
+
+    /// Writes a batch without a sync. Blocks while the disk does not keep up.
+    #[expect(clippy::disallowed_methods, reason = "the home of this call")]
+    pub fn write(&self, batch: OwnedWriteBatch) -> fjall::Result<()> {
+        if self.records.tree.active_memtable().size() >= self.memtable_bytes {
+            self.seal_memtable()?;
+        }
+        self.noted(batch.commit())
+    }
+
+    /// Passes the memtable to the worker, as soon as the worker has room.
+    pub fn seal_memtable(&self) -> fjall::Result<()> {
+        let start = Instant::now();
+        while self.records.sealed_memtable_count() >= SEALED_MAX {
+            self.check()?;
+            if start.elapsed() > STALL && !self.is_stalled.swap(true, Ordering::Relaxed) {
+                tracing::warn!(dir = %self.dir.display(), "slow disk: writes wait for a flush");
+            }
+            thread::sleep(FLUSH_POLL);
+        }
+        self.is_stalled.store(false, Ordering::Relaxed);
+        self.noted(self.records.rotate_memtable().map(drop))
+    }
+
+    /// Syncs all writes.
+    pub fn sync(&self) -> fjall::Result<()> {
+        self.noted(self.inner.persist(PersistMode::SyncAll))?;
+        // The system reports a failure to one sync only, which can be that of the worker.
+        self.check()
+    }
+
+    /// Fails once a write or a sync has failed, also in the background.
+    pub fn check(&self) -> fjall::Result<()> {
+        self.noted(self.inner.persist(PersistMode::Buffer))
+    }
+
+    /// Whether a writer has waited for a flush for several seconds.
+    pub fn is_stalled(&self) -> bool {
+        self.is_stalled.load(Ordering::Relaxed)
+    }
+
+    /// The database, for statistics and batches with a capacity.
+    pub const fn inner(&self) -> &fjall::Database {
+        &self.inner
+    }
+
+    fn noted(&self, result: fjall::Result<()>) -> fjall::Result<()> {
+        result.inspect_err(|_| journal::mark_failed(&self.dir))
+    }
+}
+
+/// Notes a failure of the worker that no writer has seen.
+impl Drop for Database {
+    fn drop(&mut self) {
+        let _noted = self.check();
+    }
+}
+
+/// At a folder without a number, fjall panics a second time while it unwinds, and so aborts.
+fn check_keyspaces(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir.join("keyspaces")).into_iter().flatten() {
+        let entry = entry?;
+        if !entry.file_type()?.is_file()
+            && entry.file_name().to_string_lossy().parse::<u64>().is_err()
+        {
+            let path = entry.path();
+            return Err(io::Error::other(format!(
+                "foreign folder {}; move it away",
+                path.display()
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn sync_tree(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            sync_tree(&entry.path())?;
+        }
+    }
+    sync_folder(dir)
+}
+
+/// Whether a full disk caused a failure of the database in `dir`. fjall hides the cause of a
+/// failure of its worker, so the free space decides then.
+pub fn is_disk_full(error: &(dyn Error + 'static), dir: &Path) -> bool {
+    if matches!(error.downcast_ref(), Some(fjall::Error::Poisoned)) {
+        return DiskSpace::of(dir).is_some_and(|space| space.free < FREE_BYTES_MIN);
+    }
+    iter::successors(Some(error), |error| (*error).source()).any(|cause| {
+        let kind = cause.downcast_ref().map(io::Error::kind);
+        matches!(kind, Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MEMTABLE_BYTES: u64 = 64 << 10;
+
+    /// The lock holds the worker as a long compaction does, for more writes than its channel has
+    /// places.
+    #[test]
+    fn a_held_worker_bounds_the_memory_and_flushes_again() {
+        let dir = tempfile::tempdir().unwrap();
+        let options = KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
+        let (database, records) =
+            Database::open(dir.path(), ("test", options), 1 << 20, MEMTABLE_BYTES).unwrap();
+        thread::scope(|scope| {
+            let _held = records.tree.get_flush_lock();
+            let writer = scope.spawn(|| {
+                for key in 0..5_000_u32 {
+                    let mut batch = database.batch();
+                    batch.insert(&records, key.to_be_bytes(), [0; 100]);
+                    database.write(batch).unwrap();
+                }
+            });
+            while !database.is_stalled() {
+                assert!(!writer.is_finished(), "the memtable grew without a limit");
+                thread::sleep(FLUSH_POLL);
+            }
+        });
+        records.rotate_memtable_and_wait().unwrap();
+        assert_eq!((records.len().unwrap(), database.is_stalled()), (5_000, false));
+    }
+}

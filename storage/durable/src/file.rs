@@ -1,0 +1,76 @@
+//! Atomic replacement of files. A name belongs to its folder, which needs a sync of its own.
+
+use std::{
+    fs::{self, File},
+    io::{self, Write as _},
+    path::Path,
+    process,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+/// Creates or replaces a file. A reader, and a start after a crash, find the old or the new bytes.
+pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace_with(path, false, |file| file.write_all(bytes))
+}
+
+/// As [`replace_file`], for a file that only its owner may read.
+pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace_with(path, true, |file| file.write_all(bytes))
+}
+
+/// Writes a draft `NAME.new-*` and renames it. Concurrent writers have different drafts.
+pub(crate) fn replace_with(
+    path: &Path,
+    is_private: bool,
+    write: impl FnOnce(&mut File) -> io::Result<()>,
+) -> io::Result<()> {
+    static DRAFTS: AtomicU64 = AtomicU64::new(0);
+    let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
+    let draft = path.with_added_extension(format!("new-{}-{number}", process::id()));
+    let mut options = File::options();
+    options.write(true).create_new(true);
+    if is_private {
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    }
+    // A crashed process with the same id can have left this draft.
+    let _ = fs::remove_file(&draft);
+    let mut file = options.open(&draft)?;
+    let replaced =
+        write(&mut file).and_then(|()| file.sync_all()).and_then(|()| rename(&draft, path));
+    replaced.inspect_err(|_| drop(fs::remove_file(&draft)))
+}
+
+/// Renames a synced file or folder within its folder, and syncs that folder.
+#[expect(clippy::disallowed_methods, reason = "the sync follows")]
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_parent(to)
+}
+
+/// Syncs the folder that contains `path`, after `path` was created or removed.
+pub fn sync_parent(path: &Path) -> io::Result<()> {
+    sync_folder(&Path::new(".").join(path.parent().unwrap_or(path)))
+}
+
+/// Other systems cannot open folders, and their file systems sync the entries.
+pub(crate) fn sync_folder(dir: &Path) -> io::Result<()> {
+    if cfg!(unix) { File::open(dir)?.sync_all() } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_replacement_leaves_the_old_file_and_no_draft() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("cursor.json");
+        replace_file(&path, b"old").unwrap();
+        let fail =
+            |file: &mut File| file.write_all(b"half").and(Err(io::ErrorKind::StorageFull.into()));
+        replace_with(&path, false, fail).unwrap_err();
+        assert_eq!(fs::read(&path).unwrap(), b"old");
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+}

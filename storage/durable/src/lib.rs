@@ -1,0 +1,23 @@
+//! Crash protection for files, directories and, with the feature `database`, fjall databases.
+//!
+//! Invariant: after a function that syncs has succeeded, its result survives a loss of power.
+//!
+//! Left out on purpose: records and group commit, which differ between the stores.
+
+#[cfg(feature = "database")]
+mod database;
+mod directory;
+mod file;
+#[cfg(feature = "database")]
+mod journal;
+mod read;
+mod space;
+
+#[cfg(feature = "database")]
+pub use self::database::{Database, is_disk_full};
+pub use self::{
+    directory::{DirectoryError, LockedDirectory},
+    file::{rename, replace_file, replace_private_file, sync_parent},
+    read::{read_file, read_text},
+    space::{DiskSpace, FREE_BYTES_MIN, full_disk_text},
+};
