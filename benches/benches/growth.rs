@@ -14,6 +14,8 @@
 //! Estimate: trees of live transactions do not grow, trees on disk grow by a level or two.
 //! Expected: at most 15 % more time than the small machine, and than the plain database.
 
+#![expect(clippy::disallowed_methods, reason = "bare fjall is the bound of the comparison")]
+
 use std::{cell::Cell, sync::Arc, time::Duration};
 
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, KvSeparationOptions, PersistMode};

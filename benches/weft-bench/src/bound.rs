@@ -7,6 +7,8 @@
 //!
 //! Signatures are checked with expanded keys, as a node checks those of known issuers.
 
+#![expect(clippy::disallowed_methods, reason = "bare fjall is the bound of the comparison")]
+
 use std::{collections::HashMap, path::Path};
 
 use bytes::Bytes;

@@ -1,13 +1,8 @@
-//! Blinding: hides the readings of a private chunk behind the root of its batch.
-//!
-//! A batch shows the times of its readings and the Merkle root over them. A sensor has few possible
-//! values, so anyone could test them all against that root.
-//!
-//! Invariant: the last reading of a private chunk consists of 32 random bytes.
+//! Private chunks: each has a key of its own, and a blinding of raw bytes as its last reading.
 
 use weft_core::{
     codec::DecodeError,
-    market::batch::{Chunk, Reading, SealLevel},
+    market::batch::{Reading, SealLevel},
     tx::ContentType,
 };
 
@@ -17,14 +12,11 @@ use crate::seal::{self, OpenError, Sealed, StreamSecret};
 /// Seals `readings` under a new random key. Returns the sealed chunk and its key.
 pub(super) fn seal_blinded(
     sequence: u64,
-    mut readings: Vec<Reading>,
+    readings: Vec<Reading>,
 ) -> Result<(Sealed, [u8; 32]), DecodeError> {
-    if let Some(time) = readings.last().map(|last| last.time) {
-        let bytes = random::<32>().to_vec();
-        readings.push(Reading { time, content_type: ContentType::RAW, bytes });
-    }
+    let chunk = seal::blind(readings, ContentType::RAW)?;
     let secret = StreamSecret::new(random());
-    let sealed = seal::seal(&secret, sequence, SealLevel::Gateway, &Chunk::new(readings)?);
+    let sealed = seal::seal(&secret, sequence, SealLevel::Gateway, &chunk);
     Ok((sealed, secret.key(sequence)))
 }
 

@@ -44,10 +44,4 @@ pub use self::{
     service::{AccessHost, AccessService},
     store::{PendingChunk, PrivateStore, PrivateStream},
 };
-
-/// Returns random bytes for a key or a salt.
-fn random<const N: usize>() -> [u8; N] {
-    let mut bytes = [0; N];
-    aws_lc_rs::rand::fill(&mut bytes).expect("the library aborts if it has no random source");
-    bytes
-}
+use crate::seal::random;

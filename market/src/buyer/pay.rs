@@ -210,7 +210,7 @@ impl Buyer {
         self.counter.unkeyed.remove(at);
         self.pending.remove(&paid.sequence);
         self.window.record_success();
-        let count = chunk.readings().len() as u64;
+        let count = chunk.without_blinding().len() as u64;
         self.readings_received = self.readings_received.saturating_add(count);
         (self.silent_connections, self.failed_connections) = (0, 0);
         if let Connection::Open { key_due, has_retried, has_key, .. } = &mut self.connection {

@@ -66,6 +66,7 @@ pub(crate) struct ChunkSealer {
     pub(crate) secret: StreamSecret,
     pub(crate) level: SealLevel,
     pub(crate) chunker: Chunker,
+    pub(crate) blinds: bool,
     pub(crate) writer: GroupCommitWriter,
     pub(crate) ledger: Arc<dyn Ledger>,
     /// Sequence and length of each stored chunk, oldest first.
@@ -116,7 +117,7 @@ impl ChunkSealer {
                 () = wait_until(due), if has_room => self.chunker.cut_due(clock::now()),
             };
             let Some(chunk) = chunk else { continue };
-            let stored = self.seal(&chunk, &out).await?;
+            let stored = self.seal(chunk, &out).await?;
             in_flight.push_back(publish_batch(self.ledger.clone(), stored));
         }
         Ok(())
@@ -125,10 +126,14 @@ impl ChunkSealer {
     /// Seals and stores a chunk. Deletes the oldest chunks beyond the retention limit.
     async fn seal(
         &mut self,
-        chunk: &Chunk,
+        mut chunk: Chunk,
         out: &mpsc::Sender<SealerEvent>,
     ) -> Result<StoredChunk, ChunkSealerError> {
-        let sealed = seal::seal(&self.secret, self.next, self.level, chunk);
+        if self.blinds {
+            chunk = seal::blind(chunk.into_readings(), ContentType::BLINDING)
+                .expect("the chunker leaves room");
+        }
+        let sealed = seal::seal(&self.secret, self.next, self.level, &chunk);
         let body = self.sign(&sealed).await?;
         let mut batch = WriteBatch::default();
         let stored = put_chunk(&mut batch, &sealed, body);

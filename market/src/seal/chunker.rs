@@ -8,6 +8,8 @@ use weft_core::{
     time::{Span, Time},
 };
 
+use super::blinding::BLINDING_BYTES;
+
 /// Limits of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChunkLimits {
@@ -51,6 +53,7 @@ pub struct Chunker {
     cut: ChunkLimits,
     readings: Vec<Reading>,
     bytes: usize,
+    bytes_max: usize,
     /// Deadline of the current chunk.
     due: Option<Time>,
 }
@@ -61,7 +64,19 @@ impl Chunker {
         if cut.count == 0 || cut.count > CHUNK_READINGS_MAX {
             return Err(ChunkerError::Count { actual: cut.count });
         }
-        Ok(Self { cut, readings: Vec::new(), bytes: CHUNK_HEAD_BYTES, due: None })
+        Ok(Self {
+            cut,
+            readings: Vec::new(),
+            bytes: CHUNK_HEAD_BYTES,
+            bytes_max: CHUNK_BYTES_MAX,
+            due: None,
+        })
+    }
+
+    /// Leaves room for a blinding in each chunk.
+    pub(crate) fn reserve_blinding(&mut self) {
+        self.cut.count = self.cut.count.min(CHUNK_READINGS_MAX - 1);
+        self.bytes_max = CHUNK_BYTES_MAX - READING_HEAD_BYTES - BLINDING_BYTES;
     }
 
     /// Adds a reading. Returns a chunk if the reading completes it, or if the reading does not fit
@@ -72,7 +87,7 @@ impl Chunker {
             return Err(ChunkerError::ReadingTooLong { actual });
         }
         let length = READING_HEAD_BYTES + actual;
-        let full = (self.bytes + length > CHUNK_BYTES_MAX).then(|| self.take()).flatten();
+        let full = (self.bytes + length > self.bytes_max).then(|| self.take()).flatten();
         self.due.get_or_insert(now + self.cut.within);
         self.bytes += length;
         self.readings.push(reading);

@@ -17,6 +17,7 @@
 //!
 //! Left out on purpose: the source of secrets, and the storage of ciphertexts (`store`).
 
+mod blinding;
 mod check;
 mod chunker;
 
@@ -30,6 +31,7 @@ use weft_core::{
 };
 use zeroize::Zeroizing;
 
+pub(crate) use blinding::{blind, random};
 pub use check::{BatchMismatch, check_chunk, check_ciphertext, ticks};
 pub use chunker::{ChunkLimits, Chunker, ChunkerError};
 

@@ -11,15 +11,13 @@
 
 use std::{
     fmt,
-    fs::{self, File, TryLockError},
-    io::{self, Write as _},
-    panic::catch_unwind,
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Mutex, OnceLock, PoisonError},
 };
 
 use bytes::Bytes;
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, KvSeparationOptions, PersistMode};
+use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions};
+use weft_durable::{Database, DirectoryError, LockedDirectory};
 
 use super::{Store, StoreError, Table, WriteBatch, disk_error::describe};
 
@@ -31,8 +29,8 @@ const FORMAT: &str = "weft-shelf 1";
 /// newest are in memory anyway.
 const CACHE_BYTES: u64 = 16 << 20;
 
-/// Number of background threads of the database.
-const WORKERS: usize = 2;
+/// Size of a memtable, in bytes: fjall's default, with which all stores were created.
+const MEMTABLE_BYTES: u64 = 64 << 20;
 
 /// Store in a directory.
 pub struct FjallStore {
@@ -41,19 +39,18 @@ pub struct FjallStore {
     /// Locked during write and sync, so that batches are written one after the other.
     writing: Mutex<()>,
     failure: OnceLock<String>,
-    dir: PathBuf,
     /// The last field, because the lock must outlive the database.
-    _lock: File,
+    directory: LockedDirectory,
 }
 
 impl FjallStore {
     /// Opens the store in `dir`, or creates one in an empty or missing directory.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
-        let lock = lock(dir)?;
+        let directory = lock(dir)?;
         let (database, records) =
             open_database(&dir.join("data")).map_err(|cause| StoreError::Stopped { cause })?;
         let (writing, failure) = (Mutex::default(), OnceLock::new());
-        Ok(Self { database, records, writing, failure, dir: dir.to_path_buf(), _lock: lock })
+        Ok(Self { database, records, writing, failure, directory })
     }
 
     fn check_failure(&self) -> Result<(), StoreError> {
@@ -65,14 +62,14 @@ impl FjallStore {
 
     /// Stops the store, and returns the first failure.
     fn stop(&self, what: &str, error: &fjall::Error) -> StoreError {
-        let first = self.failure.get_or_init(|| describe(what, error, &self.dir));
+        let first = self.failure.get_or_init(|| describe(what, error, self.directory.path()));
         StoreError::Stopped { cause: first.clone() }
     }
 }
 
 impl fmt::Debug for FjallStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FjallStore").field("dir", &self.dir).finish_non_exhaustive()
+        f.debug_struct("FjallStore").field("dir", &self.directory.path()).finish_non_exhaustive()
     }
 }
 
@@ -87,11 +84,8 @@ impl Store for FjallStore {
                 None => records.remove(&self.records, disk_key(table, key)),
             }
         }
-        records.commit().map_err(|error| self.stop("cannot write a batch", &error))?;
-        let synced = self.database.persist(PersistMode::SyncAll);
-        // Detects a failure of the database's background threads during the sync.
-        let synced = synced.and_then(|()| self.database.persist(PersistMode::Buffer));
-        synced.map_err(|error| self.stop("cannot sync", &error))
+        self.database.write(records).map_err(|error| self.stop("cannot write a batch", &error))?;
+        self.database.sync().map_err(|error| self.stop("cannot sync", &error))
     }
 
     fn read(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
@@ -124,80 +118,22 @@ fn disk_key(table: Table, key: &[u8]) -> Vec<u8> {
     [&[table as u8], key].concat()
 }
 
-/// Opens the database. A damaged file can make the database panic, which is reported as an error.
 /// Ciphertexts are stored apart from the keys: they do not compress, and compactions need not copy
 /// them.
 fn open_database(path: &Path) -> Result<(Database, Keyspace), String> {
-    let open = || {
-        let builder = Database::builder(path).cache_size(CACHE_BYTES).worker_threads(WORKERS);
-        let database = builder.open()?;
-        let separation = KvSeparationOptions::default();
-        let records = database.keyspace("records", || {
-            KeyspaceCreateOptions::default().with_kv_separation(Some(separation))
-        })?;
-        Ok((database, records))
-    };
-    match catch_unwind(open) {
-        Ok(opened) => opened.map_err(|error| describe("cannot open the database", &error, path)),
-        Err(_) => Err(format!(
-            "cannot open the database in {}: a file is damaged; restore a copy, or start with an \
-             empty directory",
-            path.display()
-        )),
-    }
+    let options =
+        KeyspaceCreateOptions::default().with_kv_separation(Some(KvSeparationOptions::default()));
+    Database::open(path, ("records", options), CACHE_BYTES, MEMTABLE_BYTES)
+        .map_err(|error| describe("cannot open the database", &error, path))
 }
 
 /// Creates `dir` if necessary, locks it, and checks that it is empty or has the right format.
-fn lock(dir: &Path) -> Result<File, StoreError> {
-    let failed = |path: &Path| {
-        let path = path.to_path_buf();
-        move |source| StoreError::File { path, source }
-    };
-    fs::create_dir_all(dir).map_err(failed(dir))?;
-    let path = dir.join("lock");
-    let opened = File::options().create(true).truncate(false).write(true).open(&path);
-    let lock = opened.map_err(failed(&path))?;
-    match lock.try_lock() {
-        Ok(()) => {}
-        Err(TryLockError::WouldBlock) => return Err(StoreError::Locked { dir: dir.into() }),
-        Err(TryLockError::Error(source)) => return Err(StoreError::File { path, source }),
+fn lock(dir: &Path) -> Result<LockedDirectory, StoreError> {
+    match LockedDirectory::open(dir, FORMAT) {
+        Ok((directory, actual)) if actual == FORMAT => Ok(directory),
+        Ok((_, actual)) => Err(StoreError::Format { dir: dir.into(), expected: FORMAT, actual }),
+        Err(DirectoryError::Locked) => Err(StoreError::Locked { dir: dir.into() }),
+        Err(DirectoryError::Foreign(found)) => Err(StoreError::Foreign { dir: dir.into(), found }),
+        Err(DirectoryError::File(path, source)) => Err(StoreError::File { path, source }),
     }
-    let path = dir.join("format");
-    match fs::read_to_string(&path) {
-        Ok(actual) if actual.trim_end() == FORMAT => {}
-        Ok(actual) => {
-            let actual = actual.chars().take(2 * FORMAT.len()).collect();
-            return Err(StoreError::Format { dir: dir.into(), expected: FORMAT, actual });
-        }
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            check_empty(dir)?;
-            write_format(dir).map_err(failed(&path))?;
-        }
-        Err(error) => return Err(failed(&path)(error)),
-    }
-    Ok(lock)
-}
-
-fn check_empty(dir: &Path) -> Result<(), StoreError> {
-    let failed = |source| StoreError::File { path: dir.to_path_buf(), source };
-    for file in fs::read_dir(dir).map_err(failed)? {
-        let name = file.map_err(failed)?.file_name();
-        if name != "lock" && name != "format.new" {
-            let found = name.to_string_lossy().into_owned();
-            return Err(StoreError::Foreign { dir: dir.to_path_buf(), found });
-        }
-    }
-    Ok(())
-}
-
-/// Writes the format file atomically. A crash leaves at most the file `format.new`.
-fn write_format(dir: &Path) -> io::Result<()> {
-    let new = dir.join("format.new");
-    let mut file = File::create(&new)?;
-    writeln!(file, "{FORMAT}")?;
-    file.sync_all()?;
-    fs::rename(new, dir.join("format"))?;
-    #[cfg(unix)]
-    File::open(dir)?.sync_all()?;
-    Ok(())
 }

@@ -65,6 +65,19 @@ impl StoredChunk {
         }
     }
 
+    /// As [`Self::listed`], with the number of readings that a buyer sees.
+    pub(crate) fn listed_without_blinding(
+        &self,
+        unit: Unit,
+        blinded_from: Option<u64>,
+    ) -> ListedChunk {
+        let is_blinded = blinded_from.is_some_and(|from| from <= self.batch.chunk);
+        ListedChunk {
+            readings: self.batch.count.saturating_sub(is_blinded.into()),
+            ..self.listed(unit)
+        }
+    }
+
     /// Sequence, and length of the ciphertext in bytes.
     pub(crate) fn extent(&self) -> (u64, u64) {
         (self.batch.chunk, self.length.into())
@@ -154,6 +167,25 @@ impl SellerRecords {
         let mut batch = WriteBatch::default();
         batch.put(Table::Single, b"offer", offer.to_bytes());
         self.store.write(&batch)
+    }
+
+    /// Lets the seller blind all further chunks, so that nobody can guess their readings from the
+    /// ledger. The blinding counts as a reading of 32 bytes in the price of a chunk.
+    pub fn start_blinding(&self) -> Result<(), StoreError> {
+        if self.blinded_from()?.is_some() {
+            return Ok(());
+        }
+        let next = self.chunks()?.last().map_or(0, |last| last.batch.chunk + 1);
+        let mut batch = WriteBatch::default();
+        batch.put(Table::Single, b"blinded", next.to_le_bytes().to_vec());
+        self.store.write(&batch)
+    }
+
+    /// Reads the sequence of the first blinded chunk; `None` if the seller does not blind.
+    pub fn blinded_from(&self) -> Result<Option<u64>, StoreError> {
+        let found = self.store.read(Table::Single, b"blinded")?;
+        let decoded = found.map(|bytes| bytes[..].try_into().map(u64::from_le_bytes)).transpose();
+        decoded.map_err(|_| StoreError::Damaged { what: "the first blinded chunk" })
     }
 
     /// Reads all stored chunks, ascending.

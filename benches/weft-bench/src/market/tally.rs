@@ -63,10 +63,10 @@ impl Tally {
                     buyer.flaw = Some(format!("got chunk {sequence} instead of {}", buyer.next));
                 }
                 buyer.next = sequence.saturating_add(1);
-                buyer.readings += chunk.readings().len() as u64;
+                buyer.readings += chunk.without_blinding().len() as u64;
                 buyer.ticks = buyer.ticks.max(index);
                 let now = now_ms();
-                for reading in chunk.readings() {
+                for reading in chunk.without_blinding() {
                     let delay_ms = now.saturating_sub(reading.time.as_millis());
                     self.delays.record(Duration::from_millis(delay_ms));
                 }

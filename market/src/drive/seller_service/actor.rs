@@ -35,6 +35,7 @@ const TICK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 pub(super) struct SellerActor {
     pub(super) seller: Seller,
     pub(super) unit: Unit,
+    pub(super) blinded_from: Option<u64>,
     pub(super) connections: HashMap<Connection, ConnectionHandle>,
     pub(super) next_connection: u64,
     /// Payments that are not on disk yet, with the ticket of their write.
@@ -136,8 +137,8 @@ impl SellerActor {
                 self.ciphertexts.insert(sealed.batch.chunk, sealed.ciphertext);
             }
             SealerEvent::Final(chunk) => {
-                let (sequence, readings) = (chunk.batch.chunk, chunk.batch.count);
-                let listed = chunk.listed(self.unit);
+                let listed = chunk.listed_without_blinding(self.unit, self.blinded_from);
+                let (sequence, readings) = (listed.sequence, listed.readings);
                 self.seller.handle(clock::now(), Input::Published(listed), out);
                 self.emit(SellerServiceEvent::Published { sequence, readings, batch: chunk.body });
             }

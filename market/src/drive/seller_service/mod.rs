@@ -165,8 +165,12 @@ impl SellerService {
         ledger: Arc<dyn Ledger>,
         verify: Arc<dyn Verify>,
     ) -> Result<Self, SellerServiceError> {
-        let chunker = Chunker::new(settings.cut)?;
+        let mut chunker = Chunker::new(settings.cut)?;
         let state = StoredState::read(records.clone()).await?;
+        let blinded_from = state.blinded_from;
+        if blinded_from.is_some() {
+            chunker.reserve_blinding();
+        }
         let writer = GroupCommitWriter::start(records.store().clone());
         let (task_sender, task_events) = mpsc::channel(TASK_EVENTS_MAX);
         let (commands, command_queue) = mpsc::channel(TASK_EVENTS_MAX);
@@ -179,6 +183,7 @@ impl SellerService {
             stream: settings.listing.offer.stream.clone(),
             secret: secret.clone(),
             level: settings.level,
+            blinds: blinded_from.is_some(),
             chunker,
             writer: writer.clone(),
             ledger: ledger.clone(),
@@ -193,13 +198,17 @@ impl SellerService {
             verify,
             state.leaves,
             state.counters,
-            published.iter().map(|chunk| chunk.listed(unit)).collect(),
+            published
+                .iter()
+                .map(|chunk| chunk.listed_without_blinding(unit, blinded_from))
+                .collect(),
         );
         let (readings, sealer_events, sealer) =
             start_sealer(sealer, unfinished, task_sender.clone());
         let actor = SellerActor {
             seller,
             unit,
+            blinded_from,
             connections: HashMap::new(),
             next_connection: 0,
             unsynced_payments: Vec::new(),
@@ -289,6 +298,7 @@ fn start_sealer(
 
 /// Records of an earlier run.
 struct StoredState {
+    blinded_from: Option<u64>,
     chunks: Vec<StoredChunk>,
     leaves: Vec<seller::ChannelLeaves>,
     counters: Vec<seller::Counter>,
@@ -298,7 +308,12 @@ impl StoredState {
     async fn read(records: SellerRecords) -> Result<Self, SellerServiceError> {
         let read = move || {
             let (chunks, leaves) = (records.chunks()?, records.opened()?);
-            Ok::<_, StoreError>(Self { chunks, leaves, counters: records.counters()? })
+            Ok::<_, StoreError>(Self {
+                blinded_from: records.blinded_from()?,
+                chunks,
+                leaves,
+                counters: records.counters()?,
+            })
         };
         let state = spawn_blocking(read).await.map_err(|_| SellerServiceError::Closed)?;
         Ok(state?)
