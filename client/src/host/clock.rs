@@ -2,32 +2,80 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use tokio::time::{Instant, sleep};
 use weft_core::time::Time;
 
-use super::{ClientError, NodeClient};
+use super::{ClientError, Finality, NodeClient, Status};
 
 /// Difference from the network's time above which a clock counts as wrong. Far above the error of
 /// machines with NTP plus a slow response.
 pub const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(10);
 
+/// Commits after which the ledger time is current. The first commits after a standstill have the
+/// time of older checkpoints.
+const FRESH_COMMITS: u64 = 3;
+/// Longest wait for those commits. An idle network makes about one per second.
+const FRESH_WAIT: Duration = Duration::from_secs(8);
+
+/// Result of a comparison of this machine's clock, a node's clock and the ledger time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClockComparison {
+    /// How far the network's time is ahead, in milliseconds. `None` if that is unknown.
+    pub offset_ms: Option<i64>,
+    /// Cause and next step, if the clock of the node is wrong.
+    pub node_problem: Option<String>,
+}
+
 impl NodeClient {
     /// Returns how far the network's time is ahead of `now`, in milliseconds; negative if it is
-    /// behind.
-    ///
-    /// The clock of the node serves as the network's time. `None` if the node does not report its
-    /// clock, or if the last commit is later: then the clock of the node is behind those of the
-    /// validators.
+    /// behind. `None` if that is unknown. See [`Self::compare_clocks`].
     pub async fn clock_offset(&self, now: impl Fn() -> Time) -> Result<Option<i64>, ClientError> {
-        let committed = self.status().await?.finality.time;
-        let asked = now();
-        let Some(clock) = self.clock().await? else { return Ok(None) };
-        let waited = now().since(asked).as_millis();
+        Ok(self.compare_clocks(now).await?.offset_ms)
+    }
+
+    /// Compares `now` with the time of a fresh commit, which is the median of the validators. A
+    /// commit is fresh if one of the two clocks agrees with it, or if it was made during this call.
+    pub async fn compare_clocks(
+        &self,
+        now: impl Fn() -> Time,
+    ) -> Result<ClockComparison, ClientError> {
+        let ahead = |time: u64| time.checked_signed_diff(now().as_millis()).unwrap_or(i64::MAX);
+        let agree = |a: i64, b: i64| Duration::from_millis(a.abs_diff(b)) <= CLOCK_DIFFERENCE_MAX;
+        let last = self.status().await?.finality;
+        let ledger = ahead(last.time);
         // The response contains whole seconds, rounded down.
-        let network = clock.as_millis().saturating_add(500 + waited / 2);
-        let tolerance = u64::try_from(CLOCK_DIFFERENCE_MAX.as_millis()).unwrap_or(u64::MAX);
-        let is_behind = committed > network.saturating_add(tolerance);
-        let difference = i128::from(network) - i128::from(now().as_millis());
-        Ok(i64::try_from(difference).ok().filter(|_| !is_behind))
+        let node = self.clock().await?.map(|clock| ahead(clock.as_millis() + 500));
+        let offset_ms = match node {
+            Some(node) if agree(node, ledger) && agree(node, 0) == agree(ledger, 0) => Some(node),
+            _ if agree(ledger, 0) => Some(0),
+            // Both clocks say that the commit is old.
+            Some(node) if agree(node, 0) && ledger < 0 => Some(node),
+            _ => self.fresh_ledger_time(last).await?.map(ahead),
+        };
+        let wrong = node.zip(offset_ms).filter(|(node, offset)| !agree(*node, *offset));
+        let node_problem = wrong.map(|(node, offset)| {
+            let (url, seconds) = (self.url(), node.abs_diff(offset) / 1_000);
+            format!("the clock of node {url} is wrong by {seconds} s; tell its operator")
+        });
+        Ok(ClockComparison { offset_ms, node_problem })
+    }
+
+    /// Waits for commits after `before`, and returns their time unless the node replays old ones.
+    async fn fresh_ledger_time(&self, mut before: Finality) -> Result<Option<u64>, ClientError> {
+        let start = Instant::now();
+        while start.elapsed() < FRESH_WAIT {
+            sleep(FRESH_WAIT / 32).await;
+            let Status { finality, syncing, .. } = self.status().await?;
+            if syncing
+                || Duration::from_millis(finality.time.abs_diff(before.time)) > CLOCK_DIFFERENCE_MAX
+            {
+                before = finality;
+            } else if finality.committed >= before.committed + FRESH_COMMITS {
+                return Ok(Some(finality.time));
+            }
+        }
+        Ok(None)
     }
 }
 

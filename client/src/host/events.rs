@@ -302,9 +302,10 @@ async fn read(
 ) -> Result<(), ClientError> {
     let url = || node.url().to_owned();
     let cut = |reason: &str| unreachable(node, reason);
-    let Ok(chunk) = timeout(SILENCE_MAX, response.chunk()).await else {
-        return Err(cut("timeout: no heartbeat"));
+    let chunk = async {
+        timeout(SILENCE_MAX, response.chunk()).await.map_err(|_| cut("timeout: no heartbeat"))
     };
+    let chunk = node.unless_hanging(chunk).await?;
     let bytes = chunk.map_err(|error| ClientError::transport(node.url(), &error))?;
     let bytes = bytes.ok_or_else(|| cut("the connection was closed"))?;
     let fed = parser.feed(&bytes, ready);

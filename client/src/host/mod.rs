@@ -65,7 +65,7 @@ pub use answers::{
     Submitted, SubmittedBodies, Tips, TxDetails,
 };
 pub use body_view::{BodyView, ReadingView, TransferOutput};
-pub use clock::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time};
+pub use clock::{CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time};
 pub use error::{ClientError, Problem};
 pub use events::{EventFilter, EventKinds, NodeEvent};
 pub use final_answers::{

@@ -4,6 +4,7 @@
 
 use serde::Serialize;
 use weft_core::{
+    authenticity::Authentic,
     codec::Decode as _,
     epoch::{EpochProof, NetworkConfig, Trust, TrustFileError},
     genesis::Genesis,
@@ -78,6 +79,9 @@ fn prove(trusted: &[u8], bytes: &[u8]) -> Result<ProofView, String> {
     let (proven, signed_under) = proof
         .verify(&trust.config, trust.network(), &DeviceVerifier, None)
         .map_err(|error| error.to_string())?;
+    if Authentic::executed(&proof.proof.body, proven.outcome).is_none() {
+        return Err(format!("the proof shows no statement of the issuer: {}", proven.outcome));
+    }
     Ok(view(&trust, signed_under, &proof.proof, &proven, bytes.len()))
 }
 

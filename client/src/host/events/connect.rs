@@ -61,7 +61,8 @@ impl Follower {
 
     /// Reconnects to the same node, or else to another one. Returns an event if the node changes.
     pub(super) async fn reconnect(&mut self) -> Result<Option<NodeEvent>, ClientError> {
-        let error = match self.open(&self.node, self.floor, self.last.as_deref()).await {
+        let again = self.open(&self.node, self.floor, self.last.as_deref());
+        let error = match self.node.unless_hanging(again).await {
             Ok(response) => {
                 self.state = FollowerState::Open(Box::new(response), Parser::default());
                 return Ok(None);

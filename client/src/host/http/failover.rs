@@ -6,6 +6,8 @@
 //! Invariants: all nodes that a client uses have the genesis of the first node that answered. A
 //! cursor is sent to one node only.
 
+mod watchdog;
+
 use std::{
     sync::{
         OnceLock,
@@ -31,6 +33,7 @@ pub(super) struct Endpoint {
     pub(super) http: Transport,
     /// Set once the node has reported the genesis of the list.
     is_verified: OnceLock<()>,
+    last_probe: watchdog::LastProbe,
 }
 
 /// Nodes of a client and its clones; at least one.
@@ -52,7 +55,12 @@ impl NodeList {
             let base = address(url).map_err(wrong)?;
             let http = Transport::new(&base, authorities.clone());
             let http = http.map_err(|error| ClientError::transport(url, &error))?;
-            Ok::<_, ClientError>(Endpoint { base, http, is_verified: OnceLock::new() })
+            Ok::<_, ClientError>(Endpoint {
+                base,
+                http,
+                is_verified: OnceLock::new(),
+                last_probe: None.into(),
+            })
         };
         Ok(Self {
             endpoints: split(text).into_iter().map(endpoint).collect::<Result<_, _>>()?,
@@ -137,11 +145,13 @@ impl NodeClient {
         let mut errors = Vec::new();
         for index in (first..count).chain(0..first).take(tries) {
             let node = self.pin_to(index);
-            if let Err(error) = node.verify_network().await {
+            if let Err(error) = node.unless_hanging(node.verify_network()).await {
                 errors.push(error);
                 continue;
             }
-            match attempt(node).await {
+            let attempt = Box::pin(attempt(node.clone()));
+            let answer = if tries > 1 { node.unless_hanging(attempt).await } else { attempt.await };
+            match answer {
                 Err(error) if is_unavailable(&error) => errors.push(error),
                 answer => {
                     if index != first {

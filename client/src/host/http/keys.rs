@@ -2,7 +2,7 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use weft_core::{
-    digest::KeyId,
+    digest::{BodyId, KeyId},
     keys::{PublicKey, Scheme},
 };
 
@@ -10,6 +10,14 @@ use super::NodeClient;
 use crate::host::{ClientError, text};
 
 impl NodeClient {
+    /// Returns whether the ledger authorises the key of a body for the issuer that the body names.
+    pub async fn is_authentic(&self, body: BodyId) -> Result<bool, ClientError> {
+        let shown: serde_json::Value = self.json(&["v1", "bodies", &body.to_string()], &[]).await?;
+        // Older nodes state the outcome only.
+        let is_refused = shown.pointer("/outcome/code").is_some_and(|code| code == "bad_key");
+        Ok(shown.get("authentic").map_or(!is_refused, |authentic| authentic == true))
+    }
+
     /// Returns the public key with this id, and verifies the id. Fails with status 404 if the node
     /// does not know the key.
     pub async fn key(&self, id: KeyId) -> Result<PublicKey, ClientError> {

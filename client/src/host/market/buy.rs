@@ -96,6 +96,7 @@ pub struct StreamPurchase {
     channel: BodyId,
     is_proving: bool,
     ready: VecDeque<PurchasedReading>,
+    blinding: Option<Reading>,
     /// Amount spent by earlier channels for this offer, and by the current one.
     before: Amount,
     spent: Amount,
@@ -164,7 +165,17 @@ impl StreamPurchase {
         let is_proving = ledger.is_proving();
         let session = BuyerSession::new(options, resumed, key, ledger, dial, writer);
         let (ready, before, max) = (VecDeque::new(), past.spent, Amount(budget.max));
-        Ok(Self { session, listing, channel, is_proving, ready, before, spent, max })
+        Ok(Self {
+            session,
+            listing,
+            channel,
+            is_proving,
+            ready,
+            blinding: None,
+            before,
+            spent,
+            max,
+        })
     }
 
     /// Returns the offer as listed on the ledger.
@@ -175,6 +186,11 @@ impl StreamPurchase {
     /// Returns the id of the payment channel.
     pub const fn channel(&self) -> BodyId {
         self.channel
+    }
+
+    /// The blinding of the chunk with the last returned reading. Evidence of the chunk needs it.
+    pub const fn blinding(&self) -> Option<&Reading> {
+        self.blinding.as_ref()
     }
 
     /// Stops paying. Readings that are already paid still arrive, then the purchase ends.
@@ -195,7 +211,10 @@ impl StreamPurchase {
                 Ok(BuyerSessionEvent::Event(event)) => match event {
                     Event::Readings { sequence, batch, index, chunk } => {
                         let is_proved = self.is_proving;
-                        let readings = chunk.into_readings().into_iter().enumerate();
+                        let count = chunk.without_blinding().len();
+                        let mut readings = chunk.into_readings();
+                        self.blinding = readings.split_off(count).pop();
+                        let readings = readings.into_iter().enumerate();
                         self.ready.extend(readings.map(|(place, reading)| PurchasedReading {
                             chunk: sequence,
                             place,

@@ -37,7 +37,8 @@ pub struct SaleSettings {
     pub stream: String,
     /// Title for people: 1 to 128 bytes. Default: the stream name.
     pub title: String,
-    /// Unit that one tick pays for. Default: one reading.
+    /// Unit that one tick pays for. Default: one reading. The blinding of a chunk counts as a
+    /// reading, so a new offer of single readings has the unit of one chunk, at the same price.
     pub unit: Unit,
     /// Price of a tick in base units, above 0.
     pub price: u64,
@@ -99,6 +100,7 @@ pub struct StreamSale {
     service: Arc<SellerService>,
     ledger: Arc<HttpLedger>,
     listing: Listing,
+    is_blinded: bool,
     acceptor: JoinHandle<()>,
     /// Socket, closed with the service.
     _door: Option<AlpnEndpoint>,
@@ -123,7 +125,9 @@ impl StreamSale {
             Ok((records, secret, offer))
         });
         let (records, secret, before) = opened.await?;
-        let listing = ensure_listed(&ledger, &records, before, offer).await?;
+        let listing = ensure_listed(&ledger, &records, before, offer, sale.cut).await?;
+        let stored = records.clone();
+        let is_blinded = blocking(move || stored.blinded_from()).await?.is_some();
         let settings = SellerServiceSettings {
             level: sale.level,
             retention_bytes: sale.retention_bytes,
@@ -135,12 +139,18 @@ impl StreamSale {
             SellerService::open(settings, secret, records, driver, Arc::new(HostVerifier)).await?;
         let service = Arc::new(service);
         let acceptor = tokio::spawn(accept_buyers(endpoint.guests, service.clone()));
-        Ok(Self { service, ledger, listing, acceptor, _door: endpoint.door })
+        Ok(Self { service, ledger, listing, is_blinded, acceptor, _door: endpoint.door })
     }
 
     /// Returns the offer as listed on the ledger.
     pub const fn listing(&self) -> &Listing {
         &self.listing
+    }
+
+    /// Whether new chunks are blinded. A running offer of an older program stays unblinded if
+    /// blinding would raise its price. Anybody can then guess its readings from the ledger.
+    pub const fn is_blinded(&self) -> bool {
+        self.is_blinded
     }
 
     /// Publishes one reading. Waits while too many readings are on their way to the ledger.
@@ -213,8 +223,17 @@ async fn ensure_listed(
     ledger: &HttpLedger,
     records: &SellerRecords,
     before: Option<SealedBody>,
-    offer: Offer,
+    requested: Offer,
+    cut: ChunkLimits,
 ) -> Result<Listing, MarketError> {
+    let is_single = requested.unit == Unit::Reading && cut.count == 1;
+    let offer =
+        Offer { unit: if is_single { Unit::Chunk } else { requested.unit }, ..requested.clone() };
+    let stored = records.clone();
+    // With blinding, single readings would cost two ticks under the requested terms.
+    let was_blinded = blocking(move || stored.blinded_from()).await?.is_some();
+    let stored = records.clone();
+    let start_blinding = blocking(move || stored.start_blinding());
     if let Some(before) = &before {
         // The earlier offer may be unsent, listed or expired. Sending it again is idempotent.
         let id = before.body.id();
@@ -225,12 +244,18 @@ async fn ensure_listed(
         if sent.await.is_ok()
             && let Some(listing) = ledger.listing(id).await?
         {
-            if is_same(&listing.offer, &offer) {
+            if is_same(&listing.offer, &offer)
+                || (!was_blinded && is_same(&listing.offer, &requested))
+            {
+                if matches!(listing.offer.unit, Unit::Chunk | Unit::Minute) {
+                    start_blinding.await?;
+                }
                 return Ok(listing);
             }
             post(ledger, Payload::OfferEnd(OfferEnd { offer: id })).await?;
         }
     }
+    start_blinding.await?;
     let sealed = ledger.seal(Payload::Offer(offer)).await?;
     let (records, written) = (records.clone(), sealed.clone());
     blocking(move || records.put_offer(&written)).await?;

@@ -110,7 +110,7 @@ impl StepView {
                 ("statement", Some(address.text(kind)))
             }
             Event::Readings { source, origin, by, chunk, .. } => {
-                self.readings = chunk.readings().iter().map(ReadingView::of).collect();
+                self.readings = chunk.without_blinding().iter().map(ReadingView::of).collect();
                 self.source = Some(*source);
                 let name = if *origin == Origin::Live { "readings" } else { "evidence" };
                 (name, account(&agreement.spec, *by, kind))
