@@ -19,18 +19,25 @@ async function show(main, find) {
   let found = await find();
   const state = el("div", {});
   const steps = el("div", {});
+  const [values, content] = [el("div", {}), el("div", {})];
+  let authentic;
   const proof = proofPanel(found.id);
   replace(
     main,
     el("div", { class: "title" }, el("h1", {}, title(found.content.kind)), state),
-    reading(found),
+    values,
     steps,
-    el("div", { class: "columns" }, said(found), place(found)),
+    el("div", { class: "columns" }, content, place(found)),
     proof.element,
   );
   const update = () => {
     replace(state, fate(found));
     replace(steps, way(found));
+    if (authentic !== found.authentic) {
+      authentic = found.authentic;
+      replace(values, authentic ? reading(found) : foreignNotice());
+      replace(content, said(found));
+    }
     proof.ready(found.state === "certified");
   };
   update();
@@ -66,6 +73,10 @@ function way({ state, commit, leaf, outcome }) {
 
 const commitPlace = (commit, leaf) => ["in commit ", commitLink(commit), `, index ${whole(leaf)}`];
 
+const foreignNotice = () => el("div", { class: "verdict bad" },
+  el("h3", {}, "✗ Not a statement of the named account"),
+  el("p", {}, "The ledger does not authorise the signing key for that account."));
+
 /** The decoded values of a reading. */
 function reading({ content, issuer }) {
   const { stream, decoded } = content;
@@ -78,7 +89,7 @@ function reading({ content, issuer }) {
     : el("div", { class: "inside" }, together(decoded)));
 }
 
-function said({ content, issuer, sequence, time, expires }) {
+function said({ content, issuer, authentic, sequence, time, expires }) {
   return panel("Content", null, el("div", { class: "inside" }, facts([
     content.kind === "data" && ["Stream", streamLink(content.stream, issuer)],
     content.kind === "data" && ["As sent", el("details", { open: !content.decoded },
@@ -89,7 +100,8 @@ function said({ content, issuer, sequence, time, expires }) {
     content.kind === "transfer" && content.text && ["Reference", content.text],
     content.kind === "key_rotate" && ["Next key", el("code", {}, content.key)],
     ...deal(content),
-    ["Issuer", accountLink(issuer, 18, 10), "The account that signed the content."],
+    authentic ? ["Issuer", accountLink(issuer, 18, 10), "The account that signed the content."]
+      : ["Named account", [accountLink(issuer, 18, 10), ", which has not signed"]],
     ["Sequence", whole(sequence), "The issuer's own count; each number takes effect once."],
     ["Time stated by the device", time ? [ago(time), ", not proven"] : "none"],
     expires > 0 && ["Expires", ago(expires)],

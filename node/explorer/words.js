@@ -87,7 +87,7 @@ export const deviceLink = (address, start = 11, end = 6) => link("device", addre
 /** The name of an account in this browser, or its short address. */
 export const accountName = (address) => nameOf(address) ?? short(address, 11, 6);
 
-export const accountLink = (address, start = 11, end = 6) => (nameOf(address)
+export const accountLink = (address, start = 11, end = 6) => address && (nameOf(address)
   ? el("a", { href: `#/account/${address}`, title: address }, nameOf(address))
   : link("account", address, start, end));
 
@@ -101,6 +101,7 @@ export const epochLink = (epoch) => el("a", { href: `#/epoch/${epoch}` }, `epoch
 
 const KINDS = {
   data: "reading",
+  foreign: "body under a key that is not in force",
   transfer: "transfer",
   key_rotate: "key rotation",
   offer: "offer",

@@ -1,5 +1,6 @@
 //! Assembly of a node: opens store, network and API, then starts the threads.
 
+mod machine_config;
 mod net_config;
 pub(crate) mod node_key;
 
@@ -18,20 +19,29 @@ use weft_core::{
     admit::Rules,
     digest::NodeId,
     genesis::Genesis,
-    ingest::{HeldLimits, QueueLimits},
+    ingest::HeldLimits,
     keys::{Sign, Verify},
-    machine::{History, Input, Limits, Machine, Setup, Status},
+    machine::{Input, Machine, Setup, Status},
     message::Hello,
 };
 use weft_net::{Events, Net};
 use weft_storage::{FjallStore, Opened, Store, time_index::TimeIndex};
 
-use self::net_config::net_config;
+use self::{
+    machine_config::{join, limits, queue_limits},
+    net_config::net_config,
+};
 use crate::{
     api::{
-        self, Api, access::Authenticator, body_locks::BodyLocks, listen::Listeners,
-        network::recovery::OperatorAuth, proof_of_work::WorkPool, purchases::Purchases,
-        quota::Quota, serve::ConnectionLimits,
+        self, Api,
+        access::Authenticator,
+        body_locks::BodyLocks,
+        listen::Listeners,
+        network::recovery::OperatorAuth,
+        proof_of_work::WorkPool,
+        purchases::Purchases,
+        quota::Quota,
+        serve::{ConnectionLimits, serve},
     },
     clock::Clock,
     keys::{Key, RetryingKey},
@@ -50,6 +60,7 @@ use crate::{
         key_cache::KeyCache,
         queue::Queue,
         run::{MachineActivity, Runner},
+        submission_link::SubmissionLink,
         submit::Submitter,
         verifier::CachingVerifier,
     },
@@ -111,23 +122,24 @@ impl Components {
     ) -> Result<(JoinHandle<()>, Submitter), StartError> {
         let verifier = Arc::new(CachingVerifier::new(self.config.ingest.expanded_key_bytes));
         let (mut machine, key) = self.machine(clock, &stopping, verifier.clone()).await?;
+        let unmarked = join(&mut machine, &self.config);
+        let (link, due) = SubmissionLink::new(&machine);
         let shared = self.shared_state(clock, verifier)?;
         let (status_in, status) = watch::channel(first_status(&mut machine, &shared.feed));
-        let limits = queue_limits(&self.config);
+        let (limits, connections) = (queue_limits(&self.config), self.connections());
         let (submissions_in, submissions) = mpsc::channel(limits.submissions_max);
         let (stop_ingest, ingest_stops) = StopSender::new();
         let submitter = Submitter {
             checks: shared.checks.clone(),
             feed: shared.feed.clone(),
             queue: submissions_in,
+            status: link.status.subscribe(),
             patience: Duration::from_millis(self.config.api.submit_timeout_ms),
         };
         let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
         let api =
             self.api(&shared, index, status, submitter.clone(), &stopping, cause.subscribe())?;
-        let connections = self.connections();
         let SharedState { net, checks, feed, metrics, queue, activity, clock } = shared;
-
         let runner = Runner {
             machine,
             store: self.store.clone(),
@@ -140,6 +152,8 @@ impl Components {
             activity,
             disk: api.disk.clone(),
             group_max: limits.group_max,
+            link,
+            unmarked,
             unsupported: None,
             key,
         };
@@ -155,15 +169,12 @@ impl Components {
             batch_max: limits.batch_max,
         };
         let [machine_ended, ingest_ended] = start_threads(runner, ingest, &self.store, &queue)?;
-        // Ends with the shutdown signal, or with the feed.
-        let reattach = tokio::spawn(api::reattach::run(api.clone()));
-        let routes = api::router(api.clone());
-        let server = api::serve::serve(self.api.all, routes, connections, stopping.clone());
+        let server = serve(self.api.all, api::router(api.clone()), connections, stopping.clone());
         let watched = Supervisor {
             stopping,
             cause,
             server: tokio::spawn(server),
-            reattach,
+            reattach: tokio::spawn(api::reattach::run(api.clone(), due)),
             retention: tokio::spawn(retention::run(api)),
             machine_ended,
             ingest_ended,
@@ -273,6 +284,7 @@ impl Components {
             quota: Quota::new(config.work_per_second, config.work_burst, config.clients_max),
             work_pool: WorkPool::new(config.work_queue),
             body_locks: BodyLocks::default(),
+            lists: Arc::default(),
             registrations: Recent::new(REGISTRATIONS_MAX),
             subscribers: Arc::new(Semaphore::new(config.subscribers_max)),
             history_reads: Arc::new(Semaphore::new(api::history_feed::READS_MAX)),
@@ -321,37 +333,6 @@ struct SharedState {
     queue: Arc<Queue<Input>>,
     activity: Arc<MachineActivity>,
     clock: Clock,
-}
-
-/// Queue limits that follow from the settings.
-fn queue_limits(config: &Config) -> QueueLimits {
-    QueueLimits {
-        event_bytes_max: usize::try_from(config.p2p.receive_bytes).unwrap_or(usize::MAX),
-        batch_max: config.ingest.batch_max,
-        inputs_max: config.machine.queue,
-        submissions_max: config.api.submissions_max,
-        group_max: config.machine.group_max,
-        ..QueueLimits::default()
-    }
-}
-
-fn limits(config: &Config) -> Limits {
-    let history =
-        if config.node.archive { History::All } else { History::For(config.node.retention.span()) };
-    Limits {
-        history,
-        protocol_max: config.machine.protocol_max,
-        recovery_after: config.machine.recovery_after.span(),
-        live_bytes_max: config.machine.live_bytes,
-        waiting_bytes_max: config.machine.waiting_bytes,
-        waiting_bytes_per_peer: config.machine.waiting_bytes / 4,
-        take_bytes_per_s: config.machine.take_bytes_per_s,
-        take_bytes_burst: config.machine.take_bytes_per_s / 8,
-        queue_bytes_max: config.machine.take_bytes_per_s,
-        peers_target: config.p2p.peers_target,
-        peers_max: config.p2p.peers_max,
-        ..Limits::default()
-    }
 }
 
 fn secret<const N: usize>() -> Result<[u8; N], StartError> {

@@ -31,6 +31,7 @@ mod supervise;
 pub use clock::Clock;
 pub use node::{Node, StartError};
 pub use ops::{
+    chain_marker::ChainMarker,
     config::{self, Config, ConfigError, Setting},
     genesis_file,
     health::StopCause,

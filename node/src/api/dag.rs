@@ -88,7 +88,7 @@ struct Vertex {
     id: String,
     /// Numbers of the parents in the sample.
     parents: Vec<u64>,
-    /// Address of the issuer.
+    /// Address of the issuer. Empty, with the kind `foreign`, if the signing key is not in force.
     issuer: String,
     /// `data`, `transfer`, `key_rotate`, `offer`, `offer_end`, `channel_open`, `channel_top_up`,
     /// `channel_claim`, `channel_close`, `channel_withdraw`, `governance_proposal`,

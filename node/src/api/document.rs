@@ -126,11 +126,15 @@ fn restrict(path: &str, parameter: &mut Parameter) {
         ("after", _) if path.ends_with("/readings") => {
             text(r"^[0-9]{1,19}(\.[0-9]{1,19}\.[0-9]{1,4}\.[0-9]{1,4})?$")
         }
+        ("after", "/v1/history") => {
+            text(r"^[0-9]{1,15}\.([0-3]?[0-9]{1,3}|40[0-8][0-9]|409[0-5])$")
+        }
         ("after", "/v1/streams") => text(&format!("^$|{STREAM}")),
         ("id", _) => text("^[0-9a-f]{64}$"),
-        ("address" | "issuer" | "seller" | "owner" | "giver" | "receiver" | "account", _) => {
-            text("^t?weft1[02-9ac-hj-np-z]{58}$")
-        }
+        (
+            "address" | "issuer" | "seller" | "owner" | "giver" | "receiver" | "account" | "device",
+            _,
+        ) => text("^t?weft1[02-9ac-hj-np-z]{58}$"),
         ("stream" | "pattern", _) => text(STREAM),
         ("kinds", _) => text(
             "^((attached|committed|certified)(,(attached|committed|certified)){0,2}|devices|\

@@ -28,6 +28,7 @@ use futures_util::{Stream, stream};
 use serde::{Deserialize, Serialize};
 use weft_core::{
     address::{Address, NetworkKind},
+    authenticity::Authentic,
     codec::Decode as _,
     commit::Leaf,
     digest::StreamId,
@@ -44,6 +45,7 @@ use self::{
 use super::{
     Api, SharedApi,
     access::Reader,
+    authenticity::authenticate,
     params::{Cursor, Params, stream_name},
     problem::{ApiResult, Problem},
     resume::{CommitProgress, Resume},
@@ -144,6 +146,9 @@ enum EventData {
 /// `agreements`: a step of an agreement, once its commit is certified; the code `pruned` refuses a
 /// cursor that would leave a gap. These two kinds need a token for all content, and exclude each
 /// other and `committed`.
+///
+/// A body under a key that the ledger does not authorise for its issuer appears only as `committed`
+/// in a stream without a filter.
 ///
 /// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
 /// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
@@ -309,7 +314,12 @@ impl Filter {
             return Some(None);
         }
         let sealed = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?;
-        self.matches(&sealed.body).then_some(Some(sealed))
+        let is_authentic = || {
+            Authentic::executed(&sealed.body, leaf.outcome)
+                .or_else(|| authenticate(store, &leaf.body, &sealed.body))
+                .is_some()
+        };
+        (self.matches(&sealed.body) && is_authentic()).then_some(Some(sealed))
     }
 
     /// Whether the subscriber has requested a body and may read it.

@@ -7,14 +7,13 @@ use weft_core::{
     address::Address,
     codec::Encode as _,
     machine::{Archive, By, SubmitRefusal},
-    outcome::Outcome,
     units::CommitIndex,
 };
-use weft_storage::Store;
 
 use super::{
     Api, SharedApi,
     access::Reader,
+    authenticity::next_sequence,
     params::Segment,
     problem::{ApiResult, Problem},
     routing::{Routes, routes},
@@ -35,8 +34,8 @@ pub(super) fn routes() -> Routes {
 struct Account {
     /// Address.
     address: String,
-    /// Sequence for the next body: one above the highest sequence stored at this node, ordered or
-    /// not. 0 if the ledger refused the registration of the account.
+    /// Sequence for the next body: one above the highest sequence that a key of the account signed,
+    /// ordered or not. 0 if the ledger refused the registration of the account.
     next: u64,
     /// Whether this node has the first key of the account.
     registered: bool,
@@ -74,18 +73,17 @@ async fn account(
     Segment(text): Segment<String>,
 ) -> ApiResult<Json<Account>> {
     let address = api.address(&text)?;
+    api.submitter.joined().await?;
     api.whole_ledger()?;
     let (kind, commit) = (api.genesis.kind, api.committed().0);
     let found = api.read(move |store| {
         let account = Archive::new(store).account(&address);
         let exists = account.is_some();
         let account = account.unwrap_or_default();
-        let is_open = exists || !is_registration_refused(store, &address);
-        let highest = store.highest_sequence(&address).filter(|_| is_open);
-        let stored = highest.map_or(0, |sequence| sequence.0.saturating_add(1));
+        let is_open = exists || !Archive::new(store).is_registration_refused(&address);
         Account {
             address: address.text(kind),
-            next: stored.max(account.next().0),
+            next: if is_open { next_sequence(store, &address, account.clone()).0 } else { 0 },
             registered: store.key(&address.first_key()).is_some(),
             exists,
             balance: account.balance.to_string(),
@@ -96,16 +94,6 @@ async fn account(
         }
     });
     Ok(Json(found.await?))
-}
-
-/// Whether the newest registration of an account has a final outcome that used no sequence. The
-/// later bodies of the account then have no effect until another registration succeeds.
-fn is_registration_refused(store: &dyn Store, address: &Address) -> bool {
-    let attachments = store.last_registration(address).map(|body| store.attachments(&body));
-    let verdicts = attachments.iter().flatten().filter_map(|id| Archive::new(store).verdict(id));
-    let outcomes = Vec::from_iter(verdicts.map(|verdict| verdict.outcome));
-    outcomes.iter().any(|outcome| matches!(outcome, Outcome::NotMember | Outcome::Expired))
-        && !outcomes.iter().any(|outcome| outcome.consumes_sequence())
 }
 
 /// Commit with the ordered transactions.

@@ -7,6 +7,7 @@
 
 pub(crate) mod access;
 mod agreements;
+mod authenticity;
 pub(crate) mod body_locks;
 mod cors;
 mod dag;
@@ -122,6 +123,7 @@ pub(crate) struct Api {
     pub(crate) quota: Quota,
     pub(crate) work_pool: WorkPool,
     pub(crate) body_locks: BodyLocks,
+    pub(crate) lists: Arc<authenticity::ListFilter>,
     /// Transactions that registered accounts through this API.
     pub(crate) registrations: Recent<Address, TxId>,
     pub(crate) subscribers: Arc<Semaphore>,

@@ -32,14 +32,17 @@ pub(super) fn routes() -> Routes {
 struct Health {
     /// Always `ok`.
     status: &'static str,
+    /// Duration of the running step of the machine, in ms. Seconds mean that disk or key hang.
+    busy_ms: u64,
 }
 
 /// Returns `ok` while the process responds.
 #[cfg_attr(test, utoipa::path(
     get, path = "/healthz", tag = "node", responses((status = 200, body = Health))
 ))]
-async fn healthz() -> Json<Health> {
-    Json(Health { status: "ok" })
+async fn healthz(State(api): State<SharedApi>) -> Json<Health> {
+    let busy = api.activity.busy_since().map(|since| api.clock.now().since(since));
+    Json(Health { status: "ok", busy_ms: busy.unwrap_or_default().as_millis() })
 }
 
 /// Runs the health checks. Failed checks name the cause and the next step.
@@ -75,6 +78,7 @@ impl Api {
             busy_since: self.activity.busy_since(),
             now: self.clock.now(),
             status: &status,
+            submissions: *self.submitter.status.borrow(),
             fixed_peers: self.net.fixed().len(),
             own: self.own,
             committee: &status.epoch.current.config.committee,
@@ -88,6 +92,7 @@ impl Api {
     fn gauges(&self) -> Gauges {
         let status = self.status.borrow().clone();
         let stats = self.checks.store.stats();
+        let open_bodies = self.submitter.status.borrow().open_bodies;
         let (held_count, held_bytes) = self.checks.held_size();
         Gauges {
             peers: status.peers.len(),
@@ -121,6 +126,7 @@ impl Api {
             newest_protocol: self.machine.protocol_max,
             round: status.round.count(),
             unordered: status.unordered,
+            open_bodies,
             lowest: status.lowest.0,
             sync_target: status.sync.map_or(0, |sync| sync.to.0),
             signing: signing_kind(status.signing),

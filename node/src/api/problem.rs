@@ -101,6 +101,11 @@ impl Problem {
         Self::new(StatusCode::GATEWAY_TIMEOUT, "timeout", detail)
     }
 
+    /// Whether the node is overloaded, syncing or stopping.
+    pub(super) fn is_temporary(&self) -> bool {
+        self.status == 429 || self.status >= 500
+    }
+
     /// Stable code, for programs.
     pub(crate) const fn code(&self) -> &'static str {
         self.code

@@ -19,6 +19,7 @@ use weft_storage::Store;
 use super::{
     SharedApi,
     access::Reader,
+    authenticity::authenticate,
     params::{Cursor, Paging, Params, Segment, page},
     problem::{ApiResult, Problem},
     routing::{Routes, routes},
@@ -158,10 +159,10 @@ async fn transaction(
         if Archive::new(store).is_below(&id) {
             return None;
         }
-        Some((entry, bytes, TxStatus::of(store, &id, as_of)))
+        Some((entry, bytes, TxStatus::of(store, &id, as_of), is_authentic(store, &entry)))
     });
     let absent = || api.absent(&format!("transaction {id}"));
-    let Some((entry, bytes, tx_status)) = found.await? else {
+    let Some((entry, bytes, tx_status, authentic)) = found.await? else {
         return reader.require_all().and(Err(absent()));
     };
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
@@ -173,8 +174,8 @@ async fn transaction(
         let octets = [(header::CONTENT_TYPE, HeaderValue::from_static(OCTETS))];
         return Ok((octets, bytes).into_response());
     }
-    let described =
-        TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status).ok_or_else(unreadable)?;
+    let described = TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status, authentic)
+        .ok_or_else(unreadable)?;
     match reader.require_all() {
         Ok(()) => Ok(Json(described).into_response()),
         // A new account attaches to its registration until the registration is ordered.
@@ -219,12 +220,13 @@ async fn body(
             return None;
         }
         let tx_status = TxStatus::of_body(store, &attachments, as_of);
-        Some((store.entry(first)?, store.transaction(first)?, attachments, tx_status))
+        let (entry, bytes) = (store.entry(first)?, store.transaction(first)?);
+        Some((entry, bytes, attachments, tx_status, is_authentic(store, &entry)))
     });
     let absent = || api.absent(&format!("body {id}"));
-    let (entry, bytes, attachments, tx_status) = found.await?.ok_or_else(absent)?;
-    let described =
-        TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status).ok_or_else(unreadable)?;
+    let (entry, bytes, attachments, tx_status, authentic) = found.await?.ok_or_else(absent)?;
+    let described = TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status, authentic)
+        .ok_or_else(unreadable)?;
     let described = if reader.reads_all() { described } else { described.redacted() };
     Ok(Json(described.with_attachments(&attachments)))
 }
@@ -232,6 +234,11 @@ async fn body(
 /// Decodes the body of a log entry. The store contains valid bodies only.
 pub(super) fn stored_body(store: &dyn Store, entry: &LogEntry) -> Option<SealedBody> {
     SealedBody::from_bytes(&store.sealed_body(&entry.body)?).ok()
+}
+
+fn is_authentic(store: &dyn Store, entry: &LogEntry) -> bool {
+    stored_body(store, entry)
+        .is_some_and(|sealed| authenticate(store, &entry.body, &sealed.body).is_some())
 }
 
 fn unreadable() -> Problem {

@@ -127,6 +127,8 @@ struct FinalityStatus {
     heard: Option<u64>,
     /// Attached transactions without a commit.
     unordered: usize,
+    /// Acknowledged bodies without a settled outcome. The node attaches them again as needed.
+    open_bodies: usize,
     /// Index of the oldest commit that is kept; 1 for a complete history.
     lowest: u64,
     /// Signing state: `follower` (not a validator), `asking` (recovering its last signed round from
@@ -216,6 +218,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
             round: status.round.count(),
             heard: status.heard.map(Round::count),
             unordered: status.unordered,
+            open_bodies: api.submitter.status.borrow().open_bodies,
             lowest: status.lowest.0,
             signing: signing_kind(status.signing),
             signs_from: status.signs_from.map(Round::count),

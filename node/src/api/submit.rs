@@ -20,6 +20,7 @@ use weft_core::{
     machine::{Archive, LogEntry, SubmitRefusal},
     tx::{Attachment, SealedBody, Transaction, choose_parents},
 };
+use weft_storage::Store;
 
 use super::{
     Api, SharedApi,
@@ -96,7 +97,9 @@ async fn post_transaction(
         .parse(bytes)
         .inspect_err(|refusal| api.metrics.refusal("local", refusal.code()))?;
     let (id, body) = (candidate.id(), candidate.body_id());
-    if let Some(entry) = api.read(move |store| store.entry(&id)).await?
+    api.submitter.joined().await?;
+    let kept = api.read(move |store| store.entry(&id).filter(|entry| is_kept(store, entry)));
+    if let Some(entry) = kept.await?
         && api.activity.is_synced(entry.position)
     {
         let known = Ok((StatusCode::OK, Json(Submitted::new(id, body, entry.position))));
@@ -143,10 +146,17 @@ async fn post_body(
 enum Attachable {
     /// Attached and on disk.
     OnDisk(TxId, Submitted),
-    /// Attached by a peer a moment ago; the machine reports when it is on disk.
+    /// Attached by a peer. The machine reports when it keeps the body on disk.
     Attached(Box<Candidate>),
     /// Not attached. The proof of work needs this many zero bits.
     Due(u8),
+}
+
+/// Whether the body has a settled outcome, or the machine already works towards one.
+fn is_kept(store: &dyn Store, entry: &LogEntry) -> bool {
+    let is_settled =
+        |id: &_| Archive::new(store).verdict(id).is_some_and(|it| !it.outcome.is_void());
+    entry.is_own || store.attachments(&entry.body).iter().any(is_settled)
 }
 
 /// Returns `id` and one of the two others.
@@ -190,12 +200,15 @@ impl Api {
 
     /// Checks a body and determines whether this node has to attach it.
     async fn known_or_due(&self, sealed: &SealedBody) -> ApiResult<Attachable> {
+        self.submitter.joined().await?;
         let bits = self.check_body(sealed).await.inspect_err(|problem| {
             self.metrics.refusal("local", problem.code());
         })?;
         let body = sealed.body.id();
         if let Some((entry, bytes)) = self.live_attachment(body).await? {
-            if self.activity.is_synced(entry.position) {
+            if self.read(move |store| is_kept(store, &entry)).await?
+                && self.activity.is_synced(entry.position)
+            {
                 let submitted = Submitted::new(entry.id, body, entry.position);
                 return Ok(Attachable::OnDisk(entry.id, submitted));
             }
@@ -234,7 +247,7 @@ impl Api {
     }
 
     /// Attaches a body on behalf of a client.
-    pub(super) async fn attach_here(&self, sealed: &SealedBody) -> Acknowledged {
+    async fn attach_here(&self, sealed: &SealedBody) -> Acknowledged {
         let attached = self.acknowledged(self.attach(sealed, None).await?, false).await;
         // The parents may leave the live DAG during the proof of work; then it is repeated with
         // others.
@@ -247,7 +260,7 @@ impl Api {
     }
 
     /// Submits a transaction and waits until it is on disk. `known`: the body was stored before.
-    async fn acknowledged(&self, candidate: Candidate, known: bool) -> Acknowledged {
+    pub(super) async fn acknowledged(&self, candidate: Candidate, known: bool) -> Acknowledged {
         let (id, body) = (candidate.id(), candidate.body_id());
         let placed = self.queue(candidate)?.placed().await;
         let placed = placed.map_err(|error| Problem::of_submission(error, &id))?;
@@ -292,10 +305,7 @@ impl Api {
 
     /// Returns the first attachment of a body, unless the body needs another one. Stale bodies that
     /// are posted again are therefore attached again.
-    pub(super) async fn live_attachment(
-        &self,
-        body: BodyId,
-    ) -> ApiResult<Option<(LogEntry, Bytes)>> {
+    async fn live_attachment(&self, body: BodyId) -> ApiResult<Option<(LogEntry, Bytes)>> {
         let as_of = self.as_of();
         self.read(move |store| {
             let attachments = store.attachments(&body);
@@ -316,16 +326,21 @@ impl Api {
         if sealed.body.sequence.registers() {
             return Ok(None);
         }
+        let as_of = self.as_of();
         self.read(move |store| {
             let archive = Archive::new(store);
             let is_open = archive.place(&id).is_none() && store.entry(&id).is_some();
-            (is_open && !archive.is_below(&id)).then_some(id)
+            (is_open && !TxStatus::of(store, &id, as_of).stale).then_some(id)
         })
         .await
     }
 
     /// Attaches a body to two tips and does the proof of work. `before` replaces one of the tips.
-    async fn attach(&self, sealed: &SealedBody, before: Option<TxId>) -> ApiResult<Candidate> {
+    pub(super) async fn attach(
+        &self,
+        sealed: &SealedBody,
+        before: Option<TxId>,
+    ) -> ApiResult<Candidate> {
         let body = sealed.body.id();
         let above = match before {
             Some(before) => Some(before),

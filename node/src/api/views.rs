@@ -9,10 +9,11 @@ use data_encoding::HEXLOWER;
 use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
+    authenticity::Authentic,
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
     machine::LogEntry,
-    tx::{Body, Data, Payload, SealedBody, Transaction},
+    tx::{Body, Data, Payload, Transaction},
     units::Position,
 };
 use weft_formats::{Decoded, decode};
@@ -130,8 +131,7 @@ pub(crate) struct Reading {
 
 impl Reading {
     /// Reading from the store; `None` for other bodies.
-    pub(crate) fn stored(entry: &LogEntry, sealed: &SealedBody, kind: NetworkKind) -> Option<Self> {
-        let body = &sealed.body;
+    pub(crate) fn stored(entry: &LogEntry, body: Authentic<'_>, kind: NetworkKind) -> Option<Self> {
         Some(Self {
             cursor: Cursor::of(entry.position),
             id: entry.id.to_string(),
@@ -141,7 +141,7 @@ impl Reading {
             time: body.time.as_millis(),
             size: entry.bytes.into(),
             kind: "data",
-            content: Content::of(body)?,
+            content: Content::of(&body)?,
             attached_at: None,
             source: None,
         })
@@ -191,8 +191,11 @@ pub(crate) struct TransactionView {
     anchor: String,
     /// Nonce of the proof of work, as a decimal string: it can exceed the integers of JSON.
     nonce: String,
-    /// Address of the issuer.
+    /// Address of the issuer that the body names.
     issuer: String,
+    /// Whether the ledger authorises the signing key for the issuer. If not, the body is no
+    /// statement of that account.
+    authentic: bool,
     /// Sequence of the body.
     sequence: u64,
     /// Clock of the device, in ms since the Unix epoch; 0 if it has no clock.
@@ -222,6 +225,7 @@ impl TransactionView {
         bytes: &[u8],
         kind: NetworkKind,
         tx_status: TxStatus,
+        authentic: bool,
     ) -> Option<Self> {
         let Transaction { attachment, body, seal } = Transaction::from_bytes(bytes).ok()?;
         Some(Self {
@@ -231,6 +235,7 @@ impl TransactionView {
             parents: attachment.transactions().map(|parent| parent.to_string()).collect(),
             anchor: HEXLOWER.encode(&attachment.anchor.to_bytes()),
             nonce: attachment.nonce.to_string(),
+            authentic,
             issuer: body.issuer.text(kind),
             sequence: body.sequence.0,
             time: body.time.as_millis(),

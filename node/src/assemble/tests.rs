@@ -11,6 +11,7 @@ use weft_core::{
     address::Address,
     codec::Encode as _,
     digest::{BodyId, KeyId, StreamId, TxId},
+    ingest::QueueLimits,
     keys::{HostKey, PublicKey, Scheme, Sign as _},
     machine::{Batch, LogEntry, Reads, Table},
     message::PeerAddress,

@@ -131,7 +131,7 @@ pub fn load(path: &Path) -> Result<Genesis, GenesisFileError> {
     if length > FILE_BYTES_MAX {
         return Err(malformed(format!("at most {FILE_BYTES_MAX} bytes, actual {length}")));
     }
-    let text = fs::read_to_string(path).map_err(unreadable)?;
+    let text = weft_durable::read_text(path).map_err(unreadable)?;
     let fields: Fields = toml::from_str(&text).map_err(|error| malformed(error.to_string()))?;
     let expected: GenesisId =
         fields.id.parse().map_err(|error| malformed(format!("id: {error}")))?;

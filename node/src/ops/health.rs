@@ -2,15 +2,19 @@
 //!
 //! Invariant: each failed check names the cause and the next step.
 
+mod progress;
+
 use serde::Serialize;
 use weft_core::{
     committee::{Author, Committee},
     digest::NodeId,
-    machine::{By, Signing, Status, SyncStatus, WaitsFor},
+    machine::{Signing, Status, SubmissionStatus},
     time::{Span, Time},
     units::CommitIndex,
 };
 use weft_storage::{Stats, StoreError};
+
+use self::progress::sync_progress;
 
 /// Longest time to handle one group of inputs before the machine counts as hanging.
 const GROUP_TIME_MAX: Span = Span::from_secs(10);
@@ -29,6 +33,11 @@ const SWITCH_TIME_MAX: Span = Span::from_secs(10);
 
 /// Journals of the store above which the disk counts as too slow.
 const JOURNALS_MAX: u64 = 12;
+
+/// State of a validator that could start a second chain, and the next step.
+pub(crate) const LACKS_CHAIN: &str = "signing paused: the store is empty, and this validator alone \
+    would start a second chain; connect a node that has the chain, or restore a backup; if the \
+    network has never run, start once with --new-chain";
 
 /// Cause of the end of a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -100,6 +109,7 @@ pub(crate) struct HealthSnapshot<'a> {
     pub(crate) busy_since: Option<Time>,
     pub(crate) now: Time,
     pub(crate) status: &'a Status,
+    pub(crate) submissions: SubmissionStatus,
     /// Peers in the configuration.
     pub(crate) fixed_peers: usize,
     pub(crate) own: NodeId,
@@ -174,6 +184,9 @@ impl HealthSnapshot<'_> {
         }
         if let Some(behind) = self.behind() {
             return Check::failed("sync", behind);
+        }
+        if self.submissions.is_joining {
+            return Check::failed("sync", "the store was empty: waiting for the commits of a peer");
         }
         if !self.status.fetching {
             return Check::passed("sync", "synced");
@@ -288,6 +301,9 @@ impl HealthSnapshot<'_> {
                 );
                 Check::failed("validator", detail)
             }
+            Signing::Observer if self.submissions.lacks_chain => {
+                Check::failed("validator", LACKS_CHAIN)
+            }
             Signing::Observer => {
                 let detail = match self.status.signs_from {
                     None => "signing paused: the disk lacks checkpoints that this validator \
@@ -331,31 +347,6 @@ impl HealthSnapshot<'_> {
              disk; /v1/evidence has the proof"
         );
         Check::passed("evidence", detail)
-    }
-}
-
-/// Progress of state sync, and the reason for a pause.
-fn sync_progress(sync: &SyncStatus, now: Time) -> String {
-    let SyncStatus { by, at, to, parts, waits_for, .. } = sync;
-    let waits_for = match waits_for {
-        WaitsFor::Answers => "waiting for peers to answer".into(),
-        WaitsFor::Disk => "waiting for the disk".into(),
-        WaitsFor::Offer => "waiting for a peer that offers a snapshot".into(),
-        WaitsFor::Commits(index) => {
-            format!("no connected peer has commit {index}: connect to an archive node")
-        }
-        WaitsFor::Snapshot(index) => format!("no connected peer has the snapshot of {index}"),
-    };
-    if *to == *at && *parts == 0 {
-        return format!("syncing from commit {at}; {waits_for}");
-    }
-    let speed = sync.commits_per_second(now);
-    let done = format!("at commit {at} of {to}, {speed} commits/s");
-    match by {
-        By::Commits => format!("syncing commit by commit: {done}; {waits_for}"),
-        By::Snapshot => format!(
-            "syncing from a snapshot: {parts} of 256 ledger parts missing, {done}; {waits_for}"
-        ),
     }
 }
 

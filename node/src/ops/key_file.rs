@@ -107,7 +107,7 @@ impl Seed {
 
     /// Reads a key file, whatever its permissions.
     pub(crate) fn read(path: &Path) -> Result<Self, KeyFileError> {
-        let text = fs::read_to_string(path)
+        let text = weft_durable::read_text(path)
             .map_err(|cause| KeyFileError::Unreadable { path: path.into(), cause })?;
         let malformed = |cause: String| KeyFileError::Malformed { path: path.into(), cause };
         // The text contains a secret, so the error must not quote the line.
@@ -181,7 +181,7 @@ pub(crate) fn create_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()>
     let written = write_private(&draft, bytes, mode).and_then(|()| fs::hard_link(&draft, path));
     let removed = fs::remove_file(&draft);
     written.and(removed)?;
-    fs::File::open(directory)?.sync_all()
+    weft_durable::sync_parent(path)
 }
 
 fn write_private(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {

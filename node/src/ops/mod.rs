@@ -1,5 +1,6 @@
 //! Operations: settings, key and genesis files, log, metrics and health checks of a node.
 
+pub(crate) mod chain_marker;
 pub mod config;
 pub mod genesis_file;
 pub(crate) mod health;

@@ -91,7 +91,7 @@ impl TokenStore {
     /// Removes a token durably. Returns whether the token existed.
     pub fn remove(&self, name: &TokenName) -> Result<bool, TokenFileError> {
         let path = self.file(name);
-        let removed = fs::remove_file(&path).and_then(|()| fs::File::open(&self.dir)?.sync_all());
+        let removed = fs::remove_file(&path).and_then(|()| weft_durable::sync_parent(&path));
         Ok(found(removed).map_err(at(&path))?.is_some())
     }
 
@@ -136,7 +136,7 @@ impl TokenStore {
         let invalid =
             |error: toml::de::Error| io::Error::new(ErrorKind::InvalidData, error.message());
         let file =
-            fs::read_to_string(&path).and_then(|text| toml::from_str(&text).map_err(invalid));
+            weft_durable::read_text(&path).and_then(|text| toml::from_str(&text).map_err(invalid));
         found(file).map_err(at(&path))
     }
 }

@@ -62,6 +62,8 @@ pub(crate) struct Attachment {
     pub(crate) source: Source,
     /// Whether the body is new. A further attachment of a body carries no new data.
     pub(crate) first_of_body: bool,
+    /// Whether the body is known to be authentic. The next commits can authorise a further key.
+    pub(crate) is_authentic: bool,
     pub(crate) tx: Arc<Verified>,
 }
 

@@ -15,5 +15,6 @@ pub(crate) mod ingest;
 pub(crate) mod key_cache;
 pub(crate) mod queue;
 pub(crate) mod run;
+pub(crate) mod submission_link;
 pub(crate) mod submit;
 pub(crate) mod verifier;

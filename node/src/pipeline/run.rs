@@ -11,6 +11,7 @@
 //! the store nothing leaves, and the node stops for good.
 
 use std::{
+    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -22,7 +23,10 @@ use std::{
 use tokio::sync::watch;
 use weft_core::{
     ingest::{OutboxHandler, drain},
-    machine::{Batch, Epoch, Event, Input, Machine, Outbox, Reads, Source, Status, Ticket, ToNet},
+    machine::{
+        Archive, Batch, Epoch, Event, Input, Machine, Outbox, Reads, Source, Status, Table, Ticket,
+        ToNet,
+    },
     message::Message,
     time::Time,
     units::Position,
@@ -33,11 +37,12 @@ use weft_storage::{Store, StoreError, read_for_client};
 use crate::{
     clock::Clock,
     keys::RetryingKey,
-    ops::{health::StopCause, metrics::Metrics, retention::DiskMonitor},
+    ops::{chain_marker::ChainMarker, health::StopCause, metrics::Metrics, retention::DiskMonitor},
     pipeline::{
         checks::Checks,
         feed::{Attachment, Feed},
         queue::{Closed, Queue},
+        submission_link::SubmissionLink,
     },
 };
 
@@ -121,6 +126,9 @@ pub(crate) struct Runner {
     pub(crate) activity: Arc<MachineActivity>,
     pub(crate) disk: Arc<DiskMonitor>,
     pub(crate) group_max: usize,
+    pub(crate) link: SubmissionLink,
+    /// The data directory, until its marker says that the chain has started.
+    pub(crate) unmarked: Option<PathBuf>,
     /// Set once the network uses a newer protocol. Ends the thread.
     pub(crate) unsupported: Option<StopCause>,
     /// The key that the machine signs with.
@@ -237,7 +245,18 @@ impl Runner {
                     self.metrics.attached(&source, id);
                     self.checks.attached(&id);
                     let first_of_body = firsts.next() == Some(true);
-                    self.feed.publish(Attachment { position, at, source, first_of_body, tx });
+                    let is_authentic = self.feed.subscribers() > 0
+                        && Archive::new(&*self.store)
+                            .authenticate(&tx.transaction().body, &[id])
+                            .is_some();
+                    self.feed.publish(Attachment {
+                        position,
+                        at,
+                        source,
+                        first_of_body,
+                        is_authentic,
+                        tx,
+                    });
                 }
                 if durable || source == Source::Local {
                     self.feed.attached(&id, position, again);
@@ -304,6 +323,12 @@ impl OutboxHandler for Runner {
                 self.activity.synced(self.store.next_position());
             }
         }
+        let has_checkpoint = || batch.records.iter().any(|(table, ..)| table == Table::Checkpoint);
+        if let Some(path) = self.unmarked.take_if(|_| has_checkpoint()) {
+            ChainMarker::Started
+                .write(&path)
+                .map_err(|source| StoreError::File { path, source })?;
+        }
         // After a failed read the machine may have decided wrongly, so nothing may leave.
         self.store.health()
     }
@@ -323,6 +348,7 @@ impl OutboxHandler for Runner {
         }
         // Before the events: a client that learns of its transaction finds it among the tips.
         self.status.send_replace(Arc::new(status));
+        self.link.publish(&mut self.machine, &*self.store);
         let mut firsts = batch.attached.iter().map(|attached| attached.first_of_body);
         for event in events {
             self.report_event(event, durable, &mut firsts);

@@ -7,16 +7,27 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::{
-    sync::mpsc::{self, error::TrySendError},
+    sync::{
+        mpsc::{self, error::TrySendError},
+        watch,
+    },
     time::timeout,
 };
-use weft_core::{admit::Candidate, digest::TxId, machine::SubmitRefusal, units::Position};
+use weft_core::{
+    admit::Candidate,
+    digest::TxId,
+    machine::{SubmissionStatus, SubmitRefusal},
+    units::Position,
+};
 
 use crate::pipeline::{
     checks::Checks,
     feed::{Feed, Outcome, Waiter},
     ingest::Submission,
 };
+
+/// Time for which a request waits until a node with an empty store has reached its peers.
+const JOIN_WAIT: Duration = Duration::from_secs(2);
 
 /// A transaction that is attached and on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +68,7 @@ pub struct Submitter {
     pub(crate) feed: Arc<Feed>,
     pub(crate) queue: mpsc::Sender<Box<Submission>>,
     pub(crate) patience: Duration,
+    pub(crate) status: watch::Receiver<SubmissionStatus>,
 }
 
 impl fmt::Debug for Submitter {
@@ -70,6 +82,7 @@ impl Submitter {
     /// attached in the order of submission, so a child may follow its parent at once.
     pub async fn hand_in(&self, bytes: Bytes) -> Result<Pending, SubmitError> {
         let candidate = self.checks.parse(bytes).map_err(SubmitRefusal::from)?;
+        self.joined().await?;
         let room = self.queue.reserve().await.map_err(|_| SubmitError::Stopping)?;
         let (pending, submission) = self.prepare(candidate);
         room.send(submission);
@@ -84,6 +97,16 @@ impl Submitter {
             TrySendError::Closed(_) => SubmitError::Stopping,
         })?;
         Ok(pending)
+    }
+
+    /// Fails while the node started with an empty store and does not know the used sequences.
+    pub(crate) async fn joined(&self) -> Result<(), SubmitRefusal> {
+        if !self.status.borrow().is_joining {
+            return Ok(());
+        }
+        let mut status = self.status.clone();
+        let joined = timeout(JOIN_WAIT, status.wait_for(|status| !status.is_joining)).await;
+        joined.map(drop).map_err(|_| SubmitRefusal::Behind)
     }
 
     /// Number of queued submissions.

@@ -91,7 +91,7 @@ async fn without_a_channel_the_response_is_402_with_the_terms() {
     assert_eq!(requirement["scheme"], "batch-settlement");
     assert_eq!((&requirement["amount"], &requirement["payTo"]), (&"3".into(), &seller.into()));
     let extra = &requirement["extra"];
-    assert_eq!((&extra["offer"], &extra["unit"]), (&offer.to_string().into(), &"reading".into()));
+    assert_eq!((&extra["offer"], &extra["unit"]), (&offer.to_string().into(), &"chunk".into()));
     assert_eq!(extra["endpoint"], selling.listing().offer.endpoint.to_string());
     assert_eq!(extra["addresses"][0], selling.listing().offer.addresses[0].to_string());
     assert!(extra["command"].as_str().unwrap().contains(&format!("market buy {offer}")));

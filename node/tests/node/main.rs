@@ -8,6 +8,7 @@
 
 mod access;
 mod agreements;
+mod authenticity;
 mod cors;
 mod devices;
 mod epochs;
@@ -19,6 +20,7 @@ mod gossip;
 mod history_feed;
 mod lifecycle;
 mod live;
+mod lost_store;
 mod market;
 mod peers;
 mod pruned;

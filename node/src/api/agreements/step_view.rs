@@ -162,7 +162,7 @@ impl StepView {
             }
             Event::Readings { source, origin, by, chunk, .. } => Self {
                 source: Some(*source),
-                readings: Some(chunk.readings().len() as u64),
+                readings: Some(chunk.without_blinding().len() as u64),
                 ..Self::by(if *origin == Origin::Live { "readings" } else { "evidence" }, *by)
             },
             _ => Self::named("other"),

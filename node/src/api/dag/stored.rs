@@ -9,6 +9,7 @@ use weft_core::{
 use weft_storage::Store;
 
 use crate::api::{
+    authenticity::authenticate,
     query::stored_body,
     tx_status::{AsOf, TxStatus},
 };
@@ -17,6 +18,7 @@ use crate::api::{
 pub(super) struct StoredVertex {
     pub(super) entry: LogEntry,
     pub(super) body: Body,
+    pub(super) is_authentic: bool,
     /// Commit and outcome, if the transaction is ordered.
     pub(super) ordered: Option<(CommitRecord, Outcome)>,
     /// Whether no leader can order the transaction any more.
@@ -33,7 +35,8 @@ pub(super) fn newest(store: &dyn Store, count: usize, as_of: AsOf) -> Vec<Stored
             None => None,
         };
         let is_stale = ordered.is_none() && TxStatus::of(store, &entry.id, as_of).stale;
-        Some(StoredVertex { entry, body, ordered, is_stale })
+        let is_authentic = authenticate(store, &entry.body, &body).is_some();
+        Some(StoredVertex { entry, body, is_authentic, ordered, is_stale })
     };
     store.newest(count).into_iter().rev().filter_map(read).collect()
 }

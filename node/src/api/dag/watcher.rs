@@ -127,10 +127,10 @@ impl Picture {
 
     fn replay(&mut self, stored: &[StoredVertex], now: Time) {
         let mut commits = BTreeMap::new();
-        for StoredVertex { entry, body, ordered, is_stale } in stored {
+        for StoredVertex { entry, body, is_authentic, ordered, is_stale } in stored {
             let parents = self.approve(entry.attachment.transactions());
             let at = ordered.as_ref().map_or(now, |(record, _)| record.time);
-            self.show(entry.position, entry.id, parents, body, at);
+            self.show(entry.position, entry.id, parents, is_authentic.then_some(body), at);
             let number = entry.position.0;
             if let Some((record, outcome)) = ordered {
                 self.beat.settled.push(OrderedVertex { number, outcome: outcome_code(*outcome) });
@@ -144,7 +144,7 @@ impl Picture {
         self.beat.checkpoints.extend(commits.into_values());
     }
 
-    fn attached(&mut self, Attachment { position, at, tx, .. }: &Attachment) {
+    fn attached(&mut self, Attachment { position, at, tx, is_authentic, .. }: &Attachment) {
         self.beat.attached += 1;
         if Some(*position) <= self.replayed_position {
             return;
@@ -152,7 +152,7 @@ impl Picture {
         let transaction = tx.transaction();
         let parents = self.approve(transaction.attachment.transactions());
         if self.sample.takes(*at, !parents.is_empty()) {
-            self.show(*position, tx.id(), parents, &transaction.body, *at);
+            self.show(*position, tx.id(), parents, is_authentic.then_some(&transaction.body), *at);
         }
     }
 
@@ -169,14 +169,24 @@ impl Picture {
         parents
     }
 
-    fn show(&mut self, position: Position, id: TxId, parents: Vec<u64>, body: &Body, at: Time) {
+    /// Adds a vertex. That of a foreign body has no content.
+    fn show(
+        &mut self,
+        position: Position,
+        id: TxId,
+        parents: Vec<u64>,
+        body: Option<&Body>,
+        at: Time,
+    ) {
         self.beat.vertices.push(Vertex {
             number: position.0,
             id: id.to_string(),
             parents,
-            issuer: body.issuer.text(self.network),
-            kind: kind(&body.payload),
-            stream: body.payload.reading().map(|data| data.stream.as_str().to_owned()),
+            issuer: body.map(|body| body.issuer.text(self.network)).unwrap_or_default(),
+            kind: body.map_or("foreign", |body| kind(&body.payload)),
+            stream: body
+                .and_then(|body| body.payload.reading())
+                .map(|data| data.stream.as_str().to_owned()),
             at: at.as_millis(),
         });
         self.shown.insert(id, Shown { number: position.0, is_tip: true });

@@ -4,13 +4,16 @@ use std::{collections::VecDeque, pin::pin, sync::Arc};
 
 use axum::response::sse::Event;
 use futures_util::future;
-use tokio::sync::{
-    OwnedSemaphorePermit,
-    broadcast::{
-        self,
-        error::{RecvError, TryRecvError},
+use tokio::{
+    sync::{
+        OwnedSemaphorePermit,
+        broadcast::{
+            self,
+            error::{RecvError, TryRecvError},
+        },
+        watch,
     },
-    watch,
+    time::sleep,
 };
 use weft_core::units::{CommitIndex, Position};
 
@@ -22,6 +25,7 @@ use super::{
 use crate::{
     api::{
         SharedApi,
+        authenticity::{OUTCOME_POLL, Undecided},
         params::Cursor,
         query::stored_body,
         resume::{CommitProgress, Resume},
@@ -94,7 +98,7 @@ impl Subscriber {
     /// Reads one page from the store. A failed read ends the stream.
     async fn replay(&mut self) -> Option<()> {
         let (filter, next, kind) = (self.filter.clone(), self.next, self.api.genesis.kind);
-        let floor = self.floor;
+        let (floor, lists) = (self.floor, self.api.lists.clone());
         let page = self.api.read(move |store| {
             let (entries, end) = match filter.stream {
                 Some(stream) => {
@@ -109,8 +113,7 @@ impl Subscriber {
                     (entries, end)
                 }
             };
-            let last = entries.last().map(|entry| entry.position);
-            let mut readings = Vec::new();
+            let (mut readings, mut last) = (Vec::new(), None);
             for entry in entries {
                 // Further attachments carry no new data; the stream index excludes them.
                 let first = filter.stream.is_some()
@@ -118,12 +121,17 @@ impl Subscriber {
                 let is_known = floor.is_some_and(|floor| is_ordered_by(store, &entry.body, floor));
                 let sealed = if first && !is_known { stored_body(store, &entry) } else { None };
                 if let Some(sealed) = sealed
+                    && sealed.body.payload.reading().is_some()
                     && filter.matches(&sealed.body)
                 {
-                    readings.extend(Reading::stored(&entry, &sealed, kind));
+                    let Ok(body) = lists.check(store, &entry, &sealed.body) else {
+                        return (readings, last, Err(Undecided));
+                    };
+                    readings.extend(body.and_then(|body| Reading::stored(&entry, body, kind)));
                 }
+                last = Some(entry.position);
             }
-            (readings, last, end)
+            (readings, last, Ok(end))
         });
         let (readings, last, end) = page.await.ok()?;
         for reading in &readings {
@@ -132,8 +140,10 @@ impl Subscriber {
         if let Some(last) = last {
             self.next = Cursor::of(last).begin();
         }
-        if end {
-            self.phase = Phase::Live { has_received: false };
+        match end {
+            Ok(true) => self.phase = Phase::Live { has_received: false },
+            Ok(false) => {}
+            Err(Undecided) => sleep(OUTCOME_POLL).await,
         }
         Some(())
     }
@@ -197,11 +207,18 @@ impl Subscriber {
         if attachment.position < self.next {
             return;
         }
-        self.next = Cursor::of(attachment.position).begin();
-        if attachment.first_of_body
-            && self.filter.matches(&attachment.tx.transaction().body)
-            && let Some(reading) = Reading::live(attachment, self.api.genesis.kind)
+        let is_selected =
+            attachment.first_of_body && self.filter.matches(&attachment.tx.transaction().body);
+        if is_selected
+            && !attachment.is_authentic
+            && attachment.tx.transaction().body.payload.reading().is_some()
         {
+            // The replay waits for the outcome, and then sends or skips the reading.
+            (self.next, self.phase) = (attachment.position, Phase::Replay);
+            return;
+        }
+        self.next = Cursor::of(attachment.position).begin();
+        if is_selected && let Some(reading) = Reading::live(attachment, self.api.genesis.kind) {
             self.attached(&reading);
         }
     }

@@ -17,9 +17,11 @@ use crate::api::{
     Api,
     params::Cursor,
     problem::{ApiResult, Problem},
-    reattach::LOOK_BACK,
     resume::{CommitProgress, Resume},
 };
+
+/// Log entries that are searched for unordered transactions.
+const LOOK_BACK: u64 = 1 << 15;
 
 /// Commits and transactions that one takeover reads. An older commit is refused.
 const READS_MAX: usize = 1 << 19;
@@ -32,7 +34,7 @@ pub(super) fn parse(after: &str) -> Option<CommitIndex> {
 /// Returns the event id of this node from which a stream continues after commit `floor`.
 pub(super) async fn resume(api: &Api, floor: CommitIndex) -> ApiResult<Resume> {
     // Read before the last commit: a transaction is then ordered by `last`, or among the newest.
-    let newest = Position(api.checks.store.next_position().0.saturating_sub(LOOK_BACK as u64));
+    let newest = Position(api.checks.store.next_position().0.saturating_sub(LOOK_BACK));
     let last = api.feed.progress().borrow().committed;
     if floor > last {
         let detail = format!("this node is at commit {last}, before commit {floor}; retry later");

@@ -6,6 +6,7 @@ use std::{
 };
 
 use weft_core::{
+    authenticity::Authentic,
     codec::{Decode as _, Encode as _},
     commit::{Certificate, CommitRecord, Leaf},
     digest::KeyId,
@@ -155,11 +156,13 @@ impl PageReader<'_> {
         Some(HistoryTransaction { body: Some(body), ..found })
     }
 
-    /// Returns a body with its stored length.
+    /// Returns a body with its stored length. `None` for a foreign body.
     fn read_body(&self, leaf: &Leaf) -> Option<(SealedBody, usize)> {
         let bytes = self.store.sealed_body(&leaf.body)?;
         // A copy, because shared bytes would keep the seal and its block of the store in memory.
-        Some((SealedBody::from_bytes(&bytes).ok()?, bytes.len()))
+        let sealed = SealedBody::from_bytes(&bytes).ok()?;
+        Authentic::executed(&sealed.body, leaf.outcome)?;
+        Some((sealed, bytes.len()))
     }
 
     /// Links a commit to the first certificate that covers the commit.

@@ -46,7 +46,7 @@ struct LedgerTransaction {
     body: String,
     /// Outcome; only `applied` has an effect.
     outcome: String,
-    /// The body. Can be null only if the transaction took no effect.
+    /// The body. Can be null only if the transaction took no effect, as under a foreign key.
     signed: Option<LedgerBody>,
 }
 

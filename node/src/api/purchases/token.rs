@@ -4,7 +4,7 @@
 //! with the token acts for the operator. A connection from loopback is no proof, since web pages
 //! and proxies open such connections too.
 
-use std::{fs, io, path::Path};
+use std::{io, path::Path};
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use axum::http::HeaderMap;
@@ -28,7 +28,7 @@ impl Token {
     /// Reads the token in `data_dir`, or creates one.
     pub(crate) fn open(data_dir: &Path) -> Result<Self, KeyFileError> {
         let path = data_dir.join(FILE);
-        let text = match fs::read_to_string(&path) {
+        let text = match weft_durable::read_text(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Self::make(&path),
             read => read.map_err(|cause| KeyFileError::Unreadable { path: path.clone(), cause })?,
         };
@@ -61,6 +61,8 @@ impl Token {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use axum::http::header::AUTHORIZATION;
 
     use super::*;

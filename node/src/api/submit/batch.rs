@@ -109,6 +109,7 @@ pub(super) async fn post_transactions(
     Octets(bytes): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<SubmittedBodies>> {
     let transactions: Vec<Transaction> = parse(&bytes, "transactions")?;
+    api.submitter.joined().await?;
     let mut queued = Vec::with_capacity(transactions.len());
     let result = transactions.iter().try_for_each(|tx| {
         // A copy, because a slice would keep the whole request in memory.

@@ -154,11 +154,11 @@ fn read_pin(source: &Path) -> Result<Vec<u8>, BackendError> {
         )
     };
     let bytes = if let Location::Credential(name) = Location::of(source) {
-        fs::read(credential_file(name)?)
+        weft_durable::read_file(credential_file(name)?)
     } else {
         let metadata = fs::metadata(source).map_err(|error| unusable(&error))?;
         refuse_open(source, &metadata).map_err(|_| unusable(&"other users can read the file"))?;
-        fs::read(source)
+        weft_durable::read_file(source)
     };
     let bytes = bytes.map_err(|error| unusable(&error))?;
     let text = str::from_utf8(&bytes).ok().filter(|text| !text.contains('\0'));

@@ -314,7 +314,7 @@ impl<C: Default + Serialize + DeserializeOwned> Layers<C> {
     }
 
     fn add_file(&mut self, path: &Path) -> Result<(), ConfigError> {
-        let text = std::fs::read_to_string(path)
+        let text = weft_durable::read_text(path)
             .map_err(|cause| ConfigError::Unreadable { path: path.into(), cause })?;
         let mut table: Table = toml::from_str(&text)
             .map_err(|cause| ConfigError::Syntax { path: path.into(), cause: Box::new(cause) })?;

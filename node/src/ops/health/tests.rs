@@ -4,7 +4,7 @@ use weft_core::{
     digest::CommitId,
     genesis::Genesis,
     keys::{HostKey, Scheme, Sign as _},
-    machine::{Epoch, EpochStatus, PeerStatus, Phase},
+    machine::{By, Epoch, EpochStatus, PeerStatus, Phase, SyncStatus, WaitsFor},
     params::Params,
     tx::CommitRef,
     units::{Position, Round},
@@ -63,6 +63,7 @@ fn snapshot<'a>(status: &'a Status, committee: &'a Committee) -> HealthSnapshot<
     let now = Time::from_millis(100_000);
     HealthSnapshot {
         stopped: None,
+        submissions: SubmissionStatus::default(),
         store: Ok(Stats::default()),
         busy_since: None,
         now,
@@ -146,7 +147,7 @@ fn a_syncing_node_reports_its_progress_and_the_reason_for_a_pause() {
     };
     assert_eq!(
         detail(By::Snapshot, 37, WaitsFor::Answers),
-        "syncing from a snapshot: 37 of 256 ledger parts missing, at commit 300 of 5000, 100 \
+        "syncing from a snapshot: 37 ledger parts missing, at commit 300 of 5000, 100 \
          commits/s; waiting for peers to answer"
     );
     assert_eq!(

@@ -47,6 +47,7 @@ pub(crate) struct Gauges {
     pub(crate) newest_protocol: u16,
     pub(crate) round: u64,
     pub(crate) unordered: usize,
+    pub(crate) open_bodies: usize,
     pub(crate) lowest: u64,
     /// The commit that state sync will reach; 0 if the node is synced.
     pub(crate) sync_target: u64,
@@ -131,6 +132,9 @@ const COUNTS: &[Definition] = &[
         "unordered_transactions",
         |g| g.unordered as u64,
     ),
+    ("open_bodies", "Acknowledged bodies without a settled outcome", "open_bodies", |g| {
+        g.open_bodies as u64
+    }),
     ("lowest_commit_index", "Index of the oldest commit that is kept", "lowest_commit", |g| {
         g.lowest
     }),

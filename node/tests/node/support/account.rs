@@ -81,6 +81,20 @@ impl Account {
         self.seal(self.next.fetch_add(1, Ordering::Relaxed), CommitRef::NONE, payload)
     }
 
+    /// A reading that names `issuer`, signed by the key of this account.
+    pub(crate) fn reading_for(
+        &self,
+        issuer: &Self,
+        sequence: u64,
+        stream: &str,
+        text: &str,
+    ) -> SealedBody {
+        let (issuer, signer) = (issuer.address(), Some(self.key.public_key().id()));
+        let body =
+            Body { issuer, signer, ..self.reading_at(sequence, stream, text.as_bytes()).body };
+        SealedBody { seal: Seal::new(&body, &self.key).unwrap(), body }
+    }
+
     fn seal(&self, sequence: u64, beacon: CommitRef, payload: Payload) -> SealedBody {
         let body = Body {
             network: self.network,
