@@ -24,7 +24,6 @@ pub mod config;
 mod control;
 mod decode;
 pub mod device;
-mod directory;
 mod front;
 mod ingest;
 mod ledger;

@@ -97,8 +97,7 @@ impl QueueSupervisor {
             };
             let is_end = failure.is_none();
             if let Some(failure) = failure {
-                self.backlog().set_blocked(true);
-                self.current.mark_failed();
+                self.backlog().set_disk_allowance(0);
                 let cause = self.current.close(failure);
                 tracing::error!(
                     cause,
@@ -165,7 +164,7 @@ impl QueueSupervisor {
     /// Reopens the queue, and refuses messages meanwhile. Returns early at shutdown.
     fn reopen(&self, incoming: &mut mpsc::Receiver<Incoming>, pause: &mut Duration) {
         while !incoming.is_closed() {
-            let is_short = || self.current.shortage().is_some();
+            let is_short = || self.current.shortage(0).is_some();
             let (start, was_short) = (Instant::now(), is_short());
             while start.elapsed() < *pause && (!was_short || is_short()) {
                 refuse(incoming);
@@ -194,7 +193,7 @@ impl QueueSupervisor {
         }
         // From now on, clock steps are detected.
         self.clock.follow(&mut backlog);
-        backlog.set_blocked(self.current.shortage().is_some());
+        backlog.set_disk_allowance(self.current.allowance(backlog.stats().bytes));
         *self.backlog() = backlog;
         Ok(())
     }
@@ -230,20 +229,20 @@ pub(crate) async fn monitor_disk_and_clock(
     let (mut was_short, mut failed_at) = (false, None);
     loop {
         tokio::time::sleep(WATCH_PERIOD).await;
-        let seen = current.clone();
+        let (seen, queued) = (current.clone(), lock(&backlog).stats().bytes);
         let look = move || {
             let store = seen.store().ok();
             store.iter().for_each(|store| store.check());
             let failure = store.as_ref().and_then(|store| store.failure());
-            (store.is_none(), seen.shortage(), failure)
+            (store.map_or(0, |_| seen.allowance(queued)), seen.shortage(queued), failure)
         };
-        let Ok((is_closed, shortage, failure)) = tokio::task::spawn_blocking(look).await else {
+        let Ok((allowance, shortage, failure)) = tokio::task::spawn_blocking(look).await else {
             continue;
         };
-        let is_blocked = is_closed || shortage.is_some();
+
         {
             let mut backlog = lock(&backlog);
-            backlog.set_blocked(is_blocked);
+            backlog.set_disk_allowance(allowance);
             clock.follow(&mut backlog);
         }
         match shortage {

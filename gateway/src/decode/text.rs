@@ -11,5 +11,7 @@ pub(super) fn decode(
     charset: Option<&'static Encoding>,
 ) -> Result<Decoded, FormatError> {
     let text = to_utf8(payload, charset)?;
-    Ok(Decoded::untimed(ContentType::TEXT, text.trim()))
+    // Editors can add a further byte-order mark.
+    let text = text.trim_matches(|one: char| one.is_whitespace() || one == '\u{feff}');
+    Ok(Decoded::untimed(ContentType::TEXT, text))
 }

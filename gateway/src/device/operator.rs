@@ -4,7 +4,7 @@
 //! for each request, so a removed file ends the access at once.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io::{self, Write as _},
     path::{Path, PathBuf},
 };
@@ -30,7 +30,7 @@ impl OperatorToken {
 
     /// Returns the token; `None` if the file is missing or empty.
     pub fn load(&self) -> Result<Option<String>, RegistryError> {
-        match fs::read_to_string(self.path()) {
+        match weft_durable::read_text(self.path()) {
             Ok(text) => Ok(Some(text.trim().to_owned()).filter(|token| !token.is_empty())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(cause) => Err(RegistryError::Unreadable { path: self.path(), cause }),

@@ -6,14 +6,13 @@
 use std::{
     collections::BTreeMap,
     fs::{self, File},
-    io::{self, Write as _},
+    io,
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Device, DeviceName};
-use crate::directory;
 
 /// Maximum devices per gateway.
 const DEVICES_MAX: usize = 100_000;
@@ -77,18 +76,8 @@ impl Registrar {
         let text = toml::to_string_pretty(&self.registry).map_err(|error| {
             RegistryError::Syntax { path: self.path.clone(), cause: error.to_string() }
         })?;
-        let new = beside(&self.path, ".new");
-        let mut options = File::options();
-        options.write(true).create(true).truncate(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let mut file = options.open(&new).map_err(failed)?;
-        file.write_all(HEADER.as_bytes()).map_err(failed)?;
-        file.write_all(text.as_bytes()).map_err(failed)?;
-        file.sync_all().map_err(failed)?;
-        fs::rename(&new, &self.path).map_err(failed)?;
-        let parent = self.path.parent().filter(|dir| !dir.as_os_str().is_empty());
-        directory::sync(parent.unwrap_or(Path::new("."))).map_err(failed)
+        weft_durable::replace_private_file(&self.path, format!("{HEADER}{text}").as_bytes())
+            .map_err(failed)
     }
 }
 
@@ -96,7 +85,7 @@ impl Registrar {
 pub(super) fn load_or_default<T: DeserializeOwned + Default>(
     path: &Path,
 ) -> Result<T, RegistryError> {
-    match fs::read_to_string(path) {
+    match weft_durable::read_text(path) {
         Ok(text) => toml::from_str(&text)
             .map_err(|error| RegistryError::Syntax { path: path.into(), cause: error.to_string() }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),

@@ -28,7 +28,6 @@ use weft_market::{
 
 use crate::{
     batch::{BodyContent, NextBody, next_body},
-    directory,
     queue::{Content, Entry, Store, StoreError},
     upload::MessageId,
 };
@@ -87,7 +86,7 @@ impl ChunkStore {
     pub(super) async fn open(&self) -> Result<&PrivateStore, ChunkError> {
         let dir = self.dir.clone();
         let open = async || {
-            let opened = spawn_blocking(move || open_durably(&dir)).await;
+            let opened = spawn_blocking(move || FjallStore::open(&dir)).await;
             let store = opened.map_err(|error| ChunkError::Stopped { cause: error.to_string() })?;
             Ok(PrivateStore::open(Arc::new(store?)))
         };
@@ -156,13 +155,4 @@ fn fleet_readings(entries: &[Entry]) -> Vec<(u64, Reading)> {
         bytes <= FLEET_BYTES_MAX
     });
     fitting.collect()
-}
-
-/// Opens the store. The database does not sync the entries of its new directories.
-fn open_durably(dir: &Path) -> Result<FjallStore, ChunkError> {
-    let is_new = !dir.join("data").exists();
-    let store = FjallStore::open(dir)?;
-    let synced = if is_new { directory::sync_all(dir) } else { Ok(()) };
-    let synced = synced.and_then(|()| dir.parent().map_or(Ok(()), directory::sync));
-    synced.map(|()| store).map_err(|source| ChunkError::File { path: dir.into(), source })
 }

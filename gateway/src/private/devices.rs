@@ -6,7 +6,7 @@
 
 use std::{
     collections::BTreeSet,
-    fmt, fs,
+    fmt,
     io::ErrorKind,
     net::SocketAddr,
     path::{Path, PathBuf},
@@ -58,7 +58,7 @@ impl PrivateDevices {
     /// Reads the file beside `registry`; `None` if there is no such file.
     pub fn load(registry: &Path) -> Result<Option<Self>, RegistryError> {
         let path = Self::path(registry);
-        match fs::read_to_string(&path) {
+        match weft_durable::read_text(&path) {
             // The whole error would quote the line, which can contain the seed.
             Ok(text) => toml::from_str(&text)
                 .map(Some)

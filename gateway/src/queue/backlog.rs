@@ -112,8 +112,8 @@ pub(crate) struct Backlog {
     /// Whether the last batch was that of a lagging device.
     was_lagging: bool,
     refilled: Time,
-    /// Whether new messages are refused, independent of the limits.
-    is_blocked: bool,
+    /// Bytes that may still be added before the disk is measured again.
+    disk_allowance: u64,
 }
 
 /// Messages that a device may send next.
@@ -137,13 +137,13 @@ impl Backlog {
             lagging_tokens: 0,
             was_lagging: false,
             refilled: Time::ZERO,
-            is_blocked: false,
+            disk_allowance: u64::MAX,
         }
     }
 
-    /// Refuses or accepts new messages, because of the state of the disk.
-    pub(crate) const fn set_blocked(&mut self, is_blocked: bool) {
-        self.is_blocked = is_blocked;
+    /// Refuses new messages after further `bytes`, because of the state of the disk.
+    pub(crate) const fn set_disk_allowance(&mut self, bytes: u64) {
+        self.disk_allowance = bytes;
     }
 
     /// Corrects times of arrival after the clock was set by `step_ms`. The clock now shows `now`,
@@ -160,7 +160,7 @@ impl Backlog {
 
     /// Whether `count` further messages with a total of `bytes` fit into the queue.
     pub(crate) const fn has_room(&self, count: usize, bytes: u64) -> bool {
-        !self.is_blocked
+        self.disk_allowance > 0
             && self.count.saturating_add(count) <= self.limits.count
             && self.bytes.saturating_add(bytes) <= self.limits.bytes
     }
@@ -176,6 +176,7 @@ impl Backlog {
         queue.waiting.insert(at, waiting);
         self.count += 1;
         self.bytes += bytes;
+        self.disk_allowance = self.disk_allowance.saturating_sub(bytes);
     }
 
     /// Removes messages that are in flight now.

@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use super::{Backlog, FreeSpace, Store, StoreError, rewrite};
+use super::{Backlog, FreeSpace, Store, StoreError};
 use crate::lock::lock;
 
 /// Maximum size of a message with its keys, in bytes.
@@ -50,22 +50,27 @@ impl CurrentStore {
         Ok(store)
     }
 
-    /// Marks the queue as failed, so that the next process rewrites its journals.
-    pub(crate) fn mark_failed(&self) {
-        rewrite::mark_failed(&self.dir);
+    /// Returns the free disk space if it is insufficient for `queued` bytes of messages.
+    pub(crate) fn shortage(&self, queued: u64) -> Option<FreeSpace> {
+        FreeSpace::of(&self.dir, queued).filter(FreeSpace::is_short)
     }
 
-    /// Returns the free disk space if it is insufficient.
-    pub(crate) fn shortage(&self) -> Option<FreeSpace> {
-        FreeSpace::of(&self.dir).filter(FreeSpace::is_short)
+    /// Bytes of new messages that the disk can take beside `queued` bytes.
+    pub(crate) fn allowance(&self, queued: u64) -> u64 {
+        FreeSpace::of(&self.dir, queued).map_or(u64::MAX, |space| space.allowance())
     }
 
     /// Returns the reason why readings cannot be stored now; `None` if they can.
     pub(crate) fn problem(&self, backlog: &Mutex<Backlog>) -> Option<String> {
-        if let Err(cause) = &*self.state() {
-            return Some(cause.clone());
+        match &*self.state() {
+            Err(cause) => return Some(cause.clone()),
+            Ok(store) if store.database.is_stalled() => {
+                return Some("disk too slow: writes wait for a flush; check the disk".to_owned());
+            }
+            Ok(_) => {}
         }
-        if let Some(room) = self.shortage() {
+        let queued = lock(backlog).stats().bytes;
+        if let Some(room) = self.shortage(queued) {
             return Some(room.to_string());
         }
         let backlog = lock(backlog);
@@ -80,5 +85,5 @@ impl CurrentStore {
 /// Replaces an error by "disk full" if that is the cause, because the database reports only failed
 /// writes.
 fn explained(error: StoreError, dir: &Path) -> StoreError {
-    FreeSpace::of(dir).filter(FreeSpace::is_short).map_or(error, StoreError::Full)
+    FreeSpace::of(dir, 0).filter(FreeSpace::is_short).map_or(error, StoreError::Full)
 }

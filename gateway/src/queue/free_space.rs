@@ -5,11 +5,23 @@
 
 use std::{fmt, path::Path};
 
-/// Maximum reserve, in bytes: the database writes its tables in pieces of this size.
-const RESERVE_MAX: u64 = 64 << 20;
+use weft_durable::{DiskSpace, FREE_BYTES_MIN};
 
-/// Reserve of a small disk, as a fraction of its size.
-const RESERVE_PART: u64 = 16;
+/// Largest memtable, in bytes: fjall's default, with which all queues were created.
+const MEMTABLE_BYTES_MAX: u64 = 64 << 20;
+/// Memtable on a small disk, as a fraction of its size.
+const MEMTABLE_PART: u64 = 16;
+/// Copies of a new message that can exist at once: journal, table, signed body and merge.
+const COPIES: u64 = 4;
+
+/// Size of a memtable for the disk that contains `dir`.
+pub(super) fn memtable_bytes(dir: &Path) -> u64 {
+    DiskSpace::of(dir).map_or(MEMTABLE_BYTES_MAX, |space| memtable_on(space.total))
+}
+
+fn memtable_on(total: u64) -> u64 {
+    (total / MEMTABLE_PART).min(MEMTABLE_BYTES_MAX)
+}
 
 /// Free space and reserve of a disk, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -19,28 +31,25 @@ pub(crate) struct FreeSpace {
 }
 
 impl FreeSpace {
-    /// Returns the free space of the disk that contains `dir`; `None` if the system does not report
-    /// it.
-    #[cfg(unix)]
-    pub(crate) fn of(dir: &Path) -> Option<Self> {
-        let disk = rustix::fs::statvfs(dir).ok()?;
-        let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-        Some(Self::new(free, disk.f_blocks.saturating_mul(disk.f_frsize)))
+    /// Measures the disk of a queue with `queued` bytes; `None` if the system reports nothing.
+    pub(crate) fn of(dir: &Path, queued: u64) -> Option<Self> {
+        DiskSpace::of(dir).map(|space| Self::new(space.free, space.total, queued))
     }
 
-    /// Returns `None`: free space is not available on this system.
-    #[cfg(not(unix))]
-    pub(crate) fn of(_: &Path) -> Option<Self> {
-        None
-    }
-
-    fn new(free: u64, total: u64) -> Self {
-        Self { free, reserve: (total / RESERVE_PART).min(RESERVE_MAX) }
+    /// The reserve holds a flush, as much again for the writes of the sender, and a merge, which
+    /// copies the queued messages.
+    fn new(free: u64, total: u64, queued: u64) -> Self {
+        Self { free, reserve: 2 * memtable_on(total) + queued.min(FREE_BYTES_MIN) }
     }
 
     /// Whether the free space is below the reserve.
     pub(crate) fn is_short(&self) -> bool {
         self.free < self.reserve
+    }
+
+    /// Bytes of new messages that leave the reserve free.
+    pub(crate) const fn allowance(&self) -> u64 {
+        self.free.saturating_sub(self.reserve).div_ceil(COPIES)
     }
 }
 
@@ -57,15 +66,19 @@ mod tests {
 
     #[test]
     fn each_disk_has_a_reserve() {
-        for (free, total, is_short) in [
-            (2 << 20, 40 << 20, true),
-            (3 << 20, 40 << 20, false),
-            (63 << 20, 1 << 40, true),
-            (64 << 20, 1 << 40, false),
+        for (free, total, queued, is_short) in [
+            (4, 40, 0, true),
+            (5, 40, 0, false),
+            (14, 40, 10, true),
+            (383, 1 << 20, 9_000, true),
+            (384, 1 << 20, 9_000, false),
         ] {
-            assert_eq!(FreeSpace::new(free, total).is_short(), is_short, "{free} of {total}");
+            let space = FreeSpace::new(free << 20, total << 20, queued << 20);
+            assert_eq!(space.is_short(), is_short, "{free} of {total} MiB");
+            assert!(space.allowance() <= (free << 20) / COPIES);
+            assert!(!is_short || space.allowance() == 0);
         }
-        let text = FreeSpace::new(0, 1 << 30).to_string();
-        assert!(text.contains("disk full") && text.contains("65536 KiB"), "{text}");
+        let text = FreeSpace::new(0, 1 << 30, 0).to_string();
+        assert!(text.contains("disk full") && text.contains("131072 KiB"), "{text}");
     }
 }

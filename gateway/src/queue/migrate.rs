@@ -13,13 +13,12 @@
 //! Receipts of format 1 are not migrated, because they may occupy gigabytes. They remain readable
 //! and expire at the usual age.
 
-use std::path::Path;
-
-use fjall::{Database, Keyspace, PersistMode};
+use fjall::Keyspace;
 use weft_core::{
     codec::{Decode, DecodeError, Encode as _, Reader},
     units::Sequence,
 };
+use weft_durable::Database;
 
 use super::{
     Entry, Outgoing, StoreError,
@@ -27,7 +26,7 @@ use super::{
     entry::{BODY_MESSAGES_MAX, CONTENT_BYTES_MAX, InFlightRecord},
     store::{FORMAT, NEXT_ID, OLD_RECEIPTS, counter, key, little, waiting},
 };
-use crate::{directory, upload::MessageId};
+use crate::upload::MessageId;
 
 /// Format that this program writes.
 const CURRENT: u64 = 2;
@@ -36,7 +35,7 @@ const CURRENT: u64 = 2;
 const BATCH: usize = 4_096;
 
 /// Migrates the queue, unless it has the current format.
-pub(super) fn run(dir: &Path, database: &Database, records: &Keyspace) -> Result<(), StoreError> {
+pub(super) fn run(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
     match counter(records, FORMAT)? {
         CURRENT => return Ok(()),
         0 => {}
@@ -44,14 +43,13 @@ pub(super) fn run(dir: &Path, database: &Database, records: &Keyspace) -> Result
     }
     bodies(database, records)?;
     deliveries(database, records)?;
-    // The database syncs its new directories, but not their entries in the parent directory.
-    directory::sync_all(dir)?;
+
     let mut batch = database.batch();
     let old_receipts = counter(records, NEXT_ID)?;
     batch.insert(records, OLD_RECEIPTS, old_receipts.to_le_bytes());
     batch.insert(records, FORMAT, CURRENT.to_le_bytes());
-    batch.commit()?;
-    Ok(database.persist(PersistMode::SyncAll)?)
+    database.write(batch)?;
+    Ok(database.sync()?)
 }
 
 /// Body in flight in format 1.
@@ -83,7 +81,7 @@ fn bodies(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
             batch.insert(records, key(b'b', body), in_flight.to_bytes());
         }
         batch.remove(records, old);
-        batch.commit()?;
+        database.write(batch)?;
     }
     Ok(())
 }
@@ -101,10 +99,10 @@ fn deliveries(database: &Database, records: &Keyspace) -> Result<(), StoreError>
         }
         batch.remove(records, old);
         if batch.len() >= BATCH {
-            std::mem::replace(&mut batch, database.batch()).commit()?;
+            database.write(std::mem::replace(&mut batch, database.batch()))?;
         }
     }
-    Ok(batch.commit()?)
+    Ok(database.write(batch)?)
 }
 
 fn old_record(key: &[u8], value: &[u8]) -> Option<DeliveryRecord> {

@@ -22,9 +22,11 @@ mod held;
 mod logins;
 mod migrate;
 mod receipts;
-mod rewrite;
 mod sessions;
 mod store;
+#[cfg(test)]
+#[cfg(unix)]
+mod store_faults;
 #[cfg(test)]
 mod tests;
 mod write_batch;

@@ -24,20 +24,22 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode};
+use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, GenesisId},
     time::Time,
     units::Sequence,
 };
+use weft_durable::Database;
 
 use super::{
     Entry, FreeSpace, Outgoing, WriteBatch,
     deliveries::{DeliveryIndex, DeliveryRecord, KnownDelivery},
     entry::{FLEET, InFlightRecord},
+    free_space::memtable_bytes,
     group_commit::GroupCommit,
-    migrate, receipts, rewrite,
+    migrate, receipts,
 };
 use crate::{
     device::DeviceName,
@@ -79,6 +81,9 @@ pub(crate) enum StoreError {
     /// The disk failed.
     #[error("the queue's disk failed: {0}")]
     Disk(String),
+    /// Another process has the queue open.
+    #[error("another process uses it; stop that gateway")]
+    Locked,
     /// The disk is full.
     #[error("{0}")]
     Full(FreeSpace),
@@ -105,7 +110,7 @@ impl From<fjall::Error> for StoreError {
             fjall::Error::Poisoned => {
                 Self::Disk("a background write failed; check the log for the cause".to_owned())
             }
-            fjall::Error::Locked => Self::Disk("another process uses it".to_owned()),
+            fjall::Error::Locked => Self::Locked,
             other => Self::Disk(other.to_string()),
         }
     }
@@ -138,10 +143,10 @@ impl Usage {
 impl Store {
     /// Opens the queue in `dir`, or creates it.
     pub(crate) fn open(dir: &Path) -> Result<Self, StoreError> {
-        rewrite::rewrite_journals(dir)?;
-        let database = Database::builder(dir).worker_threads(1).cache_size(CACHE_BYTES).open()?;
-        let records = database.keyspace("gateway", KeyspaceCreateOptions::default)?;
-        migrate::run(dir, &database, &records)?;
+        std::fs::create_dir_all(dir)?;
+        let keyspace = ("gateway", KeyspaceCreateOptions::default());
+        let (database, records) = Database::open(dir, keyspace, CACHE_BYTES, memtable_bytes(dir))?;
+        migrate::run(&database, &records)?;
         let deliveries =
             records.prefix(b"n").map(|item| DeliveryRecord::from_bytes(&item.value()?));
         let deliveries = Mutex::new(DeliveryIndex::of(deliveries.collect::<Result<_, _>>()?));
@@ -300,7 +305,7 @@ impl Store {
 
     /// Detects failed background writes.
     pub(crate) fn check(&self) {
-        if let Err(error) = self.database.persist(PersistMode::Buffer) {
+        if let Err(error) = self.database.check() {
             self.synced.fail(&error.into());
         }
     }
@@ -320,11 +325,8 @@ impl Store {
     /// wait for several syncs.
     pub(super) fn write_and_sync(&self) -> Result<(), StoreError> {
         let batches = mem::take(&mut *lock(&self.unwritten));
-        batches.into_iter().try_for_each(OwnedWriteBatch::commit)?;
-        self.database.persist(PersistMode::SyncAll)?;
-        // A background sync may have failed meanwhile, and the system reports that failure only
-        // once. The database remembers it, and this call needs no sync.
-        Ok(self.database.persist(PersistMode::Buffer)?)
+        batches.into_iter().try_for_each(|batch| self.database.write(batch))?;
+        Ok(self.database.sync()?)
     }
 }
 

@@ -210,6 +210,7 @@ fn format_1_is_migrated_completely_also_after_a_crash() {
     let sent = outgoing(vec![entry(1, "a"), entry(3, "a")], 8);
     let sealed = outgoing(vec![entry(5, "b")], 0);
     let done = Receipt { messages: vec![MessageId(0), MessageId(2)], ..last(&sent) };
+    #[expect(clippy::disallowed_methods, reason = "writes as the program of format 1")]
     let database = Database::builder(dir.path()).open().unwrap();
     let records = database.keyspace("gateway", KeyspaceCreateOptions::default).unwrap();
     let set = |kind: u8, rest: &[u8], value: &[u8]| {

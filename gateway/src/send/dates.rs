@@ -5,6 +5,7 @@
 //! the future or before any clock was set. SenML payloads keep the time of the device, so that
 //! readers see both.
 
+use weft_client::host::ClockComparison;
 use weft_core::time::Time;
 
 use super::Sender;
@@ -20,8 +21,11 @@ impl Sender {
     pub(super) async fn compare_clocks(&self) {
         let offset_ms = loop {
             self.follow_clock();
-            let measured = self.node.clock_offset(|| self.clock.now()).await;
-            match measured {
+            let compared = self.node.compare_clocks(|| self.clock.now()).await;
+            if let Ok(ClockComparison { node_problem: Some(problem), .. }) = &compared {
+                tracing::warn!("{problem}");
+            }
+            match compared.map(|compared| compared.offset_ms) {
                 // A clock step during the measurement invalidates the result.
                 Ok(Some(_)) if self.follow_clock() => {}
                 Ok(Some(offset_ms)) => break offset_ms,

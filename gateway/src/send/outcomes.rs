@@ -81,6 +81,8 @@ impl OutcomeTracker {
                     Ok(Followed::Committed(committed)) if committed.outcome.is_settled() => {
                         self.resolve(&committed.body, committed.outcome.code);
                     }
+                    // The node that has the bodies may hang, so their subscribers ask another one.
+                    Ok(Followed::Cut { .. }) if node.can_fail_over() => self.lock().clear(),
                     Ok(_) => {}
                     Err(error) => {
                         tracing::debug!(%error, "event stream failed; outcomes are polled")

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tokio::time::timeout;
+use weft_client::host::NodeClient;
 use weft_core::keys::{HostKey, Scheme};
 use weft_gateway::{Clock, Gateway};
 use weft_node::Clock as NodeClock;
@@ -59,4 +60,22 @@ async fn a_queue_uses_only_nodes_of_its_network() {
     assert!(cause.contains("network mismatch") && cause.contains(own), "{cause}");
     gateway.shutdown().await;
     other_node.shutdown().await;
+}
+
+/// A listener that accepts nothing stands for a suspended process.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hanging_node_is_left_without_waiting_for_a_timeout() {
+    let network = TestNetwork::new();
+    let (node, api) = network.node().await;
+    let hanging = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let nodes = format!("http://{},{}", hanging.local_addr().unwrap(), api.url());
+    let client = NodeClient::new(&nodes).unwrap();
+    // A client without a second node ends at the timeout.
+    let alone = NodeClient::new(client.url()).unwrap();
+    tokio::select! {
+    biased;
+    _ = alone.status() => panic!("the timeout came first"),
+    status = client.status() => drop(status.unwrap()),
+    }
+    node.shutdown().await;
 }

@@ -181,3 +181,15 @@ fn messages_before_a_clock_step_keep_their_age() {
     assert_eq!(backlog.next_batch(at(11_000), true).map(taken), Some(at(0)));
     assert_eq!(backlog.next_batch(at(11_000), true).map(taken), Some(at(10_500)));
 }
+
+#[test]
+fn messages_use_up_the_disk_allowance_until_the_next_measurement() {
+    let (mut backlog, message) = (Backlog::new(LIMITS), entry(0, "a", 0));
+    backlog.set_disk_allowance(message.bytes());
+    assert!(backlog.has_room(1, message.bytes()));
+    backlog.add(&message, false);
+    backlog.remove(&[message]);
+    assert!(!backlog.has_room(1, 1), "only a later merge frees the space");
+    backlog.set_disk_allowance(1);
+    assert!(backlog.has_room(1, 1));
+}

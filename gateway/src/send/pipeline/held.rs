@@ -104,9 +104,14 @@ impl DeliveryPipeline {
     pub(super) async fn hold_body(self: &Arc<Self>, body: &InFlightBody, tx: TxId) {
         let Some(entry) = body.outgoing.entries.first() else { return };
         let issuer = body.sealed.body.issuer;
-        if !self.count_held(issuer, 1) {
-            let reason = "the gateway keeps no further bodies of disabled devices; send it again";
-            tracing::warn!(device = %entry.device, "limit of held bodies reached; body dropped");
+        // A body under another key takes none of the issuer's places.
+        let dropped = match self.device(issuer).await.map(|it| Action::of(&it, &body.sealed)) {
+            Ok(Action::Drop(reason)) => Some(reason),
+            _ if self.count_held(issuer, 1) => None,
+            _ => Some("the gateway keeps no further bodies of disabled devices; send it again"),
+        };
+        if let Some(reason) = dropped {
+            tracing::warn!(device = %entry.device, reason, "body dropped");
             self.sender.metrics.finalized(false);
             return self.complete(body, Stage::BadKey { body: body.id, tx, reason }).await;
         }

@@ -81,14 +81,17 @@ pub(super) fn topic(stream: &str) -> String {
 pub(super) fn pattern(filter: &str) -> Option<StreamPattern> {
     let levels = filter.strip_prefix(PREFIX).or_else(|| filter.strip_prefix("+/"));
     let levels = levels.or((filter == "#").then_some(filter)).filter(|it| topics::is_filter(it))?;
-    match levels.split_once(['+', '#', '%']) {
-        // `hall/#` also matches `hall`. A prefix of the maximum length leaves no room for `*`.
-        Some((prefix, _)) => {
-            let prefix = prefix.trim_end_matches('/');
-            format!("{prefix}*").parse().or_else(|_| prefix.parse()).ok()
-        }
-        None => levels.parse().ok(),
-    }
+    let level = |level: &str| match level.split_once(['+', '#', '%']) {
+        Some((start, _)) => format!("{start}*"),
+        None => level.to_owned(),
+    };
+    // `hall/#` also matches `hall`.
+    let whole = Vec::from_iter(levels.replace("/#", "#").split('/').map(level)).join("/");
+    // A name of the maximum length leaves no room for `*`.
+    let prefix = whole.split('*').next().unwrap_or_default();
+    whole.parse().ok().or_else(|| {
+        format!("{prefix}*").parse().or_else(|_| prefix.parse()).ok().filter(|_| prefix != whole)
+    })
 }
 
 #[cfg(test)]
@@ -110,12 +113,29 @@ mod tests {
 
     #[test]
     fn only_valid_filters_of_readings_have_a_pattern() {
-        for (filter, expected) in [("#", "*"), ("+/a", "a"), ("weft/a/#", "a*"), ("weft/+/t", "*")]
-        {
+        for (filter, expected) in [
+            ("#", "*"),
+            ("+/a", "a"),
+            ("weft/a/#", "a*"),
+            ("weft/+/t", "*/t"),
+            ("weft/a/+/b%23/c/#", "a/*/b*/c*"),
+        ] {
             assert_eq!(pattern(filter).unwrap().to_string(), expected);
         }
         for filter in ["", "weft", "weft/", "weft/#/a", "weft/a+", "dn/a/#", "$share/g/weft/#"] {
             assert_eq!(pattern(filter), None, "{filter}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_pattern_matches_each_stream_of_its_filter(
+            stream in "[a%/]{1,6}",
+            filter in r"weft(/(a|aa|%25|\+|)){1,3}(/#)?",
+        ) {
+            if topics::matches(&filter, &topic(&stream)) {
+                assert!(pattern(&filter).unwrap().matches(&stream));
+            }
         }
     }
 }

@@ -157,13 +157,20 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
         };
         let grants: Vec<_> = subscriptions.iter().map(grant).collect();
         self.send(Outbound::Subscribed(id, grants.iter().map(Option::is_some).collect())).await?;
+        let mut retained: Vec<(StreamPattern, Vec<_>)> = Vec::new();
         for (subscription, grant) in subscriptions.iter().zip(grants) {
             if let (RetainHandling::AtSubscribe, Some((pattern, _)))
             | (RetainHandling::AtSubscribeNew, Some((pattern, true))) =
                 (subscription.options.retain_handling, grant)
             {
-                self.send_retained(subscription, &pattern).await?;
+                match retained.iter_mut().find(|(known, _)| *known == pattern) {
+                    Some((_, equal)) => equal.push(subscription),
+                    None => retained.push((pattern, vec![subscription])),
+                }
             }
+        }
+        for (pattern, subscriptions) in retained {
+            self.send_retained(&subscriptions, &pattern).await?;
         }
         Ok(())
     }
@@ -176,10 +183,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
         opened.any(|opened| opened.starts_with(wanted) || wanted.starts_with(opened))
     }
 
-    /// Sends the last reading of each stream of a subscription.
+    /// Sends the last reading of each stream of the subscriptions with one pattern.
     async fn send_retained(
         &mut self,
-        subscription: &Subscription,
+        subscriptions: &[&Subscription],
         pattern: &StreamPattern,
     ) -> Result<(), SessionError> {
         let mut after = None;
@@ -187,11 +194,15 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             let page = self.feed.node.streams(Some(pattern), after.as_deref()).await;
             let page = page.map_err(|error| SessionError::Disconnect(error.into()))?;
             for last in page.streams.into_iter().filter_map(|stream| stream.last) {
-                let message = ReadingMessage::new(&last.stream, &last.issuer, last.decoded);
-                if topics::matches(&subscription.filter, &message.topic) {
+                let message =
+                    Arc::new(ReadingMessage::new(&last.stream, &last.issuer, last.decoded));
+                for subscription in subscriptions {
+                    if !topics::matches(&subscription.filter, &message.topic) {
+                        continue;
+                    }
                     let subscription_ids = Vec::from_iter(subscription.id);
                     let options = PublishOptions { retain: true, subscription_ids };
-                    self.send(Outbound::Reading(Arc::new(message), options)).await?;
+                    self.send(Outbound::Reading(message.clone(), options)).await?;
                 }
             }
             if !page.more {
