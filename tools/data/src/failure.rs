@@ -4,6 +4,7 @@ use std::{fmt::Display, io, process::ExitCode};
 
 use serde_json::json;
 use weft_client::host::ClientError;
+use weft_formats::foreign;
 
 use crate::output::Output;
 
@@ -55,14 +56,15 @@ impl Failure {
     /// Prints the error in the format of `weft`, and returns the exit code.
     pub(crate) fn report(&self, output: Output) -> ExitCode {
         let (code, Self { cause, next, .. }) = (self.exit as u8, self);
-        match next {
-            _ if self.exit == Exit::Closed => {}
+        let text = match next {
+            _ if self.exit == Exit::Closed => return ExitCode::from(code),
             _ if output.is_json() => {
-                eprintln!("{}", json!({ "error": { "exit": code, "cause": cause, "next": next } }));
+                json!({ "error": { "exit": code, "cause": cause, "next": next } }).to_string()
             }
-            Some(next) => eprintln!("error: {cause}\n  next: {next}"),
-            None => eprintln!("error: {cause}"),
-        }
+            Some(next) => format!("error: {cause}\n  next: {next}"),
+            None => format!("error: {cause}"),
+        };
+        eprintln!("{}", foreign::lines(&text));
         ExitCode::from(code)
     }
 }

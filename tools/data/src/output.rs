@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 use serde_json::{Value, json};
 use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
+use weft_formats::foreign;
 
 /// The output format.
 #[derive(Clone, Copy, Debug)]
@@ -24,12 +25,12 @@ impl Output {
     /// Reports progress. A closed output must not stop an export, so errors are ignored.
     pub(crate) fn show(self, value: &Value, text: impl FnOnce() -> String) {
         let line = if self.json { value.to_string() } else { text() };
-        let _ = writeln!(io::stdout(), "{line}");
+        let _ = writeln!(io::stdout(), "{}", foreign::lines(&line));
     }
 
     pub(crate) fn note(self, text: &str) {
         let line = if self.json { json!({ "note": text }).to_string() } else { text.to_owned() };
-        let _ = writeln!(io::stderr(), "{line}");
+        let _ = writeln!(io::stderr(), "{}", foreign::lines(&line));
     }
 }
 

@@ -44,7 +44,7 @@ impl CursorFile {
         lock.try_lock().map_err(|_| unusable(&"another connector uses the file"))?;
         let (genesis, feed) = (source.genesis.id().to_string(), source.feed.app_id());
         let mut state = State { genesis, feed, target: target.to_owned(), position: None };
-        match fs::read(&path) {
+        match weft_durable::read_file(&path) {
             Ok(bytes) => {
                 let found: State = serde_json::from_slice(&bytes).map_err(|it| unusable(&it))?;
                 state.position = found.position;
@@ -78,11 +78,6 @@ impl CursorFile {
     }
 
     fn write(&self) -> io::Result<()> {
-        let draft = self.path.with_added_extension("new");
-        let mut file = File::create(&draft)?;
-        file.write_all(&serde_json::to_vec(&self.state)?)?;
-        file.sync_all()?;
-        fs::rename(&draft, &self.path)?;
-        File::open(Path::new(".").join(self.path.parent().unwrap_or(Path::new(""))))?.sync_all()
+        weft_durable::replace_file(&self.path, &serde_json::to_vec(&self.state)?)
     }
 }

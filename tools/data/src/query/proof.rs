@@ -17,7 +17,10 @@ use weft_core::{
     market::batch::Chunk,
     proof::{Linked, Proof, Signed},
 };
-use weft_formats::history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction};
+use weft_formats::{
+    foreign,
+    history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
+};
 use weft_job::ProofQuery;
 use weft_market::access::ProvenReading;
 
@@ -39,7 +42,7 @@ pub(crate) async fn run(job: &ProofQuery, output: Output) -> Result<(), Failure>
         write(file, &[ProvenReading::FILE_HEADER, &reading.to_bytes()].concat())?;
     }
     if job.out.as_os_str() == "-" {
-        let mut out = io::stdout();
+        let mut out = foreign::Stdout::default();
         return out.write_all(&proof).and_then(|()| out.flush()).map_err(Failure::of_stdout);
     }
     write(&job.out, &proof)?;

@@ -1,15 +1,19 @@
 //! Output of a query: a table for people, CSV, or JSON Lines.
 
-use std::io::{self, Write as _};
+use std::{
+    io::{self, Write as _},
+    sync::Arc,
+};
 
-use arrow_array::RecordBatch;
+use arrow_array::{ArrayRef, RecordBatch, StringArray, cast::AsArray as _};
 use arrow_json::{WriterBuilder, writer::LineDelimited};
-use arrow_schema::ArrowError;
+use arrow_schema::{ArrowError, DataType};
 use datafusion::{
-    arrow::{csv, util::pretty::pretty_format_batches_with_schema},
+    arrow::{compute::cast, csv, util::pretty::pretty_format_batches_with_schema},
     execution::SendableRecordBatchStream,
 };
 use futures_util::TryStreamExt as _;
+use weft_formats::foreign;
 
 use crate::{failure::Failure, output::Output};
 
@@ -43,10 +47,7 @@ async fn print_table(
         rows += batch.num_rows();
     }
     let table = pretty_format_batches_with_schema(batches.schema(), &shown);
-    // Any account can post text with control sequences for terminals.
-    let printable =
-        |text: String| text.replace(|it: char| it.is_control() && it != '\n', "\u{fffd}");
-    write(table.map(|table| printable(format!("{table}\n")).into_bytes()))?;
+    write(table.map(|table| foreign::lines(&format!("{table}\n")).as_bytes().into()))?;
     if rows > TABLE_ROWS_MAX {
         output.note(&format!("note: only the first {TABLE_ROWS_MAX} rows; --csv prints all"));
     }
@@ -56,7 +57,10 @@ async fn print_table(
 fn encode(batch: &RecordBatch, is_csv: bool, has_header: bool) -> Result<Vec<u8>, ArrowError> {
     let mut bytes = Vec::new();
     if is_csv {
-        csv::WriterBuilder::new().with_header(has_header).build(&mut bytes).write(batch)?;
+        csv::WriterBuilder::new()
+            .with_header(has_header)
+            .build(&mut bytes)
+            .write(&with_text_cells(batch)?)?;
     } else {
         let builder = WriterBuilder::new().with_explicit_nulls(true);
         builder.build::<_, LineDelimited>(&mut bytes).write(batch)?;
@@ -64,8 +68,24 @@ fn encode(batch: &RecordBatch, is_csv: bool, has_header: bool) -> Result<Vec<u8>
     Ok(bytes)
 }
 
+/// Keeps a spreadsheet from executing the texts of a batch.
+fn with_text_cells(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
+    let guard = |column: &ArrayRef| -> Result<ArrayRef, ArrowError> {
+        use DataType::{Dictionary, LargeUtf8, Utf8, Utf8View};
+        if !matches!(column.data_type(), Utf8 | LargeUtf8 | Utf8View | Dictionary(..)) {
+            return Ok(column.clone());
+        }
+        let texts = cast(column, &Utf8)?;
+        Ok(Arc::new(StringArray::from_iter(
+            texts.as_string::<i32>().iter().map(|text| text.map(foreign::cell)),
+        )))
+    };
+    let columns: Vec<_> = batch.columns().iter().map(guard).collect::<Result<_, _>>()?;
+    RecordBatch::try_from_iter(batch.schema().fields().iter().map(|it| it.name()).zip(columns))
+}
+
 fn write(bytes: Result<Vec<u8>, ArrowError>) -> Result<(), Failure> {
     let bytes =
         bytes.map_err(|error| Failure::failed(format!("cannot print the result: {error}")))?;
-    io::stdout().write_all(&bytes).map_err(Failure::of_stdout)
+    foreign::Stdout::default().write_all(&bytes).map_err(Failure::of_stdout)
 }
