@@ -95,7 +95,7 @@ fn address_beside(path: &Path, id: KeyId) -> Result<Option<Address>, Failure> {
         Failure::usage(format!("{} does not name an account: {error}", file.display()))
             .next("restore the file from a backup")
     };
-    let text = match fs::read_to_string(&file) {
+    let text = match weft_durable::read_text(&file) {
         Ok(text) => text,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(unusable(&error)),
@@ -211,10 +211,7 @@ impl Account {
         let rotated = Rotated { key: id.to_string(), account: self.address.text(kind) };
         let text = serde_json::to_string_pretty(&rotated).map_err(Failure::failed)?;
         let file = beside(&key_source::stem(path, &self.key)?, ".account");
-        let written = File::create(&file).and_then(|mut made| {
-            made.write_all(text.as_bytes())?;
-            made.sync_all()
-        });
+        let written = weft_durable::replace_file(&file, text.as_bytes());
         let file = file.display();
         written.map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))
     }
@@ -251,6 +248,8 @@ impl Account {
         let key = Arc::clone(&self.key);
         let poster = Poster::open_for(self.address, node.clone(), key, attach).await?;
         let counted = self.read_counts().remove(&poster.genesis().to_string());
+        // Older nodes reported such a sequence after a foreign body.
+        let counted = counted.filter(|next| *next < Sequence::LIMIT);
         // A node that has the key and expects sequence 0 has seen the refusal of the registration.
         let is_refused = counted.is_some()
             && poster.next_sequence().await.registers()

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use weft_client::host::{
     BodyView, NodeClient, ReadingView,
-    content::{Decoded, NamedValue},
+    content::{Decoded, NamedValue, foreign},
 };
 use weft_core::{
     address::NetworkKind,
@@ -33,7 +33,7 @@ pub(crate) fn values(decoded: &Decoded) -> String {
         None => format!("{}={value}", value.name),
     };
     let text = decoded.text.as_deref().unwrap_or_default().trim();
-    printable(&match (&decoded.data, decoded.values.as_slice()) {
+    foreign::line(&match (&decoded.data, decoded.values.as_slice()) {
         _ if decoded.content_type == ContentType::SEALED_BATCH.0 => {
             "sealed; see `weft market list` or `weft grant read`".to_owned()
         }
@@ -42,13 +42,7 @@ pub(crate) fn values(decoded: &Decoded) -> String {
         (None, [bare]) if bare.to_string().trim() == text => text.to_owned(),
         (None, values) => values.iter().map(named).collect::<Vec<_>>().join("  "),
     })
-}
-
-/// Escapes control characters, so that posted text cannot add lines or control the terminal.
-pub(crate) fn printable(text: &str) -> String {
-    let escape =
-        |c: char| if c.is_control() { c.escape_default().collect() } else { c.to_string() };
-    text.chars().map(escape).collect()
+    .into()
 }
 
 /// Describes a market operation. Other payloads are unknown to this version.
@@ -131,7 +125,7 @@ impl OtherPayload {
 
     pub(crate) fn text(&self) -> Option<String> {
         let texts = [&self.governance, &self.device_operation, &self.agreement_operation];
-        texts.into_iter().find_map(Clone::clone)
+        texts.into_iter().flatten().next().map(|text| foreign::line(text).into())
     }
 }
 

@@ -8,7 +8,7 @@ use std::{fmt::Display, process::ExitCode};
 use serde_json::json;
 use weft_client::{
     DraftError,
-    host::{ClientError, PostError, network::TrustError},
+    host::{ClientError, PostError, content::foreign, network::TrustError},
 };
 use weft_node::{
     config::ConfigError,
@@ -99,11 +99,11 @@ impl Failure {
         let code = self.exit as u8;
         if json {
             let error = json!({ "exit": code, "cause": self.cause, "next": self.next });
-            eprintln!("{}", json!({ "error": error }));
+            eprintln!("{}", foreign::lines(&json!({ "error": error }).to_string()));
         } else {
-            eprintln!("error: {}", self.cause);
+            eprintln!("error: {}", foreign::lines(&self.cause));
             if let Some(next) = &self.next {
-                eprintln!("  next: {next}");
+                eprintln!("  next: {}", foreign::lines(next));
             }
         }
         ExitCode::from(code)

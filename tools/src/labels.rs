@@ -73,7 +73,7 @@ pub(crate) fn load() -> Result<Labels, Failure> {
         Failure::usage(format!("cannot read the labels in {}: {error}", file.display()))
             .next("correct or remove the file; each line is NAME = \"ADDRESS\"")
     };
-    match fs::read_to_string(&file) {
+    match weft_durable::read_text(&file) {
         Ok(text) => toml::from_str(&text).map_err(|error| unusable(&error)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Labels::new()),
         Err(error) => Err(unusable(&error)),

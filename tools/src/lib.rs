@@ -10,6 +10,7 @@
 #![forbid(unsafe_code)]
 
 pub mod account;
+mod chain_start;
 mod cli;
 mod commands;
 mod committee_file;
@@ -34,6 +35,9 @@ pub mod target;
 mod text_file;
 pub mod time;
 mod variables;
+
+#[doc(hidden)]
+pub use commands::post::fuzz::rows_are_json;
 
 use std::process::ExitCode;
 

@@ -28,6 +28,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_node::{
+    ChainMarker,
     config::{Config, FixedPeer, Setting},
     genesis_file,
     key_file::Seed,
@@ -74,6 +75,12 @@ impl Network {
             genesis_file::load(&file)?
         } else {
             let genesis = plan.genesis(keys, funded(&dir)?)?;
+            for index in 0..ports.len() {
+                let data_dir = dir.join(format!("node{index}"));
+                ChainMarker::New
+                    .write(&data_dir)
+                    .map_err(|error| cannot_make(&data_dir, &error))?;
+            }
             genesis_file::store(&genesis, &file)?;
             genesis
         };
@@ -241,7 +248,7 @@ pub(crate) fn store_config(file: &Path, title: &str, config: &Config) -> Result<
         toml::Value::from(file.parent().unwrap_or(file).to_string_lossy().into_owned()),
         settings(config),
     );
-    fs::write(file, text).map_err(|error| cannot_make(file, &error))
+    weft_durable::replace_file(file, text.as_bytes()).map_err(|error| cannot_make(file, &error))
 }
 
 /// The settings that differ from the defaults, as TOML.

@@ -1,11 +1,12 @@
 //! Output of commands: text for people, or one JSON value per line for programs.
 //!
 //! Invariant: results go to standard output, everything else to standard error, so a pipe carries
-//! results only. A closed pipe ends the command without an error.
+//! results only. A closed pipe ends the command without an error. No output controls a terminal.
 
 use std::io::{self, Write as _};
 
 use serde::Serialize;
+use weft_client::host::content::foreign;
 
 use crate::failure::Failure;
 
@@ -41,12 +42,12 @@ impl Output {
 
     /// Prints text with exactly one newline at its end.
     pub(crate) fn line(self, text: &str) -> Result<(), Failure> {
-        self.bytes(format!("{}\n", text.trim_end_matches('\n')).as_bytes())
+        self.bytes(format!("{}\n", foreign::lines(text.trim_end_matches('\n'))).as_bytes())
     }
 
-    /// Prints bytes unchanged.
+    /// Prints bytes, unchanged unless they go to a terminal.
     pub(crate) fn bytes(self, bytes: &[u8]) -> Result<(), Failure> {
-        let mut stdout = io::stdout().lock();
+        let mut stdout = foreign::Stdout::default();
         stdout.write_all(bytes).and_then(|()| stdout.flush()).map_err(|error| match error.kind() {
             io::ErrorKind::BrokenPipe => Failure::closed(),
             _ => Failure::failed(format!("cannot write to standard output: {error}")),
@@ -56,11 +57,8 @@ impl Output {
     /// Prints a note to standard error. Errors are ignored: a closed standard error must not stop
     /// the command.
     pub fn note(self, text: &str) {
-        let _ = if self.json {
-            writeln!(io::stderr(), "{}", serde_json::json!({ "note": text }))
-        } else {
-            writeln!(io::stderr(), "{text}")
-        };
+        let line = if self.json { &serde_json::json!({ "note": text }).to_string() } else { text };
+        let _ = writeln!(io::stderr(), "{}", foreign::lines(line));
     }
 
     /// Asks a question. The end of standard input counts as "no".

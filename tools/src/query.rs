@@ -3,13 +3,14 @@
 use std::time::{Duration, Instant};
 
 use weft_client::host::{
-    ClientError, NodeClient, TimePage, TimeQuery, machine_time,
+    ClientError, NodeClient, TimePage, TimeQuery,
+    content::foreign,
+    machine_time,
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, tx::StreamName};
 
 use crate::{
-    describe::printable,
     failure::{Exit, Failure},
     labels::{self, labelled},
     output::Output,
@@ -132,7 +133,7 @@ impl Query {
     /// The URL of the tables that the node names. Only the user may decide to open it.
     pub(crate) async fn history_url(&self) -> Option<String> {
         let status = self.node.status().await.ok()?;
-        Some(printable(status.more.get("history")?.as_str()?).to_string())
+        Some(foreign::line(status.more.get("history")?.as_str()?).to_string())
     }
 
     fn check_issuers(&self, page: &TimePage, output: Output) -> Result<(), Failure> {

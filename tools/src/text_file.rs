@@ -5,10 +5,9 @@ use std::{
     fs::{self, File},
     io::{self, ErrorKind, Read as _, Write as _},
     path::Path,
-    process,
 };
 
-use crate::{account::beside, failure::Failure};
+use crate::failure::Failure;
 
 /// Bytes of a file that are read. The keys of 100 validators take 400 kB in hexadecimal digits.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -23,25 +22,17 @@ pub(crate) fn create(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Resu
         _ => Failure::failed(format!("cannot write {name}: {error}")),
     };
     let mut created = File::create_new(file).map_err(failure)?;
-    let written = created.write_all(content.as_ref()).and_then(|()| created.sync_all());
+    let written = created
+        .write_all(content.as_ref())
+        .and_then(|()| created.sync_all())
+        .and_then(|()| weft_durable::sync_parent(file));
     written.or_else(|error| fs::remove_file(file).and(Err(error))).map_err(failure)
 }
 
-/// Replaces a file atomically.
+/// Replaces a file atomically and durably.
 pub(crate) fn replace(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Failure> {
-    let draft = beside(file, &format!(".draft-{}", process::id()));
-    create(&draft, content)?;
-    fs::rename(&draft, file)
+    weft_durable::replace_file(file, content.as_ref())
         .map_err(|error| Failure::failed(format!("cannot write {}: {error}", file.display())))
-}
-
-/// Syncs the folder that contains `file`, so that a replacement survives a loss of power.
-pub(crate) fn sync_folder(file: &Path) -> Result<(), Failure> {
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let folder = folder.unwrap_or(Path::new("."));
-    File::open(folder)
-        .and_then(|opened| opened.sync_all())
-        .map_err(|error| Failure::failed(format!("cannot sync {}: {error}", folder.display())))
 }
 
 /// Reads and parses a file. `kind` names the expected content, such as "a recovery file".

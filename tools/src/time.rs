@@ -14,7 +14,9 @@ pub fn now_ms() -> u64 {
 /// Offset in milliseconds from the clock of this machine to the time of the network. 0 if the local
 /// clock is right or the node does not know the network time. Prints a note if the clock is wrong.
 pub(crate) async fn clock_correction(node: &NodeClient, output: Output) -> i64 {
-    let offset_ms = node.clock_offset(machine_time).await.ok().flatten().unwrap_or(0);
+    let compared = node.compare_clocks(machine_time).await.unwrap_or_default();
+    compared.node_problem.iter().for_each(|problem| output.note(problem));
+    let offset_ms = compared.offset_ms.unwrap_or(0);
     let Some(problem) = clock_problem(offset_ms) else { return 0 };
     output.note(&format!(
         "{problem}: readings get the time of the network; synchronize the clock by NTP"

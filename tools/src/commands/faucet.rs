@@ -5,7 +5,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -67,7 +66,7 @@ impl Payments {
         let mut file = key.as_os_str().to_owned();
         file.push(".given");
         let file = PathBuf::from(file);
-        let text = fs::read_to_string(&file).unwrap_or_default();
+        let text = weft_durable::read_text(&file).unwrap_or_default();
         Self { file, times: serde_json::from_str(&text).unwrap_or_default() }
     }
 
@@ -89,7 +88,7 @@ impl Payments {
         self.times.insert(address.to_owned(), now);
         let text = serde_json::to_string_pretty(&self.times).map_err(Failure::failed)?;
         let file = self.file.display();
-        fs::write(&self.file, text)
+        weft_durable::replace_file(&self.file, text.as_ref())
             .map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))
     }
 }

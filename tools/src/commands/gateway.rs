@@ -151,7 +151,7 @@ fn not_started(error: &StartError) -> Failure {
                   --set mqtt.listen=ADDRESS:PORT",
         ),
         StartError::Queue { .. } => Failure::failed(error)
-            .next("stop the gateway that uses it, or select another directory with --data-dir DIR"),
+            .next("remove that cause, or select another directory with --data-dir DIR"),
         StartError::Thread(_) => Failure::failed(error),
     }
 }

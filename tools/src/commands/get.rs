@@ -4,7 +4,8 @@ use std::{fs, path::PathBuf};
 
 use serde::Serialize;
 use weft_client::host::{
-    BodyView, ClientError, NodeClient, ReadingView, TxDetails, content::Decoded,
+    BodyView, ClientError, NodeClient, ReadingView, TxDetails,
+    content::{Decoded, foreign},
 };
 use weft_core::{
     digest::{BodyId, TxId},
@@ -36,6 +37,7 @@ pub(crate) struct Args {
 struct DecodedTx<'a> {
     #[serde(flatten)]
     tx: &'a TxDetails,
+    authentic: bool,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     decoded: &'a [Decoded],
     #[serde(flatten)]
@@ -56,7 +58,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             _ => Vec::new(),
         };
         let other = OtherPayload::fetch(&node, described.id, &described.content).await;
-        let shown = DecodedTx { tx: &described, decoded: &decoded, other };
+        let authentic = node.is_authentic(described.body).await?;
+        let shown = DecodedTx { tx: &described, authentic, decoded: &decoded, other };
         return output.show(&shown, || text(&shown));
     };
     let bytes = node.transaction_bytes(described.id).await?;
@@ -93,7 +96,7 @@ async fn find(node: &NodeClient, id: TxId) -> Result<TxDetails, Failure> {
     }
 }
 
-fn text(DecodedTx { tx, decoded, other }: &DecodedTx<'_>) -> String {
+fn text(DecodedTx { tx, authentic, decoded, other }: &DecodedTx<'_>) -> String {
     let TxDetails { id, body, issuer, sequence, scheme, key, anchor, size, position, .. } = tx;
     let list = |ids: &[TxId]| match ids {
         [] => "none".to_owned(),
@@ -107,7 +110,11 @@ fn text(DecodedTx { tx, decoded, other }: &DecodedTx<'_>) -> String {
         [] => String::new(),
         ids => format!("attachments  {}\n", list(ids)),
     };
-    let issuer = labelled(issuer);
+    let issuer = if *authentic {
+        labelled(issuer)
+    } else {
+        format!("UNKNOWN: the body names {issuer}, but no key of that account signed it")
+    };
     let status = &tx.fate;
     let outcome = match (&status.outcome, status.commit) {
         (Some(outcome), Some(commit)) => format!("{} (commit {commit})", outcome.detail),
@@ -134,6 +141,7 @@ fn text(DecodedTx { tx, decoded, other }: &DecodedTx<'_>) -> String {
 
 /// The lines about the payload, and its content.
 fn describe_payload(content: &BodyView, decoded: &[Decoded]) -> (String, String) {
+    let one_line = |text: &Option<String>| text.as_deref().map(|text| foreign::line(text).into());
     match content {
         BodyView::Data(ReadingView { stream, content_type, content_type_name, text, data }) => {
             let name = content_type_name.as_deref().unwrap_or("unnamed");
@@ -143,16 +151,19 @@ fn describe_payload(content: &BodyView, decoded: &[Decoded]) -> (String, String)
                 ContentType::BATCH | ContentType::SENML_CBOR | ContentType::SENML_JSON => {
                     Some(decoded.iter().map(line).collect::<Vec<_>>().join("\n"))
                 }
-                ContentType::CBOR => decoded.first().and_then(|row| row.text.clone()),
+                ContentType::CBOR => decoded.first().and_then(|row| one_line(&row.text)),
                 _ => None,
             };
-            (about, content.or(text.clone()).or(data.clone()).unwrap_or_default())
+            (about, content.or(one_line(text)).or(data.clone()).unwrap_or_default())
         }
         BodyView::Transfer { outputs, text, data } => {
             let line = |output: &weft_client::host::TransferOutput| {
                 format!("pays         {} to {}\n", output.amount, labelled(&output.to))
             };
-            (outputs.iter().map(line).collect(), text.clone().or(data.clone()).unwrap_or_default())
+            (
+                outputs.iter().map(line).collect(),
+                one_line(text).or(data.clone()).unwrap_or_default(),
+            )
         }
         BodyView::KeyRotate { key, scheme } => {
             (format!("new key      {key} ({scheme})\n"), String::new())

@@ -11,6 +11,7 @@ use clap::value_parser;
 use serde_json::json;
 
 use crate::{
+    chain_start,
     failure::Failure,
     network::{Network, Plan},
     output::Output,
@@ -61,6 +62,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let network = Network::open_or_make(&args.out, &plan, &ports)?;
     for index in 0..network.members.len() {
         network.write_config(index)?;
+        let data_dir = network.config(index).node.data_dir;
+        chain_start::note_marker(&data_dir)?;
     }
     let nodes: Vec<_> = network
         .members

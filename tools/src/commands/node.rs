@@ -9,7 +9,7 @@ use serde_json::json;
 use weft_core::epoch::PROTOCOL_NEWEST;
 use weft_node::{Config, Node, Setting, StartError, StopCause, keys::BackendError};
 
-use crate::{failure::Failure, logs, output::Output, signals::shutdown_signal};
+use crate::{chain_start, failure::Failure, logs, output::Output, signals::shutdown_signal};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -37,6 +37,10 @@ pub(crate) struct Args {
     /// replaying all commits instead of loading a snapshot
     #[arg(long)]
     archive: bool,
+    /// Let the only validator start a chain on an empty store. For the first start of a network
+    /// only: after the loss of a disk, this creates a second chain
+    #[arg(long)]
+    new_chain: bool,
     /// Peers to connect to, each ID@HOST:PORT; replaces the peers of the configuration
     #[arg(long, value_name = "PEERS", value_delimiter = ',')]
     peers: Vec<String>,
@@ -58,6 +62,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let config = Config::load(Some(&args.config), environment(), &args.settings())?;
     logs::start(args.log.as_deref(), &config.log)?;
     name_checks()?;
+    chain_start::mark(&config, args.new_chain)?;
     // Listens for signals before the node starts: a script may stop the node as soon as it is
     // ready.
     let mut ended = pin!(shutdown_signal());

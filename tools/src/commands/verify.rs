@@ -1,18 +1,20 @@
 //! `weft verify`: verifies a proof with the keys of the committee, without a node.
 //!
 //! Exit codes: 0 for a valid proof, 6 for an invalid one, 2 for a file that is unreadable or not a
-//! proof. A transaction without effect has a valid proof too: see `outcome`.
+//! proof. A transaction without effect has a valid proof too: see `outcome`. The code is 4 if
+//! the ledger has not authorised the signing key for the issuer that the body names.
 //!
 //! A batch is proven as a whole, and a reading by its index in the batch. The body's id is the hash
 //! of all its bytes, so there is no shorter proof of a single reading.
 
 mod batch_reading;
 
-use std::{fs, path::PathBuf};
+use std::path::PathBuf;
 
 use serde_json::json;
 use weft_core::{
     address::NetworkKind,
+    authenticity::Authentic,
     codec::{Decode as _, Encode as _},
     epoch::{EpochProof, NetworkConfig, Trust},
     keys::HostVerifier,
@@ -51,7 +53,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let name = args.file.display();
     let trust = committee_file::load(&args.committee)?;
-    let bytes = fs::read(&args.file)
+    let bytes = weft_durable::read_file(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
     if saved::is_agreement(&bytes) {
         if args.reading.is_some() || args.path.is_some() {
@@ -70,6 +72,11 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         )
     })?;
     let (proof, proven, trust) = (&linked.proof, &proven, &trust);
+    if Authentic::executed(&proof.body, proven.outcome).is_none() {
+        let cause = format!("{name} proves no statement of the issuer: {}", proven.outcome);
+        return Err(Failure::new(Exit::Refused, cause)
+            .next("do not rely on its content; any key can name any account"));
+    }
     let sizes = &Sizes::of(proof, bytes.len());
     let payload = &proof.body.payload;
     let sealed = args.path.as_deref().map(|file| BatchReading::load(payload, file));

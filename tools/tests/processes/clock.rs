@@ -75,3 +75,18 @@ fn gateway_corrects_times_from_before_its_clock_was_set() {
     is_dated_now(dir.path(), "k/boot", &node);
     assert!(gateway.terminate().success());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_wrong_clock_of_one_node_misdates_nothing() {
+    let mut nodes = Nodes::init(4);
+    (1..4).for_each(|index| nodes.start(index));
+    let (dir, node) = (nodes.dir(), nodes.url(0));
+    let mut command = weft(dir, &["node", "--json", "--config", "net/node0.toml"]);
+    wrong_clock(dir, 3_000, &mut command);
+    let wrong = Process::spawn(dir, "node0", command);
+    wrong.json();
+    nodes.reach(3).await;
+    let posted = run(dir, &["post", "t", "--data", "1", "--node", &node]);
+    assert!(posted.err.contains("the clock of node"), "{posted:?}");
+    is_dated_now(dir, "t", &node);
+}

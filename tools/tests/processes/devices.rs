@@ -91,9 +91,14 @@ impl Dev {
         }
     }
 
-    /// Posts a reading with a key file and returns the code of its outcome.
+    /// Posts a reading with a key file and returns its outcome, or `bad_key` for a refusal.
     pub(crate) fn post(&self, key: &str) -> String {
-        let body = self.field(&format!("post hall/temp --data 21 --key {key}"), "body");
+        let posted = self.run(&format!("post hall/temp --json --data 21 --key {key}"));
+        if posted.code != 0 {
+            posted.fails(4, &["not in force"]);
+            return "bad_key".to_owned();
+        }
+        let body = json(&posted.out)["body"].as_str().unwrap().to_owned();
         self.run(&format!("proof {body} --patience 60 --out posted.proof")).ok();
         self.lines(&format!("get {body}"))[0]["outcome"]["code"].as_str().unwrap().to_owned()
     }

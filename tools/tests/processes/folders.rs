@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use crate::support::{base_port, ended, run, weft};
+use crate::support::{Nodes, base_port, ended, run, weft};
 
 fn init(dir: &Path) {
     let base = base_port().to_string();
@@ -34,7 +34,7 @@ fn network_folder_can_be_moved() {
     let dir = tempfile::tempdir().unwrap();
     init(dir.path());
     fs::create_dir(dir.path().join("other")).unwrap();
-    fs::rename(dir.path().join("net"), dir.path().join("other/place")).unwrap();
+    weft_durable::rename(&dir.path().join("net"), &dir.path().join("other/place")).unwrap();
     let file = ["--config", "other/place/node0.toml"];
     run(dir.path(), &[&["config", "check"][..], &file].concat()).ok();
     let printed = run(dir.path(), &[&["config", "print"][..], &file].concat()).ok();
@@ -65,4 +65,20 @@ fn invalid_values_are_named_with_the_expected_form() {
         run(dir.path(), &["config", "print", "--config", "node.toml"]).fails(2, &parts);
     }
     run(dir.path(), &["init", "--out", "net", "--nodes", "1,5"]).fails(2, &["1,5", "whole number"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_key_starts_a_chain_only_on_request() {
+    let mut nodes = Nodes::init(1);
+    fs::remove_file(nodes.dir().join("net/node0/chain")).unwrap();
+    nodes.start(0);
+    let refused = nodes
+        .client(0)
+        .account(run(nodes.dir(), &["address", "--key", "net/demo0.key"]).ok().trim())
+        .await;
+    assert_eq!(refused.unwrap_err().problem().unwrap().code, "behind");
+    assert!(nodes.take(0).errors().contains("--new-chain"));
+    nodes.start_with(0, &["--new-chain"]);
+    nodes.reach(1).await;
+    assert_eq!(fs::read(nodes.dir().join("net/node0/chain")).unwrap(), b"started\n");
 }

@@ -1,7 +1,5 @@
 //! Tests of `weft init --join`: a further node of a running network.
 
-use std::fs;
-
 use crate::support::{Nodes, Process, json, run};
 
 #[test]
@@ -21,7 +19,7 @@ fn joined_node_gets_the_history_and_serves_clients() {
     asking.write("y");
     assert!(asking.wait().success());
     run(dir, &join).fails(2, &["is not empty"]);
-    fs::rename(dir.join("new"), dir.join("moved")).unwrap();
+    weft_durable::rename(&dir.join("new"), &dir.join("moved")).unwrap();
 
     let node = Process::start(dir, "joined", &["node", "--json", "--config", "moved/node.toml"]);
     let ready = node.json();

@@ -6,6 +6,11 @@ use std::{
 };
 
 use serde_json::Value;
+use weft_core::{
+    codec::Decode as _,
+    market::batch::{Chunk, Reading},
+    tx::{ContentType, Transaction},
+};
 use weft_market::store::{FjallStore, Store as _, Table};
 
 use crate::support::{Ended, Nodes, Process, base_port, json, run};
@@ -203,13 +208,16 @@ async fn repeated_kills_cause_no_double_payment_or_loss() {
 
     // All readings arrived, and each chunk has one position in the payment chain.
     assert_eq!(bought.len() as u64, READINGS);
-    let positions: Vec<_> = (1..=READINGS / PER_CHUNK).map(|chunk| chunk * PER_CHUNK).collect();
+    // The blinding costs one tick.
+    let paid = READINGS / PER_CHUNK * (PER_CHUNK + 1);
+    let positions: Vec<_> =
+        (1..=READINGS / PER_CHUNK).map(|chunk| chunk * (PER_CHUNK + 1)).collect();
     assert_eq!(ticks.into_iter().collect::<Vec<_>>(), positions, "no chunk was paid twice");
     assert!(seller.terminate().success());
     let channels = market.channels();
     let [channel] = channels.as_slice() else { panic!("one channel, not {channels:?}") };
-    assert_eq!(number(&channel["claimed"]), READINGS);
-    assert_eq!(number(&channel["paid_out"]), READINGS * PRICE);
+    assert_eq!(number(&channel["claimed"]), paid);
+    assert_eq!(number(&channel["paid_out"]), paid * PRICE);
     assert_eq!(number(&channel["paid_out"]) + number(&channel["rest"]), 100_000);
 }
 
@@ -248,13 +256,13 @@ async fn many_buyers_share_one_ciphertext_per_chunk() {
         (&result["buyers"], &result["complete"], &result["flaw"]),
         (&3.into(), &3.into(), &Value::Null)
     );
-    assert_eq!((&result["readings"], &result["ticks"]), (&24.into(), &24.into()), "whole chunks");
+    assert_eq!((&result["readings"], &result["ticks"]), (&24.into(), &36.into()), "whole chunks");
     assert!(seller.terminate().success());
     // One ciphertext per chunk, stored under its sequence number, not one per buyer.
     let once: Vec<_> = (0..4_u64).map(|chunk| chunk.to_be_bytes().to_vec()).collect();
     assert_eq!(market.ciphertexts(), once);
     let paid: u64 = market.channels().iter().map(|channel| number(&channel["paid_out"])).sum();
-    assert_eq!(paid, 24 * PRICE);
+    assert_eq!(paid, 36 * PRICE);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -277,4 +285,30 @@ async fn market_errors_state_the_next_step() {
     let poor = ["market", "sell", "hall/temp", "--price", "1", "--key", "poor.key"];
     let more = ["--node", &url, "--listen", "127.0.0.1:0"];
     run(market.dir(), &[&poor[..], &more].concat()).fails(4, &["next:", "weft faucet"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_over_all_values_finds_no_paid_reading() {
+    let market = Market::open();
+    let mut seller = market.sell(&[]);
+    let offer = event(&seller, "open")["offer"].as_str().unwrap().to_owned();
+    seller.write("5.9");
+    let published = event(&seller, "published");
+    assert_eq!(published["readings"], 1);
+    let node = market.nodes.client(0);
+    let id = node.body(published["batch"].as_str().unwrap().parse().unwrap()).await.unwrap().id;
+    let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.unwrap()).unwrap();
+    let batch = tx.body.payload.reading().unwrap().sealed_batch().unwrap();
+    let reading = |content_type, bytes| Reading { time: batch.first, content_type, bytes };
+    let search = |blinding: Option<Reading>| {
+        (-10_000..10_000).map(|tenths| format!("{:.1}", f64::from(tenths) / 10.0)).find(|value| {
+            let guess = [reading(ContentType::TEXT, value.clone().into())].into_iter();
+            Chunk::new(guess.chain(blinding.clone()).collect()).unwrap().root() == batch.plain_root
+        })
+    };
+    assert_eq!(search(None), None);
+    let row = market.buy(&offer, 1_000, &["--limit", "1"]).json();
+    assert_eq!(row["ticks"], 1);
+    let blinding = data_encoding::HEXLOWER.decode(row["blinding"].as_str().unwrap().as_bytes());
+    assert_eq!(search(Some(reading(ContentType::BLINDING, blinding.unwrap()))).unwrap(), "5.9");
 }

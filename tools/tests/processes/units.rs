@@ -45,9 +45,9 @@ fn systemd_units_start_ready_services() {
     fs::create_dir_all(path("state/weft")).unwrap();
     fs::create_dir_all(path("state/weft-gateway")).unwrap();
     fs::create_dir(path("etc")).unwrap();
-    fs::rename(path("net/node0.toml"), path("etc/node.toml")).unwrap();
-    fs::rename(path("net/genesis.toml"), path("etc/genesis.toml")).unwrap();
-    fs::rename(path("net/node0/node.key"), path("state/weft/node.key")).unwrap();
+    weft_durable::rename(&path("net/node0.toml"), &path("etc/node.toml")).unwrap();
+    weft_durable::rename(&path("net/genesis.toml"), &path("etc/genesis.toml")).unwrap();
+    weft_durable::rename(&path("net/node0/node.key"), &path("state/weft/node.key")).unwrap();
     becomes_ready(dir.path(), "weft-node.service");
 
     let listen = "listen = \"127.0.0.1:0\"\n";

@@ -123,7 +123,7 @@ fn build(dir: &Path, output: Output) -> Result<(), Failure> {
     }
     let (target, cpu) = select_target(dir)?;
     let compiled = compile(dir, target, &format!("{cpu} {FLAGS}"))?;
-    let code = fs::read(&compiled)
+    let code = weft_durable::read_file(&compiled)
         .map_err(|error| Failure::failed(format!("cannot read {}: {error}", compiled.display())))?;
     let code = weft_vm::lower(&code).map_err(Failure::usage)?;
     let (id, bytes) = (Rules::compile(&code)?.id, code.len());

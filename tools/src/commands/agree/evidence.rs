@@ -21,7 +21,7 @@ use weft_core::{
     digest::{BodyId, TxId},
     market::batch::{Chunk, Reading},
     time::Time,
-    tx::{Body, CallInput, Data, StreamName},
+    tx::{Body, CallInput, ContentType, Data, StreamName},
 };
 
 use super::{AgreementId, session::AgreementSession};
@@ -60,6 +60,7 @@ pub(super) struct Args {
 /// A reading in the file of `--chunks`.
 #[derive(Deserialize)]
 struct ChunkRow {
+    blinding: Option<String>,
     #[serde(alias = "body")]
     batch: String,
     time: u64,
@@ -169,28 +170,41 @@ fn sealed_chunk(evidence: &ReadingEvidence, chunks: &Chunks) -> Result<Option<Ch
 }
 
 fn read_chunks(file: &Path) -> Result<Chunks, Failure> {
-    let mut chunks = Chunks::new();
+    let (mut chunks, mut blindings) = (Chunks::new(), Vec::new());
     for (number, line) in (1..).zip(lines(file)?) {
         let line = line?;
         if line.trim().is_empty() {
             continue;
         }
-        let (body, reading) =
+        let (body, reading, blinding) =
             parse_row(&line).filter(|_| number <= ITEMS_MAX).ok_or_else(|| {
                 Failure::usage(format!("{}, line {number}: no reading of a chunk", file.display()))
                     .next(format!("save up to {ITEMS_MAX} lines of `weft grant read --json`"))
             })?;
         chunks.entry(body).or_default().push(reading);
+        blindings.extend(blinding.map(|bytes| (body, bytes)));
+    }
+    for (body, bytes) in blindings {
+        let readings = chunks.entry(body).or_default();
+        let time = readings.last().map_or(Time::ZERO, |last| last.time);
+        readings.push(Reading { time, content_type: ContentType::BLINDING, bytes });
     }
     Ok(chunks)
 }
 
-fn parse_row(line: &str) -> Option<(BodyId, Reading)> {
-    let ChunkRow { batch, time, content_type, text, data } = serde_json::from_str(line).ok()?;
+fn parse_row(line: &str) -> Option<(BodyId, Reading, Option<Vec<u8>>)> {
+    let ChunkRow { batch, time, content_type, text, data, blinding } =
+        serde_json::from_str(line).ok()?;
     let content_type = parse_content_type(content_type.to_string().trim_matches('"')).ok()?;
     let bytes = match text {
         Some(text) => text.into_bytes(),
         None => HEXLOWER_PERMISSIVE.decode(data?.as_bytes()).ok()?,
     };
-    Some((batch.parse().ok()?, Reading { time: Time::from_millis(time), content_type, bytes }))
+    let blinding =
+        blinding.map(|digits| HEXLOWER_PERMISSIVE.decode(digits.as_bytes())).transpose().ok()?;
+    Some((
+        batch.parse().ok()?,
+        Reading { time: Time::from_millis(time), content_type, bytes },
+        blinding,
+    ))
 }

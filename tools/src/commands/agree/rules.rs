@@ -3,7 +3,7 @@
 //! Invariant: any account can publish a module, so each text of a module passes [`clean`].
 
 use serde_json::{Value, json};
-use weft_client::host::NodeClient;
+use weft_client::host::{NodeClient, content::foreign};
 use weft_core::{
     agreement::{
         Action, Agreement, Answer, Effect, Event, FUEL_MAX, InvalidStep, Member, RESULT_EXPIRED,
@@ -17,10 +17,7 @@ use weft_core::{
 use weft_templates::{TEMPLATES, Template};
 use weft_vm::{Entry, Module};
 
-use crate::{
-    describe::printable,
-    failure::{Exit, Failure},
-};
+use crate::failure::{Exit, Failure};
 
 /// A loaded module.
 pub(super) struct Rules {
@@ -198,8 +195,7 @@ fn columns(line: &str) -> Vec<String> {
     }
 }
 
-/// Escapes control characters, and replaces those that break a line or reorder its characters.
+/// Text of a module or a party as one line.
 pub(super) fn clean(text: &str) -> String {
-    let is_layout = |c| matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    printable(&text.replace(is_layout, "\u{fffd}"))
+    foreign::line(text).into()
 }

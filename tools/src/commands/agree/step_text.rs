@@ -98,7 +98,7 @@ impl Rules {
                 let source = agreement.spec.sources.get(usize::from(*source));
                 let stream = clean(source.map_or("", |source| source.stream.as_str()));
                 let kind = if *origin == Origin::Live { "reading" } else { "evidence" };
-                (kind, format!("{stream}: {}", readings_text(&stream, chunk.readings())))
+                (kind, format!("{stream}: {}", readings_text(&stream, chunk.without_blinding())))
             }
             _ => ("event", "unknown to this version".to_owned()),
         }

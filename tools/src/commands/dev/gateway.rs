@@ -6,7 +6,7 @@
 //!
 //! The token of the device is stored in the folder, because the registry holds only hashes.
 
-use std::{env, fs, path::Path, sync::Arc};
+use std::{env, path::Path, sync::Arc};
 
 use weft_client::host::NodeClient;
 use weft_gateway::{
@@ -111,7 +111,7 @@ impl DemoGateway {
 fn register(devices_file: &Path, token_file: &Path) -> Result<String, Failure> {
     let mut registrar = Registrar::open(devices_file)?;
     let name = DEVICE.parse().map_err(Failure::failed)?;
-    if let Ok(stored) = fs::read_to_string(token_file)
+    if let Ok(stored) = weft_durable::read_text(token_file)
         && let Some(device) = registrar.registry.devices.get(&name)
         && device.token.matches(stored.trim().as_bytes())
     {

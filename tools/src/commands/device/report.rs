@@ -138,8 +138,7 @@ fn stop(registry: &Path, stream: &str, output: Output) -> Result<(), Failure> {
 
 fn store(registry: &Path, reports: &Reports) -> Result<(), Failure> {
     let text = toml::to_string_pretty(reports).map_err(Failure::failed)?;
-    text_file::replace(&Reports::path(registry), &format!("{HEADER}{text}"))?;
-    text_file::sync_folder(registry)
+    text_file::replace(&Reports::path(registry), &format!("{HEADER}{text}"))
 }
 
 /// The account of the gateway; `None` if its key is not in a usual place.

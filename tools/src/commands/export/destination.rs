@@ -6,6 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use weft_client::host::content::foreign;
+
 use crate::failure::Failure;
 
 /// An open destination. Dropping the value removes an incomplete file.
@@ -34,7 +36,7 @@ impl Destination {
     /// Syncs the file and gives the file its name. Returns that name.
     pub(super) fn complete(mut self) -> Result<Option<PathBuf>, Failure> {
         let (Some(path), Some((part, file))) = (&self.path, &self.part) else { return Ok(None) };
-        let renamed = file.sync_all().and_then(|()| fs::rename(part, path));
+        let renamed = file.sync_all().and_then(|()| weft_durable::rename(part, path));
         renamed.map_err(|error| self.failure(&error))?;
         self.part = None;
         Ok(self.path.take())
@@ -53,7 +55,7 @@ impl Destination {
     }
 
     fn create(&mut self) -> io::Result<Box<dyn Write + Send>> {
-        let Some(path) = &self.path else { return Ok(Box::new(io::stdout())) };
+        let Some(path) = &self.path else { return Ok(Box::new(foreign::Stdout::default())) };
         // A rename would replace a pipe, a device or a link such as /dev/stdout.
         if path.symlink_metadata().is_ok_and(|found| !found.is_file()) {
             return Ok(Box::new(File::create(path)?));

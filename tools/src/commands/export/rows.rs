@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use weft_client::host::{
-    content::NamedValue,
+    content::{NamedValue, foreign},
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, tx::ContentType};
@@ -31,8 +31,7 @@ impl CellFormat {
 
     /// Any account can post any text, and a spreadsheet executes text that begins like a formula.
     pub(super) fn text(&self, text: &str) -> String {
-        let is_formula = !self.raw && text.trim_start().starts_with(['=', '+', '-', '@']);
-        if is_formula { format!("'{text}") } else { text.to_owned() }
+        if self.raw { text.into() } else { foreign::cell(text).into() }
     }
 
     /// The digits of a number as sent, or the text.

@@ -3,16 +3,11 @@
 //! Invariant: an amount is on disk before its signature leaves the agent, and counts for at least
 //! 24 hours. Amounts of later hours count too, so a clock that steps back frees nothing.
 
-use std::{
-    collections::BTreeMap,
-    fs::{self, File},
-    io::ErrorKind,
-    path::PathBuf,
-};
+use std::{collections::BTreeMap, fs::File, io::ErrorKind, path::PathBuf};
 
 use weft_node::keys::agent::Reason;
 
-use crate::{account::beside, failure::Failure, private_file, text_file};
+use crate::{account::beside, failure::Failure, private_file};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -41,7 +36,7 @@ impl Spending {
             Failure::failed(format!("cannot lock {name}: {error}"))
                 .next("stop the other agent that has a daily amount for this key")
         })?;
-        let hours = match fs::read_to_string(&file) {
+        let hours = match weft_durable::read_text(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeMap::new()),
             Err(error) => Err(error.to_string()),
             Ok(text) => serde_json::from_str(&text).map_err(|error| error.to_string()),
@@ -76,7 +71,6 @@ impl Spending {
         *sum = sum.saturating_add(amount);
         let text = serde_json::to_string_pretty(&hours).map_err(Failure::failed)?;
         private_file::replace(&self.file, &text)?;
-        text_file::sync_folder(&self.file)?;
         self.hours = hours;
         Ok(())
     }

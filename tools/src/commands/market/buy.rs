@@ -17,7 +17,11 @@ use weft_client::host::{
     NodeClient,
     market::{Budget, HttpLedger, MarketError, PurchaseEvent, PurchasedReading, StreamPurchase},
 };
-use weft_core::{digest::BodyId, market::batch::SealLevel, units::Amount};
+use weft_core::{
+    digest::BodyId,
+    market::batch::{Reading, SealLevel},
+    units::Amount,
+};
 use weft_market::{
     buyer::{EndReason, Exposure},
     drive::{LedgerError, OpenError},
@@ -126,7 +130,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             // The chunk is not confirmed, so the next run prints all its readings.
             Some(PurchaseEvent::Reading(_)) if left == 0 => return Ok(()),
             Some(PurchaseEvent::Reading(bought)) => {
-                print(&stream, &bought, &mut table, output)?;
+                print(&stream, &bought, purchase.blinding(), &mut table, output)?;
                 left = left.saturating_sub(1);
             }
             Some(PurchaseEvent::Gap { from, to }) => {
@@ -176,12 +180,13 @@ async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Failur
 fn print(
     stream: &str,
     bought: &PurchasedReading,
+    blinding: Option<&Reading>,
     table: &mut Option<Table>,
     output: Output,
 ) -> Result<(), Failure> {
     let PurchasedReading { chunk, place, batch, is_proved, ticks, reading } = bought;
     let row = ReadingRow::new(stream, (*chunk, *place), reading, batch.to_string());
-    let row = row.with_payment(*ticks, *is_proved);
+    let row = row.with_payment(*ticks, *is_proved).with_blinding(blinding);
     if let Some(table) = table {
         table.add(&row)?;
     }

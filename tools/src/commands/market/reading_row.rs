@@ -1,9 +1,10 @@
 //! Output format of a reading: one JSON line, or one row of a CSV file.
 
 use serde::Serialize;
+use weft_client::host::content::foreign;
 use weft_core::{market::batch::Reading, tx::ContentType};
 
-use crate::output::text_or_hex;
+use crate::output::{hex, text_or_hex};
 
 /// Reading with its position in the stream. The names of the fields are part of the interface.
 #[derive(Debug, Serialize)]
@@ -32,6 +33,9 @@ pub(super) struct ReadingRow {
     /// Whether the committee's proof of the batch was verified; absent for a sample.
     #[serde(skip_serializing_if = "Option::is_none")]
     proved: Option<bool>,
+    /// Random bytes that end the chunk, in hexadecimal, for `weft agree evidence`; only at place 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blinding: Option<String>,
 }
 
 impl ReadingRow {
@@ -60,6 +64,7 @@ impl ReadingRow {
             batch,
             ticks: None,
             proved: None,
+            blinding: None,
         }
     }
 
@@ -68,11 +73,16 @@ impl ReadingRow {
         Self { ticks: Some(ticks), proved: Some(proved), ..self }
     }
 
+    pub(super) fn with_blinding(self, blinding: Option<&Reading>) -> Self {
+        Self { blinding: blinding.filter(|_| self.place == 0).map(|it| hex(&it.bytes)), ..self }
+    }
+
     /// Values for a CSV file.
     pub(super) fn columns(&self) -> [String; 6] {
         let value = self.text.as_ref().or(self.data.as_ref()).cloned().unwrap_or_default();
         let (chunk, place) = (self.chunk.to_string(), self.place.to_string());
         let stream = self.stream.clone();
         [self.time.to_string(), stream, chunk, place, self.content_type.clone(), value]
+            .map(|text| foreign::cell(&text).into())
     }
 }

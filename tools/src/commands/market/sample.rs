@@ -24,9 +24,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let ledger = context.close().await?;
     let terms = sample(args.offer, &ledger).await?;
     for sample in &terms.chunks {
-        for (place, reading) in sample.chunk.readings().iter().enumerate() {
+        let blinding = sample.chunk.readings().get(sample.chunk.without_blinding().len());
+        for (place, reading) in sample.chunk.without_blinding().iter().enumerate() {
             let position = (sample.sequence, place);
-            output.value(&ReadingRow::new(&stream, position, reading, sample.batch.to_string()))?;
+            let row = ReadingRow::new(&stream, position, reading, sample.batch.to_string());
+            output.value(&row.with_blinding(blinding))?;
         }
     }
     let (count, quote) = (terms.chunks.len(), terms.quote);

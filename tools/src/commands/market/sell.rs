@@ -55,7 +55,8 @@ pub(crate) struct Args {
     /// Price of one reading, or of what --per names, in base units (the smallest amount)
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
     price: u64,
-    /// Unit that the price is for: reading, 24-bytes, chunk or minute
+    /// Unit that the price is for: reading, 24-bytes, chunk or minute. With --count 1, a price per
+    /// reading is listed per chunk
     #[arg(long, value_name = "UNIT", default_value = "reading", value_parser = parse_unit)]
     per: Unit,
     /// Title of the offer [default: the name of the stream]
@@ -177,6 +178,14 @@ impl Args {
 fn show_offer(sale: &StreamSale, output: Output) -> Result<(), Failure> {
     let listing = sale.listing();
     let (id, offer) = (listing.id, &listing.offer);
+    if !sale.is_blinded() {
+        output.note(
+            "warning: anybody can guess the readings of this older offer from the ledger; change \
+             its --title or --price to start a blinded offer",
+        );
+    } else if matches!(offer.unit, Unit::Reading | Unit::Bytes24) {
+        output.note("each chunk ends with 32 random bytes, which buyers pay for as a reading");
+    }
     let weft = std::env::args().next().unwrap_or_else(|| "weft".to_owned());
     let buy = format!("{weft} market buy {id} --max 1000");
     let value = json!({ "event": "open", "offer": id.to_string(), "stream": offer.stream.as_str(),

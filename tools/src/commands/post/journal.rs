@@ -7,9 +7,9 @@
 //! Invariant: no other command uses the sequence numbers of a group in the journal.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     hash::Hasher as _,
-    io::{self, ErrorKind, Write as _},
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
 
@@ -57,7 +57,7 @@ impl Journal {
     /// Reads the journal beside a key file. An unreadable journal counts as empty.
     pub(super) fn open(key: &Path) -> Self {
         let path = beside(key, ".imports");
-        let text = fs::read_to_string(&path).unwrap_or_default();
+        let text = weft_durable::read_text(&path).unwrap_or_default();
         Self { path, imports: serde_json::from_str(&text).unwrap_or_default() }
     }
 
@@ -84,11 +84,7 @@ impl Journal {
     }
 
     fn write(&self) -> io::Result<()> {
-        let new = beside(&self.path, ".new");
-        let mut file = File::create(&new)?;
-        file.write_all(serde_json::to_string_pretty(&self.imports)?.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&new, &self.path)
+        weft_durable::replace_file(&self.path, &serde_json::to_vec_pretty(&self.imports)?)
     }
 }
 
@@ -122,6 +118,8 @@ impl Digest {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn progress(name: usize, posted: u64) -> Progress {

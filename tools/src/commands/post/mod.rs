@@ -12,8 +12,11 @@
 
 mod entry;
 mod file;
+pub(crate) mod fuzz;
 mod import;
 mod journal;
+mod key_check;
+mod line_limit;
 mod lines;
 pub(in crate::commands) mod options;
 pub(in crate::commands) mod source;
@@ -31,6 +34,7 @@ use weft_client::{
     host::{Attach, ClientError, NewReading, Posted, Poster},
 };
 use weft_core::{
+    keys::Sign as _,
     params::PAYLOAD_BYTES_MAX,
     time::Time,
     tx::{ContentType, Reading, StreamName},
@@ -38,7 +42,11 @@ use weft_core::{
 use weft_gateway::detect_content_type;
 
 use crate::{
-    account::Account, failure::Failure, output::Output, target::Target, time::clock_correction,
+    account::Account,
+    failure::{Exit, Failure},
+    output::Output,
+    target::Target,
+    time::clock_correction,
 };
 use entry::Item;
 use import::Importer;
@@ -120,12 +128,14 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
         AttachAt::Node => Attach::AtNode,
     };
     let poster = account.poster(node.clone(), attach).await?;
+    let (address, key) = (poster.address(), account.key().public_key().id());
+    key_check::require_in_force(&node, &address, key).await?;
     args.correction_ms = clock_correction(&node, output).await;
     let posted = match source {
         Source::Stream(items) => post_all(&args, &poster, items, output).await,
         Source::File(file) => {
             let key = account.stem().to_owned();
-            let (account, poster) = (&mut account, &poster);
+            let (account, poster, node) = (&mut account, &poster, node.clone());
             let importer = Importer { account, poster, node, key, output, is_unwritten: false };
             let import = import_name(&args, poster);
             let show = |posted: &Posted| show(posted, &args.stream, output);
@@ -133,7 +143,12 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
         }
     };
     account.remember(&poster).await?;
-    posted
+    posted?;
+    // The key can change during a long input. A lost connection takes no acknowledgement back.
+    match key_check::require_in_force(&node, &address, key).await {
+        Err(failure) if failure.exit() == Exit::Refused => Err(failure),
+        _ => Ok(()),
+    }
 }
 
 /// Refuses a reading above the maximum length before any reading is posted.

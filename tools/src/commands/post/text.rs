@@ -12,6 +12,7 @@ use std::{
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
+use super::line_limit::{LimitedLines, LineLength};
 use crate::failure::Failure;
 
 /// Size of a read.
@@ -68,15 +69,15 @@ impl TextFile {
     }
 
     /// The text, from its beginning.
-    pub(crate) fn text(&self) -> Result<Text<Take<File>>, Failure> {
+    pub(crate) fn text(&self) -> Result<Text<LimitedLines<Take<File>>>, Failure> {
         let bytes = self.bytes().map_err(|error| Failure::failed(format!("{error}")))?;
         Ok(Text::new(bytes, self.encoding))
     }
 
-    fn bytes(&self) -> io::Result<Take<File>> {
+    fn bytes(&self) -> io::Result<LimitedLines<Take<File>>> {
         let mut file = self.file.try_clone()?;
         file.seek(SeekFrom::Start(self.start))?;
-        Ok(file.take(self.length))
+        Ok(LimitedLines(file.take(self.length), LineLength::default()))
     }
 
     /// Accepts a guess of Windows-1252 and refuses others: a wrong guess changes names and values.
@@ -174,6 +175,7 @@ pub(crate) struct Text<R> {
     /// Whether the last line has no line end yet.
     is_open: bool,
     is_over: bool,
+    line: LineLength,
 }
 
 impl<R: Read> Text<R> {
@@ -188,6 +190,7 @@ impl<R: Read> Text<R> {
             after_return: false,
             is_open: false,
             is_over: false,
+            line: LineLength::default(),
         }
     }
 
@@ -214,7 +217,7 @@ impl<R: Read> Text<R> {
             return Err(io::Error::new(ErrorKind::InvalidData, cause));
         }
         self.unify_line_ends();
-        Ok(())
+        self.line.add(self.text.as_bytes())
     }
 
     fn unify_line_ends(&mut self) {

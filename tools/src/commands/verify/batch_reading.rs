@@ -1,8 +1,9 @@
 //! A single reading of a proven batch.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use serde::Serialize;
+use weft_client::host::content::foreign;
 use weft_core::{
     codec::Decode as _,
     market::batch::Reading,
@@ -11,7 +12,6 @@ use weft_core::{
 use weft_market::access::{FleetReading, ProvenReading};
 
 use crate::{
-    describe::printable,
     failure::{Exit, Failure},
     output::text_or_hex,
     time::date,
@@ -53,7 +53,7 @@ impl BatchReading {
     /// The reading in `file`, if its path leads to the sealed batch in `payload`.
     pub(super) fn load(payload: &Payload, file: &Path) -> Result<Self, Failure> {
         let name = file.display();
-        let bytes = fs::read(file)
+        let bytes = weft_durable::read_file(file)
             .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
         let proven = bytes.strip_prefix(ProvenReading::FILE_HEADER).map(ProvenReading::from_bytes);
         let Some(Ok(proven)) = proven else {
@@ -79,7 +79,7 @@ impl BatchReading {
     pub(super) fn line(&self) -> String {
         let text = self.text.as_ref().or(self.data.as_ref()).map_or("", String::as_str);
         let stream = self.stream.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
-        format!("reading {:<4} {stream}{} ({})\n", self.place, printable(text), date(self.time))
+        format!("reading {:<4} {stream}{} ({})\n", self.place, foreign::line(text), date(self.time))
     }
 }
 

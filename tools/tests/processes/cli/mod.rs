@@ -3,6 +3,7 @@
 mod bench;
 mod benchmarks;
 mod files;
+mod foreign;
 mod imports;
 mod labels;
 mod posts;

@@ -127,11 +127,11 @@ fn concurrent_payments_share_a_sliding_daily_amount() {
     let agent = serve(dir.path(), "key", &["--daily-amount", "1000"]);
     let key = connect(dir.path());
     let pay = || key.sign_body(&transfer(&key, 100)).is_ok();
-    // The draft of the file cannot be created.
-    fs::create_dir(dir.path().join("key.spent.new")).unwrap();
+    // No file can replace a folder.
+    fs::remove_file(&spent).and_then(|()| fs::create_dir(&spent)).unwrap();
     assert!(!pay());
     assert!(key.last_failure().unwrap().cause.contains("cannot write"));
-    fs::remove_dir(dir.path().join("key.spent.new")).unwrap();
+    fs::remove_dir(&spent).unwrap();
     let paid = thread::scope(|scope| {
         let payers: Vec<_> = (0..16).map(|_| scope.spawn(pay)).collect();
         payers.into_iter().map(|payer| u32::from(payer.join().unwrap())).sum::<u32>()

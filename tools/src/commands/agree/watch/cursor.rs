@@ -87,7 +87,6 @@ impl Cursor {
         let is_changed = mem::take(&mut self.is_changed);
         let Some((file, _)) = self.file.as_ref().filter(|_| is_changed) else { return Ok(()) };
         let text = serde_json::to_string(&self.position).map_err(Failure::failed)?;
-        text_file::replace(file, &format!("{text}\n"))?;
-        text_file::sync_folder(file)
+        text_file::replace(file, &format!("{text}\n"))
     }
 }

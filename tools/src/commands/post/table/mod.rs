@@ -102,6 +102,10 @@ pub(super) fn live<R: BufRead>(
         if line.map_err(unreadable)? == 0 {
             break;
         }
+        if head.len() as u64 > HEAD_BYTES {
+            return Err(Failure::usage("the first 64 KiB have no complete column names")
+                .next("check the quotes in the first line"));
+        }
         lines += 1;
     }
     let layout = Layout::find(&head, false, options)?;

@@ -2,7 +2,10 @@
 
 use std::io::{self, Read};
 
-use crate::failure::Failure;
+use crate::{
+    commands::post::line_limit::{LINE_BYTES_MAX, too_long},
+    failure::Failure,
+};
 
 /// Fields of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,6 +79,8 @@ struct Unpadded<R> {
     input: R,
     separator: u8,
     state: State,
+    /// Length of the current row, which quotes can extend over many lines.
+    row_bytes: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -89,7 +94,7 @@ enum State {
 
 impl<R> Unpadded<R> {
     const fn new(input: R, separator: u8) -> Self {
-        Self { input, separator, state: State::Start }
+        Self { input, separator, state: State::Start, row_bytes: 0 }
     }
 
     /// Whether to keep the byte.
@@ -103,6 +108,8 @@ impl<R> Unpadded<R> {
             _ if is_end => State::Start,
             _ => State::Plain,
         };
+        self.row_bytes =
+            if byte == b'\n' && self.state == State::Start { 0 } else { self.row_bytes + 1 };
         true
     }
 }
@@ -120,6 +127,9 @@ impl<R: Read> Read for Unpadded<R> {
                     }
                     kept += 1;
                 }
+            }
+            if self.row_bytes > LINE_BYTES_MAX {
+                return Err(too_long());
             }
             if kept > 0 || length == 0 {
                 return Ok(kept);
