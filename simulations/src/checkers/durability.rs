@@ -12,7 +12,10 @@ use weft_core::{
 };
 
 use super::{Rule, Violation, expect};
-use crate::world::{Node, events::Commit};
+use crate::world::{
+    Node,
+    events::{AcknowledgedBody, Commit},
+};
 
 /// C2: every reported commit is stored and found through every index, unless it is below the
 /// retention floor.
@@ -63,14 +66,19 @@ fn is_found(node: &Node, leaf: &Leaf, verdict: Verdict) -> bool {
         && paid.iter().all(|output| archive.received(&output.to, place, 1) == [(place, leaf.tx)])
 }
 
-/// C2: every transaction that a node acknowledged is stored. Pruning and snapshots may remove a
-/// transaction that the node has reported as final or as stale.
+/// C2: a node stores every transaction that it acknowledged. After pruning, it still stores the
+/// body, unless the body has a settled outcome or the ledger has used its sequence.
 pub fn acknowledged_kept(node: &Node) -> Result<(), Violation> {
-    let leaves = node.events().commits.iter().flat_map(|commit| commit.leaves.iter());
-    let stale = node.events().stale.iter().copied();
-    let reported: BTreeSet<TxId> = leaves.map(|leaf| leaf.tx).chain(stale).collect();
-    let may_be_dropped = |id: &TxId| reported.contains(id) && !is_whole(node);
-    let is_lost = |id: &&TxId| node.store().entry(id).is_none() && !may_be_dropped(id);
+    let archive = Archive::new(node.store());
+    let settled: BTreeSet<_> = node.events().settled().map(|(body, _)| body).collect();
+    let is_safe = |AcknowledgedBody { id, issuer, sequence }: &_| {
+        settled.contains(id)
+            || archive.kept_body(id).is_some()
+            || archive.account(issuer).is_some_and(|account| !account.is_fresh(*sequence))
+    };
+    let may_be_pruned =
+        |id: &TxId| !is_whole(node) && node.events().bodies.get(id).is_some_and(is_safe);
+    let is_lost = |id: &&TxId| node.store().entry(id).is_none() && !may_be_pruned(id);
     let lost = node.events().acknowledged.iter().find(is_lost);
     expect(Rule::C2Durability, lost.is_none(), || {
         format!("{} acknowledged {lost:?} and lost it", node.address())

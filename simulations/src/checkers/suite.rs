@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use weft_core::{digest::NodeId, machine::Status, time::Span};
+use weft_core::{
+    digest::NodeId,
+    machine::{Archive, Status},
+    time::Span,
+};
 use weft_storage::Store as _;
 
 use super::{
@@ -76,7 +80,27 @@ impl World {
             && !self.posters.iter().any(Poster::is_waiting)
             && chains.all(|length| length + 20 > longest)
             && !self.live().filter_map(Node::status).any(is_open)
-            && self.is_settled()
+            && self.live().all(|node| node.open_bodies() == 0)
+            && (self.is_settled() || self.differ_by_stale_attachments())
+    }
+
+    /// Whether nodes without unordered transactions have ordered the same ones, and an attachment
+    /// is stale. Peers do not fetch stale attachments (docs/PROTOCOL.md section 12).
+    fn differ_by_stale_attachments(&self) -> bool {
+        let has_stale = |node: &Node| {
+            let (events, archive) = (node.events(), Archive::new(node.store()));
+            !events.stale.is_empty()
+                || events.acknowledged.iter().any(|id| archive.place(id).is_none())
+        };
+        let last_filled = |node: &Node| {
+            node.events()
+                .commits
+                .iter()
+                .rfind(|one| !one.leaves.is_empty())
+                .map(|one| one.record.index)
+        };
+        self.live().map(last_filled).collect::<BTreeSet<_>>().len() == 1
+            && self.live().any(has_stale)
     }
 
     /// Checks invariants that hold at any time, on all honest nodes.
@@ -101,6 +125,9 @@ impl World {
                 .and_then(|()| durability::commits_are_stored(node))
                 .and_then(|()| causality::parents_first(node))
                 .and_then(|()| outcomes::one_outcome(node))
+                .and_then(|()| {
+                    outcomes::foreign_bodies_count_for_nobody(node, &self.finals.foreign)
+                })
                 .and_then(|()| bounds::unordered_is_bounded(node))
                 .and_then(|()| signing::signed_once(node))
                 .and_then(|()| signing::remembers_signatures(node))
@@ -157,7 +184,7 @@ pub(super) fn state(node: &Node) -> String {
     let Some(status) = node.status() else { return format!("{commits} commits, down") };
     format!(
         "{commits} commits, {} of {} open, {} waiting, {} wanted, round {} of epoch {}, \
-         {:?}, {:?}, sync {:?}, {} peers",
+         {:?}, {:?}, sync {:?}, {} peers, {} open bodies",
         status.unordered,
         status.next,
         status.waiting_count,
@@ -168,5 +195,6 @@ pub(super) fn state(node: &Node) -> String {
         status.signing,
         status.sync.map(|sync| (sync.to, sync.waits_for)),
         status.peers.len(),
+        node.open_bodies(),
     )
 }

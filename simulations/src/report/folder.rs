@@ -43,11 +43,7 @@ pub fn write(path: &Path, bytes: &[u8]) -> Result<(), WriteError> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(failed)?;
     }
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(".part");
-    let part = path.with_file_name(name);
-    fs::write(&part, bytes).map_err(failed)?;
-    fs::rename(&part, path).map_err(failed)
+    weft_durable::replace_file(path, bytes).map_err(failed)
 }
 
 /// Writes the report into `folder` and returns the path of the page. `config` is the text of

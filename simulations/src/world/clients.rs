@@ -1,4 +1,4 @@
-//! Clients with funds: they pay, trade, double spend, skip sequence numbers and rotate keys.
+//! Clients with funds: they pay, trade, double spend, skip sequences, rotate keys and forge bodies.
 //!
 //! A client attaches a body again, at any node, until the body has an outcome: after a timeout,
 //! after `compute_limit`, or when its attachments can no longer be ordered.
@@ -186,6 +186,15 @@ impl Client {
         }
     }
 
+    /// Sometimes creates a body that names another client, with the highest sequence.
+    fn forge(&mut self, now: Time) -> Option<BodyId> {
+        let victim = self.dice.pick(&self.others).copied().filter(|_| self.dice.chance(5))?;
+        let sequence = Sequence(Sequence::LIMIT - 1);
+        let sealed = self.device.naming(victim).say(sequence, reading(vec![0]), now);
+        self.open.push(Open { sealed, attached: Vec::new(), again: now });
+        self.waiting().last()
+    }
+
     /// A payment to another client, sometimes to a new account.
     fn payment(&mut self, low: u64, high: u64) -> Payload {
         let known = self.dice.pick(&self.others).copied();
@@ -324,6 +333,7 @@ impl World {
         client.notice(&self.finals);
         if now < client.until && client.open.len() < OPEN_MAX {
             client.act(now, seed, &mut self.market_load);
+            self.finals.foreign.extend(client.forge(now));
             if number == OWNER {
                 self.manage_fleet();
             }

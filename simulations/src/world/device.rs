@@ -53,6 +53,12 @@ impl Device {
         self.key = key.into();
     }
 
+    /// The same key, naming another account as the issuer of its bodies.
+    #[must_use]
+    pub fn naming(&self, address: Address) -> Self {
+        Self { address, ..self.clone() }
+    }
+
     /// Returns the next sequence number and advances it.
     ///
     /// # Panics

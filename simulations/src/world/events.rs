@@ -6,11 +6,12 @@ use std::{
 };
 
 use weft_core::{
+    address::Address,
     commit::{Certificate, CommitRecord, Leaf},
-    digest::{NodeId, TxId},
+    digest::{BodyId, NodeId, TxId},
     machine::{DropReason, Fault, RecoveryRefusal},
     time::Time,
-    units::Round,
+    units::{CommitIndex, Sequence},
 };
 
 /// A commit, as reported by a node.
@@ -24,13 +25,21 @@ pub struct Commit {
     pub leaves: Arc<[Leaf]>,
 }
 
+/// The body of an acknowledged transaction.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AcknowledgedBody {
+    pub(crate) id: BodyId,
+    pub(crate) issuer: Address,
+    pub(crate) sequence: Sequence,
+}
+
 /// All events reported by a node.
 #[derive(Debug, Default)]
 pub struct NodeEvents {
     /// Acknowledged local submissions.
     pub acknowledged: BTreeSet<TxId>,
-    /// World time of each acknowledgement, and the round of the anchor of its transaction.
-    pub(crate) anchors: BTreeMap<TxId, (Time, Round)>,
+    /// The body of each acknowledged transaction.
+    pub(crate) bodies: BTreeMap<TxId, AcknowledgedBody>,
     /// Bytes of transactions that arrived from peers and were attached.
     pub fetched: u64,
     /// Faults of peers.
@@ -65,6 +74,14 @@ impl NodeEvents {
         if highest.vote.index <= new.vote.index {
             *highest = new;
         }
+    }
+
+    /// The bodies with a settled outcome, each with the commit of that outcome.
+    pub(crate) fn settled(&self) -> impl Iterator<Item = (BodyId, CommitIndex)> {
+        self.commits.iter().flat_map(|commit| {
+            let settled = commit.leaves.iter().filter(|leaf| !leaf.outcome.is_void());
+            settled.map(|leaf| (leaf.body, commit.record.index))
+        })
     }
 
     /// Whether all commits were reported: the node never started from a snapshot.

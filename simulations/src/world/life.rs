@@ -10,6 +10,7 @@
 
 mod events;
 mod outbox;
+mod reattach;
 
 use std::{
     collections::BTreeSet,
@@ -268,7 +269,11 @@ impl Node {
         let deadline = live.machine.deadline().expect("the frontier timer is always set");
         assert!(deadline > time, "deadline {deadline:?} is not after {time:?}");
         self.step_stats.step(now, count, out.is_empty());
-        self.apply(now, count, out)
+        let effects = self.apply(now, count, out);
+        if effects.down.is_none() {
+            self.reattach(now);
+        }
+        effects
     }
 
     /// Carries out the outbox, unless power or the store fails in between.

@@ -84,6 +84,15 @@ impl World {
         issuers
     }
 
+    /// Lets an open-loop issuer name the account of another one, after its own registration.
+    pub fn impersonate(&mut self, forger: Issuer, victim: Issuer) {
+        if let (Issuer::Stream(forger), Issuer::Stream(victim)) = (forger, victim)
+            && let Ok([forger, victim]) = self.streams.get_disjoint_mut([forger, victim])
+        {
+            forger.device = forger.device.naming(victim.device.address());
+        }
+    }
+
     /// Number of rejected bodies of all open-loop issuers.
     pub fn rejected(&self) -> u64 {
         self.streams.iter().map(|stream| stream.rejected).sum()

@@ -11,6 +11,7 @@ use std::{cell::Cell, panic};
 
 use bytes::Bytes;
 use weft_core::{
+    address::Address,
     digest::{BodyId, KeyId, TxId},
     keys::PublicKey,
     machine::{LogEntry, Reads, Table},
@@ -120,6 +121,10 @@ impl<A: Answer> Reads for Through<A> {
 
     fn has_body(&self, id: &BodyId) -> bool {
         self.0.answer(|store| store.has_body(id))
+    }
+
+    fn registration_attachments(&self, issuer: &Address) -> Vec<TxId> {
+        self.0.answer(|store| store.registration_attachments(issuer))
     }
 
     fn key(&self, id: &KeyId) -> Option<PublicKey> {

@@ -40,7 +40,7 @@ fn anchored(world: &World, sealed: &SealedBody, parent: TxId, anchor: CommitRef)
 
 /// ```text
 /// 0 (registers, invalid anchor: BadAnchor) <- 1 (so the account is missing: NoAccount)
-/// both again, with a valid anchor: Applied
+/// the nodes attach both again: Applied
 /// ```
 #[test]
 fn body_with_invalid_anchor_can_be_attached_again() {
@@ -54,23 +54,16 @@ fn body_with_invalid_anchor_can_be_attached_again() {
     let anchor = |world: &World| world.node(0).status().unwrap().anchor;
     let bad = anchored(&world, &first, TxId::ZERO, invalid);
     world.submit_transaction(nodes[0], &bad);
-    world.run(secs(1)).unwrap();
+    world.run(ms(100)).unwrap();
     let early = anchored(&world, &second, bad.id(), anchor(&world));
     world.submit_transaction(nodes[1], &early);
-    world.run(secs(2)).unwrap();
+    world.run(secs(8)).unwrap();
     let outcomes = |world: &World| {
         [&first, &second].map(|sealed| {
             let leaves = world.finals().bodies.get(&sealed.body.id()).cloned().unwrap_or_default();
             leaves.iter().map(|leaf| leaf.outcome).collect::<Vec<_>>()
         })
     };
-    assert_eq!(outcomes(&world), [vec![Outcome::BadAnchor], vec![Outcome::NoAccount]]);
-    let good = anchored(&world, &first, early.id(), anchor(&world));
-    world.submit_transaction(nodes[2], &good);
-    world.run(secs(1)).unwrap();
-    let late = anchored(&world, &second, good.id(), anchor(&world));
-    world.submit_transaction(nodes[3], &late);
-    world.run(secs(2)).unwrap();
     let [first, second] = outcomes(&world);
     assert_eq!(first, [Outcome::BadAnchor, Outcome::Applied]);
     assert_eq!(second, [Outcome::NoAccount, Outcome::Applied]);
@@ -86,23 +79,23 @@ fn body_with_many_void_attachments_can_be_attached_after_a_restart() {
     let device = Device::new(&[9; 32], world.genesis().network());
     let [first, second] =
         [0, 1].map(|number| device.say(Sequence(number.into()), reading(vec![number]), Time::ZERO));
-    let anchor = |world: &World| world.node(node).status().unwrap().anchor;
-    let attach = |world: &mut World, sealed: &SealedBody, anchor| {
-        let tx = anchored(world, sealed, TxId::ZERO, anchor);
-        world.submit_transaction(node, &tx);
-        world.run(secs(2)).unwrap();
-    };
-    for _ in 0..ATTACHMENTS_MAX {
-        let valid = anchor(&world);
-        attach(&mut world, &first, CommitRef { tag: [7; 16], ..valid });
-        attach(&mut world, &second, valid);
+    let valid = world.node(node).status().unwrap().anchor;
+    for nonce in 0..ATTACHMENTS_MAX as u64 {
+        for (sealed, anchor) in [(&first, CommitRef { tag: [7; 16], ..valid }), (&second, valid)] {
+            world.submit_transaction(
+                node,
+                &attach_to(sealed, [TxId::ZERO; 2], anchor, world.rules(), nonce << 32),
+            );
+            world.run(ms(5)).unwrap();
+        }
     }
+    let is_void =
+        |world: &World| world.finals().bodies.values().flatten().count() == 2 * ATTACHMENTS_MAX;
+    world.reach("void outcomes", secs(3), is_void).unwrap();
     world.fault(&Fault::Crash(node));
     world.fault(&Fault::Restart(node));
-    world.run(secs(3)).unwrap();
+    world.run(secs(8)).unwrap();
     for (sealed, void) in [(&first, Outcome::BadAnchor), (&second, Outcome::NoAccount)] {
-        let valid = anchor(&world);
-        attach(&mut world, sealed, valid);
         let outcomes = world.finals().bodies[&sealed.body.id()].iter().map(|leaf| leaf.outcome);
         let expected = [void; ATTACHMENTS_MAX].into_iter().chain([Outcome::Applied]);
         assert_eq!(Vec::from_iter(outcomes), Vec::from_iter(expected));
@@ -125,13 +118,11 @@ fn body_with_many_stale_attachments_can_be_attached_after_a_restart() {
         let tx = attach_to(&sealed, [TxId::ZERO; 2], stale, world.rules(), nonce << 32);
         world.submit_transaction(node, &tx);
     }
-    world.run(secs(1)).unwrap();
-    assert_eq!(world.node(node).events().stale.len(), ATTACHMENTS_MAX);
+    let is_stale = |world: &World| world.node(node).events().stale.len() == ATTACHMENTS_MAX;
+    world.reach("stale attachments", secs(1), is_stale).unwrap();
     world.fault(&Fault::Crash(node));
     world.fault(&Fault::Restart(node));
-    world.run(secs(1)).unwrap();
-    let valid = anchored(&world, &sealed, TxId::ZERO, anchor(&world));
-    world.submit_transaction(node, &valid);
+
     world.run(secs(2)).unwrap();
     let leaves = world.finals().bodies.get(&sealed.body.id()).into_iter().flatten();
     assert_eq!(Vec::from_iter(leaves.map(|leaf| leaf.outcome)), [Outcome::Applied]);

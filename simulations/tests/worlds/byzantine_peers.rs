@@ -88,9 +88,10 @@ fn undeliverable_announcements_lead_to_a_ban() {
     }
 }
 
-/// Missing and repeated answers are scored, and do not delay other requests.
+/// Endless answers are scored. Silence is not, because an honest peer can stall. Neither delays
+/// other requests.
 #[test]
-fn delayed_answers_are_scored_and_do_not_block() {
+fn delayed_answers_do_not_block() {
     for (attack, answers) in [
         (Attack::UnknownParents, Answers::Silence),
         (Attack::UnknownParents, Answers::Endless),
@@ -100,7 +101,11 @@ fn delayed_answers_are_scored_and_do_not_block() {
     ] {
         let (world, honest, byzantine) = against(&[attack], answers);
         let blamed = blamed(&world, &honest, byzantine);
-        assert!(blamed.iter().all(|times| *times > 0), "{attack:?}, {answers:?}: {blamed:?}");
+        let is_scored = matches!(answers, Answers::Endless);
+        assert!(
+            blamed.iter().all(|times| (*times > 0) == is_scored),
+            "{attack:?}, {answers:?}: {blamed:?}"
+        );
     }
 }
 

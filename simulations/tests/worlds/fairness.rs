@@ -156,3 +156,19 @@ fn slow_shares_follow_the_weights_under_overload() {
     let most = KNEE * (SPAN.as_millis() - WARM_UP.as_millis()) / 1_000;
     assert!(funded + others <= most * 5 / 4, "{} where {most} are taken", funded + others);
 }
+
+#[test]
+fn foreign_bodies_take_nothing_from_the_share_of_the_named_account() {
+    let mut world = World::new(narrow(9, vec![Amount(10_000)]));
+    world.mesh(4);
+    let victim = streams(&mut world, 1, KNEE / 8);
+    for forger in streams(&mut world, 2, 5 * KNEE) {
+        world.impersonate(forger, *victim.first().unwrap());
+    }
+    let (from, to) = (world.now() + WARM_UP, world.now() + SPAN);
+    world.run(SPAN).unwrap();
+    world.run(secs(5)).unwrap();
+    let (submitted, latencies) = latencies(&world, &victim, from, to);
+    assert_eq!(latencies.len(), submitted);
+    assert!(*latencies.last().unwrap() < 2_000, "{latencies:?}");
+}

@@ -1,6 +1,14 @@
 //! Finality: all nodes commit one order with low latency, under crashes and partitions.
 
-use weft_core::time::Span;
+use std::sync::Arc;
+
+use weft_core::{
+    digest::NodeId,
+    keys::DeviceVerifier,
+    machine::{Input, Limits, Machine, Outbox, Setup, ToNet},
+    message::Message,
+    time::Span,
+};
 use weft_simulations::{Links, Posting, Settings, World, world::faults::Fault};
 
 use crate::{ms, secs};
@@ -278,4 +286,32 @@ fn submission_succeeds_after_eleven_idle_minutes() {
     world.run(secs(5)).unwrap();
     assert!(world.acknowledged() > 70, "{} acknowledged", world.acknowledged());
     world.finish_and_check(secs(5)).unwrap();
+}
+
+/// A follower of protocol 1 requests no reports, so only this checkpoint shows that it is behind.
+#[test]
+fn follower_outside_the_tree_is_sent_the_newest_checkpoint() {
+    let mut world = World::new(Settings { validators: 1, ..Settings::new(57) });
+    let node = world.add_node();
+    world.run(secs(5)).unwrap();
+    let (store, now, peer) = (world.node(node).store(), world.now(), NodeId([9; 32]));
+    let (limits, verify) = (Limits::default(), Arc::new(DeviceVerifier));
+    let due = now + limits.frontier_every;
+    let setup = Setup {
+        genesis: world.genesis(),
+        limits,
+        own: NodeId::ZERO,
+        key: None,
+        verify,
+        seed: [0; 32],
+    };
+    let (mut machine, mut out) = (Machine::restore(setup, now, store), Outbox::default());
+    machine.handle(now, Input::PeerUp { peer, address: None, fixed: true }, store, &mut out);
+    out.messages.clear();
+    machine.handle(due, Input::Tick, store, &mut out);
+    assert!(
+        out.messages
+            .iter()
+            .any(|one| matches!(one, ToNet::Send { message: Message::Checkpoint(_), .. }))
+    );
 }

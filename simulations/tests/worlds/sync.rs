@@ -1,12 +1,24 @@
 //! State sync of new and long-offline nodes, and pruning of old history.
 
 use weft_core::{
-    machine::{By, History, Signing},
+    admit::Rules,
+    digest::TxId,
+    machine::{By, History, Reads as _, Signing, SyncStatus, WaitsFor},
+    outcome::Outcome,
     params::KEEP_ROUNDS,
     time::Span,
-    units::CommitIndex,
+    tx::CommitRef,
+    units::{Amount, CommitIndex},
 };
-use weft_simulations::{Links, Posting, Settings, World, world::faults::Fault};
+use weft_simulations::{
+    Links, Posting, Settings, World,
+    world::{
+        device::{Device, attach_to},
+        faults::Fault,
+        load::Issuing,
+        measure::Issuer,
+    },
+};
 
 use crate::{ms, secs};
 
@@ -220,4 +232,101 @@ fn transactions_waiting_for_a_synced_parent_are_released() {
         world.run(secs(8)).unwrap();
         assert!(at(&world, 0).0 > before.0 + 20, "seed {seed}: {before}, {}", at(&world, 0));
     }
+}
+
+/// Each part has about 80 accounts of 53 bytes.
+#[test]
+fn ledger_parts_arrive_in_pages() {
+    let mut settings = Settings { stream_funds: vec![Amount(10_000); 20_000], ..fast(77) };
+    settings.limits.ancestors_bytes = 4_200;
+    let (mut world, nodes) = busy(settings, secs(55));
+    world.run(secs(60)).unwrap();
+    let (before, newcomer) = (at(&world, 0), join(&mut world, &nodes));
+    world.run(ms(300)).unwrap();
+    assert_eq!(sync_method(&world, newcomer), Some(By::Snapshot));
+    world.run(secs(10)).unwrap();
+    world.check_finality().unwrap();
+    assert_ne!(sync_method(&world, newcomer), Some(By::Snapshot));
+    assert!(at(&world, newcomer).0 > before.0 / 2);
+}
+
+/// A follower is cut off, falls far behind and acknowledges 1,000 readings. It then loses power
+/// before, during and after its sync, and again while it attaches the readings.
+fn readings_survive_a_sync(history: History, by: By) {
+    let mut settings = fast(78);
+    settings.limits.history = history;
+    let (mut world, nodes) = busy(settings, secs(120));
+    let late = join(&mut world, &nodes);
+    world.run(secs(2)).unwrap();
+    world.part(&[late], true);
+    world.run(secs(60)).unwrap();
+    world.add_streams(2, Issuing { every: ms(10), bytes: 8, home: Some(late) }, secs(7));
+    world.run(secs(10)).unwrap();
+    let open = world.node(late).open_bodies();
+    assert!(open > 1_000, "{open}");
+    let sync = |world: &World| world.node(late).status().unwrap().sync;
+    let is_half = |sync: SyncStatus| sync.at.0 > sync.from.0.midpoint(sync.to.0);
+    let stages: [&dyn Fn(&World) -> bool; 6] = [
+        &|_| true,
+        &|world| sync_method(world, late) == Some(by),
+        &|world| sync(world).is_some_and(is_half),
+        &|world| sync(world).is_none_or(|sync| sync.waits_for == WaitsFor::Disk),
+        &|world| at(world, late).0 + 2 > at(world, 0).0,
+        &|world| world.node(late).open_bodies() < open / 2,
+    ];
+    world.part(&[late], false);
+    for (stage, is_reached) in stages.into_iter().enumerate() {
+        let until = world.now() + secs(30);
+        while !is_reached(&world) {
+            assert!(world.now() < until, "stage {stage}");
+            world.run(ms(1)).unwrap();
+        }
+        world.fault(&Fault::Crash(late));
+        world.fault(&Fault::Restart(late));
+    }
+    world.run(secs(50)).unwrap();
+    world.finish_and_check(secs(10)).unwrap();
+    for submission in world.submissions().values().filter(|one| one.attached.is_some()) {
+        if matches!(submission.issuer, Issuer::Stream(_)) {
+            assert_eq!(world.finals().outcome(&submission.body), Some(Outcome::Applied));
+        }
+    }
+}
+
+#[test]
+fn acknowledged_readings_survive_a_replay() {
+    readings_survive_a_sync(History::UNLIMITED, By::Commits);
+}
+
+#[test]
+fn acknowledged_readings_survive_a_snapshot_and_pruning() {
+    readings_survive_a_sync(History::For(secs(10)), By::Snapshot);
+}
+
+/// The registration has a wrong anchor, and its node loses power. Another node keeps the next body
+/// for longer than its history.
+#[test]
+fn open_bodies_outlast_pruning() {
+    let (mut world, nodes) = busy(fast(79), secs(110));
+    let away = join(&mut world, &nodes);
+    world.run(secs(2)).unwrap();
+    let (mut device, rules) =
+        (Device::new(&[7; 32], world.genesis().network()), Rules::new(world.genesis()));
+    let [registration, reading] = [0, 1].map(|byte| device.body(vec![byte], world.now()));
+    let anchor = world.node(0).status().unwrap().anchor;
+    let wrong = CommitRef { index: CommitIndex(anchor.index.0 - 1), ..anchor };
+    world.submit_transaction(away, &attach_to(&registration, [TxId::ZERO; 2], wrong, &rules, 0));
+    world.run(ms(60)).unwrap();
+    world.fault(&Fault::Crash(away));
+    world.run(secs(1)).unwrap();
+    let tx = attach_to(&reading, [TxId::ZERO; 2], anchor, &rules, 0);
+    world.submit_transaction(0, &tx);
+    world.run(secs(100)).unwrap();
+    assert!(world.node(0).store().entry(&tx.id()).is_none(), "not pruned");
+    for fault in [Fault::Crash(0), Fault::Restart(0), Fault::Restart(away)] {
+        world.fault(&fault);
+    }
+    world.run(secs(15)).unwrap();
+    world.finish_and_check(secs(10)).unwrap();
+    assert_eq!(world.finals().outcome(&tx.body_id()), Some(Outcome::Applied));
 }

@@ -18,6 +18,8 @@ pub struct Finals {
     /// Submissions: time and node.
     pub submitted: BTreeMap<TxId, (Time, usize)>,
     pub(super) stale: BTreeSet<TxId>,
+    /// Bodies in which a client named another account.
+    pub(crate) foreign: Vec<BodyId>,
 }
 
 impl Finals {

@@ -6,10 +6,14 @@ use weft_core::{
     digest::TxId,
     machine::{Event, Reads as _, Source},
     time::Time,
+    tx::Body,
 };
 
 use super::Outcome;
-use crate::world::{Node, events::Commit};
+use crate::world::{
+    Node,
+    events::{AcknowledgedBody, Commit},
+};
 
 impl Node {
     /// Handles events at the time `at`.
@@ -35,8 +39,9 @@ impl Node {
                     );
                     assert!(store.entry(&tx.id()).is_some(), "acknowledged, but not written");
                     self.events.acknowledged.insert(tx.id());
-                    let anchor = tx.transaction().attachment.anchor.round;
-                    self.events.anchors.insert(tx.id(), (at, anchor));
+                    let Body { issuer, sequence, .. } = tx.transaction().body;
+                    let body = AcknowledgedBody { id: tx.body_id(), issuer, sequence };
+                    self.events.bodies.insert(tx.id(), body);
                     outcomes.push((tx.id(), Outcome::Attached));
                 }
                 Event::Attached { tx, .. } => self.events.fetched += tx.bytes().len() as u64,
