@@ -37,6 +37,7 @@ pub(crate) const DATA: Inputs = &[
     "client",
     "market",
     "net",
+    "storage/durable",
     "node/src/api",
     "gateway",
     "tools",

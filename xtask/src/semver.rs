@@ -58,5 +58,6 @@ fn replace(from: &Path, to: &Path) -> Result<()> {
     if to.exists() {
         fs::remove_dir_all(to).with_context(|| format!("cannot remove {to:?}"))?;
     }
+    #[expect(clippy::disallowed_methods, reason = "a build folder needs no sync")]
     fs::rename(from, to).with_context(|| format!("cannot move {from:?}"))
 }

@@ -78,6 +78,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("mdns", "devices find each other by multicast DNS", suites::mdns),
     release("hsm", "node, gateway and commands sign through PKCS #11", suites::hsm),
     release("openapi", "a node answers as its OpenAPI document says", suites::openapi),
+    release("fuzz", "no parser fails within a minute of fuzzing", suites::fuzz),
     release("browser", "the explorer works in Chromium", suites::browser),
     release("history", "real engines and servers read tables and messages", suites::history),
     release("all-guides", "the commands of all guides work", guides::all_step),

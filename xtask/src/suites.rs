@@ -24,6 +24,14 @@ pub(crate) fn engines(shell: &Shell) -> Result<Passed> {
     run(shell, "engines")
 }
 
+pub(crate) fn fuzz(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new("sh testing/fuzz/run.sh").env("FUZZ_SECONDS", "60"))?;
+    shell.run(&Command::new(
+        "cargo clippy --manifest-path testing/fuzz/Cargo.toml --target-dir target -- -D warnings",
+    ))?;
+    Ok(Passed { note: String::new(), unchecked: None })
+}
+
 pub(crate) fn history(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new(crate::data::BUILD_SQL))?;
     run(shell, "history")

@@ -291,7 +291,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Scheduler::enqueue",
         change: Swap(
-            "ready.tx.transaction().body.issuer, weight, ready.source.peer()",
+            "ready.flow, weight, ready.source.peer()",
             "crate::address::Address::of(crate::digest::KeyId::ZERO), 1, None",
         ),
         tests: FAIRNESS,

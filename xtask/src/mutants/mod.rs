@@ -21,6 +21,7 @@ mod keys;
 mod list;
 mod offline;
 mod peers;
+mod promises;
 mod receipts;
 mod reports;
 mod sessions;
@@ -118,6 +119,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(devices::MUTANTS)
         .chain(sessions::MUTANTS)
         .chain(peers::MUTANTS)
+        .chain(promises::MUTANTS)
         .chain(gateway::MUTANTS)
         .chain(receipts::MUTANTS)
         .chain(reports::MUTANTS)

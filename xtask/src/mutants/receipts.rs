@@ -51,8 +51,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "receipt-batch-unblinded",
         invariant: "R5 a batch does not confirm a guess of its readings",
         package: "market",
-        function: "seal_blinded",
-        change: Swap("random::<32>()", "[0_u8; 32]"),
+        function: "blind",
+        change: Swap("random::<BLINDING_BYTES>()", "[0_u8; 32]"),
         tests: SESSIONS,
     },
     Mutant {

@@ -34,9 +34,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "compute-limit-not-attached-again",
         invariant: "a body that lacked compute budget gets a lasting outcome",
-        package: "node",
-        function: "RETRIES_MAX",
-        change: Body("0"),
+        package: "core",
+        function: "OpenBodies::handle_void",
+        change: Body("self.bodies.remove(key);"),
         tests: API,
     },
 ];

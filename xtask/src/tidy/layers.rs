@@ -12,7 +12,7 @@ const LAYERS: &[&[&str]] = &[
     &["dag"],
     &["mempool", "network", "consensus", "epochs"],
     &["execution"],
-    &["sync"],
+    &["sync", "open_bodies"],
     &["components"],
     &["step"],
     &["restore"],

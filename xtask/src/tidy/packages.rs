@@ -13,8 +13,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("core", &["weft-mldsa", "weft-vm"]),
     ("client/formats", &["weft-core"]),
     ("net", &["weft-core"]),
-    ("storage", &["weft-core"]),
-    ("market", &["weft-core"]),
+    ("storage/durable", &[]),
+    ("storage", &["weft-core", "weft-durable"]),
+    ("market", &["weft-core", "weft-durable"]),
     // Its feature `market` puts sockets and sessions together; devices build it without.
     ("client", &["weft-core", "weft-formats", "weft-market", "weft-net"]),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
@@ -27,13 +28,17 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-formats",
             "weft-mldsa",
             "weft-net",
+            "weft-durable",
             "weft-storage",
             "weft-client",
             "weft-market",
             "weft-tls",
         ],
     ),
-    ("gateway", &["weft-core", "weft-client", "weft-formats", "weft-market", "weft-tls"]),
+    (
+        "gateway",
+        &["weft-core", "weft-durable", "weft-client", "weft-formats", "weft-market", "weft-tls"],
+    ),
     ("simulations/kernel", &["weft-core"]),
     ("simulations/research", &["weft-sim-kernel"]),
 ];

@@ -1,4 +1,4 @@
-//! Public names of the Rust API at ccb3971, without the state machine of nodes.
+//! Public names of the Rust API at ccb3971. Of the packages of nodes, only the renamed ones.
 //!
 //! A name that vanishes breaks the programs of users: keep it as an alias of the new one.
 #![expect(unused_imports, reason = "that the names exist is the test")]
@@ -211,4 +211,9 @@ mod market_shelf {
 }
 mod verifier {
     use weft_verifier::{BYTES_MAX, judge};
+}
+#[expect(deprecated, reason = "aliases of renamed items")]
+mod renamed {
+    use weft_core::machine::PaceLimits;
+    use weft_net::{Door, Farewell, GUESTS_MAX, Guest, Guests};
 }
