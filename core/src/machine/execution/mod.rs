@@ -75,7 +75,7 @@ pub(crate) struct Execution {
     pub(crate) anchor: CommitRef,
     /// Commit that this validator votes for next.
     next_vote: CommitIndex,
-    /// Last commit that ordered a transaction.
+    /// Last commit that ordered a transaction. After a start, the last commit counts as one.
     last_filled: CommitIndex,
     /// Last commit with a stored certificate.
     stored_certificate: CommitIndex,
@@ -118,12 +118,12 @@ impl Execution {
         Self {
             anchor: chain.last(),
             certifier: Certifier::new(chain.vote()),
+            last_filled: chain.last().index,
             chain,
             ledger,
             snapshots,
             floor,
             next_vote,
-            last_filled: CommitIndex::ZERO,
             stored_certificate: CommitIndex::ZERO,
             cosigner: cosign::Cosigner::default(),
             governance: None,
