@@ -3,9 +3,9 @@
 //! Invariant: the file is replaced atomically, and one process uses it at a time.
 
 use std::{
-    fs::{self, File},
-    io::{self, ErrorKind, Write as _},
-    path::{Path, PathBuf},
+    fs::File,
+    io::{self, ErrorKind},
+    path::PathBuf,
     time::{Duration, Instant},
 };
 

@@ -1,11 +1,6 @@
 //! `weft proof --history`: assembles the proof file of a transaction from the tables.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    io::{self, Write as _},
-    path::Path as FilePath,
-};
+use std::{collections::BTreeMap, fs, io::Write as _, path::Path as FilePath};
 
 use arrow_array::{Array as _, BinaryArray, Int32Array, Int64Array, RecordBatch};
 use serde_json::json;
