@@ -43,10 +43,12 @@ fn ambush_on_the_last_leader_does_not_stop_the_change() {
     assert!(convicted > 0, "no node saw both versions");
 }
 
-/// In this run, nodes have accepted different readiness signals when they commit the same leader.
+/// In these runs, nodes have accepted different readiness signals when they commit the same leader.
 #[test]
 fn nodes_with_different_views_choose_one_last_leader() {
-    Plan { patience: secs(10), ..Plan::draw(CampaignKind::Epochs, 16) }.run().unwrap();
+    for seed in [34, 41, 62] {
+        Plan { patience: secs(10), ..Plan::draw(CampaignKind::Epochs, seed) }.run().unwrap();
+    }
 }
 
 /// The second proposal of each pair is executed while validators signal readiness for the first.
