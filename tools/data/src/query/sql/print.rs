@@ -1,9 +1,6 @@
 //! Output of a query: a table for people, CSV, or JSON Lines.
 
-use std::{
-    io::{self, Write as _},
-    sync::Arc,
-};
+use std::{io::Write as _, sync::Arc};
 
 use arrow_array::{ArrayRef, RecordBatch, StringArray, cast::AsArray as _};
 use arrow_json::{WriterBuilder, writer::LineDelimited};
