@@ -70,9 +70,12 @@ async fn rumqttc_loses_no_message_and_repeats_at_most_a_window_per_kill() {
     let (acknowledged, mut heard) = watch::channel(0);
     let following = tokio::spawn(follow(events, acknowledged));
     let count = count();
-    let publisher = client.clone();
+    let (publisher, mut window) = (client.clone(), heard.clone());
     let publishing = tokio::spawn(async move {
         for number in 0..count {
+            // After a reconnection, rumqttc sends its whole queue regardless of the window, and
+            // drops messages whose packet ids collide. So the queue must fit into the window.
+            reach(&mut window, (number + 1).saturating_sub(WINDOW.into())).await;
             publisher.publish("up/r/n", QoS::AtLeastOnce, false, number.to_string()).await.unwrap();
         }
     });
