@@ -3,7 +3,6 @@
 //! The text form is bech32m (BIP-350) with prefix `weft`, or `tweft` on test networks. It detects
 //! mistyped characters and addresses of another kind of network.
 
-#[cfg(feature = "alloc")]
 mod text;
 
 #[cfg(feature = "alloc")]
@@ -16,7 +15,6 @@ use crate::{
     digest::KeyId,
 };
 
-#[cfg(feature = "alloc")]
 pub use text::AddressError;
 
 /// The address of an account: the [`KeyId`] of its first key. A key rotation does not change it.

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -35,7 +36,9 @@ static int flash_write(void *context, int slot, const uint8_t record[WEFT_RECORD
 
 static uint64_t clock_ms(void *context) {
     (void)context;
-    return (uint64_t)time(NULL) * 1000;
+    struct timeval now;
+    if (gettimeofday(&now, NULL) != 0) return 0;
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_usec / 1000;
 }
 
 static int fill(void *context, uint8_t *bytes, size_t count) {

@@ -1,10 +1,11 @@
 /*
  * Seals a reading and posts it to a gateway over plain HTTP.
  *
- *   post HOST PORT DEVICE TOKEN NETWORK SEED_FILE FLASH_FILE STREAM READING
+ *   post HOST PORT DEVICE TOKEN NETWORK SEED_FILE FLASH_FILE STREAM READING [ADDRESS]
  *
  * NETWORK is 8 hexadecimal digits. SEED_FILE contains 32 secret bytes and is created if missing.
- * FLASH_FILE simulates the flash of a microcontroller.
+ * FLASH_FILE simulates the flash of a microcontroller. ADDRESS is that of a device whose key was
+ * replaced by the one in SEED_FILE.
  */
 #define _POSIX_C_SOURCE 200112L
 #include <netdb.h>
@@ -43,8 +44,8 @@ int main(int argc, char **argv) {
     static uint64_t memory[64]; /* aligned to 8 */
     static uint8_t out[WEFT_REGISTRATION_BYTES + 1024];
     uint8_t network[4], seed[WEFT_SEED_BYTES];
-    if (argc != 10 || from_hex(argv[5], network, sizeof network)) {
-        fprintf(stderr, "post HOST PORT DEVICE TOKEN NETWORK SEED FLASH STREAM READING\n");
+    if (argc < 10 || argc > 11 || from_hex(argv[5], network, sizeof network)) {
+        fprintf(stderr, "post HOST PORT DEVICE TOKEN NETWORK SEED FLASH STREAM READING [ADDRESS]\n");
         return 2;
     }
     weft_platform platform = {argv[7], flash_read, flash_write, clock_ms, fill};
@@ -54,8 +55,15 @@ int main(int argc, char **argv) {
     weft_sealed sealed;
     int error = weft_device_init(device, sizeof memory, network, &signer, &platform);
     if (check(error, "init")) return 1;
-    if (check(weft_device_register(device, out, sizeof out, &sealed), "register")) return 1;
-    if (post(argv, out, sealed.bytes)) return 1;
+    if (argc == 11) {
+        uint8_t address[32];
+        if (check(weft_address_parse(argv[10], strlen(argv[10]), address), "address")) return 1;
+        /* The time in ms is above each earlier sequence, also if FLASH_FILE is new. */
+        if (check(weft_device_sign_for(device, address, clock_ms(NULL)), "address")) return 1;
+    } else {
+        if (check(weft_device_register(device, out, sizeof out, &sealed), "register")) return 1;
+        if (post(argv, out, sealed.bytes)) return 1;
+    }
     error = weft_device_seal(device, argv[8], strlen(argv[8]), WEFT_TEXT, argv[9],
                              strlen(argv[9]), out, sizeof out, &sealed);
     if (check(error, "seal")) return 1;

@@ -30,6 +30,7 @@ extern "C" {
 #define WEFT_DAMAGED -7    /* both records of the sequence are damaged */
 #define WEFT_USED -8       /* all sequences are used */
 #define WEFT_RANDOM -9     /* the random source is missing, failed or stuck */
+#define WEFT_ADDRESS -10   /* the text is no address */
 
 /* Content types of readings: the content formats of CoAP. */
 #define WEFT_TEXT 0
@@ -114,7 +115,15 @@ size_t weft_device_size(void);
  */
 int weft_device_init(weft_device *device, size_t size, const uint8_t network[4],
                      const weft_signer *signer, const weft_platform *platform);
-/* Writes the address of the device, which is the id of its key. */
+/*
+ * After weft_device_init: signs for an existing account whose key was replaced by that of the
+ * signer, as after a sale. Such a device does not register, and each sealed reading is 32 bytes
+ * longer. next: above all sequences that the account has used, or 0 if the flash has kept them.
+ */
+int weft_device_sign_for(weft_device *device, const uint8_t address[32], uint64_t next);
+/* Writes the bytes of an address such as weft1... or tweft1... */
+int weft_address_parse(const char *text, size_t text_bytes, uint8_t address[32]);
+/* Writes the address of the device, which is the id of its first key. */
 int weft_device_address(const weft_device *device, uint8_t address[32]);
 /* Writes the registration, with the same bytes each time. Send it until it is final. */
 int weft_device_register(const weft_device *device, uint8_t *out, size_t room, weft_sealed *sealed);

@@ -3,7 +3,12 @@
 use core::ffi::{c_char, c_int, c_void};
 
 use weft_client::tiny::{Device, SealError, Sealed};
-use weft_core::tx::{ContentType, NetworkId, Reading};
+use weft_core::{
+    address::Address,
+    digest::KeyId,
+    tx::{ContentType, NetworkId, Reading},
+    units::Sequence,
+};
 
 use crate::{
     error::{WEFT_MEMORY, WEFT_NULL, WEFT_OK, WEFT_READING, of_flash, of_key, of_seal},
@@ -41,7 +46,7 @@ impl WeftSealed {
         Sealed {
             bytes: self.bytes,
             content_bytes: self.content_bytes,
-            sequence: weft_core::units::Sequence(self.sequence),
+            sequence: Sequence(self.sequence),
             body: weft_core::digest::BodyId(self.body),
         }
     }
@@ -94,6 +99,26 @@ pub unsafe extern "C" fn weft_device_init(
         }
         Err(error) => of_flash(error),
     }
+}
+
+/// Lets a started device sign for an existing account, from sequence `next` on at the earliest.
+///
+/// # Safety
+///
+/// `device` was started up, `address` is readable for 32 bytes. Either may be null.
+// SAFETY: no other symbol of this name exists: the prefix is this library's.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn weft_device_sign_for(
+    device: *mut WeftDevice,
+    address: *const [u8; 32],
+    next: u64,
+) -> c_int {
+    // SAFETY: null, or the caller promises.
+    let (Some(device), Some(address)) = (unsafe { (device.as_mut(), address.as_ref()) }) else {
+        return WEFT_NULL;
+    };
+    device.0.sign_for(Address::of(KeyId(*address)), Sequence(next));
+    WEFT_OK
 }
 
 /// Writes the 32 bytes of the device's address to `address`.

@@ -27,6 +27,8 @@ pub const WEFT_DAMAGED: c_int = -7;
 pub const WEFT_USED: c_int = -8;
 /// The random source failed.
 pub const WEFT_RANDOM: c_int = -9;
+/// The text is no address.
+pub const WEFT_ADDRESS: c_int = -10;
 
 pub(crate) fn of_seal(error: &SealError) -> c_int {
     match error {
@@ -73,6 +75,7 @@ pub extern "C" fn weft_error_text(error: c_int) -> *const c_char {
         WEFT_RANDOM => {
             c"the random source is missing, failed or stuck: repair it, a new seed needs it"
         }
+        WEFT_ADDRESS => c"invalid address: copy it from `weft device show`",
         WEFT_USED => c"this account has used all its transaction numbers: use a new seed",
         _ => c"unknown error code",
     };

@@ -17,6 +17,7 @@
 
 use core::panic::PanicInfo;
 
+mod address;
 mod device;
 mod error;
 mod platform;

@@ -17,6 +17,7 @@ import io
 import json
 import os
 import pathlib
+import re
 import ssl
 import time
 import urllib.error
@@ -69,11 +70,14 @@ class WeftError(Exception):
 class Device:
     """A device with its key, its count of sequences and its gateway."""
 
-    def __init__(self, seed_file, gateway, name, token, network, ca_file=None):
+    def __init__(self, seed_file, gateway, name, token, network, ca_file=None, address=None):
         """`network` is 8 hexadecimal digits, as `GET /v1/tips` of a node says.
 
         `ca_file` has the certificate of the authority (PEM) that issued the one of the gateway, if
         the system does not know it.
+
+        `address` is that of a device whose key was replaced by the one in `seed_file`, as after a
+        sale. The default is in the file SEED_FILE.account, which `weft device` writes.
         """
         self._seed_file = pathlib.Path(seed_file)
         self._flash_file = self._seed_file.with_suffix(".sequence")
@@ -82,13 +86,15 @@ class Device:
         self._opener = _opener(self._url, ca_file)
         self._lock = self._locked()
         if not self._seed_file.exists():
+            if address is not None:
+                raise WeftError(f"{seed_file} is missing; create it with `weft device key`")
             self._write(self._seed_file, os.urandom(32))
         size = _LIBRARY.weft_device_size()
         self._memory = (ctypes.c_uint64 * ((size + 7) // 8))()
         # Kept here: the library calls them as long as the device lives.
         calls = _READ(self._flash_read), _READ(self._flash_write), _NOW(self._now)
         self._platform = _Platform(None, *calls, None)
-        seed = self._seed_file.read_bytes()
+        seed = _seed_in(self._seed_file.read_bytes())
         if len(seed) != 32:
             raise WeftError(f"{seed_file} must hold 32 bytes, not {len(seed)}")
         self._seed = ctypes.create_string_buffer(seed, 32)
@@ -102,6 +108,21 @@ class Device:
                 ctypes.byref(self._signer), ctypes.byref(self._platform),
             )
         )
+        self._is_replaced = self._sign_for(address)
+
+    def _sign_for(self, address: "str | None") -> bool:
+        """Selects the account. Returns whether the key is not the first one of that account."""
+        key, account = ctypes.create_string_buffer(32), ctypes.create_string_buffer(32)
+        _check(_LIBRARY.weft_device_address(self._memory, key))
+        text = (address or _address_beside(self._seed_file, key.raw)).strip().encode()
+        if text:
+            _check(_LIBRARY.weft_address_parse(text, _SIZE(len(text)), account))
+        if not text or account.raw == key.raw:
+            return False
+        # The time in ms is above each sequence of earlier keys, whose files may be gone.
+        after = ctypes.c_uint64(self._now(None))
+        _check(_LIBRARY.weft_device_sign_for(self._memory, account, after))
+        return True
 
     def _locked(self):
         """Two programs that count from one file would sign one sequence twice."""
@@ -116,7 +137,12 @@ class Device:
         return lock
 
     def register(self):
-        """Posts the registration and returns its id. May be repeated: it is the same bytes."""
+        """Posts the registration and returns its id. May be repeated: it is the same bytes.
+
+        A replaced key needs no registration; the result is then None.
+        """
+        if self._is_replaced:
+            return None
         out, sealed = (ctypes.c_ubyte * _ROOM)(), _Sealed()
         _check(
             _LIBRARY.weft_device_register(self._memory, out, _SIZE(_ROOM), ctypes.byref(sealed))
@@ -206,6 +232,24 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
         if new.hostname != old.hostname or new.scheme not in (old.scheme, "https"):
             return None
         return urllib.request.Request(url, request.data, request.headers)
+
+
+def _seed_in(content: bytes) -> bytes:
+    """The seed in a key file of the command line, or else the content itself."""
+    found = re.search(rb'^seed *= *"([0-9a-f]{64})"', content, re.MULTILINE)
+    return bytes.fromhex(found[1].decode()) if found and b'"ml-dsa-44"' in content else content
+
+
+def _address_beside(seed_file: pathlib.Path, key: bytes) -> str:
+    """The address that the command line has linked to the key; empty without a link."""
+    path = seed_file.with_name(seed_file.name + ".account")
+    try:
+        link = json.loads(path.read_bytes())
+        return str(link["account"]) if link["key"] == key.hex() else ""
+    except FileNotFoundError:
+        return ""
+    except (ValueError, KeyError, TypeError):
+        raise WeftError(f"{path} names no account; restore it, or pass `address`") from None
 
 
 def _opener(url, ca_file):

@@ -64,6 +64,11 @@ pub struct Sequences<F> {
 }
 
 impl<F: Flash> Sequences<F> {
+    /// Continues at `next`, unless the counter is higher.
+    pub fn skip_to(&mut self, next: Sequence) {
+        self.next = self.next.max(next.0);
+    }
+
     /// Reads the next sequence from flash.
     pub fn open(mut flash: F) -> Result<Self, FlashError> {
         let found = [Found::of(flash.read(0)?), Found::of(flash.read(1)?)];

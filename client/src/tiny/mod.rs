@@ -63,6 +63,7 @@ pub trait Random {
 #[derive(Debug)]
 pub struct Device<S, F, C> {
     network: NetworkId,
+    address: Address,
     signer: S,
     sequences: Sequences<F>,
     clock: C,
@@ -70,14 +71,24 @@ pub struct Device<S, F, C> {
 
 impl<S: Signer, F: Flash, C: Clock> Device<S, F, C> {
     /// Starts the device and reads the next sequence from `flash`. `signer` is the account's first
-    /// key; for a rotated key, use [`seal()`].
+    /// key; for a rotated key, add [`Self::sign_for`].
     pub fn open(network: NetworkId, signer: S, flash: F, clock: C) -> Result<Self, FlashError> {
-        Ok(Self { network, signer, sequences: Sequences::open(flash)?, clock })
+        let address = Address::of(signer.key_id());
+        Ok(Self { network, address, signer, sequences: Sequences::open(flash)?, clock })
+    }
+
+    /// Signs for an existing account whose key was replaced by that of the signer, as after a sale.
+    /// Such a device does not register, and each sealed reading is 32 bytes longer.
+    ///
+    /// `next` is above all sequences that the account has used, or zero if the flash has kept them.
+    pub fn sign_for(&mut self, address: Address, next: Sequence) {
+        self.address = address;
+        self.sequences.skip_to(next);
     }
 
     /// Account address of the device.
-    pub fn address(&self) -> Address {
-        Address::of(self.signer.key_id())
+    pub const fn address(&self) -> Address {
+        self.address
     }
 
     /// Writes the body that registers the account, and returns its description. The bytes are the
@@ -85,7 +96,8 @@ impl<S: Signer, F: Flash, C: Clock> Device<S, F, C> {
     pub fn register(&self, out: &mut [u8]) -> Result<Sealed, SealError> {
         let reading =
             Reading { stream: REGISTRATION_STREAM, content_type: ContentType::RAW, bytes: &[] };
-        seal(&self.head(Sequence::ZERO, Time::ZERO), &reading, &self.signer, out)
+        let head = Head { signer: None, ..self.head(Sequence::ZERO, Time::ZERO) };
+        seal(&head, &reading, &self.signer, out)
     }
 
     /// Seals a reading into `out` and returns its description. [`sealed_bytes`] returns the
@@ -93,7 +105,7 @@ impl<S: Signer, F: Flash, C: Clock> Device<S, F, C> {
     ///
     /// A refused reading or a short buffer uses no sequence.
     pub fn seal(&mut self, reading: &Reading<'_>, out: &mut [u8]) -> Result<Sealed, SealError> {
-        seal::fits(reading, self.signer.scheme(), out)?;
+        seal::fits(&self.head(Sequence::ZERO, Time::ZERO), reading, self.signer.scheme(), out)?;
         let sequence = self.sequences.take()?;
         let time = self.clock.now();
         let head = self.head(sequence, time);
@@ -103,8 +115,8 @@ impl<S: Signer, F: Flash, C: Clock> Device<S, F, C> {
     fn head(&self, sequence: Sequence, time: Time) -> Head {
         Head {
             network: self.network,
-            issuer: self.address(),
-            signer: None,
+            issuer: self.address,
+            signer: Some(self.signer.key_id()).filter(|key| *key != self.address.first_key()),
             sequence,
             time,
             expires: Time::ZERO,

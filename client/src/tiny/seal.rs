@@ -33,9 +33,15 @@ pub const fn sealed_bytes(scheme: Scheme, content_bytes: usize, registers: bool)
 }
 
 /// Refuses a reading that cannot be sealed into `out`, before a sequence is used.
-pub(super) fn fits(reading: &Reading<'_>, scheme: Scheme, out: &[u8]) -> Result<(), SealError> {
+pub(super) fn fits(
+    head: &Head,
+    reading: &Reading<'_>,
+    scheme: Scheme,
+    out: &[u8],
+) -> Result<(), SealError> {
     reading.check()?;
-    let expected = sealed_bytes(scheme, reading.content_bytes(), false);
+    let expected =
+        sealed_bytes(scheme, reading.content_bytes(), false) + head.encoded_bytes() - Head::BYTES;
     if expected > out.len() {
         return Err(NoRoom { expected, actual: out.len() }.into());
     }

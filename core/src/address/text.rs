@@ -1,14 +1,16 @@
 //! Text form of addresses: encoding and parsing.
 
-use alloc::{string::String, vec::Vec};
+#[cfg(feature = "alloc")]
+use alloc::string::String;
 
-use bech32::{Bech32m, Hrp};
+use bech32::{Bech32m, Hrp, primitives::decode::CheckedHrpstring};
 
 use super::{Address, NetworkKind};
 use crate::digest::{DIGEST_BYTES, KeyId};
 
 impl Address {
     /// The text form.
+    #[cfg(feature = "alloc")]
     pub fn text(&self, kind: NetworkKind) -> String {
         bech32::encode::<Bech32m>(kind.hrp(), self.0.as_bytes())
             .expect("a prefix of five letters and 32 bytes stay below the 90 of BIP-350")
@@ -16,15 +18,15 @@ impl Address {
 
     /// Parses an address of a network of `kind`.
     pub fn parse(text: &str, kind: NetworkKind) -> Result<Self, AddressError> {
-        let (hrp, bytes) = bech32::primitives::decode::CheckedHrpstring::new::<Bech32m>(text)
-            .map(|checked| (checked.hrp(), checked.byte_iter().collect::<Vec<u8>>()))
-            .map_err(|_| AddressError::Text)?;
-        if hrp != kind.hrp() {
+        let checked = CheckedHrpstring::new::<Bech32m>(text).or(Err(AddressError::Text))?;
+        if checked.hrp() != kind.hrp() {
             return Err(AddressError::Network { expected: kind.prefix() });
         }
-        let bytes: [u8; DIGEST_BYTES] = bytes
-            .try_into()
-            .map_err(|long: Vec<u8>| AddressError::Length { actual: long.len() })?;
+        let (mut bytes, actual) = ([0; DIGEST_BYTES], checked.byte_iter().count());
+        if actual != DIGEST_BYTES {
+            return Err(AddressError::Length { actual });
+        }
+        bytes.iter_mut().zip(checked.byte_iter()).for_each(|(to, byte)| *to = byte);
         Ok(Self(KeyId(bytes)))
     }
 }
