@@ -11,7 +11,7 @@ use crate::{
     address::Address,
     agreement::{Agreement, ComputeBudget, StoredModule},
     codec::{Decode, DecodeError, Encode, Reader},
-    device::{Device, Grant},
+    device::{Device, Grant, RetiredDevice},
     digest::{BodyId, DIGEST_BYTES, Domain, Hasher, ModuleId},
     epoch::{NetworkState, OpenProposal},
     market::objects::{Channel, Listing},
@@ -50,6 +50,8 @@ pub enum Object {
     Agreement(Box<Agreement>),
     /// The compute budget of all agreements. There is at most one such object.
     ComputeBudget(ComputeBudget),
+    /// A retired device, at its address.
+    RetiredDevice(RetiredDevice),
 }
 
 impl Object {
@@ -65,6 +67,7 @@ impl Object {
     const MODULE: u8 = 25;
     const AGREEMENT: u8 = 26;
     const COMPUTE_BUDGET: u8 = 27;
+    const RETIRED_DEVICE: u8 = 28;
 
     /// Whether `encoded` is the governance state or a proposal.
     #[cfg(feature = "machine")]
@@ -79,7 +82,8 @@ impl Object {
             Self::Supply(_)
             | Self::NetworkState(_)
             | Self::OpenProposal(_)
-            | Self::ComputeBudget(_) => Amount::ZERO,
+            | Self::ComputeBudget(_)
+            | Self::RetiredDevice(_) => Amount::ZERO,
             Self::Listing(listing) => listing.bond,
             Self::Channel(channel) => channel.rest(),
             Self::Device(device) => device.bond,
@@ -137,6 +141,11 @@ impl ObjectKey {
     /// The key of a Device.
     pub fn device(address: &Address) -> Self {
         Self::of(Object::DEVICE, &address.to_bytes())
+    }
+
+    /// The key of a retired device.
+    pub fn retired_device(address: &Address) -> Self {
+        Self::of(Object::RETIRED_DEVICE, &address.to_bytes())
     }
 
     /// The key of a Grant.
@@ -230,6 +239,10 @@ impl Encode for Object {
                 out.push(Self::COMPUTE_BUDGET);
                 budget.encode(out);
             }
+            Self::RetiredDevice(device) => {
+                out.push(Self::RETIRED_DEVICE);
+                device.encode(out);
+            }
         }
     }
 }
@@ -249,6 +262,7 @@ impl Decode for Object {
             Self::MODULE => StoredModule::decode(reader).map(Box::new).map(Self::Module),
             Self::AGREEMENT => Agreement::decode(reader).map(Box::new).map(Self::Agreement),
             Self::COMPUTE_BUDGET => ComputeBudget::decode(reader).map(Self::ComputeBudget),
+            Self::RETIRED_DEVICE => RetiredDevice::decode(reader).map(Self::RetiredDevice),
             kind => Err(DecodeError::UnknownTag { field: "object kind", actual: kind.into() }),
         }
     }

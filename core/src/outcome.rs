@@ -50,7 +50,8 @@ pub enum Outcome {
     NoDevice = 16,
     /// The Grant does not exist, is not approved, has expired, or an owner has changed.
     NoGrant = 17,
-    /// The Grant or batch does not cover the operation, or the device needs a new key.
+    /// The Grant or batch does not cover the operation, the device needs a new key, or a Device
+    /// would own devices.
     NotAllowed = 18,
     /// An agreement locks the device.
     DeviceLocked = 19,
@@ -80,6 +81,10 @@ pub enum Outcome {
     ComputeLimit = 31,
     /// The account has no recovery policy, or its policy does not allow the step.
     RecoveryRefused = 32,
+    /// Like [`Self::NotMember`], but the body used its sequence, and so never takes effect.
+    NotMemberFinal = 33,
+    /// The agreement has paid from a deposit since the voter saw it.
+    OutdatedVote = 34,
 }
 
 impl Outcome {
@@ -103,7 +108,7 @@ impl Outcome {
     ];
 
     /// The outcomes of later protocols, ascending by tag.
-    const LATER: [Self; 18] = [
+    const LATER: [Self; 20] = [
         Self::NotMember,
         Self::NoDevice,
         Self::NoGrant,
@@ -122,6 +127,8 @@ impl Outcome {
         Self::ModuleFailed,
         Self::ComputeLimit,
         Self::RecoveryRefused,
+        Self::NotMemberFinal,
+        Self::OutdatedVote,
     ];
 
     /// All outcomes, ascending by tag.
@@ -167,7 +174,9 @@ impl Outcome {
             | Self::BadEvidence
             | Self::Rejected
             | Self::ModuleFailed
-            | Self::RecoveryRefused => true,
+            | Self::RecoveryRefused
+            | Self::OutdatedVote
+            | Self::NotMemberFinal => true,
             Self::BadAnchor
             | Self::NoAccount
             | Self::BadKey
@@ -213,7 +222,7 @@ impl fmt::Display for Outcome {
             }
             Self::BadClaim => "the claim does not belong to this channel's pay chain",
             Self::SmallDeposit => "the deposit is below the minimum balance of an account",
-            Self::NotMember => {
+            Self::NotMember | Self::NotMemberFinal => {
                 "the account is not a member of this network; ask the organisation for `weft org \
                  add`"
             }
@@ -225,8 +234,8 @@ impl fmt::Display for Outcome {
                  owner has changed; see `weft grant list`"
             }
             Self::NotAllowed => {
-                "the grant or batch does not cover this operation, or the device needs a new key; \
-                 see `weft grant list` and `weft device show`"
+                "the grant or batch does not cover this operation, the device needs a new key, or \
+                 a device would own devices; see `weft grant list` and `weft device show`"
             }
             Self::DeviceLocked => "an agreement locks the device; see `weft agree list`",
             Self::DeviceTaken => {
@@ -243,6 +252,7 @@ impl fmt::Display for Outcome {
             Self::BadEvidence => "invalid or outdated evidence; repeat `weft agree evidence`",
             Self::Rejected => "the module rejected the event; `weft agree try` shows the reason",
             Self::ModuleFailed => "the module failed; `weft agree try` shows the cause",
+            Self::OutdatedVote => "a payment came before the vote; check `weft agree show`",
             Self::ComputeLimit => "the compute budget of the network is used up; submit it again",
             Self::RecoveryRefused => {
                 "the account has no recovery policy, or its policy does not allow this step now; \
@@ -276,6 +286,6 @@ mod tests {
             assert_eq!(usize::from(outcome.tag()), at);
             assert_eq!(Outcome::from_bytes(&outcome.to_bytes()), Ok(outcome));
         }
-        assert!(Outcome::from_bytes(&[33]).is_err());
+        assert!(Outcome::from_bytes(&[35]).is_err());
     }
 }

@@ -57,6 +57,8 @@ import { call } from "./module.js";
  * @property {number | null} source
  * @property {Reading[]} readings
  * @property {Effect[]} settlement
+ * @property {number | null} expiry of a vote
+ * @property {string | null} amount of a top-up
  * @property {Effect[]} effects
  * @property {[input: string, answer: string, fuel: number] | null} invocation
  */

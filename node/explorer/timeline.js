@@ -116,14 +116,20 @@ export const untrusted = (text) =>
  * @param {Entry} entry
  * @param {Agreement} agreement
  */
-function eventText({ kind, by, text, source, readings, count, settlement }, agreement) {
+function eventText(entry, agreement) {
+  const { kind, by, text, source, readings, count, settlement, expiry, amount } = entry;
   const actor = roleOf(by, agreement);
   switch (kind) {
     case "propose":
     case "accept":
       return [actor, ` ${kind}s`];
     case "vote":
-      return [actor, ` votes to settle: ${settlementText(settlement)}`];
+      return [actor, ` votes to settle: ${settlementText(settlement)}`,
+        ...expiry ? ["; valid until ", moment(Math.min(expiry, agreement.end))] : []];
+    case "withdraw_vote":
+      return [actor, " withdraws its vote"];
+    case "top_up":
+      return [actor, ` adds ${amount} to its deposit`];
     case "statement":
       return [actor, " states ", text === null ? "binary data" : quote(text)];
     case "readings":

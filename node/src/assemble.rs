@@ -18,6 +18,7 @@ use tokio::{
 use weft_core::{
     admit::Rules,
     digest::NodeId,
+    epoch::PROTOCOL_GENESIS,
     genesis::Genesis,
     ingest::HeldLimits,
     keys::{Sign, Verify},
@@ -78,6 +79,8 @@ pub(crate) struct Components {
     pub(crate) p2p: SocketAddr,
     pub(crate) config: Config,
     pub(crate) genesis: Genesis,
+    /// The protocol to which the validators upgrade epoch 0.
+    pub(crate) start_protocol: u16,
     /// The key of the node. Signs checkpoints if the committee contains it.
     pub(crate) key: Arc<Key>,
     pub(crate) store: Arc<dyn Store>,
@@ -110,7 +113,20 @@ impl Components {
         let (net, events) = Net::open(net_config(&config).await, identity, hello).await?;
         let p2p = net.local_addr()?;
         let net = Arc::new(net);
-        Ok(Self { id, p2p, config, genesis, key, store, lost, net, events, api, authenticator })
+        Ok(Self {
+            id,
+            p2p,
+            config,
+            genesis,
+            start_protocol: PROTOCOL_GENESIS,
+            key,
+            store,
+            lost,
+            net,
+            events,
+            api,
+            authenticator,
+        })
     }
 
     /// Starts the threads, the API and the supervisor.
@@ -175,6 +191,7 @@ impl Components {
             cause,
             server: tokio::spawn(server),
             reattach: tokio::spawn(api::reattach::run(api.clone(), due)),
+            first_upgrade: tokio::spawn(api::first_upgrade::run(api.clone(), self.key)),
             retention: tokio::spawn(retention::run(api)),
             machine_ended,
             ingest_ended,
@@ -267,6 +284,7 @@ impl Components {
         Ok(Arc::new(Api {
             own: self.id,
             genesis: self.genesis.clone(),
+            start_protocol: self.start_protocol,
             machine: self.config.machine.clone(),
             index,
             checks: shared.checks.clone(),

@@ -4,7 +4,7 @@ use std::{future::Future, net::SocketAddr, sync::Arc};
 
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, task::JoinHandle};
-use weft_core::{digest::NodeId, genesis::Genesis, keys::Scheme};
+use weft_core::{digest::NodeId, epoch::PROTOCOL_GENESIS, genesis::Genesis, keys::Scheme};
 use weft_net::{AlpnListener, IdentityError, Net, NetError};
 use weft_storage::StoreError;
 
@@ -109,7 +109,7 @@ impl Node {
     /// Outside a tokio runtime.
     pub async fn open(config: Config) -> Result<Self, StartError> {
         let key = open_key(&config.node.key_file)?;
-        let genesis = genesis_file::load(&config.node.genesis_file)?;
+        let genesis = genesis_file::load_with_protocol(&config.node.genesis_file)?;
         Self::start_with(config, genesis, key, Clock::start()).await
     }
 
@@ -132,14 +132,14 @@ impl Node {
         seed: &Seed,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::start_with(config, genesis, derive_key(seed)?, clock).await
+        Self::start_with(config, (genesis, PROTOCOL_GENESIS), derive_key(seed)?, clock).await
     }
 
     /// Boxed, so that this package compiles all tasks of a node, and no caller compiles them again.
     #[inline(never)]
     fn start_with(
         config: Config,
-        genesis: Genesis,
+        genesis: (Genesis, u16),
         key: Key,
         clock: Clock,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
@@ -148,12 +148,12 @@ impl Node {
 
     async fn start_tasks(
         config: Config,
-        genesis: Genesis,
+        (genesis, start_protocol): (Genesis, u16),
         key: Key,
         clock: Clock,
     ) -> Result<Self, StartError> {
         config.check()?;
-        let parts = Components::open(config, genesis, key).await?;
+        let parts = Components { start_protocol, ..Components::open(config, genesis, key).await? };
         let (id, p2p, net) = (parts.id, parts.p2p, parts.net.clone());
         let (api, api_tls) = (parts.api.plain, parts.api.secure);
         let token = parts.authenticator.internal.clone();

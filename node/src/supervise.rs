@@ -75,6 +75,7 @@ pub(crate) struct Supervisor {
     pub(crate) cause: watch::Sender<Option<StopCause>>,
     pub(crate) server: JoinHandle<()>,
     pub(crate) reattach: JoinHandle<()>,
+    pub(crate) first_upgrade: JoinHandle<()>,
     pub(crate) retention: JoinHandle<()>,
     pub(crate) machine_ended: Ended,
     pub(crate) ingest_ended: Ended,
@@ -97,6 +98,7 @@ impl Supervisor {
                 // From the outside in: each step completes before the next one begins.
                 let _ = self.server.await;
                 let _ = self.reattach.await;
+                let _ = self.first_upgrade.await;
                 self.stop_ingest.stop();
                 let _ = self.ingest_ended.await;
                 let end = cause_of(self.machine_ended.await);
@@ -118,6 +120,7 @@ impl Supervisor {
                 self.stopping.wait().await;
                 let _ = self.server.await;
                 let _ = self.reattach.await;
+                let _ = self.first_upgrade.await;
                 let _ = self.indexer_ended.await;
                 let _ = self.retention.await;
             }

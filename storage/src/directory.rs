@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      held by the process that has the store open
-//! format    the line `weft-store 4`; 5 to 9 with data of protocol 2 to 6
+//! format    the line `weft-store 4`; 5 to 10 with data of protocol 2 to 7
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -18,7 +18,10 @@ use std::{
 };
 
 use weft_core::{
-    epoch::{PROTOCOL_AGREEMENTS, PROTOCOL_DEVICES, PROTOCOL_RECOVERY, PROTOCOL_ROUND_TIME},
+    epoch::{
+        PROTOCOL_AGREEMENTS, PROTOCOL_CORRECTIONS, PROTOCOL_DEVICES, PROTOCOL_RECOVERY,
+        PROTOCOL_ROUND_TIME,
+    },
     machine::Batch,
 };
 use weft_durable::{DirectoryError, LockedDirectory};
@@ -38,6 +41,8 @@ const FORMAT_DEVICES: u8 = 7;
 const FORMAT_RECOVERY: u8 = 8;
 /// The same records, and modules and agreements, which programs of protocol 5 cannot read.
 const FORMAT_AGREEMENTS: u8 = 9;
+/// The same records, and votes, outcomes and objects that programs of protocol 6 cannot read.
+const FORMAT_CORRECTIONS: u8 = 10;
 
 /// A directory that this process alone uses.
 #[derive(Debug)]
@@ -57,11 +62,11 @@ impl Directory {
                 DirectoryError::Foreign(found) => StoreError::NotAStore { dir: dir(), found },
                 DirectoryError::File(path, source) => StoreError::File { path, source },
             })?;
-        match (FORMAT..=FORMAT_AGREEMENTS).find(|known| format_line(*known) == actual) {
+        match (FORMAT..=FORMAT_CORRECTIONS).find(|known| format_line(*known) == actual) {
             Some(format) => Ok(Self { locked, format: AtomicU8::new(format) }),
             None => Err(StoreError::Format {
                 dir: dir(),
-                expected: format_line(FORMAT_AGREEMENTS),
+                expected: format_line(FORMAT_CORRECTIONS),
                 actual,
             }),
         }
@@ -78,7 +83,8 @@ impl Directory {
     /// Raises the format durably for a handover to `protocol`.
     pub(crate) fn raise_format_for_protocol(&self, protocol: u16) -> io::Result<()> {
         match protocol {
-            PROTOCOL_AGREEMENTS.. => self.raise_format(FORMAT_AGREEMENTS),
+            PROTOCOL_CORRECTIONS.. => self.raise_format(FORMAT_CORRECTIONS),
+            PROTOCOL_AGREEMENTS => self.raise_format(FORMAT_AGREEMENTS),
             PROTOCOL_RECOVERY => self.raise_format(FORMAT_RECOVERY),
             PROTOCOL_DEVICES => self.raise_format(FORMAT_DEVICES),
             PROTOCOL_ROUND_TIME => self.raise_format(FORMAT_ROUND_TIME),

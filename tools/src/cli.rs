@@ -74,17 +74,17 @@ pub(crate) enum Command {
     Gateway(gateway::Args),
     /// Manage the devices that may send to a gateway; claim, disable and sell devices on the ledger
     Device(device::Args),
-    /// Request, give and revoke access to devices; needs protocol 4
+    /// Request, give and revoke access to devices
     Grant(grant::Args),
-    /// Manage the members of an organisation; needs protocol 4
+    /// Manage the members of an organisation
     Org(org::Args),
-    /// Let guardians replace the lost key of an account; needs protocol 5
+    /// Let guardians replace the lost key of an account
     Recovery(recovery::Args),
-    /// Connect devices to each other without a node; needs protocol 4
+    /// Connect devices to each other without a node
     Peer(peer::Args),
-    /// Publish firmware releases, and check them as a device does; needs protocol 5
+    /// Publish firmware releases, and check them as a device does
     Firmware(firmware::Args),
-    /// Let sensor data decide about payments and devices; needs protocol 6
+    /// Let sensor data decide about payments and devices
     Agree(agree::Args),
     /// Manage the tokens that let others read streams
     Token(token::Args),

@@ -21,6 +21,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     committee::Committee,
     digest::NodeId,
+    epoch::PROTOCOL_GENESIS,
     genesis::{Genesis, LABEL_BYTES_MAX},
     keys::{PublicKey, Scheme, Sign as _},
     params::Params,
@@ -59,6 +60,16 @@ impl Network {
     /// Opens the network in `dir` and creates what is missing: a key for each node, keys of funded
     /// accounts, and the genesis that `plan` describes. The nodes listen at `ports`.
     pub fn open_or_make(dir: &Path, plan: &Plan<'_>, ports: &[Ports]) -> Result<Self, Failure> {
+        Self::open_or_make_with(dir, plan, PROTOCOL_GENESIS, ports)
+    }
+
+    /// Like [`Self::open_or_make`], with the start protocol of a new network.
+    pub(crate) fn open_or_make_with(
+        dir: &Path,
+        plan: &Plan<'_>,
+        protocol: u16,
+        ports: &[Ports],
+    ) -> Result<Self, Failure> {
         let dir = make_folder(dir)?;
         let file = dir.join("genesis.toml");
         let mut keys = Vec::new();
@@ -75,13 +86,7 @@ impl Network {
             genesis_file::load(&file)?
         } else {
             let genesis = plan.genesis(keys, funded(&dir)?)?;
-            for index in 0..ports.len() {
-                let data_dir = dir.join(format!("node{index}"));
-                ChainMarker::New
-                    .write(&data_dir)
-                    .map_err(|error| cannot_make(&data_dir, &error))?;
-            }
-            genesis_file::store(&genesis, &file)?;
+            store_genesis(&dir, &genesis, protocol)?;
             genesis
         };
         let member = |(id, ports): (NodeId, &Ports)| Member { id, ports: *ports };
@@ -105,10 +110,7 @@ impl Network {
 
     /// The configuration of node `index`: all other nodes are fixed peers on loopback.
     pub(crate) fn config(&self, index: usize) -> Config {
-        let mut config = Config::default();
-        config.node.data_dir = self.dir.join(format!("node{index}"));
-        config.node.key_file = self.key_file(index);
-        config.node.genesis_file = self.dir.join("genesis.toml");
+        let mut config = config_in(&self.dir, index);
         let others = self.members.iter().enumerate().filter(|(other, _)| *other != index);
         config.p2p.peers = others
             .map(|(_, member)| {
@@ -176,7 +178,25 @@ fn funded(dir: &Path) -> Result<Vec<(Address, Amount)>, Failure> {
     Ok(accounts)
 }
 
-fn key_file(dir: &Path, index: usize) -> PathBuf {
+/// Writes the genesis of a new network, after the marker that lets each validator start its chain.
+pub(crate) fn store_genesis(dir: &Path, genesis: &Genesis, protocol: u16) -> Result<(), Failure> {
+    for index in 0..genesis.committee.len() {
+        let data_dir = dir.join(format!("node{index}"));
+        ChainMarker::New.write(&data_dir).map_err(|error| cannot_make(&data_dir, &error))?;
+    }
+    Ok(genesis_file::store_with_protocol(genesis, protocol, &dir.join("genesis.toml"))?)
+}
+
+/// Default settings, with the files of node `index` in the folder of its network.
+pub(crate) fn config_in(dir: &Path, index: usize) -> Config {
+    let mut config = Config::default();
+    config.node.data_dir = dir.join(format!("node{index}"));
+    config.node.key_file = key_file(dir, index);
+    config.node.genesis_file = dir.join("genesis.toml");
+    config
+}
+
+pub(crate) fn key_file(dir: &Path, index: usize) -> PathBuf {
     dir.join(format!("node{index}")).join("node.key")
 }
 
@@ -212,7 +232,7 @@ impl Plan<'_> {
     }
 
     /// A genesis with the current time, these validators and accounts.
-    fn genesis(
+    pub(crate) fn genesis(
         &self,
         validators: Vec<PublicKey>,
         accounts: Vec<(Address, Amount)>,

@@ -11,7 +11,8 @@ use super::{Effect, Level, Member};
 use crate::{
     address::NetworkKind,
     digest::ModuleId,
-    tx::{CallInput, Payload},
+    time::Time,
+    tx::{AgreementSettlement, CallInput, Payload},
 };
 
 impl Payload {
@@ -41,14 +42,23 @@ impl Payload {
                     }
                 }
             }
-            Self::AgreementSettlement(vote) => {
-                let effects = vote.effects.iter().map(Effect::to_string);
-                let effects = Vec::from_iter(effects.chain(["return all remainders".into()]));
-                format!("vote to settle agreement {}: {}", vote.agreement, effects.join(", "))
+            Self::AgreementSettlement(settlement) => describe_vote(settlement),
+            Self::AgreementVote(vote) if vote.expiry == Time::ZERO => {
+                format!("withdraw the vote in agreement {}", vote.settlement.agreement)
+            }
+            Self::AgreementVote(vote) => describe_vote(&vote.settlement),
+            Self::AgreementTopUp(more) => {
+                format!("add {} to the deposit in agreement {}", more.amount, more.agreement)
             }
             _ => return None,
         })
     }
+}
+
+fn describe_vote(AgreementSettlement { agreement, effects }: &AgreementSettlement) -> String {
+    let effects = effects.iter().map(Effect::to_string);
+    let effects = Vec::from_iter(effects.chain(["return all remainders".into()]));
+    format!("vote to settle agreement {agreement}: {}", effects.join(", "))
 }
 
 impl fmt::Display for Effect {

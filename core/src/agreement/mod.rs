@@ -4,8 +4,8 @@
 //! Agreement + Event -> input -> module -> Answer -> Step -> Agreement::apply -> Effects
 //! ```
 //!
-//! Invariant: only [`Agreement::apply`] changes an agreement. The ledger and every verifier use
-//! that function, so the steps of an agreement give the object on the ledger.
+//! Invariant: only [`Agreement::apply`] changes an agreement, except for two times that the ledger
+//! notes. Every verifier uses that function, so the steps give the object on the ledger.
 //!
 //! Left out on purpose: the execution of modules (`weft-vm`), and changes of accounts and devices
 //! (`machine/execution/ledger/agreements`).
@@ -34,7 +34,7 @@ pub use self::{
     event::{Event, Member, Origin, Topic},
     evidence::ReadingEvidence,
     module::StoredModule,
-    object::{Agreement, SettlementVote, Status},
+    object::{Agreement, SettlementVote, Status, VotePeriod},
     proof::{AgreementProof, Invocation, ProvenAgreement, ReplayError},
     spec::{Party, Pledge, Source, Spec},
     step::{Action, Step},
@@ -79,6 +79,9 @@ pub const NOTIFICATIONS_MAX: usize = 8;
 pub const NOTIFICATION_BYTES_MAX: usize = 64;
 /// Time for which an ended agreement stays on the ledger, so that a state proof shows its result.
 pub const RESULT_LIFETIME: Span = Span::from_secs(30 * 24 * 3_600);
+
+/// Time for which a vote without an own expiry counts, from protocol 7 on.
+pub const VOTE_LIFETIME: Span = Span::from_secs(24 * 3_600);
 
 /// The lowest result that only the ledger gives.
 pub const RESULT_RESERVED: u16 = 0xff00;

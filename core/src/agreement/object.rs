@@ -2,7 +2,7 @@
 //!
 //! Invariant: an ended agreement holds no value but its bond, and has no terms, state and votes.
 
-use alloc::vec::Vec;
+use alloc::{collections::BTreeMap, vec::Vec};
 
 use bytes::Bytes;
 
@@ -35,6 +35,12 @@ pub struct Agreement {
     pub holders: Vec<Option<u8>>,
     /// The last vote of each voter.
     pub votes: Vec<SettlementVote>,
+    /// The period of each vote. Empty if the votes were cast under protocol 6.
+    pub vote_periods: BTreeMap<Member, VotePeriod>,
+    /// Ledger time of a proposal under protocol 7 or later, while the status is `Proposed`.
+    pub proposed_at: Option<Time>,
+    /// Expiry of the last Grant, if that Grant keeps an ended agreement beyond 30 days.
+    pub kept_until: Option<Time>,
     /// The state of the module.
     pub state: Bytes,
     /// Number of timer events that may follow.
@@ -75,7 +81,37 @@ pub struct SettlementVote {
     pub digest: [u8; DIGEST_BYTES],
 }
 
+/// The time in which a vote counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VotePeriod {
+    /// Ledger time of the vote.
+    pub cast: Time,
+    /// Last ledger time at which the vote counts.
+    pub expiry: Time,
+}
+
+/// Added to the tag of the status if the periods of the votes follow the votes.
+const HAS_PERIODS: u8 = 4;
+
 impl Agreement {
+    /// Whether the steps that gave `replayed` are those of this object. No step sets
+    /// [`Self::proposed_at`] and [`Self::kept_until`].
+    pub fn matches_replay(&self, replayed: Self) -> bool {
+        *self == Self { proposed_at: self.proposed_at, kept_until: self.kept_until, ..replayed }
+    }
+
+    /// The voters with a stored vote that has not expired at `now`.
+    pub fn voters(&self, now: Time) -> impl Iterator<Item = Member> {
+        let voters = self.votes.iter().map(|vote| vote.member);
+        voters.filter(move |voter| self.vote_periods.get(voter).is_none_or(|one| now <= one.expiry))
+    }
+
+    /// The agreement without the fields that programs of protocol 6 cannot decode.
+    #[must_use]
+    pub fn for_protocol_6(&self) -> Self {
+        Self { vote_periods: BTreeMap::new(), proposed_at: None, kept_until: None, ..self.clone() }
+    }
+
     /// The value that the object holds: the bond and the remaining deposits.
     pub fn value(&self) -> Amount {
         let deposits = self.deposits.iter().flatten();
@@ -87,7 +123,7 @@ impl Agreement {
         match self.status {
             Status::Proposed => self.spec.deadline,
             Status::Active => self.spec.end,
-            Status::Ended { at, .. } => at + RESULT_LIFETIME,
+            Status::Ended { at, .. } => self.kept_until.unwrap_or(at + RESULT_LIFETIME),
         }
     }
 
@@ -123,9 +159,10 @@ impl Encode for Agreement {
     fn encode(&self, out: &mut Vec<u8>) {
         self.id.encode(out);
         self.spec.encode(out);
+        let periods = if self.vote_periods.is_empty() { 0 } else { HAS_PERIODS };
         match self.status {
-            Status::Proposed => out.push(0),
-            Status::Active => out.push(1),
+            Status::Proposed => out.push(periods),
+            Status::Active => out.push(1 + periods),
             Status::Ended { result, at } => {
                 out.push(2);
                 result.to_le_bytes().encode(out);
@@ -140,9 +177,14 @@ impl Encode for Agreement {
             encode_option(holder.map(|party| [party]).as_ref(), out);
         }
         encode_list(&self.votes, out);
+        for period in self.votes.iter().filter_map(|vote| self.vote_periods.get(&vote.member)) {
+            period.cast.encode(out);
+            period.expiry.encode(out);
+        }
         encode_short(&self.state, out);
         out.push(self.timers_left);
-        encode_option(self.timer.as_ref(), out);
+        // Each of the three times belongs to one status.
+        encode_option(self.timer.or(self.proposed_at).or(self.kept_until).as_ref(), out);
         self.steps.to_le_bytes().encode(out);
         self.history.encode(out);
         self.bond.encode(out);
@@ -152,9 +194,10 @@ impl Encode for Agreement {
 impl Decode for Agreement {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let (id, spec) = (BodyId::decode(reader)?, Spec::decode(reader)?);
-        let status = match reader.u8()? {
-            0 => Status::Proposed,
-            1 => Status::Active,
+        let tag = reader.u8()?;
+        let status = match tag {
+            0 | 4 => Status::Proposed,
+            1 | 5 => Status::Active,
             2 => Status::Ended { result: reader.u16()?, at: Time::decode(reader)? },
             tag => return Err(DecodeError::UnknownTag { field: "status", actual: tag.into() }),
         };
@@ -163,6 +206,11 @@ impl Decode for Agreement {
         let deposits = deposits.collect::<Result<_, _>>()?;
         let holders = spec.devices.iter().map(|_| reader.flag()?.then(|| reader.u8()).transpose());
         let holders = holders.collect::<Result<_, _>>()?;
+        let votes = reader.list("votes", PARTIES_MAX + ARBITERS_MAX)?;
+        let vote_periods =
+            if tag < HAS_PERIODS { BTreeMap::new() } else { decode_periods(&votes, reader)? };
+        let state = decode_short(reader, "state", STATE_BYTES_MAX)?;
+        let (timers_left, time) = (reader.u8()?, reader.option("timer")?);
         Ok(Self {
             id,
             spec,
@@ -170,15 +218,33 @@ impl Decode for Agreement {
             start,
             deposits,
             holders,
-            votes: reader.list("votes", PARTIES_MAX + ARBITERS_MAX)?,
-            state: decode_short(reader, "state", STATE_BYTES_MAX)?,
-            timers_left: reader.u8()?,
-            timer: reader.option("timer")?,
+            votes,
+            vote_periods,
+            proposed_at: time.filter(|_| status == Status::Proposed),
+            kept_until: time.filter(|_| matches!(status, Status::Ended { .. })),
+            state,
+            timers_left,
+            timer: time.filter(|_| status == Status::Active),
             steps: reader.u64()?,
             history: reader.array()?,
             bond: Amount::decode(reader)?,
         })
     }
+}
+
+fn decode_periods(
+    votes: &[SettlementVote],
+    reader: &mut Reader<'_>,
+) -> Result<BTreeMap<Member, VotePeriod>, DecodeError> {
+    let mut periods = BTreeMap::new();
+    for vote in votes {
+        let (cast, expiry) = (Time::decode(reader)?, Time::decode(reader)?);
+        periods.insert(vote.member, VotePeriod { cast, expiry });
+    }
+    if periods.is_empty() || periods.len() < votes.len() {
+        return Err(DecodeError::NotCanonical { field: "votes", rule: "one period per voter" });
+    }
+    Ok(periods)
 }
 
 impl Encode for SettlementVote {

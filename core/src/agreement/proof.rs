@@ -109,7 +109,7 @@ impl AgreementProof {
             }
             effects.push(replayed.apply(step).map_err(|error| ReplayError::Step(number, error))?);
         }
-        if replayed != **agreement {
+        if !agreement.matches_replay(replayed) {
             return Err(ReplayError::History);
         }
         let (commit, time) = (state.commit, state.time);

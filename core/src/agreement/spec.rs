@@ -135,6 +135,15 @@ impl Spec {
         self.parties.get(usize::from(index)).map(|party| party.address)
     }
 
+    /// The account of a party or an arbiter.
+    pub fn account(&self, member: Member) -> Option<Address> {
+        match member {
+            Member::Party(index) => self.party(index),
+            Member::Arbiter(index) => self.arbiters.get(usize::from(index)).copied(),
+            Member::Other => None,
+        }
+    }
+
     /// All parties, arbiters, devices and accounts of sources.
     pub fn accounts(&self) -> BTreeSet<Address> {
         let parties = self.parties.iter().map(|one| one.address);

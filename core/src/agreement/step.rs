@@ -4,13 +4,15 @@
 //! step     commit 8 | time 8 | body 32 | action
 //! action   0 propose: specification, bond 8 | 1 accept: party 1 | 2 run: event, fuel 4, answer
 //!          | 3 timer failed | 4 vote: member 1, effects | 5 expire
+//!          | 6 expiring vote: member 1, effects, expiry 8, sold voters
+//!          | 7 top-up: party 1, amount 8
 //! ```
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{Answer, Effect, Event, Member, Spec};
+use super::{ARBITERS_MAX, Answer, Effect, Event, Member, PARTIES_MAX, Spec};
 use crate::{
-    codec::{Decode, DecodeError, Encode, Reader},
+    codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::BodyId,
     time::Time,
     units::{Amount, CommitIndex},
@@ -53,7 +55,7 @@ pub enum Action {
     },
     /// The module rejected a timer event or failed. The timer does not repeat.
     TimerFailed,
-    /// A party or an arbiter voted for a settlement.
+    /// A party or an arbiter voted for a settlement under protocol 6.
     Vote {
         /// The voter.
         member: Member,
@@ -62,6 +64,31 @@ pub enum Action {
     },
     /// The deadline or the end has passed.
     Expire,
+    /// A party or an arbiter voted for a settlement under protocol 7 or later.
+    ExpiringVote {
+        /// The voter.
+        member: Member,
+        /// The payments and transfers of the settlement.
+        effects: Vec<Effect>,
+        /// Last ledger time at which the vote counts. A past time withdraws the last vote.
+        expiry: Time,
+        /// Earlier voters whose votes are void, because they are devices and were sold since.
+        sold: Vec<Member>,
+    },
+    /// A party added to its deposit.
+    TopUp {
+        /// Index of the party.
+        party: u8,
+        /// The added amount.
+        amount: Amount,
+    },
+}
+
+impl Action {
+    /// The expiry of a vote under protocol 7 or later.
+    pub const fn vote_expiry(&self) -> Option<Time> {
+        if let Self::ExpiringVote { expiry, .. } = self { Some(*expiry) } else { None }
+    }
 }
 
 impl Encode for Step {
@@ -89,6 +116,17 @@ impl Encode for Step {
                 Effect::encode_all(effects, out);
             }
             Action::Expire => out.push(5),
+            Action::ExpiringVote { member, effects, expiry, sold } => {
+                out.push(6);
+                member.encode(out);
+                Effect::encode_all(effects, out);
+                expiry.encode(out);
+                encode_list(sold, out);
+            }
+            Action::TopUp { party, amount } => {
+                [7, *party].encode(out);
+                amount.encode(out);
+            }
         }
     }
 }
@@ -114,6 +152,13 @@ impl Decode for Step {
                 effects: Effect::decode_all(reader)?,
             },
             5 => Action::Expire,
+            6 => Action::ExpiringVote {
+                member: Member::decode(reader)?,
+                effects: Effect::decode_all(reader)?,
+                expiry: Time::decode(reader)?,
+                sold: reader.list("sold voters", PARTIES_MAX + ARBITERS_MAX)?,
+            },
+            7 => Action::TopUp { party: reader.u8()?, amount: Amount::decode(reader)? },
             tag => return Err(DecodeError::UnknownTag { field: "action", actual: tag.into() }),
         };
         Ok(Self { commit, time, body, action })

@@ -8,12 +8,13 @@ use super::*;
 use crate::{
     address::Address,
     codec::{Decode as _, Encode as _},
-    device::Actions,
+    device::{Actions, RetiredDevice},
     digest::{BodyId, KeyId, ModuleId},
+    object::Object,
     time::Time,
     tx::{
-        AgreementCall, AgreementProposal, AgreementSettlement, CallInput, ContentType, Data,
-        Payload, StreamName,
+        AgreementCall, AgreementProposal, AgreementSettlement, AgreementTopUp, AgreementVote,
+        CallInput, ContentType, Data, Payload, StreamName,
     },
     units::CommitIndex,
 };
@@ -166,4 +167,51 @@ fn fair_queueing_counts_all_cost_that_a_payload_shows() {
     let proposal = |timers| AgreementProposal { fuel: 0, spec: Spec { timers, ..spec() } };
     let bytes = |timers| Payload::AgreementProposal(proposal(timers).into()).fuel_bytes();
     assert_eq!(bytes(2) - bytes(0), 45_000);
+}
+
+#[test]
+fn bytes_of_protocol_7_are_frozen() {
+    let le = |number: u64| number.to_le_bytes();
+    let (agreement, amount, expiry) = (BodyId([1; 32]), Amount(2), Time::from_millis(u64::MAX));
+    let settlement = AgreementSettlement { agreement, effects: Vec::new() };
+    let vote = AgreementVote { settlement, expiry, deposits: vec![amount] };
+    for (payload, bytes) in [
+        (
+            Payload::AgreementVote(vote.into()),
+            [&[31, 51, 0, 0, 0][..], &[1; 32], &[0], &[255; 8], &[1, 0], &le(2)].concat(),
+        ),
+        (
+            Payload::AgreementTopUp(AgreementTopUp { agreement, amount }),
+            [&[32, 40, 0, 0, 0][..], &[1; 32], &le(2)].concat(),
+        ),
+    ] {
+        assert_eq!(
+            (payload.to_bytes(), payload.is_known_in(6), payload.is_known_in(7)),
+            (bytes, false, true)
+        );
+    }
+    let (member, sold) = (Member::Party(0), vec![Member::Arbiter(1)]);
+    let vote = step(Action::ExpiringVote { member, effects: Vec::new(), expiry, sold });
+    assert_eq!(vote.to_bytes()[48..], [&[6, 0, 0][..], &[255; 8], &[1, 0, 129]].concat());
+    assert_eq!(
+        step(Action::TopUp { party: 3, amount }).to_bytes()[48..],
+        [&[7, 3][..], &le(2)].concat()
+    );
+    let retired =
+        Object::RetiredDevice(RetiredDevice { owner: address(4), generation: 5, since: expiry });
+    assert_eq!(
+        retired.to_bytes(),
+        [&[28][..], &address(4).to_bytes(), &[5, 0, 0, 0], &[255; 8]].concat()
+    );
+
+    let mut object =
+        Agreement::proposed(&step(Action::Propose { spec: spec().into(), bond: amount })).unwrap();
+    object.votes.push(SettlementVote { member, digest: [9; 32] });
+    let mut expected = object.to_bytes();
+    object.vote_periods.insert(member, VotePeriod { cast: Time::from_millis(6), expiry });
+    assert_eq!(object.for_protocol_6().to_bytes(), expected);
+    expected[32 + spec().to_bytes().len()] += 4;
+    let after_votes = expected.windows(32).rposition(|bytes| bytes == [9; 32]).unwrap() + 32;
+    expected.splice(after_votes..after_votes, [le(6), [255; 8]].concat());
+    assert_eq!(object.to_bytes(), expected);
 }

@@ -3,13 +3,13 @@
 //! Invariants: the payments of a step sum up to the decrease of the deposits. The step that ends an
 //! agreement returns all remaining deposits.
 
-use alloc::{vec, vec::Vec};
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use bytes::Bytes;
 
 use super::{
     Action, Agreement, Answer, Effect, Event, Member, RESULT_EXPIRED, RESULT_NOT_ACCEPTED,
-    RESULT_SETTLED, SettlementVote, Status, Step,
+    RESULT_SETTLED, SettlementVote, Status, Step, VotePeriod,
 };
 use crate::{
     codec::Encode as _,
@@ -59,6 +59,9 @@ impl Agreement {
             deposits: vec![None; spec.parties.len()],
             holders: vec![None; spec.devices.len()],
             votes: Vec::new(),
+            vote_periods: BTreeMap::new(),
+            proposed_at: None,
+            kept_until: None,
             state: Bytes::new(),
             timers_left: spec.timers,
             timer: None,
@@ -82,12 +85,27 @@ impl Agreement {
             Action::Accept(party) => next.accept(*party).map(|()| Vec::new())?,
             Action::Run { event, answer, .. } => next.run(event, answer, now)?,
             Action::TimerFailed => next.use_timer().map(|()| Vec::new())?,
-            Action::Vote { member, effects } => next.vote(*member, effects, now)?,
+            Action::Vote { member, effects } => {
+                next.store_vote(*member, effects)?;
+                next.settle_if_agreed(*member, effects, now)?
+            }
+            Action::ExpiringVote { member, effects, expiry, sold } => {
+                next.retain_votes(|voter, _| !sold.contains(&voter));
+                next.store_vote(*member, effects)?;
+                next.vote_periods.insert(*member, VotePeriod { cast: now, expiry: *expiry });
+                next.retain_votes(|_, period| period.is_some_and(|period| now <= period.expiry));
+                next.settle_if_agreed(*member, effects, now)?
+            }
+            Action::TopUp { party, amount } => next.top_up(*party, *amount).map(|()| Vec::new())?,
             Action::Expire if self.status == Status::Active => {
                 next.end(RESULT_EXPIRED, &[], now)?
             }
             Action::Expire => next.end(RESULT_NOT_ACCEPTED, &[], now)?,
         };
+        if let Action::Run { event, .. } = &step.action {
+            next.drop_outdated_votes(self, event);
+        }
+        next.proposed_at = next.proposed_at.filter(|_| next.status == Status::Proposed);
         next.extend_history(step);
         *self = next;
         Ok(effects)
@@ -113,6 +131,13 @@ impl Agreement {
         Ok(())
     }
 
+    fn top_up(&mut self, party: u8, amount: Amount) -> Result<(), InvalidStep> {
+        let deposit = self.deposits.get_mut(usize::from(party)).and_then(Option::as_mut);
+        let deposit = deposit.ok_or(InvalidStep::Member)?;
+        *deposit = deposit.checked_add(amount.0).ok_or(InvalidStep::Overdraft)?;
+        Ok(())
+    }
+
     fn run(
         &mut self,
         event: &Event,
@@ -122,7 +147,7 @@ impl Agreement {
         match event {
             Event::Start if self.is_ready_to_start() => {
                 // A vote to cancel the proposal is no vote to end the agreement.
-                self.votes.clear();
+                self.retain_votes(|_, _| false);
                 (self.status, self.start) = (Status::Active, Some(now));
             }
             Event::Timer => self.use_timer()?,
@@ -152,14 +177,9 @@ impl Agreement {
         Ok(())
     }
 
-    /// Counts a vote. Before the start, the only settlement is the cancellation by the parties that
+    /// Stores a vote. Before the start, the only settlement is the cancellation by the parties that
     /// have accepted. Afterwards, a party that need not accept has a vote too.
-    fn vote(
-        &mut self,
-        member: Member,
-        effects: &[Effect],
-        now: Time,
-    ) -> Result<Vec<Effect>, InvalidStep> {
+    fn store_vote(&mut self, member: Member, effects: &[Effect]) -> Result<(), InvalidStep> {
         let is_active = self.status == Status::Active;
         let has_vote = |index| is_active || self.has_accepted(index);
         let is_arbiter = match member {
@@ -170,20 +190,47 @@ impl Agreement {
         if !is_active && (is_arbiter || !effects.is_empty()) {
             return Err(InvalidStep::Status);
         }
-        let voters = self.deposits.iter().filter(|deposit| is_active || deposit.is_some()).count();
         self.clone().book(effects)?;
         let mut bytes = Vec::new();
         Effect::encode_all(effects, &mut bytes);
         let digest = Hasher::personal(b"weft.agv").chain(&bytes).finish();
         self.votes.retain(|vote| vote.member != member);
         self.votes.push(SettlementVote { member, digest });
-        let equal = self.votes.iter().filter(|vote| vote.digest == digest);
+        Ok(())
+    }
+
+    /// Ends the agreement if enough votes equal the stored vote of `member` for `effects`.
+    fn settle_if_agreed(
+        &mut self,
+        member: Member,
+        effects: &[Effect],
+        now: Time,
+    ) -> Result<Vec<Effect>, InvalidStep> {
+        let Some(own) = self.votes.iter().find(|vote| vote.member == member) else {
+            return Ok(Vec::new());
+        };
+        let is_active = self.status == Status::Active;
+        let is_arbiter = matches!(member, Member::Arbiter(_));
+        let voters = self.deposits.iter().filter(|deposit| is_active || deposit.is_some()).count();
+        let equal = self.votes.iter().filter(|vote| vote.digest == own.digest);
         let equal = equal.filter(|vote| matches!(vote.member, Member::Arbiter(_)) == is_arbiter);
         let required = if is_arbiter { self.spec.arbiters_required.into() } else { voters };
         if equal.count() < required {
             return Ok(Vec::new());
         }
         self.end(RESULT_SETTLED, effects, now)
+    }
+
+    /// A payment or a transfer ends all expiring votes, and a statement ends that of its issuer.
+    fn drop_outdated_votes(&mut self, before: &Self, event: &Event) {
+        let has_paid = self.deposits != before.deposits || self.holders != before.holders;
+        let has_stated = |voter| matches!(event, Event::Statement { by, .. } if *by == voter);
+        self.retain_votes(|voter, period| period.is_none() || !(has_paid || has_stated(voter)));
+    }
+
+    fn retain_votes(&mut self, keep: impl Fn(Member, Option<&VotePeriod>) -> bool) {
+        self.votes.retain(|vote| keep(vote.member, self.vote_periods.get(&vote.member)));
+        self.vote_periods.retain(|voter, period| keep(*voter, Some(period)));
     }
 
     fn end(
@@ -201,7 +248,8 @@ impl Agreement {
             }
         }
         (self.status, self.timer) = (Status::Ended { result, at: now }, None);
-        (self.spec.terms, self.state, self.votes) = (Bytes::new(), Bytes::new(), Vec::new());
+        (self.spec.terms, self.state) = (Bytes::new(), Bytes::new());
+        self.retain_votes(|_, _| false);
         Ok(effects)
     }
 

@@ -19,6 +19,7 @@ mod batch;
 mod describe;
 mod grant;
 mod object;
+mod retired;
 mod rights;
 mod scope;
 #[cfg(test)]
@@ -30,6 +31,7 @@ pub use self::{
     batch::{BatchEntry, BatchProof, ManufacturerBatch},
     grant::{Grant, GrantState},
     object::{Device, DeviceState, DisableReason, Origin, Sale},
+    retired::RetiredDevice,
     rights::{AccountRef, Receiver, Rights},
     scope::Scope,
 };

@@ -45,9 +45,11 @@ pub const PROTOCOL_DEVICES: u16 = 4;
 pub const PROTOCOL_RECOVERY: u16 = 5;
 /// Protocol version that introduces modules and agreements.
 pub const PROTOCOL_AGREEMENTS: u16 = 6;
+/// Protocol version that corrects the rules of devices, members and agreements, and adds top-ups.
+pub const PROTOCOL_CORRECTIONS: u16 = 7;
 /// Newest protocol version whose rules this program contains.
-pub const PROTOCOL_NEWEST: u16 = 6;
+pub const PROTOCOL_NEWEST: u16 = 7;
 /// Newest protocol version for which validators signal support by default.
-pub const PROTOCOL_RELEASED: u16 = 2;
+pub const PROTOCOL_RELEASED: u16 = 7;
 
 const _: () = assert!(PROTOCOL_RELEASED <= PROTOCOL_NEWEST);

@@ -34,11 +34,12 @@ pub use body::Body;
 pub use head::{Head, NetworkId};
 #[cfg(feature = "alloc")]
 pub use payload::{
-    AgreementCall, AgreementProposal, AgreementSettlement, CallInput, ChannelClaim, ChannelClose,
-    ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Data, DeviceClaim, DeviceOperation,
-    DevicePurchase, DeviceUpdate, GovernanceApproval, GovernanceProposal, GrantIssuance,
-    GrantRequest, GrantUpdate, KeyRotate, ModulePublication, Offer, OfferEnd, Output, Payload,
-    RecoveryApproval, RecoveryPolicyUpdate, RecoveryStep, StreamName, Title, Transfer,
+    AgreementCall, AgreementProposal, AgreementSettlement, AgreementTopUp, AgreementVote,
+    CallInput, ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Data,
+    DeviceClaim, DeviceOperation, DevicePurchase, DeviceUpdate, GovernanceApproval,
+    GovernanceProposal, GrantIssuance, GrantRequest, GrantUpdate, KeyRotate, ModulePublication,
+    Offer, OfferEnd, Output, Payload, RecoveryApproval, RecoveryPolicyUpdate, RecoveryStep,
+    StreamName, Title, Transfer,
 };
 pub use reading::{ContentType, Reading};
 #[cfg(feature = "alloc")]

@@ -17,6 +17,7 @@ mod document;
 pub(crate) mod events;
 mod evidence;
 mod explorer;
+pub(crate) mod first_upgrade;
 mod genesis;
 mod history;
 pub(crate) mod history_feed;
@@ -102,6 +103,8 @@ use crate::{
 pub(crate) struct Api {
     pub(crate) own: NodeId,
     pub(crate) genesis: Genesis,
+    /// The protocol to which the validators upgrade epoch 0.
+    pub(crate) start_protocol: u16,
     pub(crate) config: ApiConfig,
     pub(crate) machine: MachineConfig,
     pub(crate) index: IndexHandle,

@@ -81,6 +81,7 @@ impl Api {
             submissions: *self.submitter.status.borrow(),
             fixed_peers: self.net.fixed().len(),
             own: self.own,
+            awaited_protocol: self.awaited_protocol(&status),
             committee: &status.epoch.current.config.committee,
             switched_at: self.activity.switched_at(),
             recovery_after: self.machine.recovery_after.span(),

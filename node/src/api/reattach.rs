@@ -42,7 +42,11 @@ impl Api {
         }
     }
 
-    async fn attach_again(&self, sealed: &SealedBody, before: Option<TxId>) -> ApiResult<TxId> {
+    pub(super) async fn attach_again(
+        &self,
+        sealed: &SealedBody,
+        before: Option<TxId>,
+    ) -> ApiResult<TxId> {
         let _lock = self.body_locks.lock(sealed.body.id()).await;
         let candidate = self.attach(sealed, before).await?;
         let id = candidate.id();

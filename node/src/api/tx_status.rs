@@ -65,7 +65,7 @@ pub(crate) struct OutcomeView {
     /// `small_deposit`, `not_member`, `no_device`, `no_grant`, `not_allowed`, `device_taken`,
     /// `not_governor`, `no_proposal`, `bad_config`, `proposal_limit`, `recovery_refused`,
     /// `device_locked`, `no_module`, `no_party`, `no_agreement`, `bad_evidence`, `rejected`,
-    /// `module_failed` or `compute_limit`.
+    /// `module_failed`, `outdated_vote` or `compute_limit`.
     code: &'static str,
     /// Description of the code.
     detail: String,
@@ -94,7 +94,8 @@ pub(super) const fn outcome_code(outcome: Outcome) -> &'static str {
         Outcome::BadExpiry => "bad_expiry",
         Outcome::BadClaim => "bad_claim",
         Outcome::SmallDeposit => "small_deposit",
-        Outcome::NotMember => "not_member",
+        Outcome::OutdatedVote => "outdated_vote",
+        Outcome::NotMember | Outcome::NotMemberFinal => "not_member",
         Outcome::NoDevice => "no_device",
         Outcome::NoGrant => "no_grant",
         Outcome::NotAllowed => "not_allowed",

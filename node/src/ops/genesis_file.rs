@@ -20,6 +20,8 @@
 //! [[accounts]]
 //! address = "tweft1.."
 //! amount = 1000000
+//!
+//! #:protocol 7
 //! ```
 //! Invariant: a file that loads defines the network that its `id` names. An edited copy is
 //! therefore detected at the first start, not when all peers refuse to connect.
@@ -35,6 +37,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     committee::{Committee, Validator},
     digest::GenesisId,
+    epoch::PROTOCOL_GENESIS,
     genesis::{Genesis, LABEL_BYTES_MAX},
     keys::{PublicKey, Scheme},
     params::Params,
@@ -46,6 +49,9 @@ use crate::ops::key_file::create_new;
 
 /// Maximum size of a genesis file, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// Begins the line with the start protocol. It is a comment: older programs refuse unknown keys.
+const PROTOCOL_LINE: &str = "#:protocol ";
 
 /// Reason why a genesis file cannot be used. The operator can fix it.
 #[derive(Debug, thiserror::Error)]
@@ -125,6 +131,11 @@ struct AccountFields {
 
 /// Reads a genesis file.
 pub fn load(path: &Path) -> Result<Genesis, GenesisFileError> {
+    load_with_protocol(path).map(|(genesis, _)| genesis)
+}
+
+/// Reads a genesis file with its start protocol, to which the validators upgrade epoch 0.
+pub fn load_with_protocol(path: &Path) -> Result<(Genesis, u16), GenesisFileError> {
     let unreadable = |cause| GenesisFileError::Unreadable { path: path.into(), cause };
     let malformed = |cause: String| GenesisFileError::Malformed { path: path.into(), cause };
     let length = fs::metadata(path).map_err(unreadable)?.len();
@@ -138,14 +149,30 @@ pub fn load(path: &Path) -> Result<Genesis, GenesisFileError> {
     let genesis = fields.into_genesis().map_err(malformed)?;
     let actual = genesis.id();
     if actual == expected {
-        return Ok(genesis);
+        let line = text.lines().find_map(|line| line.trim().strip_prefix(PROTOCOL_LINE));
+        let protocol = line.map_or(Ok(PROTOCOL_GENESIS), |number| number.trim().parse());
+        return Ok((genesis, protocol.map_err(|error| malformed(format!("protocol: {error}")))?));
     }
     Err(GenesisFileError::Changed { path: path.into(), expected, actual })
 }
 
 /// Creates a genesis file. Never overwrites a file.
 pub fn store(genesis: &Genesis, path: &Path) -> Result<(), GenesisFileError> {
-    create_new(path, to_toml(genesis).as_bytes(), 0o644)
+    store_with_protocol(genesis, PROTOCOL_GENESIS, path)
+}
+
+/// Creates a genesis file with a start protocol. Never overwrites a file.
+pub fn store_with_protocol(
+    genesis: &Genesis,
+    protocol: u16,
+    path: &Path,
+) -> Result<(), GenesisFileError> {
+    let mut text = to_toml(genesis);
+    if protocol > PROTOCOL_GENESIS {
+        text +=
+            &format!("\n# The validators upgrade a new network to:\n{PROTOCOL_LINE}{protocol}\n");
+    }
+    create_new(path, text.as_bytes(), 0o644)
         .map_err(|cause| GenesisFileError::Unwritable { path: path.into(), cause })
 }
 

@@ -94,7 +94,8 @@ pub(crate) struct Readiness {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Check {
-    /// `store`, `machine`, `peers`, `sync`, `finality`, `validator` or `evidence`.
+    /// `store`, `machine`, `peers`, `sync`, `finality`, `validator` or `evidence`; also `protocol`
+    /// while a new network starts.
     name: &'static str,
     /// Whether the check passed.
     ok: bool,
@@ -113,6 +114,8 @@ pub(crate) struct HealthSnapshot<'a> {
     /// Peers in the configuration.
     pub(crate) fixed_peers: usize,
     pub(crate) own: NodeId,
+    /// The start protocol of a new network, until it is in force.
+    pub(crate) awaited_protocol: Option<u16>,
     pub(crate) committee: &'a Committee,
     /// Time of the last commit, or of the start.
     pub(crate) committed_at: Time,
@@ -127,7 +130,12 @@ impl HealthSnapshot<'_> {
     pub(crate) fn readiness(&self) -> Readiness {
         let [store, machine, peers] = [self.store(), self.machine(), self.peers()];
         let (sync, finality) = (self.sync(), self.finality());
-        let checks = vec![store, machine, peers, sync, finality, self.validator(), self.evidence()];
+        let mut checks =
+            vec![store, machine, peers, sync, finality, self.validator(), self.evidence()];
+        checks.extend(self.awaited_protocol.map(|protocol| {
+            let next = "wait, and check their state with `weft committee`";
+            Check::failed("protocol", format!("the validators start protocol {protocol}; {next}"))
+        }));
         Readiness { ready: checks.iter().all(|check| check.ok), checks }
     }
 
@@ -172,6 +180,10 @@ impl HealthSnapshot<'_> {
         }
         if self.fixed_peers == 0 && self.status.known_addresses == 0 {
             return Check::passed("peers", "none configured or known: first node of its network");
+        }
+        let own_weight = self.committee.weigh(self.committee.author_of(&self.own));
+        if own_weight >= self.committee.quorum() {
+            return Check::passed("peers", "none connected; this validator is a quorum alone");
         }
         let detail = "no peer connected; check p2p.peers, that those nodes run with the same \
                       genesis, and that UDP reaches them";

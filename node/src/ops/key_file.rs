@@ -4,6 +4,8 @@
 //! scheme = "ml-dsa-44"
 //! seed = "64 hexadecimal digits"
 //! ```
+//! A file of exactly 32 bytes is a seed of ML-DSA-44, as the C and Python clients store it.
+//!
 //! Invariant: a key file is never partly written and never readable by other users. It is written
 //! under another name with mode 0600, synced, and then linked to its path, which must not exist.
 //!
@@ -107,8 +109,15 @@ impl Seed {
 
     /// Reads a key file, whatever its permissions.
     pub(crate) fn read(path: &Path) -> Result<Self, KeyFileError> {
-        let text = weft_durable::read_text(path)
+        let content = weft_durable::read_file(path)
             .map_err(|cause| KeyFileError::Unreadable { path: path.into(), cause })?;
+        // Text of that length is a damaged key file; one random seed in 2^32 looks like text.
+        if let Ok(bytes) = content.as_slice().try_into()
+            && !content.is_ascii()
+        {
+            return Ok(Self { scheme: Scheme::MlDsa44, bytes });
+        }
+        let text = String::from_utf8_lossy(&content);
         let malformed = |cause: String| KeyFileError::Malformed { path: path.into(), cause };
         // The text contains a secret, so the error must not quote the line.
         let fields: Fields =
@@ -125,7 +134,16 @@ impl Seed {
         let seed = NodeId(self.bytes).to_string();
         let fields = Fields { scheme: self.scheme.name().into(), seed };
         let text = toml::to_string(&fields).expect("two texts are TOML");
-        create_new(path, text.as_bytes(), 0o600).map_err(|cause| match cause.kind() {
+        Self::create(path, text.as_bytes())
+    }
+
+    /// Creates a file with a new seed in the form of the C and Python clients.
+    pub fn create_raw(path: &Path) -> Result<(), KeyFileError> {
+        Self::create(path, &Self::generate(Scheme::MlDsa44)?.bytes)
+    }
+
+    fn create(path: &Path, content: &[u8]) -> Result<(), KeyFileError> {
+        create_new(path, content, 0o600).map_err(|cause| match cause.kind() {
             io::ErrorKind::AlreadyExists => KeyFileError::Exists { path: path.into() },
             _ => KeyFileError::Unwritable { path: path.into(), cause },
         })

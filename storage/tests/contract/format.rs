@@ -72,6 +72,7 @@ fn a_handover_to_a_newer_protocol_raises_the_format_whichever_program_stored_it(
         (4, "weft-store 7\n"),
         (5, "weft-store 8\n"),
         (6, "weft-store 9\n"),
+        (7, "weft-store 10\n"),
     ] {
         config.protocol = protocol;
         let batch = record(Table::Handover, &protocol.to_be_bytes(), &config);

@@ -79,10 +79,9 @@ enum Action {
         /// Name of the device
         name: DeviceName,
     },
-    /// Send the readings of a stream to an agreement, until the agreement ends; needs protocol 6
+    /// Send the readings of a stream to an agreement, until the agreement ends
     Report(report::Args),
-    /// Become the first owner of a device that has a key; this and the commands below need
-    /// protocol 4
+    /// Become the first owner of a device that has a key
     Claim(claim::Args),
     /// On a device: enter pairing mode, and sign one claim or presence check
     Pair(pair::Args),

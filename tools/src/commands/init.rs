@@ -1,5 +1,7 @@
 //! `weft init`: creates keys, genesis and node configurations of a new network in a folder.
 
+mod founders;
+mod host;
 mod join;
 
 use std::{
@@ -9,6 +11,7 @@ use std::{
 
 use clap::value_parser;
 use serde_json::json;
+use weft_core::epoch::PROTOCOL_NEWEST;
 
 use crate::{
     chain_start,
@@ -47,6 +50,16 @@ pub(crate) struct Args {
     /// Name of the network, for people
     #[arg(long, default_value = "dev")]
     label: String,
+    /// Protocol version that the validators switch on at their first start
+    #[arg(
+        long,
+        value_name = "VERSION",
+        default_value_t = PROTOCOL_NEWEST,
+        value_parser = value_parser!(u16).range(1..=i64::from(PROTOCOL_NEWEST)),
+    )]
+    protocol: u16,
+    #[command(flatten)]
+    founders: founders::FounderArgs,
     #[command(flatten)]
     joining: join::JoinArgs,
 }
@@ -59,7 +72,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let ports: Vec<_> = (0..args.nodes).map(|index| Ports::of(args.base_port, index)).collect();
     let plan = Plan { label: &args.label, work_bits: args.work_bits };
     plan.check()?;
-    let network = Network::open_or_make(&args.out, &plan, &ports)?;
+    if args.founders.is_selected() {
+        return args.founders.create(&args.out, &plan, args.protocol, output);
+    }
+    let network = Network::open_or_make_with(&args.out, &plan, args.protocol, &ports)?;
     for index in 0..network.members.len() {
         network.write_config(index)?;
         let data_dir = network.config(index).node.data_dir;
@@ -92,7 +108,9 @@ fn text(network: &Network, label: &str) -> String {
     text.push_str(&format!(
         "tolerates  {faulty} of {count} validators stopped, faulty or without a disk \
          (4 tolerate 1, 7 tolerate 2)\n\
-         back up    node.key of each node, once, offline; other nodes can restore the data\n\n"
+         back up    node.key of each node, once, offline; other nodes can restore the data\n\
+         secrets    these keys; and faucet.key, demo0.key to demo2.key and sensor.key, which \
+         hold all money\n\n"
     ));
     text.push_str("Start each node in its own terminal:\n");
     for index in 0..count {

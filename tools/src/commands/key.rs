@@ -21,7 +21,7 @@ use weft_core::{
 use weft_node::keys::{self, Key, Location};
 
 use crate::{
-    account::{address_for, default_key_file},
+    account::{address_for, default_key_file, is_taken},
     failure::Failure,
     key_source,
     output::Output,
@@ -49,6 +49,9 @@ enum Action {
         /// Signature scheme: ml-dsa-44 (smaller signatures) or ml-dsa-65 (stronger)
         #[arg(long, default_value = "ml-dsa-44")]
         scheme: Scheme,
+        /// Also write the public key of a validator to this new file, for `weft init --validator`
+        #[arg(long, value_name = "FILE", conflicts_with = "scheme")]
+        public: Option<PathBuf>,
         /// New key file, or a pkcs11: URI [default: ~/.config/weft/key]
         #[arg(env = "WEFT_KEY")]
         file: Option<PathBuf>,
@@ -77,9 +80,19 @@ enum Action {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.action {
-        Action::New { scheme, file } => {
+        Action::New { scheme, public, file } => {
             let file = file.map_or_else(default_key_file, Ok)?;
-            show(&keys::create(&file, scheme)?, &file, false, output)
+            if let Some(taken) =
+                public.as_ref().filter(|public| is_taken(public) || **public == file)
+            {
+                return Err(Failure::usage(format!("the name {} is taken", taken.display()))
+                    .next("name a new file with --public"));
+            }
+            let key = keys::create(&file, scheme)?;
+            public
+                .iter()
+                .try_for_each(|public| public_key_file::store(key.public_key(), public))?;
+            show(&key, &file, false, output)
         }
         Action::Show { secret, file } => {
             let file = file.map_or_else(default_key_file, Ok)?;

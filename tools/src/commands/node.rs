@@ -6,16 +6,22 @@
 use std::{env, path::PathBuf, pin::pin};
 
 use serde_json::json;
-use weft_core::epoch::PROTOCOL_NEWEST;
+use weft_core::{epoch::PROTOCOL_NEWEST, keys::Sign as _};
 use weft_node::{Config, Node, Setting, StartError, StopCause, keys::BackendError};
 
-use crate::{chain_start, failure::Failure, logs, output::Output, signals::shutdown_signal};
+use crate::{
+    chain_start, failure::Failure, key_source, logs, output::Output, public_key_file,
+    signals::shutdown_signal,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Configuration file, created by `weft init`
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
+    /// Key file or URI of the node [default: from the configuration]
+    #[arg(long, value_name = "FILE")]
+    key: Option<String>,
     /// Listen address of the HTTP API
     #[arg(long, value_name = "ADDRESS:PORT")]
     api: Option<String>,
@@ -61,6 +67,9 @@ pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let config = Config::load(Some(&args.config), environment(), &args.settings())?;
     logs::start(args.log.as_deref(), &config.log)?;
+    if args.key.is_some() {
+        check_key(&config)?;
+    }
     name_checks()?;
     chain_start::mark(&config, args.new_chain)?;
     // Listens for signals before the node starts: a script may stop the node as soon as it is
@@ -92,6 +101,7 @@ impl Args {
         let peers = (!self.peers.is_empty()).then(|| self.peers.join(","));
         let archive = self.archive.then(|| "true".to_owned());
         let flags = [
+            ("node.key_file", &self.key),
             ("api.listen", &self.api),
             ("p2p.listen", &self.listen),
             ("node.data_dir", &self.data_dir),
@@ -105,6 +115,16 @@ impl Args {
             .filter_map(|(key, value)| value.as_deref().map(|value| Setting::new(key, value)));
         flags.chain(self.set.iter().cloned()).collect()
     }
+}
+
+/// Refuses the key of another node than the one for which `weft init` has made the settings.
+fn check_key(config: &Config) -> Result<(), Failure> {
+    let (public, key) = (config.node.data_dir.join("node.pub"), &config.node.key_file);
+    if !public.exists() || public_key_file::load(&public)? == *key_source::open(key)?.public_key() {
+        return Ok(());
+    }
+    Err(Failure::usage(format!("{} is not the key of {}", key.display(), public.display()))
+        .next("select the settings and the key of the same node"))
 }
 
 /// Environment variables with valid UTF-8; settings never have other values.
@@ -156,7 +176,7 @@ pub(crate) fn not_started(error: &StartError) -> Failure {
 }
 
 /// Maps the end of a node to an exit code. A restart does not help a node that is too old.
-fn gone(cause: &StopCause) -> Failure {
+pub(crate) fn gone(cause: &StopCause) -> Failure {
     if let StopCause::Unsupported { protocol, .. } = cause {
         return Failure::usage(cause).next(if *protocol > PROTOCOL_NEWEST {
             "install a newer weft and start the node again".to_owned()

@@ -43,7 +43,7 @@ enum Action {
         #[command(flatten)]
         signer: SignerArgs,
     },
-    /// Publish a privacy set: unused addresses that can join by themselves; needs protocol 5
+    /// Publish a privacy set: unused addresses that can join by themselves
     AddSet {
         /// CSV file with up to 65,536 lines, each beginning with an unused address
         file: PathBuf,

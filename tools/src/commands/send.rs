@@ -9,11 +9,13 @@ use serde_json::{Value, json};
 use weft_client::host::{Attach, FinalOutcome, NodeClient, Posted, Poster};
 use weft_core::{
     address::Address,
-    time::Time,
+    keys::Sign as _,
+    time::{Span, Time},
     tx::{CommitRef, Output as Paid},
     units::Amount,
 };
 
+use super::post::key_check::require_in_force;
 use crate::{
     account::Account,
     failure::{Exit, Failure},
@@ -25,6 +27,10 @@ use crate::{
 
 /// How long to wait for the outcome.
 const FINAL_TIME: Duration = Duration::from_secs(60);
+
+/// Time for which a payment or another change can take effect. A body that the ledger refused
+/// without using its sequence must not take effect much later.
+pub(crate) const LIFETIME: Span = Span::from_secs(600);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -92,10 +98,13 @@ impl Payment<'_> {
         let beacon = last_commit(&node).await;
         let poster = account.poster(node.clone(), Attach::Here).await?;
         self.check_supply(&node, &poster).await?;
+        require_in_force(&node, &poster.address(), account.key().public_key().id()).await?;
+        let ledger_time = node.commit(None).await.map_or(0, |commit| commit.time);
+        let expires = Time::from_millis(now_ms().max(ledger_time)) + LIFETIME;
         let posted = poster.post_draft(|builder, sequence| {
             let outputs = vec![Paid { to, amount: Amount(self.amount) }];
             let draft = builder.transfer(sequence, outputs, self.reference)?;
-            Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon))
+            Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon).expires(expires))
         });
         let posted = posted.await;
         account.remember(&poster).await?;

@@ -1,4 +1,4 @@
-//! Session: reads devices and Grants at a node of protocol 4, and posts changes of them.
+//! Session: reads devices and Grants at a node, and posts changes of them.
 //!
 //! Invariant: a change succeeds only if it took effect. Each body expires, so that a body that the
 //! ledger refused without using its sequence cannot take effect much later.
@@ -13,7 +13,7 @@ use weft_core::{
     digest::BodyId,
     epoch::PROTOCOL_DEVICES,
     keys::KeyError,
-    time::{Span, Time},
+    time::Time,
     tx::{Payload, SealedBody, Transfer},
     units::{Amount, Sequence},
 };
@@ -21,16 +21,13 @@ use weft_core::{
 use super::names::DeviceNames;
 use crate::{
     account::{Account, address_of},
-    commands::send::settle,
+    commands::send::{LIFETIME, settle},
     failure::{Exit, Failure},
-    governance::progress::fetch,
+    governance::progress::{UPGRADE_STEP, fetch_started},
     labels,
     output::Output,
     target::Target,
 };
-
-/// Time for which a body can take effect: far longer than a command waits for its outcome.
-const LIFETIME: Span = Span::from_secs(600);
 
 /// Arguments that select an account and a node.
 #[derive(Debug, clap::Args)]
@@ -105,7 +102,7 @@ impl SignerArgs {
     ) -> Result<Ledger, Failure> {
         let names = registry.map(DeviceNames::load).transpose()?.unwrap_or_default();
         let node = self.target.client()?;
-        let network = fetch(&node).await?;
+        let network = fetch_started(&node).await?;
         let protocol = network.config.protocol;
         require_protocol(features, needed, protocol)?;
         let (kind, time) = (node.tips().await?.kind, Time::from_millis(network.last_commit.time));
@@ -183,9 +180,7 @@ fn require_protocol(features: &str, needed: u16, in_force: u16) -> Result<(), Fa
         return Ok(());
     }
     let cause = format!("{features} need protocol {needed}, but {in_force} is in force");
-    let next =
-        format!("protocol {needed} is not released; try it with `weft dev --protocol {needed}`");
-    Err(Failure::new(Exit::Refused, cause).next(next))
+    Err(Failure::new(Exit::Refused, cause).next(UPGRADE_STEP))
 }
 
 impl Session {

@@ -19,7 +19,7 @@ use weft_client::host::{
 };
 use weft_core::{epoch::ConfigChange, time::Time};
 
-pub(crate) use self::session::GovernorSession;
+pub(crate) use self::session::{GovernorSession, ProposalResult};
 use crate::{failure::Failure, output::Output};
 
 /// Default time to wait for a new epoch, in seconds.

@@ -82,3 +82,26 @@ pub(crate) fn describe_epoch(info: &NetworkInfo) -> String {
     let NetworkInfo { epoch, config, first_commit, .. } = info;
     format!("epoch {epoch:<4} protocol {}, since commit {first_commit}", config.protocol)
 }
+
+/// The next step on a network whose protocol lacks a feature.
+pub(crate) const UPGRADE_STEP: &str =
+    "the governors run `weft network upgrade`; `weft dev --protocol 7` upgrades a local network";
+
+/// Longest wait for the validators of a new network to switch to its start protocol.
+pub(crate) const START_TIME_MAX: Duration = Duration::from_secs(90);
+
+/// Like [`fetch`], but waits while a new network switches to its start protocol.
+pub(crate) async fn fetch_started(node: &NodeClient) -> Result<NetworkInfo, Failure> {
+    let info = fetch(node).await?;
+    if info.epoch > 0 {
+        return Ok(info);
+    }
+    let checks = node.readiness().await.map(|readiness| readiness.checks).unwrap_or_default();
+    let is_starting = checks.iter().any(|check| check.name == "protocol");
+    let info = watch(node, START_TIME_MAX, |info| !is_starting || info.epoch > 0).await?;
+    if is_starting && info.epoch == 0 {
+        return Err(Failure::new(Exit::Refused, "the new network has not started yet")
+            .next("start its validators; `weft committee` shows their state"));
+    }
+    Ok(info)
+}

@@ -24,7 +24,7 @@ use super::{
     effect::{differences, rows},
     obstacles,
     prefix::{find, short},
-    progress::{describe_epoch, fetch, wait_for_epoch, watch},
+    progress::{describe_epoch, fetch_started, wait_for_epoch, watch},
 };
 use crate::{
     account::default_key_file,
@@ -68,6 +68,20 @@ pub(crate) struct ProposalResult {
 }
 
 impl ProposalResult {
+    /// Prints that the config in force needs no proposal.
+    pub(crate) fn show_needless(info: &NetworkInfo, output: Output) -> Result<(), Failure> {
+        let (epoch, protocol) = (Some(info.epoch), info.config.protocol);
+        let result = Self {
+            state: "in_force",
+            config: epoch,
+            epoch,
+            protocol: Some(protocol),
+            first_commit: Some(info.first_commit),
+            ..Self::default()
+        };
+        output.show(&result, || format!("protocol {protocol}, the newest one, is in force"))
+    }
+
     pub(crate) fn show(&self, output: Output) -> Result<(), Failure> {
         output.show(self, || format!("proposal   {}\n{}", self.proposal, self.text))
     }
@@ -80,7 +94,7 @@ impl GovernorSession {
         args: GovernorArgs,
         output: Output,
     ) -> Result<Self, Failure> {
-        let (mut info, kind) = (fetch(&node).await?, node.genesis().await?.kind);
+        let (mut info, kind) = (fetch_started(&node).await?, node.genesis().await?.kind);
         if !info.accepts_proposals {
             info = watch(&node, STATUS_TIME, |info| info.accepts_proposals).await?;
         }

@@ -1,4 +1,4 @@
-//! `weft agree`: agreements on `weft dev --protocol 6`, and `try` and `build` without a node.
+//! `weft agree`: agreements on `weft dev`, and `try` and `build` without a node.
 
 use std::{fs, path::Path};
 
@@ -15,7 +15,7 @@ const TERMS: &str = "cold-chain --profile gdp-2-8 --pay 120000 --arrival-by 3d";
 
 #[test]
 fn warm_goods_are_refunded_and_a_dispute_is_settled() {
-    let dev = Dev::with_protocol(6);
+    let dev = Dev::start();
     let [bob, acme, sensor] = [BOB, ACME, SENSOR].map(|key| dev.address(key));
     let new = format!("agree new {TERMS} --to {bob} {ANN}");
     dev.run(&new).fails(2, &["need 1 x --sensor"]);
@@ -83,6 +83,13 @@ fn settle(dev: &Dev, id: &str) {
     agree("settle", &format!("--pay buyer:seller:120001 {ACME}")).fails(4, &["exceeds"]);
     agree("settle", &format!("--pay buyer:carrier:1 {ACME}")).fails(2, &["1 (seller)"]);
     agree("settle", &format!("--refund {SENSOR}")).fails(4, &["only an arbiter or a party"]);
+    agree("top-up", &format!("5 {ACME}")).fails(4, &["only a party"]);
+    assert!(agree("top-up", &format!("5 {ANN}")).ok().contains("5 by buyer"));
+    assert!(
+        agree("settle", &format!("--pay 0:1:120005 --until 1h {ANN}")).ok().contains("valid until")
+    );
+    agree("settle", &format!("--withdraw {ANN}")).ok();
+    assert!(!agree("settle", &format!("--pay 0:1:120005 {BOB}")).ok().contains("settled"));
     let before = dev.balance(BOB);
     // The order of the flags does not matter.
     agree("settle", &format!("--pay 0:1:1000 --pay 0:1:2000 {ANN}")).ok();
@@ -148,7 +155,7 @@ const IMPATIENT: &str = r#"(module (memory (export "memory") 1) (data (i32.const
 
 #[test]
 fn own_module_shows_its_bond_and_the_limit_of_its_timers() {
-    let dev = Dev::with_protocol(6);
+    let dev = Dev::start();
     let text = parser::ParseBuffer::new(IMPATIENT).unwrap();
     let code = parser::parse::<Wat<'_>>(&text).unwrap().encode().unwrap();
     fs::write(dev.path("own.wasm"), code).unwrap();

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::support::{Process, base_port, run};
+use crate::support::{Process, base_port, json, run};
 
 fn dev(dir: &std::path::Path, port: u16, more: &[&str]) -> Process {
     let port = port.to_string();
@@ -148,4 +148,28 @@ fn quiet_network_applies_settings_and_keeps_its_banner() {
     // The offer becomes final after the first reading of the sensor.
     assert_eq!(process.json()["event"], "market");
     assert_eq!(process.kill(), [""; 0]);
+}
+
+#[test]
+fn folder_remembers_protocol_and_nodes() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
+    for (options, nodes, protocol, note) in [
+        ("--nodes 1 --protocol 1", 1, 1, ""),
+        ("--quiet", 1, 1, "`weft dev --protocol 7` upgrades it"),
+        ("--nodes 2 --protocol 6", 2, 6, ""),
+        // The only validator knows a peer that does not run.
+        ("--nodes 1 --protocol 4", 1, 6, "runs protocol 6; add --reset"),
+        ("--reset --nodes 2", 2, 7, ""),
+        ("--nodes 1", 2, 7, "running all 2 validators"),
+    ] {
+        let process = dev(dir.path(), port, &Vec::from_iter(options.split(' ')));
+        let ready = json(&process.line_with("\"ready\""));
+        let url = ready["nodes"][0]["api"].as_str().unwrap();
+        let network = json(&run(dir.path(), &["committee", "--json", "--node", url]).ok());
+        assert_eq!(ready["nodes"].as_array().unwrap().len(), nodes, "{options}");
+        assert_eq!(network["config"]["protocol"], protocol, "{options}");
+        assert!(process.errors().contains(note), "{options}");
+    }
+    let limited = ["dev", "--api-port", &port.to_string(), "--set", "machine.protocol_max=6"];
+    run(dir.path(), &limited).fails(2, &["set machine.protocol_max to 7"]);
 }

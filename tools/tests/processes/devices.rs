@@ -1,4 +1,4 @@
-//! `weft device`, `weft grant` and `weft org` on `weft dev --protocol 4`: the life of one sensor.
+//! `weft device`, `weft grant` and `weft org` on `weft dev`: the life of one sensor.
 
 mod private;
 
@@ -11,6 +11,7 @@ use std::{
 
 use serde_json::Value;
 use tempfile::TempDir;
+use weft_core::epoch::PROTOCOL_NEWEST;
 
 use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, http, json, run};
 
@@ -28,15 +29,10 @@ pub(crate) struct Dev {
 }
 
 impl Dev {
-    pub(crate) fn start() -> Self {
-        Self::with_protocol(4)
-    }
-
     /// Starts one node, and lowers the proof of work, which a claim needs like a registration.
-    pub(crate) fn with_protocol(version: u16) -> Self {
-        let protocol = format!("--protocol={version}");
+    pub(crate) fn start() -> Self {
         let (dir, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
-        let args = ["dev", "--json", "--quiet", "--nodes=1", &protocol, "--api-port", &port];
+        let args = ["dev", "--json", "--quiet", "--nodes=1", "--api-port", &port];
         let process = Process::start(dir.path(), "dev", &args);
         let ready = json(&process.line_with("\"ready\""));
         let url = ready["nodes"][0]["api"].as_str().unwrap().into();
@@ -253,10 +249,10 @@ fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
 
 #[test]
 fn commands_name_the_protocol_that_they_need() {
-    let nodes = Nodes::start_all(1);
+    let nodes = Nodes::init_old(1).started();
     for line in ["device show", "grant list", "org list"] {
         let args = Vec::from_iter(line.split(' '));
         let ended = run(nodes.dir(), &[&args[..], &["--node", &nodes.url(0)]].concat());
-        ended.fails(4, &["need protocol 4", "weft dev --protocol 4"]);
+        ended.fails(4, &["need protocol 4", "weft network upgrade"]);
     }
 }

@@ -1,4 +1,4 @@
-//! `weft firmware` on `weft dev --protocol 5`: a release from its publication to its withdrawal.
+//! `weft firmware` on `weft dev`: a release from its publication to its withdrawal.
 
 use std::fs;
 

@@ -45,6 +45,7 @@ mod epochs;
 mod examples;
 mod firmware;
 mod folders;
+mod founders;
 mod gateway;
 mod join;
 mod keys;

@@ -118,6 +118,8 @@ async fn slow_late_node_syncs_all_transactions() {
     const POSTS: usize = 2_000;
     let mut nodes = Nodes::init(5);
     (0..4).for_each(|index| nodes.start(index));
+    // Waits for the first upgrade, whose transactions would change the logs.
+    crate::support::run(nodes.dir(), &["network", "upgrade", "--node", &nodes.url(0)]).ok();
     let posted = post(&posters(&nodes, 4).await, POSTS).await;
     nodes.shows(0, &bodies(&posted)).await;
     let started = Instant::now();

@@ -1,4 +1,4 @@
-//! `weft recovery` and privacy sets on `weft dev --protocol 5`.
+//! `weft recovery` and privacy sets on `weft dev`.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ use crate::{
 /// The shortest delay is an hour, so the ledger tests cover the activation.
 #[test]
 fn guardians_approve_a_key_and_the_account_objects() {
-    let dev = Dev::with_protocol(5);
+    let dev = Dev::start();
     let [ann, bob, acme] = [ANN, BOB, ACME].map(|key| dev.address(key));
     dev.run(&format!("recovery show {ann}")).fails(5, &["no recovery policy"]);
     for (terms, cause) in [
@@ -49,7 +49,7 @@ fn guardians_approve_a_key_and_the_account_objects() {
 
 #[test]
 fn an_unused_address_joins_a_network_for_members_without_funds() {
-    let dev = Dev::with_protocol(5);
+    let dev = Dev::start();
     let [first, second, _] = ["first", "second", "other"].map(|name| {
         dev.local(&format!("key new {name}.key")).ok();
         dev.address(&format!("--key {name}.key"))

@@ -104,10 +104,7 @@ async fn rotation_activates_the_new_key_and_disables_the_old_one() {
     let rotated = wallet.applied(2, &rotate("old.key", "new.key")).await;
     assert_eq!((&rotated["account"], &rotated["key"]), (&wallet.address.as_str().into(), &new_key));
 
-    let late = wallet.on(3, &pay("old.key"));
-    let id = late.err.split_whitespace().find(|word| word.len() == 64).unwrap().to_owned();
-    late.fails(4, &["not signed by the account's current key"]);
-    assert_eq!(wallet.transaction_result(3, &id).await.0, "bad_key");
+    wallet.on(2, &pay("old.key")).fails(4, &["is not in force"]);
     wallet.owns("old.key", "999000");
 
     let sent = wallet.applied(0, &pay("new.key")).await;

@@ -33,6 +33,13 @@ const PAGE: u16 = 1_000;
 #[serde(bound = "T: Decode")]
 struct ObjectAnswer<T> {
     bytes: Base64<T>,
+    full_bytes: Option<Base64<T>>,
+}
+
+impl<T> ObjectAnswer<T> {
+    fn into_object(self) -> T {
+        self.full_bytes.unwrap_or(self.bytes).0
+    }
 }
 
 impl NodeClient {
@@ -62,7 +69,7 @@ impl NodeClient {
             if page.agreements.is_empty() || after.as_ref() == Some(&page.next) {
                 return Ok(all);
             }
-            all.extend(page.agreements.into_iter().map(|one| one.bytes.0));
+            all.extend(page.agreements.into_iter().map(ObjectAnswer::into_object));
             after = Some(page.next);
         }
     }
@@ -163,7 +170,7 @@ impl NodeClient {
 
     async fn object<T: Decode>(&self, path: &[&str]) -> Result<Option<T>, ClientError> {
         match self.json::<ObjectAnswer<T>>(path, &[]).await {
-            Ok(answer) => Ok(Some(answer.bytes.0)),
+            Ok(answer) => Ok(Some(answer.into_object())),
             Err(ClientError::Refused(problem)) if problem.code == "not_found" => Ok(None),
             Err(error) => Err(error),
         }

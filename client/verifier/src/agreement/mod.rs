@@ -99,7 +99,7 @@ pub(crate) fn verify([trusted, handovers, proof, id]: [&[u8]; 4]) -> String {
             epoch: trust.config.number,
             commit: state.commit.0,
             time: state.time.as_millis(),
-            agreement: AgreementView::of(agreement, trust.kind),
+            agreement: AgreementView::of(agreement, state.time, trust.kind),
             code: BASE64.encode(&module.code),
             topics: Topics::of(agreement, agreement.status, state.time),
             target: BASE64.encode(&target),
@@ -138,7 +138,7 @@ fn apply_steps(
         topics = replayed.has_ended().then(|| Topics::of(&before, replayed.status, step.time));
     }
     let complete = replayed.steps >= proven.steps;
-    if complete && replayed != proven {
+    if complete && !proven.matches_replay(replayed.clone()) {
         return Err(ReplayError::History.into());
     }
     Ok(ReplayView { steps: views, topics, cursor: BASE64.encode(&replayed.to_bytes()), complete })

@@ -44,8 +44,8 @@ struct PartyView {
 }
 
 impl AgreementView {
-    pub(super) fn of(agreement: &Agreement, kind: NetworkKind) -> Self {
-        let Agreement { spec, deposits, holders, votes, .. } = agreement;
+    pub(super) fn of(agreement: &Agreement, now: Time, kind: NetworkKind) -> Self {
+        let Agreement { spec, deposits, holders, .. } = agreement;
         let (status, result, end) = match agreement.status {
             Status::Proposed => ("proposed", None, spec.end),
             Status::Active => ("active", None, spec.end),
@@ -77,17 +77,12 @@ impl AgreementView {
             sources: sources.map(|one| (one.account.text(kind), one.stream.to_string())).collect(),
             arbiters: spec.arbiters.iter().map(|arbiter| arbiter.text(kind)).collect(),
             arbiters_required: spec.arbiters_required,
-            voters: votes.iter().filter_map(|vote| account(spec, vote.member, kind)).collect(),
+            voters: agreement.voters(now).filter_map(|voter| account(spec, voter, kind)).collect(),
         }
     }
 }
 
 /// The address of a party or an arbiter.
 pub(super) fn account(spec: &Spec, member: Member, kind: NetworkKind) -> Option<String> {
-    let address = match member {
-        Member::Party(index) => spec.party(index),
-        Member::Arbiter(index) => spec.arbiters.get(usize::from(index)).copied(),
-        Member::Other => None,
-    };
-    address.map(|address| address.text(kind))
+    spec.account(member).map(|address| address.text(kind))
 }

@@ -9,6 +9,7 @@ use weft_core::{
     agreement::{Action, Agreement, Effect, Event, Member, Origin, Step},
     codec::Encode as _,
     market::batch::Reading,
+    time::Time,
 };
 
 use super::object_view::account;
@@ -32,6 +33,10 @@ pub(super) struct StepView {
     readings: Vec<ReadingView>,
     /// The effects for which a vote is cast.
     settlement: Vec<EffectView>,
+    /// Last ledger time at which the vote counts.
+    expiry: Option<u64>,
+    /// The amount of a top-up.
+    amount: Option<String>,
     effects: Vec<EffectView>,
     /// Input, answer and used fuel of the function `step` of the module.
     invocation: Option<(String, String, u32)>,
@@ -85,7 +90,15 @@ impl StepView {
                 view.add_event(event, agreement, kind)
             }
             Action::TimerFailed => ("timer_failed", None),
-            Action::Vote { member, effects } => {
+            Action::TopUp { party, amount } => {
+                view.amount = Some(amount.to_string());
+                ("top_up", account(Member::Party(*party)))
+            }
+            Action::ExpiringVote { member, expiry, .. } if *expiry < step.time => {
+                ("withdraw_vote", account(*member))
+            }
+            Action::Vote { member, effects } | Action::ExpiringVote { member, effects, .. } => {
+                view.expiry = step.action.vote_expiry().map(Time::as_millis);
                 view.settlement = EffectView::list(effects);
                 ("vote", account(*member))
             }

@@ -6,6 +6,8 @@
 //! 25 proposal      fuel 4 | specification
 //! 26 to 29 call    agreement 32 | fuel 4 | nothing, content of a reading, text, or evidence
 //! 30 settlement    agreement 32 | effects
+//! 31 vote          settlement | expiry 8 | deposits
+//! 32 top-up        agreement 32 | amount 8
 //! ```
 
 use alloc::{boxed::Box, vec::Vec};
@@ -15,12 +17,13 @@ use bytes::Bytes;
 use super::{Data, Payload};
 use crate::{
     agreement::{
-        CODE_BYTES_MAX, ComputeBudget, Effect, FUEL_MAX, ReadingEvidence, STATEMENT_BYTES_MAX,
-        Spec, TIMER_FUEL, decode_short, encode_short,
+        CODE_BYTES_MAX, ComputeBudget, Effect, FUEL_MAX, PARTIES_MAX, ReadingEvidence,
+        STATEMENT_BYTES_MAX, Spec, TIMER_FUEL, decode_short, encode_short,
     },
-    codec::{Decode, DecodeError, Encode, Reader},
+    codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::BodyId,
     time::Time,
+    units::Amount,
 };
 
 /// Fuel that costs as much as one byte in fair queueing. At the default rate of 32 MiB/s, a node
@@ -79,8 +82,28 @@ pub struct AgreementSettlement {
     pub effects: Vec<Effect>,
 }
 
+/// A vote for a settlement, with an expiry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AgreementVote {
+    /// The settlement.
+    pub settlement: AgreementSettlement,
+    /// Last ledger time at which the vote counts. A past time withdraws the last vote.
+    pub expiry: Time,
+    /// The remaining deposits that the voter saw, from party 0 on. The vote fails if one is lower.
+    pub deposits: Vec<Amount>,
+}
+
+/// Adds to the deposit of the issuer, which has accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AgreementTopUp {
+    /// The agreement.
+    pub agreement: BodyId,
+    /// The added amount.
+    pub amount: Amount,
+}
+
 impl Payload {
-    /// Whether the payload concerns a module or an agreement. These payloads need protocol 6.
+    /// Whether the payload concerns a module or an agreement.
     pub const fn is_agreement_operation(&self) -> bool {
         matches!(
             self,
@@ -88,6 +111,8 @@ impl Payload {
                 | Self::AgreementProposal(_)
                 | Self::AgreementCall(_)
                 | Self::AgreementSettlement(_)
+                | Self::AgreementVote(_)
+                | Self::AgreementTopUp(_)
         )
     }
 
@@ -220,5 +245,33 @@ impl Decode for AgreementSettlement {
             return Err(DecodeError::NotCanonical { field: "settlement", rule });
         }
         Ok(Self { agreement, effects })
+    }
+}
+
+impl Encode for AgreementVote {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.settlement.encode(out);
+        self.expiry.encode(out);
+        encode_list(&self.deposits, out);
+    }
+}
+
+impl Decode for AgreementVote {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (settlement, expiry) = (AgreementSettlement::decode(reader)?, Time::decode(reader)?);
+        Ok(Self { settlement, expiry, deposits: reader.list("deposits", PARTIES_MAX)? })
+    }
+}
+
+impl Encode for AgreementTopUp {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.agreement.encode(out);
+        self.amount.encode(out);
+    }
+}
+
+impl Decode for AgreementTopUp {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { agreement: BodyId::decode(reader)?, amount: Amount::decode(reader)? })
     }
 }

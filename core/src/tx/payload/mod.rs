@@ -22,13 +22,14 @@ use alloc::{boxed::Box, vec::Vec};
 use crate::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
-    epoch::{PROTOCOL_AGREEMENTS, PROTOCOL_DEVICES, PROTOCOL_RECOVERY},
+    epoch::{PROTOCOL_AGREEMENTS, PROTOCOL_CORRECTIONS, PROTOCOL_DEVICES, PROTOCOL_RECOVERY},
     params::PAYLOAD_BYTES_MAX,
     tx::Reading,
 };
 
 pub use agreement::{
-    AgreementCall, AgreementProposal, AgreementSettlement, CallInput, ModulePublication,
+    AgreementCall, AgreementProposal, AgreementSettlement, AgreementTopUp, AgreementVote,
+    CallInput, ModulePublication,
 };
 pub use channel::{ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim};
 pub use data::{Data, StreamName};
@@ -92,6 +93,10 @@ pub enum Payload {
     AgreementCall(Box<AgreementCall>),
     /// A vote to settle an agreement (kind 30).
     AgreementSettlement(Box<AgreementSettlement>),
+    /// A vote with an expiry, or the withdrawal of a vote (kind 31).
+    AgreementVote(Box<AgreementVote>),
+    /// A larger deposit in an agreement (kind 32).
+    AgreementTopUp(AgreementTopUp),
 }
 
 impl Payload {
@@ -118,6 +123,8 @@ impl Payload {
     const MODULE_PUBLICATION: u8 = 24;
     const AGREEMENT_PROPOSAL: u8 = 25;
     const AGREEMENT_SETTLEMENT: u8 = 30;
+    const AGREEMENT_VOTE: u8 = 31;
+    const AGREEMENT_TOP_UP: u8 = 32;
 
     /// Whether transactions with an anchor of `protocol` may contain the payload.
     pub fn is_known_in(&self, protocol: u16) -> bool {
@@ -126,6 +133,7 @@ impl Payload {
                 proposal.changes.iter().all(|change| change.is_known_in(protocol))
             }
             Self::GrantIssuance(issuance) => protocol >= issuance.protocol(),
+            Self::AgreementVote(_) | Self::AgreementTopUp(_) => protocol >= PROTOCOL_CORRECTIONS,
             other if other.is_agreement_operation() => protocol >= PROTOCOL_AGREEMENTS,
             other if other.is_recovery() => protocol >= PROTOCOL_RECOVERY,
             other => !other.is_device_operation() || protocol >= PROTOCOL_DEVICES,
@@ -225,6 +233,8 @@ impl Payload {
             Self::AgreementProposal(proposal) => (Self::AGREEMENT_PROPOSAL, proposal.to_bytes()),
             Self::AgreementCall(call) => call.content(),
             Self::AgreementSettlement(vote) => (Self::AGREEMENT_SETTLEMENT, vote.to_bytes()),
+            Self::AgreementVote(vote) => (Self::AGREEMENT_VOTE, vote.to_bytes()),
+            Self::AgreementTopUp(more) => (Self::AGREEMENT_TOP_UP, more.to_bytes()),
         }
     }
 }
@@ -279,6 +289,10 @@ impl Decode for Payload {
                 AgreementCall::from_content(kind, content).map(Box::new).map(Self::AgreementCall)
             }
             Self::AGREEMENT_SETTLEMENT => boxed(content).map(Self::AgreementSettlement),
+            Self::AGREEMENT_VOTE => boxed(content).map(Self::AgreementVote),
+            Self::AGREEMENT_TOP_UP => {
+                AgreementTopUp::from_reader(content).map(Self::AgreementTopUp)
+            }
             kind => Err(DecodeError::UnknownTag { field: "payload kind", actual: kind.into() }),
         }
     }

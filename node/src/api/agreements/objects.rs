@@ -69,8 +69,11 @@ struct AgreementView {
     steps: u64,
     /// Locked value of the first party in base units, as a decimal string.
     bond: String,
-    /// The Agreement, encoded in Base64.
+    /// The Agreement, encoded in Base64, without the fields that protocol 7 adds.
     bytes: String,
+    /// The Agreement with all fields, if it differs from `bytes`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    full_bytes: Option<String>,
     /// Commit of this state.
     commit: u64,
     /// Time of that commit.
@@ -120,7 +123,7 @@ impl AgreementView {
             Status::Active => ("active", None, None),
             Status::Ended { result, at } => ("ended", Some(result), Some(at.as_millis())),
         };
-        let spec = &agreement.spec;
+        let (spec, reduced) = (&agreement.spec, agreement.for_protocol_6());
         let parties = spec.parties.iter().zip(&agreement.deposits);
         let pledge = |(pledge, holder): (&Pledge, &Option<u8>)| PledgeView {
             address: pledge.device.text(kind),
@@ -150,7 +153,8 @@ impl AgreementView {
             timer: agreement.timer.map(Time::as_millis),
             steps: agreement.steps,
             bond: agreement.bond.to_string(),
-            bytes: base64(agreement),
+            bytes: base64(&reduced),
+            full_bytes: (reduced != *agreement).then(|| base64(agreement)),
             commit: commit.0,
             time: time.as_millis(),
         }
@@ -168,7 +172,7 @@ impl PartyView {
     }
 }
 
-/// Returns an agreement. Agreements exist from protocol 6 on, and stay for 30 days after their end.
+/// Returns an agreement. An ended one stays for 30 days, or until its last Grant expires.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/agreements/{id}", tag = "agreements", params(("id" = String,)),
     responses(

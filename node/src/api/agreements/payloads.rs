@@ -30,6 +30,8 @@ impl AgreementPayload {
             Payload::AgreementProposal(proposal) => (Some(body.id()), Some(proposal.spec.module)),
             Payload::AgreementCall(call) => (Some(call.agreement), None),
             Payload::AgreementSettlement(vote) => (Some(vote.agreement), None),
+            Payload::AgreementVote(vote) => (Some(vote.settlement.agreement), None),
+            Payload::AgreementTopUp(more) => (Some(more.agreement), None),
             _ => (None, None),
         };
         Self {

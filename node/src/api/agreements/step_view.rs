@@ -6,6 +6,7 @@ use weft_core::{
     agreement::{Action, Answer, Effect, Event, Member, Origin, Step},
     digest::BodyId,
     machine::Archive,
+    time::Time,
 };
 
 use super::{base64, is_last_step};
@@ -26,7 +27,7 @@ pub(crate) struct StepView {
     /// Id of the body that caused the step; null for timers and the expiry.
     body: Option<String>,
     /// `propose`, `accept`, `start`, `timer`, `statement`, `readings`, `evidence`, `timer_failed`,
-    /// `vote` or `expire`.
+    /// `vote`, `withdraw_vote`, `top_up` or `expire`.
     action: &'static str,
     /// Index of the acting party.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -55,6 +56,12 @@ pub(crate) struct StepView {
     /// Effects of the answer of the module, or of a vote. Those of a vote take place only if the
     /// vote ends the agreement. Deposits that return at the end are not listed.
     effects: Vec<EffectView>,
+    /// Last ledger time at which the vote counts, in ms since the Unix epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expiry: Option<u64>,
+    /// Amount of the top-up in base units, as a decimal string.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    amount: Option<String>,
     /// Whether the step ends the agreement.
     ends: bool,
     /// Result, if the module ends the agreement.
@@ -128,11 +135,21 @@ impl StepView {
                 Self { fuel: Some(*fuel), effects, ends, result, ..Self::of_event(event, kind) }
             }
             Action::TimerFailed => Self::named("timer_failed"),
-            Action::Vote { member, effects } => Self {
-                effects: effects.iter().map(EffectView::of).collect(),
-                ends: is_last_step(archive, agreement, number),
-                ..Self::by("vote", *member)
+            Action::TopUp { party, amount } => Self {
+                amount: Some(amount.to_string()),
+                ..Self::by("top_up", Member::Party(*party))
             },
+            Action::ExpiringVote { member, expiry, .. } if *expiry < step.time => {
+                Self::by("withdraw_vote", *member)
+            }
+            Action::Vote { member, effects } | Action::ExpiringVote { member, effects, .. } => {
+                Self {
+                    expiry: step.action.vote_expiry().map(Time::as_millis),
+                    effects: effects.iter().map(EffectView::of).collect(),
+                    ends: is_last_step(archive, agreement, number),
+                    ..Self::by("vote", *member)
+                }
+            }
             Action::Expire => Self { ends: true, ..Self::named("expire") },
             _ => Self::named("other"),
         };

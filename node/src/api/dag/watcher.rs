@@ -261,7 +261,8 @@ const fn kind(payload: &Payload) -> &'static str {
             CallInput::Evidence(_) => "agreement_evidence",
             _ => "other",
         },
-        Payload::AgreementSettlement(_) => "agreement_settlement",
+        Payload::AgreementTopUp(_) => "agreement_top_up",
+        Payload::AgreementVote(_) | Payload::AgreementSettlement(_) => "agreement_settlement",
         _ => "other",
     }
 }

@@ -61,7 +61,11 @@ fn device_effects<'a>(
             answer: Answer::Proceed { effects, .. } | Answer::End { effects, .. },
             ..
         } => effects.as_slice(),
-        Action::Vote { effects, .. } if is_last_step(archive, id, number) => effects,
+        Action::Vote { effects, .. } | Action::ExpiringVote { effects, .. }
+            if is_last_step(archive, id, number) =>
+        {
+            effects
+        }
         _ => &[],
     };
     let on_device = |one: &&Effect| matches!(one, Effect::Transfer { .. } | Effect::Grant { .. });

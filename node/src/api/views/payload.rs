@@ -77,6 +77,8 @@ pub(crate) enum PayloadView {
     AgreementEvidence(AgreementPayload),
     /// Vote to settle an agreement.
     AgreementSettlement(AgreementPayload),
+    /// Larger deposit in an agreement.
+    AgreementTopUp(AgreementPayload),
     /// Transfer or Grant by an agreement; only in `devices` events.
     AgreementEffect(DevicePayload),
     /// Payload without a JSON representation.
@@ -126,7 +128,10 @@ impl PayloadView {
                 CallInput::Evidence(_) => Self::AgreementEvidence(agreement()),
                 _ => Self::Other,
             },
-            Payload::AgreementSettlement(_) => Self::AgreementSettlement(agreement()),
+            Payload::AgreementTopUp(_) => Self::AgreementTopUp(agreement()),
+            Payload::AgreementVote(_) | Payload::AgreementSettlement(_) => {
+                Self::AgreementSettlement(agreement())
+            }
             _ => Self::Other,
         }
     }

@@ -69,6 +69,7 @@ fn snapshot<'a>(status: &'a Status, committee: &'a Committee) -> HealthSnapshot<
         now,
         status,
         fixed_peers: 0,
+        awaited_protocol: None,
         own: NodeId([9; 32]),
         committee,
         committed_at: now,

@@ -27,6 +27,7 @@ mod settle;
 mod show;
 mod step_text;
 mod terms;
+mod top_up;
 mod trial;
 mod view;
 mod watch;
@@ -71,6 +72,8 @@ enum Action {
     Evidence(evidence::Args),
     /// As a party or an arbiter, vote to end an agreement
     Settle(settle::Args),
+    /// As a party, add to your deposit
+    TopUp(top_up::Args),
     /// As a tenant, decrypt the door code with the key that the landlord stated
     DoorCode(door_code::Args),
     /// Download all steps with their proof, for `weft verify`
@@ -79,7 +82,7 @@ enum Action {
     Build(build::Args),
     /// Store a compiled module on the ledger
     Publish(publish::Args),
-    /// Play a cold-chain trip on `weft dev --protocol 6`
+    /// Play a cold-chain trip on `weft dev`
     Demo(demo::Args),
 }
 
@@ -108,6 +111,7 @@ async fn execute(action: Action, signer: &SignerArgs, output: Output) -> Result<
         Action::Say(args) => say::run(&args, signer, output).await,
         Action::Evidence(args) => evidence::run(&args, signer, output).await,
         Action::Settle(args) => settle::run(&args, signer, output).await,
+        Action::TopUp(args) => top_up::run(&args, signer, output).await,
         Action::DoorCode(args) => door_code::run(&args, signer, output).await,
         Action::Save(args) => saved::save(&args, signer, output).await,
         Action::Build(args) => build::run(&args, output),

@@ -2,16 +2,18 @@
 
 use clap::ArgGroup;
 use weft_core::{
-    agreement::{Action, EFFECTS_MAX, Effect, InvalidStep},
+    agreement::{Action, EFFECTS_MAX, Effect, InvalidStep, VOTE_LIFETIME},
     codec::Encode as _,
-    tx::{AgreementSettlement, Payload},
+    epoch::PROTOCOL_CORRECTIONS,
+    time::Time,
+    tx::{AgreementSettlement, AgreementVote, Payload},
     units::Amount,
 };
 
 use super::{AgreementId, rules::LocalStep, session::AgreementSession};
 use crate::{
     commands::send::parse_amount,
-    devices::SignerArgs,
+    devices::{SignerArgs, parse_expiry},
     failure::{Exit, Failure},
     output::Output,
 };
@@ -19,7 +21,7 @@ use crate::{
 #[derive(Debug, clap::Args)]
 #[command(
     group = ArgGroup::new("effects").required(true).multiple(true)
-        .args(["pay", "transfer", "refund"]),
+        .args(["pay", "transfer", "refund", "withdraw"]),
     after_help = "All parties, or the required arbiters, must vote for the same effects. The \
                   remaining deposits then return. A party is a role such as buyer, or a \
                   number from 0.",
@@ -36,6 +38,13 @@ pub(super) struct Args {
     /// Only return all deposits; also cancels a proposal
     #[arg(long, conflicts_with_all = ["pay", "transfer"])]
     refund: bool,
+    /// End of the vote: a span from now, or a date or time in UTC. A payment by the agreement, or a
+    /// statement of yours, ends the vote earlier [default: 24h]
+    #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
+    until: Option<Time>,
+    /// Withdraw your vote
+    #[arg(long, conflicts_with_all = ["pay", "transfer", "refund", "until"])]
+    withdraw: bool,
 }
 
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
@@ -52,11 +61,29 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         Failure::new(Exit::Refused, cause).next("check --key and `weft agree show`")
     })?;
     let settlement = AgreementSettlement { agreement: open.agreement.id, effects };
-    open.post(Payload::AgreementSettlement(settlement.into())).await?;
-    if !open.agreement.has_ended() && !output.is_json() {
+    open.post(vote_payload(args, settlement, &open)?).await?;
+    if !args.withdraw && !open.agreement.has_ended() && !output.is_json() {
         output.note("the settlement needs further votes with the same effects");
     }
     Ok(())
+}
+
+fn vote_payload(
+    args: &Args,
+    settlement: AgreementSettlement,
+    open: &AgreementSession,
+) -> Result<Payload, Failure> {
+    if let Err(too_old) = open.session.ledger.require("votes that end", PROTOCOL_CORRECTIONS) {
+        let is_plain = !args.withdraw && args.until.is_none();
+        return is_plain.then(|| Payload::AgreementSettlement(settlement.into())).ok_or(too_old);
+    }
+    let (expiry, deposits) = if args.withdraw {
+        (Time::ZERO, Vec::new())
+    } else {
+        let deposits = open.agreement.deposits.iter().map(|left| left.unwrap_or_default());
+        (args.until.unwrap_or(open.now() + VOTE_LIFETIME), deposits.collect())
+    };
+    Ok(Payload::AgreementVote(AgreementVote { settlement, expiry, deposits }.into()))
 }
 
 fn parse_effects(args: &Args, open: &AgreementSession) -> Result<Vec<Effect>, Failure> {

@@ -12,7 +12,7 @@ use weft_core::{
 };
 
 use super::rules::{Rules, clean};
-use crate::{describe::values, devices::view::minute};
+use crate::{describe::values, devices::view::minute, time::date};
 
 /// Maximum length of a statement or a reading in a line, in characters.
 const QUOTE_CHARS_MAX: usize = 80;
@@ -51,21 +51,30 @@ impl Rules {
     ) -> Vec<StepLine> {
         let effects = effects.iter().map(|effect| self.effect_text(effect));
         let result = self.result(after).map(|(_, text)| ("ended", text));
-        let all = [self.action_text(&step.action, after)].into_iter().chain(effects);
+        let all = [self.action_text(step, after)].into_iter().chain(effects);
         let all = all.chain(self.last_timer_text(&step.action, after)).chain(result);
         all.map(|(kind, text)| StepLine { time: step.time.as_millis(), kind, text }).collect()
     }
 
-    fn action_text(&self, action: &Action, agreement: &Agreement) -> (&'static str, String) {
-        match action {
+    fn action_text(&self, step: &Step, agreement: &Agreement) -> (&'static str, String) {
+        match &step.action {
             Action::Propose { .. } => ("proposed", format!("by {}", self.party(0))),
             Action::Accept(party) => ("accepted", format!("by {}", self.party(*party))),
             Action::Run { event, .. } => self.event_text(event, agreement),
             Action::TimerFailed => ("timer", "the module failed or rejected the timer".to_owned()),
-            Action::Vote { member, effects } => {
+            Action::TopUp { party, amount } => {
+                ("topped up", format!("{amount} by {}", self.party(*party)))
+            }
+            Action::ExpiringVote { member, expiry, .. } if *expiry < step.time => {
+                ("withdrawn", format!("vote of {}", self.role(*member)))
+            }
+            Action::Vote { member, effects } | Action::ExpiringVote { member, effects, .. } => {
                 let effects = effects.iter().map(|effect| self.effect_text(effect).1);
                 let parts = Vec::from_iter(effects.chain(["all remainders return".to_owned()]));
-                ("vote", format!("{}: {}", self.role(*member), parts.join(", ")))
+                let expiry = step.action.vote_expiry().filter(|_| !agreement.has_ended());
+                let until = expiry.map(|time| date(time.min(agreement.spec.end).as_millis()));
+                let until = until.map_or(String::new(), |until| format!("; valid until {until}"));
+                ("vote", format!("{}: {}{until}", self.role(*member), parts.join(", ")))
             }
             Action::Expire => ("expired", "the time of the agreement is over".to_owned()),
             _ => ("step", "unknown to this version".to_owned()),

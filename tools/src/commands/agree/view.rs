@@ -176,7 +176,7 @@ impl<'a> Overview<'a> {
     }
 
     fn voters(&self) -> Vec<String> {
-        self.agreement.votes.iter().map(|vote| self.rules.role(vote.member)).collect()
+        self.agreement.voters(self.now).map(|voter| self.rules.role(voter)).collect()
     }
 
     fn needs(&self) -> Option<Needs> {

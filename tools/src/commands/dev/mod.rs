@@ -12,6 +12,7 @@ mod gateway;
 mod seller;
 pub(in crate::commands) mod sensor;
 mod show;
+mod start;
 mod upgrade;
 
 use std::{path::PathBuf, pin::pin, time::Duration};
@@ -19,22 +20,22 @@ use std::{path::PathBuf, pin::pin, time::Duration};
 use clap::value_parser;
 use futures_util::{
     StreamExt as _,
-    future::{join_all, select_all, try_join_all},
+    future::{join_all, select_all},
 };
 use tokio::{
     sync::{mpsc, watch},
-    time::{Instant, interval, sleep, sleep_until, timeout},
+    time::{Instant, interval, sleep_until, timeout},
 };
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::epoch::PROTOCOL_NEWEST;
-use weft_node::{Config, Node, Setting, StopCause, config::LogConfig};
+use weft_node::{Config, Node, Setting, StopCause, config::LogConfig, genesis_file};
 
 use crate::{
     account::{address_of, is_taken},
-    commands::node::{not_started, parse_setting},
+    commands::node::parse_setting,
     failure::Failure,
     logs,
-    network::{ACCOUNTS, Network, Plan},
+    network::{ACCOUNTS, Network, Plan, key_file},
     output::Output,
     ports::{self, BASE_MAX, NODES_MAX},
     signals::shutdown_signal,
@@ -45,8 +46,8 @@ use gateway::DemoGateway;
 use sensor::{DemoEvent, Sensor};
 use show::{Arrivals, Banner, FINAL_TIME, is_sealed, offered};
 
-/// How long to wait until the nodes are connected.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
+/// Number of nodes of a new network.
+const NODES: u16 = 4;
 
 /// How long to wait for readings in flight at the end.
 const DRAIN_TIME: Duration = Duration::from_secs(5);
@@ -67,14 +68,13 @@ const OWN_SETTINGS: [&str; 6] = [
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Number of nodes; all of them are validators
+    /// Number of nodes; all of them are validators [default: as in the folder, or 4]
     #[arg(
         long,
         value_name = "COUNT",
-        default_value_t = 4,
         value_parser = value_parser!(u16).range(1..=i64::from(NODES_MAX)),
     )]
-    nodes: u16,
+    nodes: Option<u16>,
     /// Folder for keys and stores; continues the network of an earlier run
     #[arg(long, value_name = "DIR", default_value = "weft-dev")]
     dir: PathBuf,
@@ -98,8 +98,8 @@ pub(crate) struct Args {
     /// Print no line per reading, so that addresses and example commands stay visible
     #[arg(long)]
     quiet: bool,
-    /// Run this protocol version: the nodes support no newer one, and upgrade the network at the
-    /// start [default: no upgrade; a new network has version 1]
+    /// Protocol version of a new network, or a later one to which an existing network upgrades
+    /// [default: as in the folder, or the newest]
     #[arg(
         long,
         value_name = "VERSION",
@@ -117,28 +117,48 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     logs::start(args.log.as_deref(), &quiet)?;
     let mut asked = pin!(shutdown_signal());
     check_settings(&args)?;
-    let _folder = Folder::open(&args.dir, args.nodes, args.reset)?;
-    let network = open_network(&args, output)?;
-    let configs = configure(&network, &args)?;
+    let is_new = args.reset || !is_taken(&args.dir.join("genesis.toml"));
+    let count = if is_new { args.nodes.unwrap_or(NODES) } else { node_count(&args, output)? };
+    let _folder = Folder::open(&args.dir, count, args.reset)?;
+    let network = open_network(&args, count, output)?;
+    // An existing network can run a later protocol than --protocol names.
+    let configs = configure(&network, args.protocol.filter(|_| is_new), &args.set)?;
     let nodes = tokio::select! {
         asked = &mut asked => return asked,
-        nodes = start(configs) => nodes?,
+        nodes = start::run(configs) => nodes?,
     };
     let shown = run_sensor(&args, &network, &nodes, started, asked, output).await;
     join_all(nodes.into_iter().map(Node::shutdown)).await;
     shown
 }
 
-fn open_network(args: &Args, output: Output) -> Result<Network, Failure> {
-    let ports = ports::free_run(args.api_port, args.nodes).ok_or_else(|| {
-        let cause = format!("no free ports for {} nodes above port {}", args.nodes, args.api_port);
+/// The number of nodes of an existing network. All validators of its genesis run.
+fn node_count(args: &Args, output: Output) -> Result<u16, Failure> {
+    let genesis = genesis_file::load(&args.dir.join("genesis.toml"));
+    let genesis =
+        genesis.map_err(|error| Failure::from(error).next("restore the file, or add --reset"))?;
+    let validators = u16::try_from(genesis.committee.len()).unwrap_or(NODES_MAX);
+    let key = |index: u16| key_file(&args.dir, index.into());
+    let made = (0..NODES_MAX).find(|index| !is_taken(&key(*index))).unwrap_or(NODES_MAX);
+    if args.nodes.is_some_and(|nodes| nodes < validators) {
+        output.note(&format!(
+            "running all {validators} validators of this folder; --reset starts a smaller network"
+        ));
+    }
+    Ok(args.nodes.unwrap_or(made).max(validators))
+}
+
+fn open_network(args: &Args, count: u16, output: Output) -> Result<Network, Failure> {
+    let ports = ports::free_run(args.api_port, count).ok_or_else(|| {
+        let cause = format!("no free ports for {count} nodes above port {}", args.api_port);
         Failure::failed(cause).next("select other ports with --api-port PORT")
     })?;
     if let Some(first) = ports.first().filter(|first| first.api != args.api_port) {
         let (wanted, api) = (args.api_port, first.api);
         output.note(&format!("ports from {wanted} are taken; using ports from {api}"));
     }
-    Network::open_or_make(&args.dir, &Plan { label: "dev", work_bits: 12 }, &ports)
+    let protocol = args.protocol.unwrap_or(PROTOCOL_NEWEST);
+    Network::open_or_make_with(&args.dir, &Plan { label: "dev", work_bits: 12 }, protocol, &ports)
 }
 
 /// Validates `--set` before the folder changes.
@@ -154,32 +174,15 @@ fn check_settings(args: &Args) -> Result<(), Failure> {
 }
 
 /// Writes the configurations, for commands that take `--config`, and returns them.
-fn configure(network: &Network, args: &Args) -> Result<Vec<Config>, Failure> {
+fn configure(
+    network: &Network,
+    protocol_max: Option<u16>,
+    set: &[Setting],
+) -> Result<Vec<Config>, Failure> {
     let shared = SHARED_MEMORY.map(|(key, bytes)| Setting::new(key, bytes.to_string()));
-    let protocol = args.protocol.map(|max| Setting::new("machine.protocol_max", max.to_string()));
-    let set = [&shared, protocol.as_slice(), &args.set].concat();
+    let protocol = protocol_max.map(|max| Setting::new("machine.protocol_max", max.to_string()));
+    let set = [&shared, protocol.as_slice(), set].concat();
     (0..network.members.len()).map(|index| network.write_config_with(index, &set)).collect()
-}
-
-async fn start(configs: Vec<Config>) -> Result<Vec<Node>, Failure> {
-    let nodes = configs.into_iter().map(Node::open);
-    let nodes = try_join_all(nodes).await.map_err(|error| not_started(&error))?;
-    let met = timeout(CONNECT_TIME_MAX, join_all(nodes.iter().map(wait_until_ready))).await;
-    met.map_err(|_| {
-        let seconds = CONNECT_TIME_MAX.as_secs();
-        Failure::failed(format!("the nodes did not connect within {seconds} s")).next(
-            "check the log with `weft dev --log info`; a firewall must not block UDP on loopback",
-        )
-    })?;
-    Ok(nodes)
-}
-
-/// Waits until a node is ready: connected to a peer, unless it is the only node.
-async fn wait_until_ready(node: &Node) {
-    let Ok(client) = NodeClient::new(&format!("http://{}", node.api_addr())) else { return };
-    while !client.readiness().await.is_ok_and(|readiness| readiness.ready) {
-        sleep(Duration::from_millis(20)).await;
-    }
 }
 
 /// Prints readings as they arrive at the last node, until the command ends.

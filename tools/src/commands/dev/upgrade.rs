@@ -1,7 +1,11 @@
-//! `weft dev --protocol`: upgrades the local network with the keys of its validators.
+//! `weft dev --protocol`: upgrades an existing local network with the keys of its validators.
 
 use weft_client::host::NodeClient;
-use weft_core::{address::Address, digest::KeyId, epoch::ConfigChange};
+use weft_core::{
+    address::Address,
+    digest::KeyId,
+    epoch::{ConfigChange, PROTOCOL_NEWEST},
+};
 
 use crate::{
     failure::Failure,
@@ -10,20 +14,25 @@ use crate::{
     output::Output,
 };
 
-/// Returns once the selected protocol is in force.
+/// Returns once the selected protocol, or a later one, is in force.
 pub(super) async fn run(
     protocol: Option<u16>,
     network: &Network,
     node: &NodeClient,
     output: Output,
 ) -> Result<(), Failure> {
-    let Some(protocol) = protocol else { return Ok(()) };
     let config = fetch(node).await?.config;
+    let runs = format!("the network in this folder runs protocol {}", config.protocol);
+    let Some(protocol) = protocol else {
+        if config.protocol < PROTOCOL_NEWEST {
+            output.note(&format!("{runs}; `weft dev --protocol {PROTOCOL_NEWEST}` upgrades it"));
+        }
+        return Ok(());
+    };
     if config.protocol > protocol {
-        let cause = format!("cannot lower the protocol from {} to {protocol}", config.protocol);
-        return Err(Failure::usage(cause).next("omit --protocol, or start again with --reset"));
+        output.note(&format!("{runs}; add --reset for a new one with protocol {protocol}"));
     }
-    if config.protocol == protocol {
+    if config.protocol >= protocol {
         return Ok(());
     }
     let accounts: Vec<_> = network.members.iter().map(|one| Address::of(KeyId(one.id.0))).collect();

@@ -72,7 +72,9 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     name.iter().try_for_each(|name| session.ledger.names.check_free(name, &address))?;
     let applied = session.apply(Payload::DeviceClaim(Box::new(claim))).await?;
     applied.show("claimed", &address, &[("device", address.clone())])?;
-    name.map_or(Ok(()), |name| DeviceNames::add(registry, name, Claim::new(address, 1)))
+    let Some(name) = name else { return Ok(()) };
+    let generation = session.ledger.node.device(&address).await.map_or(1, |one| one.generation);
+    DeviceNames::add(registry, name, Claim::new(address, generation))
 }
 
 impl Args {

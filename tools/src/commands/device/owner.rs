@@ -13,9 +13,10 @@ use weft_core::{
     units::Amount,
 };
 use weft_gateway::device::{Claim, DeviceName};
+use weft_node::key_file::Seed;
 
 use crate::{
-    account::Account,
+    account::{Account, is_taken},
     commands::rotate::must_be_unused,
     devices::{
         Applied, Ledger, PAGE, Session, SignerArgs, for_each, names::DeviceNames, parse_expiry,
@@ -30,7 +31,8 @@ use crate::{
 pub(super) struct KeyArgs {
     /// Name or address of the device
     device: String,
-    /// Key file with the new key; created if missing. The device needs FILE and FILE.account
+    /// Key file with the new key; created if missing, as NAME.seed in the form of the C and Python
+    /// clients. The device needs FILE and FILE.account
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
     /// For a device of another owner: the grant that allows the change
@@ -132,6 +134,9 @@ pub(super) async fn key(registry: &Path, args: KeyArgs, output: Output) -> Resul
 /// Opens or creates the key file `file`, and links it to `device`.
 async fn next_key(session: &Session, device: &Device, file: &Path) -> Result<Account, Failure> {
     let Session { ledger, account, .. } = session;
+    if file.extension().is_some_and(|ending| ending == "seed") && !is_taken(file) {
+        Seed::create_raw(file)?;
+    }
     key_source::create_missing_file(file)?;
     let next = Account::with_next_key(device.id, file, ledger.output)?;
     let id = next.key().public_key().id();
@@ -223,8 +228,7 @@ pub(super) async fn retire(
         return Err(Failure::new(Exit::Refused, cause).next(next));
     }
     let question = format!(
-        "retire {} for good? Its owner gets its balance of {balance} and its bond of {}; later \
-         payments to the device are lost",
+        "retire {} for good? Its owner gets its balance of {balance} and its bond of {}",
         session.ledger.named(&device.id),
         device.bond
     );

@@ -20,7 +20,7 @@ const HEADER: &str = "\
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     /// Keep the readings at the gateway, and post only sealed batches. Readers need a grant, and
-    /// each access leaves a receipt. The device must be claimed under this name (protocol 4)
+    /// each access leaves a receipt. The device must be claimed under this name
     #[arg(long)]
     private: bool,
     /// UDP address on which the gateway serves the readers of all private devices [default:

@@ -25,7 +25,7 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Join a network")]
-#[group(conflicts_with_all = ["nodes", "base_port", "work_bits", "label"])]
+#[group(conflicts_with_all = ["nodes", "base_port", "work_bits", "label", "protocol", "host"])]
 pub(super) struct JoinArgs {
     /// Create one node without a vote for an existing network, from its genesis file or from the
     /// API address of one of its nodes

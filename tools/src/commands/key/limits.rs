@@ -39,6 +39,7 @@ pub(super) enum Kind {
     AgreementStatement,
     AgreementEvidence,
     AgreementSettlement,
+    AgreementTopUp,
     Message,
 }
 
@@ -121,6 +122,7 @@ pub(super) fn amount_of(payload: &Payload) -> u64 {
         Payload::AgreementProposal(proposal) => {
             proposal.spec.parties.first().map_or(0, |own| own.deposit.0)
         }
+        Payload::AgreementTopUp(more) => more.amount.0,
         _ => 0,
     }
 }
@@ -155,7 +157,10 @@ impl Kind {
                 CallInput::Evidence(_) => Self::AgreementEvidence,
                 _ => return None,
             },
-            Payload::AgreementSettlement(_) => Self::AgreementSettlement,
+            Payload::AgreementTopUp(_) => Self::AgreementTopUp,
+            Payload::AgreementVote(_) | Payload::AgreementSettlement(_) => {
+                Self::AgreementSettlement
+            }
             _ => return None,
         })
     }

@@ -3,12 +3,18 @@
 mod setting;
 
 use weft_client::host::{machine_time, network::NetworkInfo};
-use weft_core::{epoch::ConfigChange, time::Span};
+use weft_core::{
+    epoch::{ConfigChange, PROTOCOL_NEWEST},
+    time::Span,
+};
 
 use self::setting::NetworkSetting;
 use crate::{
     failure::{Exit, Failure},
-    governance::{GovernorSession, ProposalArgs, obstacles::too_old, overview},
+    governance::{
+        GovernorSession, ProposalArgs, ProposalResult, obstacles::too_old, overview,
+        progress::fetch_started,
+    },
     output::Output,
     target::Target,
 };
@@ -45,6 +51,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         None => overview::show(&node, overview::parameters, output).await,
         Some(Action::Proposals) => overview::show_proposals(&node, output).await,
         Some(Action::Upgrade(mut proposal)) => {
+            let info = fetch_started(&node).await?;
+            let supported = info.validators.iter().filter_map(|one| one.newest_protocol).max();
+            if info.config.protocol == PROTOCOL_NEWEST && supported <= Some(PROTOCOL_NEWEST) {
+                return ProposalResult::show_needless(&info, output);
+            }
             proposal.deadline.get_or_insert(machine_time() + UPGRADE_TIME);
             proposal.run(node, output, |session| upgrade(&session.info)).await
         }

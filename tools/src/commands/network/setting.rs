@@ -13,6 +13,7 @@ use weft_core::{
 
 use crate::{
     failure::{Exit, Failure},
+    governance::progress::UPGRADE_STEP,
     labels,
 };
 
@@ -41,7 +42,7 @@ pub(super) enum NetworkSetting {
         /// Number of commits of 50 ms; a multiple of 16
         commits: u32,
     },
-    /// Set the pause of a round while transactions wait; needs protocol 3
+    /// Set the pause of a round while transactions wait
     RoundMs {
         /// 5 to 50 ms, or the word `auto` for the default of the committee's size
         millis: String,
@@ -55,12 +56,12 @@ pub(super) enum NetworkSetting {
         #[arg(long, value_name = "COUNT")]
         required: Option<u8>,
     },
-    /// Admit only the members of an organisation and their devices; needs protocol 4
+    /// Admit only the members of an organisation and their devices
     Members {
         /// Address or label of the organisation, or the word `all` for every account
         organisation: String,
     },
-    /// Select the nodes that may connect; needs protocol 4
+    /// Select the nodes that may connect
     Nodes {
         /// `members` admits validators, configured peers and nodes with a membership
         #[arg(value_parser = ["all", "members"])]
@@ -121,7 +122,7 @@ fn round_time(text: &str, in_force: &NetworkConfig) -> Result<Option<RoundTime>,
     }
     if in_force.protocol < PROTOCOL_ROUND_TIME {
         let cause = format!("round_ms needs protocol 3, but {} is in force", in_force.protocol);
-        return Err(Failure::new(Exit::Refused, cause).next("run `weft network upgrade` first"));
+        return Err(Failure::new(Exit::Refused, cause).next(UPGRADE_STEP));
     }
     Ok(time)
 }
@@ -131,8 +132,7 @@ fn require_devices(field: &str, in_force: &NetworkConfig) -> Result<(), Failure>
         return Ok(());
     }
     let cause = format!("{field} needs protocol 4, but {} is in force", in_force.protocol);
-    let next = "protocol 4 is not released; try it with `weft dev --protocol 4`";
-    Err(Failure::usage(cause).next(next))
+    Err(Failure::usage(cause).next(UPGRADE_STEP))
 }
 
 fn members(

@@ -12,7 +12,7 @@ use crate::failure::{Exit, Failure};
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Fails unless `key` is the key in force for `address`.
-pub(super) async fn require_in_force(
+pub(in crate::commands) async fn require_in_force(
     node: &NodeClient,
     address: &str,
     key: KeyId,
@@ -20,8 +20,9 @@ pub(super) async fn require_in_force(
     let until = Instant::now() + PATIENCE;
     while node.account(address).await?.ledger.key != key.to_string() {
         if Instant::now() > until {
-            let cause =
-                format!("key {key} is not in force for {address}, so its readings do not count");
+            let cause = format!(
+                "key {key} is not in force for {address}, so its transactions do not count"
+            );
             return Err(Failure::new(Exit::Refused, cause)
                 .next("select the current key with --key; for a device, see `weft device show`"));
         }

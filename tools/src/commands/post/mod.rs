@@ -15,7 +15,7 @@ mod file;
 pub(crate) mod fuzz;
 mod import;
 mod journal;
-mod key_check;
+pub(super) mod key_check;
 mod line_limit;
 mod lines;
 pub(in crate::commands) mod options;

@@ -12,7 +12,7 @@ const BOTH: &str = "--yes --key net/node0/node.key --key net/node1/node.key";
 
 #[test]
 fn validators_are_added_replaced_and_removed_and_proofs_span_the_epochs() {
-    let mut nodes = Nodes::start_all(2);
+    let mut nodes = Nodes::init_old(2).started();
     let [third, _fourth] = ["third", "fourth"].map(|folder| {
         join(&nodes, folder);
         start(&nodes, folder, &[]).0
@@ -53,7 +53,7 @@ fn validators_are_added_replaced_and_removed_and_proofs_span_the_epochs() {
 
 #[test]
 fn governors_change_parameters_and_cancel_a_pending_config() {
-    let nodes = Nodes::start_all(1);
+    let nodes = Nodes::init_old(1).started();
     let [ann, ben] = ["ann", "ben"].map(|key| field(&nodes, &format!("key new {key}"), "address"));
     assert_eq!(result(&nodes, &format!("network set governors {ann} {FIRST}"))["epoch"], 1);
     command(&nodes, &format!("network set dust 5 {FIRST}")).fails(4, &["is not a governor"]);
@@ -71,7 +71,7 @@ fn governors_change_parameters_and_cancel_a_pending_config() {
 
 #[test]
 fn invalid_proposals_are_not_posted() {
-    let nodes = Nodes::start_all(1);
+    let nodes = Nodes::init_old(1).started();
     let own = node_id(&nodes, "net/node0");
     for (line, code, part) in [
         ("committee add net/node0/node.pub", 2, "is a validator already"),
@@ -107,6 +107,7 @@ fn protocol_3_sets_the_round_time_and_survives_a_kill() {
     };
     let node = start();
     assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["protocol"], 3);
+    command(&nodes, &format!("network upgrade {FIRST}")).fails(4, &["protocol 3 is in force"]);
     let round_ms = || result(&nodes, "network")["config"]["params"]["round_ms"].clone();
     assert_eq!(round_ms(), 5);
     result(&nodes, &format!("network set round_ms 20ms {FIRST}"));
@@ -120,16 +121,16 @@ fn protocol_3_sets_the_round_time_and_survives_a_kill() {
 
 #[test]
 fn too_old_node_ends_with_code_2_and_continues_after_its_upgrade() {
-    let nodes = Nodes::start_all(1);
+    let nodes = Nodes::init_old(1).started();
     join(&nodes, "old");
     let (old, _) = start(&nodes, "old", &["--set", "machine.protocol_max=1"]);
-    assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["protocol"], 2);
+    assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["protocol"], 7);
     assert_eq!(old.wait().code(), Some(2));
     let log = fs::read_to_string(nodes.dir().join("old.log")).unwrap();
     assert!(log.contains("supports protocol 1 at most") && log.contains("protocol_max"), "{log}");
     let (_upgraded, api) = start(&nodes, "old", &[]);
     pay(&nodes, &api);
-    command(&nodes, &format!("network upgrade {FIRST}")).fails(4, &["protocol 2 is in force"]);
+    assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["epoch"], 1);
 }
 
 #[test]

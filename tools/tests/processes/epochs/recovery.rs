@@ -7,7 +7,7 @@ use crate::support::Nodes;
 
 /// Starts validators that allow a recovery after a short standstill.
 fn validators(count: usize) -> Nodes {
-    let mut nodes = Nodes::init(count);
+    let mut nodes = Nodes::init_old(count);
     for index in 0..count {
         let file = nodes.dir().join(format!("net/node{index}.toml"));
         let text = fs::read_to_string(&file).unwrap();

@@ -19,15 +19,7 @@ struct Shipment {
 
 impl Shipment {
     fn start() -> Self {
-        let mut nodes = Nodes::init(1);
-        let config = nodes.dir().join("net/node0.toml");
-        let mut settings: toml::Table = fs::read_to_string(&config).unwrap().parse().unwrap();
-        let machine = settings.entry("machine").or_insert_with(|| toml::Table::new().into());
-        machine.as_table_mut().unwrap().insert("protocol_max".to_owned(), 6.into());
-        fs::write(config, settings.to_string()).unwrap();
-        nodes.start(0);
-        let mut shipment = Self { nodes, id: String::new() };
-        shipment.run("network upgrade --yes --key net/node0/node.key").ok();
+        let mut shipment = Self { nodes: Nodes::start_all(1), id: String::new() };
         shipment.run("key new weft-gateway.key").ok();
         shipment.id = shipment.propose("weft-gateway.key");
         shipment

@@ -11,7 +11,7 @@ use weft_core::{
     keys::{HostKey, Scheme},
 };
 
-use super::{DEADLINE, Process, base_port, run};
+use super::{DEADLINE, Process, base_port, http, run};
 
 /// A folder of `weft init`, and its running nodes.
 pub(crate) struct Nodes {
@@ -38,9 +38,26 @@ impl Nodes {
 
     /// Creates a network and starts all nodes.
     pub(crate) fn start_all(count: usize) -> Self {
-        let mut nodes = Self::init(count);
-        (0..count).for_each(|index| nodes.start(index));
-        nodes
+        Self::init(count).started()
+    }
+
+    /// Creates a network that stays in epoch 0.
+    pub(crate) fn init_old(count: usize) -> Self {
+        Self::init_with(count, &["--work-bits", "4", "--protocol", "1"])
+    }
+
+    /// Starts all nodes, and waits for the first upgrade.
+    pub(crate) fn started(mut self) -> Self {
+        (0..self.running.len()).for_each(|index| self.start(index));
+        let start = Instant::now();
+        for index in 0..self.running.len() {
+            let address = self.url(index).replace("http://", "");
+            while http(&address, "GET", "/readyz", "", "").unwrap().0 != 200 {
+                assert!(start.elapsed() < DEADLINE, "node {index} is not ready");
+                std::thread::sleep(Duration::from_millis(20));
+            }
+        }
+        self
     }
 
     /// Starts a node and waits until it is ready.

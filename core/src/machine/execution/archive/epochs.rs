@@ -3,7 +3,10 @@
 use alloc::vec::Vec;
 use core::iter;
 
-use super::{super::ledger::governance::open_proposals, Archive};
+use super::{
+    super::ledger::governance::{network_state, open_proposals},
+    Archive,
+};
 use crate::{
     commit::Certificate,
     digest::TxId,
@@ -52,6 +55,11 @@ impl Archive<'_> {
     pub fn is_stale(&self, anchor: Round, round: Round) -> bool {
         // The shortest limit needs no reads.
         anchor.is_older(ORDER_LAG, round) && self.horizons().at(round).is_stale(anchor, round)
+    }
+
+    /// Whether the governors have ever approved a config.
+    pub fn has_approved_config(&self) -> bool {
+        self.with_tables(network_state).is_some_and(|state| state.approved.is_some())
     }
 
     /// The proposals that are open at the ledger time `time` under `config`, oldest first.

@@ -3,7 +3,9 @@
 //! Applying cannot fail. The supply is asserted here for each plan, and once more for each commit.
 
 use super::{
-    Executed, Ledger, agreements, consumed_key, market, object_index,
+    Executed, Ledger, agreements, consumed_key,
+    devices::retirement,
+    market, object_index,
     plan::{Effect, Plan},
     put, remove,
 };
@@ -27,7 +29,8 @@ impl Ledger {
         plan.outcome
     }
 
-    pub(super) fn write(&mut self, effect: Effect, tables: &mut Tables<'_>) {
+    pub(super) fn write(&mut self, mut effect: Effect, tables: &mut Tables<'_>) {
+        retirement::forward_balances(&mut effect.accounts, tables);
         let (debits, credits) = effect.sums();
         assert_eq!(debits, credits, "a plan neither creates nor destroys value");
         self.total = self.total + credits - debits;

@@ -32,6 +32,8 @@ pub(super) struct Changeset<'a> {
     pub(super) now: Time,
     /// Bond of a new Device, Grant or recovery policy.
     pub(super) bond: Amount,
+    /// Whether the corrections of protocol 7 are in force.
+    pub(super) is_corrected: bool,
     effect: Effect,
 }
 
@@ -41,11 +43,11 @@ impl<'a> Changeset<'a> {
         issuer: &Account,
         tables: &'a Tables<'a>,
     ) -> Self {
-        let MarketContext { at, id, by, dust } = context;
+        let MarketContext { at, id, by, dust, is_corrected } = context;
         let accounts = Changes::from([(*by, Change::to(issuer.clone()))]);
         let effect = Effect { accounts, ..Effect::default() };
         let bond = Amount(dust.0.saturating_mul(BOND_DUSTS));
-        Self { tables, id, issuer: *by, now: at.time, bond, effect }
+        Self { tables, id, issuer: *by, now: at.time, bond, is_corrected, effect }
     }
 
     /// An account with its changes. Opens the account if it does not exist.

@@ -40,7 +40,13 @@ impl Ledger {
         for key in due {
             let effect = match object(&key, tables).expect("a due object is in the ledger") {
                 Object::Agreement(agreement) if !agreement.has_ended() => {
-                    agreements::expire(*agreement, (at, self.config.params.dust), tables)
+                    agreements::expire(*agreement, (at, &self.config), tables)
+                }
+                Object::Agreement(ended)
+                    if let Some(kept) =
+                        agreements::keep_for_grants(&ended, (at, &self.config), tables) =>
+                {
+                    kept
                 }
                 other => {
                     let MarketEffect { pays, object, settled, .. } = returned(other, key, at);
@@ -59,7 +65,7 @@ impl Ledger {
             let Some(Object::Agreement(agreement)) = object(key, tables) else {
                 panic!("a timer belongs to an agreement");
             };
-            match self.modules.run_timer(*agreement, (at, self.config.params.dust), tables) {
+            match self.modules.run_timer(*agreement, (at, &self.config), tables) {
                 Some(effect) => self.write(effect, tables),
                 None => return,
             }

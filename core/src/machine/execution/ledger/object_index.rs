@@ -59,6 +59,7 @@ fn entries(object: &Object) -> Vec<(Table, Vec<u8>, Bytes)> {
         | Object::Supply(_)
         | Object::NetworkState(_)
         | Object::OpenProposal(_)
+        | Object::RetiredDevice(_)
         | Object::ComputeBudget(_) => return Vec::new(),
         Object::Listing(one) => (listing_keys(one), one.id.0, ObjectKey::listing(&one.id)),
         Object::Channel(one) => (channel_keys(one), one.id.0, ObjectKey::channel(&one.id)),

@@ -11,7 +11,7 @@ use alloc::{
 use super::{
     Executed, Moment, account,
     agreements::{Modules, steps::NumberedStep},
-    devices::{self, MemberCache},
+    devices::{self, MemberCache, retirement},
     governance,
     market::{self, MarketContext, MarketEffect, ObjectChange},
 };
@@ -88,14 +88,18 @@ pub(super) fn plan(
     anchor_exists(tx)?;
     let mut issuer = issuer(body, tables)?;
     key_in_force(body, &issuer.after)?;
-    if config.members.is_some() {
-        members.admit(body, config, at.time, tables)?;
+    let context = MarketContext::new(at, tx.body_id, &body.issuer, config);
+    let is_admitted =
+        config.members.is_none() || members.admits_body(body, config, at.time, tables);
+    if !is_admitted && (!context.is_corrected || devices::may_register_again(body, tables)) {
+        return Err(Outcome::NotMember);
     }
     not_expired(body, at.time)?;
     fresh(body, &issuer.after)?;
     issuer.after.consume(body.sequence);
-    let context = MarketContext { at, id: tx.body_id, by: &body.issuer, dust: config.params.dust };
-    let mut plan = if body.payload.is_agreement_operation() {
+    let mut plan = if !is_admitted {
+        Plan::from(Err(Outcome::NotMemberFinal))
+    } else if body.payload.is_agreement_operation() {
         modules.plan(context, body, config, &mut issuer.after, tables)?
     } else {
         Plan::from(effect(context, body, config, &mut issuer.after, tables))
@@ -139,7 +143,14 @@ fn effect(
 ) -> Result<Effect, Outcome> {
     match &body.payload {
         Payload::Transfer(transfer) => {
-            let accounts = pay(transfer, context.by, issuer, context.dust, tables)?;
+            let mut payer = issuer.clone();
+            let accounts = pay(transfer, context.by, &mut payer, context.dust, tables)?;
+            let is_retired =
+                |(to, change): (_, &Change)| retirement::is_retired(to, &change.after, tables);
+            if context.is_corrected && accounts.iter().any(is_retired) {
+                return Err(Outcome::NoDevice);
+            }
+            *issuer = payer;
             Ok(Effect { accounts, ..Effect::default() })
         }
         Payload::KeyRotate(rotation) => {

@@ -31,7 +31,8 @@ impl Course {
     pub(super) fn propose(spec: &Spec, bond: Amount, at: Moment, set: &mut Changeset<'_>) -> Self {
         let (action, body) = (Action::Propose { spec: spec.clone().into(), bond }, Some(set.id));
         let step = Step { commit: at.index, time: at.time, body, action };
-        let agreement = Agreement::proposed(&step).expect("the step is a proposal");
+        let mut agreement = Agreement::proposed(&step).expect("the step is a proposal");
+        agreement.proposed_at = set.is_corrected.then_some(at.time);
         let course = Self { agreement, at, body };
         course.store(step, set);
         course
@@ -87,11 +88,21 @@ impl Course {
             }
         }
         if self.agreement.has_ended() {
+            if matches!(step.action, Action::ExpiringVote { .. }) {
+                self.possible_grants().for_each(|(device, to)| device.revoke(&to, set));
+            }
             let locked = (0..).zip(&self.agreement.holders).filter(|(_, holder)| holder.is_some());
             locked.for_each(|(device, _)| self.pledged(device).unlock(set));
         }
         self.store(step, set);
         Ok(())
+    }
+
+    /// Device and receiver of each Grant that the agreement can have given.
+    pub(super) fn possible_grants(&self) -> impl Iterator<Item = (Pledged, Address)> {
+        let Agreement { id, spec, .. } = &self.agreement;
+        let devices = spec.devices.iter().map(|one| Pledged { agreement: *id, device: one.device });
+        devices.flat_map(|device| spec.parties.iter().map(move |party| (device, party.address)))
     }
 
     fn store(&self, step: Step, set: &mut Changeset<'_>) {

@@ -14,6 +14,7 @@ mod course;
 mod meter;
 mod publication;
 mod rules;
+mod sales;
 pub(crate) mod steps;
 
 use alloc::vec::Vec;
@@ -32,14 +33,13 @@ use super::{
 use crate::{
     account::Account,
     address::Address,
-    agreement::{Action, Agreement, Event, StoredModule, TIMER_FUEL},
+    agreement::{Action, Agreement, Event, StoredModule, TIMER_FUEL, VOTE_LIFETIME},
     digest::{BodyId, ModuleId},
     epoch::NetworkConfig,
     machine::interface::{Table, Tables},
     object::{Object, ObjectKey},
     outcome::Outcome,
-    tx::{Body, Payload},
-    units::Amount,
+    tx::{AgreementVote, Body, Payload},
 };
 
 impl Modules {
@@ -69,7 +69,20 @@ impl Modules {
                 let course = open.map(|open| Course::new(open, at, Some(context.id)));
                 rules::call(course, (call, body.time), config, &mut meter, &mut set)
             }
-            Payload::AgreementSettlement(vote) => {
+            Payload::AgreementSettlement(settlement) => {
+                meter.admit(&body.payload, None)?;
+                let (settlement, expiry) = ((**settlement).clone(), at.time + VOTE_LIFETIME);
+                rules::settle(
+                    &AgreementVote { settlement, expiry, deposits: Vec::new() },
+                    at,
+                    &mut set,
+                )
+            }
+            Payload::AgreementTopUp(more) => {
+                meter.admit(&body.payload, None)?;
+                rules::top_up(more, at, &mut set)
+            }
+            Payload::AgreementVote(vote) => {
                 meter.admit(&body.payload, None)?;
                 rules::settle(vote, at, &mut set)
             }
@@ -91,14 +104,14 @@ impl Modules {
     pub(super) fn run_timer(
         &mut self,
         due: Agreement,
-        (at, dust): (Moment, Amount),
+        (at, config): (Moment, &NetworkConfig),
         tables: &Tables<'_>,
     ) -> Option<Effect> {
         let mut meter = Meter::new(self, at.time, tables);
         meter.admit_timer()?;
-        let (mut course, mut set) = without_body(due.clone(), (at, dust), tables);
+        let (mut course, mut set) = without_body(due.clone(), (at, config), tables);
         if course.run(Event::Timer, TIMER_FUEL, &mut meter, &mut set).is_err() {
-            (course, set) = without_body(due, (at, dust), tables);
+            (course, set) = without_body(due, (at, config), tables);
             course.take(Action::TimerFailed, &mut set).expect("the agreement has a timer");
         }
         if !course.agreement().has_ended() && !course.agreement().is_open(at.time) {
@@ -111,22 +124,36 @@ impl Modules {
 }
 
 /// Ends an agreement whose deadline or end has passed.
-pub(super) fn expire(over: Agreement, at: (Moment, Amount), tables: &Tables<'_>) -> Effect {
+pub(super) fn expire(over: Agreement, at: (Moment, &NetworkConfig), tables: &Tables<'_>) -> Effect {
     let (mut course, mut set) = without_body(over, at, tables);
     course.take(Action::Expire, &mut set).expect("the expiry has no condition");
     set.into_effect()
 }
 
+/// Keeps an ended agreement, and so its bond, until its last Grant expires. `None` without Grants.
+pub(super) fn keep_for_grants(
+    ended: &Agreement,
+    at: (Moment, &NetworkConfig),
+    tables: &Tables<'_>,
+) -> Option<Effect> {
+    let (course, mut set) = without_body(ended.clone(), at, tables);
+    let expiries =
+        course.possible_grants().filter_map(|(device, to)| device.unpaid_until(&to, &set));
+    let last = expiries.max().filter(|_| set.is_corrected)?;
+    let kept = Agreement { kept_until: Some(last), ..ended.clone() };
+    set.set(ObjectKey::agreement(&ended.id), Some(Object::Agreement(kept.into())));
+    Some(set.into_effect())
+}
+
 /// Begins the steps that no body causes. Party 0 takes the place of the issuer.
 fn without_body<'a>(
     agreement: Agreement,
-    (at, dust): (Moment, Amount),
+    (at, config): (Moment, &NetworkConfig),
     tables: &'a Tables<'a>,
 ) -> (Course, Changeset<'a>) {
     let by = proposer(&agreement);
     let issuer = account(&by, tables).expect("a party has an account");
-    let set =
-        Changeset::new(MarketContext { at, id: agreement.id, by: &by, dust }, &issuer, tables);
+    let set = Changeset::new(MarketContext::new(at, agreement.id, &by, config), &issuer, tables);
     (Course::new(agreement, at, None), set)
 }
 

@@ -11,18 +11,20 @@ use super::{
     meter::Meter,
     module,
     publication::keep_until,
+    sales,
 };
 use crate::{
     address::Address,
-    agreement::{Action, Event, Member, RESULT_LIFETIME, ReadingEvidence, Status},
+    agreement::{Action, Agreement, Event, Member, RESULT_LIFETIME, ReadingEvidence, Status},
     commit::CommitRecord,
+    digest::BodyId,
     epoch::NetworkConfig,
     machine::interface::{Table, Tables},
     market::terms::may_expire,
     outcome::Outcome,
     params::ORDER_LAG,
     time::Time,
-    tx::{AgreementCall, AgreementProposal, AgreementSettlement, CallInput},
+    tx::{AgreementCall, AgreementProposal, AgreementTopUp, AgreementVote, CallInput},
     units::{Amount, CommitIndex},
 };
 
@@ -85,19 +87,45 @@ pub(super) fn call(
             is_proven.then(|| evidence.event(agreement, issuer)).flatten()
         }
     };
+    sales::check_arbiter(agreement, set)?;
+    let event = event.filter(|event| !sales::is_by_later_owner(event, agreement, set));
     course.run(event.ok_or(Outcome::BadEvidence)?, call.fuel, meter, set)
 }
 
 pub(super) fn settle(
-    vote: &AgreementSettlement,
+    vote: &AgreementVote,
     at: Moment,
     set: &mut Changeset<'_>,
 ) -> Result<(), Outcome> {
-    let open = agreement(&vote.agreement, set.tables).filter(|one| one.is_open(at.time));
-    let open = open.ok_or(Outcome::NoAgreement)?;
-    let action =
-        Action::Vote { member: open.spec.member(&set.issuer), effects: vote.effects.clone() };
+    let open = open(&vote.settlement.agreement, set)?;
+    sales::check_arbiter(&open, set)?;
+    let mut deposits = open.deposits.iter().zip(&vote.deposits);
+    if deposits.any(|(left, seen)| left.unwrap_or_default() < *seen) {
+        return Err(Outcome::OutdatedVote);
+    }
+    let (member, effects) = (open.spec.member(&set.issuer), vote.settlement.effects.clone());
+    let action = if set.is_corrected {
+        let sold = sales::sold_voters(&open, set);
+        Action::ExpiringVote { member, effects, expiry: vote.expiry, sold }
+    } else {
+        Action::Vote { member, effects }
+    };
     Course::new(open, at, Some(set.id)).take(action, set)
+}
+
+pub(super) fn top_up(
+    more: &AgreementTopUp,
+    at: Moment,
+    set: &mut Changeset<'_>,
+) -> Result<(), Outcome> {
+    let (open, amount) = (open(&more.agreement, set)?, more.amount);
+    let Member::Party(party) = open.spec.member(&set.issuer) else { return Err(Outcome::NotYours) };
+    Course::new(open, at, Some(set.id)).take(Action::TopUp { party, amount }, set)?;
+    set.debit(set.issuer, amount)
+}
+
+fn open(id: &BodyId, set: &Changeset<'_>) -> Result<Agreement, Outcome> {
+    agreement(id, set.tables).filter(|one| one.is_open(set.now)).ok_or(Outcome::NoAgreement)
 }
 
 /// Locks the devices and the deposit of the issuer.
@@ -121,6 +149,7 @@ fn start_if_ready(
     set: &mut Changeset<'_>,
 ) -> Result<(), Outcome> {
     if course.agreement().is_ready_to_start() {
+        sales::check_start(course.agreement(), set)?;
         course.run(Event::Start, fuel, meter, set)?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a bond returns to the account that paid it.
 
-use super::{Changeset, device, generation, grant, pledges::Pledged};
+use super::{Changeset, device, generation, grant, pledges::Pledged, retirement::last_owner};
 use crate::{
     address::Address,
     device::{AccountRef, Grant, GrantState, Receiver, Rights},
@@ -88,7 +88,9 @@ pub(super) fn update(update: &GrantUpdate, set: &mut Changeset<'_>) -> Result<()
 
 fn revoke(grant: &Grant, parent: Option<Grant>, set: &mut Changeset<'_>) -> Result<(), Outcome> {
     let parties = [Some(grant.giver), receiver(grant), parent.map(|parent| parent.giver)];
-    if !parties.contains(&Some(set.issuer)) {
+    if !parties.contains(&Some(set.issuer))
+        && last_owner(&payer(grant), set.tables) != Some(set.issuer)
+    {
         return Err(Outcome::NotYours);
     }
     set.credit(payer(grant), grant.bond);

@@ -30,6 +30,10 @@ pub(crate) fn devices_of(owner: &Address) -> IdList {
     IdList::new(Table::Devices, owner)
 }
 
+pub(super) fn owns_devices(owner: &Address, tables: &Tables<'_>) -> bool {
+    tables.first_key(Table::Devices, &owner.to_bytes()).is_some()
+}
+
 pub(crate) fn grants_by(giver: &Address) -> IdList {
     IdList::new(Table::GrantsBy, giver)
 }

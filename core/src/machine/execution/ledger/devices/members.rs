@@ -6,21 +6,23 @@
 use alloc::collections::BTreeMap;
 
 use super::{
-    super::account,
+    super::{account, agreements::agreement},
     device, generation,
     index::{NEVER, member_until},
     privacy_set,
 };
 use crate::{
     address::Address,
+    agreement::{Member, Status},
     device::AccountRef,
     digest::NodeId,
-    epoch::NetworkConfig,
+    epoch::{NetworkConfig, PROTOCOL_CORRECTIONS},
     machine::interface::Tables,
     object::Object,
-    outcome::Outcome,
     time::Time,
-    tx::{Body, DeviceOperation, GrantUpdate, Payload, RecoveryPolicyUpdate},
+    tx::{
+        Body, CallInput, DeviceOperation, GrantIssuance, GrantUpdate, Payload, RecoveryPolicyUpdate,
+    },
 };
 
 /// Maximum number of cached issuers, about 5 MB. A full cache is emptied.
@@ -36,18 +38,21 @@ pub(in crate::machine::execution::ledger) struct MemberCache {
 }
 
 impl MemberCache {
-    /// Checks that the network admits a body at `now`.
-    pub(in crate::machine::execution::ledger) fn admit(
+    /// Whether the network admits a body at `now`.
+    pub(in crate::machine::execution::ledger) fn admits_body(
         &mut self,
         body: &Body,
         config: &NetworkConfig,
         now: Time,
         tables: &Tables<'_>,
-    ) -> Result<(), Outcome> {
-        let is_admitted = self.admits(&body.issuer, config, now, tables)
-            || (is_exit(&body.payload) && account(&body.issuer, tables).is_some())
-            || privacy_set::admits(body, config, now, tables);
-        if is_admitted { Ok(()) } else { Err(Outcome::NotMember) }
+    ) -> bool {
+        let needs_no_membership = || {
+            is_exit(&body.payload)
+                || (config.protocol >= PROTOCOL_CORRECTIONS && has_role(body, now, tables))
+        };
+        self.admits(&body.issuer, config, now, tables)
+            || (needs_no_membership() && account(&body.issuer, tables).is_some())
+            || privacy_set::admits(body, config, now, tables)
     }
 
     /// Whether the network admits all bodies of `issuer` at `now`.
@@ -108,8 +113,39 @@ fn is_exit(payload: &Payload) -> bool {
         | Payload::GrantUpdate(GrantUpdate::Revoke(_))
         | Payload::RecoveryPolicyUpdate(RecoveryPolicyUpdate::End)
         | Payload::RecoveryApproval(_)
+        | Payload::AgreementVote(_)
         | Payload::AgreementSettlement(_) => true,
         Payload::DeviceUpdate(update) => matches!(update.operation, DeviceOperation::Disable(_)),
         _ => false,
     }
+}
+
+/// Whether the issuer acts in its role in an active agreement. The end of a membership must not
+/// decide that agreement.
+fn has_role(body: &Body, now: Time, tables: &Tables<'_>) -> bool {
+    let id = match &body.payload {
+        Payload::AgreementCall(call) if call.input != CallInput::Acceptance => &call.agreement,
+        Payload::AgreementTopUp(more) => &more.agreement,
+        _ => return false,
+    };
+    let active =
+        agreement(id, tables).filter(|one| one.status == Status::Active && one.is_open(now));
+    let Some(spec) = active.map(|active| active.spec) else { return false };
+    match body.payload.reading() {
+        Some(data) => spec.source(&body.issuer, &data.stream).is_some(),
+        None => {
+            spec.member(&body.issuer) != Member::Other
+                || spec.sources.iter().any(|source| source.account == body.issuer)
+        }
+    }
+}
+
+/// Whether a refused registration leaves no account. A late reading or join harms nobody, and a
+/// join needs sequence 0.
+pub(in super::super) fn may_register_again(body: &Body, tables: &Tables<'_>) -> bool {
+    let is_harmless = match &body.payload {
+        Payload::GrantIssuance(issuance) => matches!(**issuance, GrantIssuance::Join(_)),
+        other => matches!(other, Payload::Data(_)),
+    };
+    is_harmless && account(&body.issuer, tables).is_none()
 }

@@ -17,10 +17,14 @@ mod ownership;
 pub(super) mod pledges;
 mod privacy_set;
 pub(crate) mod recovery;
+pub(super) mod retirement;
 
 use alloc::vec::Vec;
 
-pub(super) use self::{grants::payer, members::MemberCache};
+pub(super) use self::{
+    grants::payer,
+    members::{MemberCache, may_register_again},
+};
 
 use super::{
     account,
@@ -102,6 +106,23 @@ pub(crate) fn generation(address: &Address, tables: &Tables<'_>) -> Option<u32> 
         None if account(address, tables).is_some_and(is_retired) => None,
         None => Some(0),
     }
+}
+
+/// Whether an account is neither a Device nor retired. From protocol 7 on, only such an account
+/// acquires devices: a sale or a retirement of an owner would not reach the devices that it owns.
+fn may_own(address: &Address, tables: &Tables<'_>) -> bool {
+    generation(address, tables) == Some(0)
+}
+
+/// Generation and ledger time of the last sale of a device, if that was at `time` or later.
+pub(super) fn sale_since(
+    address: &Address,
+    time: Time,
+    tables: &Tables<'_>,
+) -> Option<(u32, Time)> {
+    let retired = || retirement::retired(address, tables).map(|one| (one.generation, one.since));
+    let last = device(address, tables).map(|one| (one.generation, one.since)).or_else(retired);
+    last.filter(|(generation, since)| *generation > 1 && *since >= time)
 }
 
 /// A Grant, also if it is over.

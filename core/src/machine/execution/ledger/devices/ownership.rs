@@ -2,7 +2,10 @@
 //!
 //! Invariant: only a new key clears the reasons `stolen`, `compromised` and `sold`.
 
-use super::{Changeset, chain, device, grant, recovery};
+use super::{
+    Changeset, chain, device, generation, grant, index::owns_devices, may_own, recovery,
+    retirement::retire,
+};
 use crate::{
     address::Address,
     device::{
@@ -18,17 +21,40 @@ use crate::{
 
 pub(super) fn claim(claim: &DeviceClaim, set: &mut Changeset<'_>) -> Result<(), Outcome> {
     let (id, key, bond) = (claim.device, claim.key.id(), set.bond);
-    let is_claimed = device(&id, set.tables).is_some();
+    check_new_owner(set)?;
+    let before = device(&id, set.tables);
+    let is_claimed = before.as_ref().is_some_and(|before| !is_orphan(before, set));
     let has_guardians = recovery::policy(&id, set.now, set.tables).is_some();
     if id == set.issuer || is_claimed || has_guardians || set.account(&id).key_in_force(&id) != key
     {
         return Err(Outcome::DeviceTaken);
     }
+    if let Some(orphan) = before {
+        let generation = orphan.generation.checked_add(1).ok_or(Outcome::DeviceTaken)?;
+        store(Device { owner: set.issuer, generation, since: set.now, sale: None, ..orphan }, set);
+        return Ok(());
+    }
+    check_owns_nothing(&id, set)?;
     let origin = claim.batch.as_ref().map(|proof| origin(&id, proof, set)).transpose()?;
     let payer = if set.account(&id).balance >= bond { id } else { set.issuer };
     set.debit(payer, bond)?;
     store(Device { origin, ..Device::new(id, set.issuer, key, set.now, bond) }, set);
     Ok(())
+}
+
+/// Whether the owner was retired before protocol 7, so that the key holder may choose a new one.
+fn is_orphan(device: &Device, set: &Changeset<'_>) -> bool {
+    set.is_corrected && device.lock.is_none() && generation(&device.owner, set.tables).is_none()
+}
+
+fn check_new_owner(set: &Changeset<'_>) -> Result<(), Outcome> {
+    let is_refused = set.is_corrected && !may_own(&set.issuer, set.tables);
+    if is_refused { Err(Outcome::NotAllowed) } else { Ok(()) }
+}
+
+pub(super) fn check_owns_nothing(device: &Address, set: &Changeset<'_>) -> Result<(), Outcome> {
+    let is_refused = set.is_corrected && owns_devices(device, set.tables);
+    if is_refused { Err(Outcome::NotAllowed) } else { Ok(()) }
 }
 
 fn origin(device: &Address, proof: &BatchProof, set: &Changeset<'_>) -> Result<Origin, Outcome> {
@@ -62,6 +88,7 @@ pub(super) fn update(update: &DeviceUpdate, set: &mut Changeset<'_>) -> Result<(
         }
         DeviceOperation::Sell(sale) => device.sale = *sale,
         DeviceOperation::Retire => {
+            check_owns_nothing(&device.id, set)?;
             retire(&device, set);
             return Ok(());
         }
@@ -77,6 +104,10 @@ fn authorize(
     operation: &DeviceOperation,
     set: &Changeset<'_>,
 ) -> Result<(), Outcome> {
+    // An earlier owner of the owner can have given the Grant.
+    if set.is_corrected && !may_own(&device.owner, set.tables) {
+        return Err(Outcome::NoGrant);
+    }
     let chain = chain(id, set.tables);
     let check = |action| check_access(device, &chain, &set.issuer, action, "", set.now);
     let verdict = match operation {
@@ -99,6 +130,11 @@ pub(super) fn purchase(purchase: &DevicePurchase, set: &mut Changeset<'_>) -> Re
     let sale = sale.filter(|_| buyer != before.owner && buyer != before.id);
     let (sale, generation) =
         sale.zip(before.generation.checked_add(1)).ok_or(Outcome::DeviceTaken)?;
+    check_new_owner(set)?;
+    // A Device may sell any of its devices, or a circle of owners would never end.
+    if may_own(&before.owner, set.tables) {
+        check_owns_nothing(&before.id, set)?;
+    }
     if sale.price > purchase.limit {
         return Err(Outcome::OfferDiffers);
     }
@@ -124,17 +160,6 @@ fn replace_key(device: &mut Device, key: KeyId, set: &mut Changeset<'_>) {
     }
     device.key = Some(key);
     set.close_registration(&device.id);
-}
-
-/// The account keeps the key id zero, so it is never claimed again and its generation never
-/// restarts.
-fn retire(device: &Device, set: &mut Changeset<'_>) {
-    let account = set.account(&device.id);
-    account.rotate(&device.id, KeyId::ZERO);
-    let balance = core::mem::take(&mut account.balance);
-    set.credit(device.owner, balance);
-    set.credit(device.owner, device.bond);
-    set.set(ObjectKey::device(&device.id), None);
 }
 
 /// Writes a Device, and the key of its account.

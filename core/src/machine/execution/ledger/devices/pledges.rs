@@ -3,7 +3,7 @@
 //! Invariant: a locked device is not for sale, and only its agreement changes its owner. The owner
 //! cannot revoke or change the Grants of that agreement.
 
-use super::{Changeset, generation, grants, ownership};
+use super::{Changeset, generation, grants, may_own, ownership, retirement::last_owner};
 use crate::{
     address::Address,
     device::{AccountRef, Actions, Device, Grant, GrantState, Receiver, Rights, Scope},
@@ -31,6 +31,7 @@ impl Pledged {
         if device.lock.is_some() {
             return Err(Outcome::DeviceLocked);
         }
+        ownership::check_owns_nothing(&device.id, set)?;
         ownership::store(Device { lock: Some(self.agreement), sale: None, ..device }, set);
         Ok(())
     }
@@ -46,6 +47,7 @@ impl Pledged {
         set: &mut Changeset<'_>,
     ) -> Result<(), Outcome> {
         let device = self.locked(set);
+        let to = if set.is_corrected { new_owner(to, set).unwrap_or(device.owner) } else { to };
         if device.owner != to {
             let generation = device.generation.checked_add(1).ok_or(Outcome::DeviceTaken)?;
             ownership::store(ownership::sold(device, to, generation, set.now), set);
@@ -62,10 +64,7 @@ impl Pledged {
         set: &mut Changeset<'_>,
     ) {
         let id = self.grant_id(&to);
-        // The Grant has no bond: its giver cannot set an expiry while the device is locked.
-        if set.get(&ObjectKey::grant(&id)).is_some() {
-            set.set(ObjectKey::grant(&id), None);
-        }
+        self.revoke(&to, set);
         let Some(generation) = generation(&to, set.tables).filter(|_| expiry > set.now) else {
             return;
         };
@@ -75,6 +74,21 @@ impl Pledged {
         let (giver, state, bond) = (device.owner, GrantState::Given, Amount::ZERO);
         let (created, expiry) = (set.now, Some(expiry));
         grants::store(Grant { id, giver, rights, state, bond, created, expiry }, set);
+    }
+
+    /// Removes the Grant for `to`. That Grant has no bond: its giver cannot set an expiry while the
+    /// device is locked.
+    pub(in super::super) fn revoke(self, to: &Address, set: &mut Changeset<'_>) {
+        let key = ObjectKey::grant(&self.grant_id(to));
+        if set.get(&key).is_some() {
+            set.set(key, None);
+        }
+    }
+
+    /// The expiry of the Grant for `to`, if that Grant is in force and has no bond.
+    pub(in super::super) fn unpaid_until(self, to: &Address, set: &Changeset<'_>) -> Option<Time> {
+        let grant = super::grant(&self.grant_id(to), set.now, set.tables)?;
+        grant.expiry.filter(|_| grant.bond == Amount::ZERO)
     }
 
     /// The pledge from which `grant` stems, if an agreement gave the Grant.
@@ -101,6 +115,14 @@ impl Pledged {
         let device = device(&self.device, set).filter(|one| one.lock == Some(self.agreement));
         device.expect("a device stays locked until its agreement ends")
     }
+}
+
+/// The account that receives a device for `party`: the owner, if the party is a device itself. A
+/// refusal would let a buyer stop its own payment, by letting another account claim it.
+fn new_owner(party: Address, set: &Changeset<'_>) -> Option<Address> {
+    let party = last_owner(&party, set.tables).unwrap_or(party);
+    let owner = device(&party, set).map_or(party, |party| party.owner);
+    may_own(&owner, set.tables).then_some(owner)
 }
 
 fn device(address: &Address, set: &Changeset<'_>) -> Option<Device> {

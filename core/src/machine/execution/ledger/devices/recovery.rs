@@ -77,7 +77,8 @@ fn approve(
     set: &Changeset<'_>,
 ) -> Result<(), Outcome> {
     let is_device = device(&set.issuer, set.tables).is_some();
-    if is_device || !policy.set_approval(&set.issuer, key, set.now) {
+    let is_withdrawal = set.is_corrected && key.is_none();
+    if (is_device && !is_withdrawal) || !policy.set_approval(&set.issuer, key, set.now) {
         return Err(Outcome::RecoveryRefused);
     }
     Ok(())

@@ -29,6 +29,7 @@ use super::{Moment, object};
 use crate::{
     address::Address,
     digest::BodyId,
+    epoch::{NetworkConfig, PROTOCOL_CORRECTIONS},
     machine::interface::Tables,
     market::objects::{Channel, Listing, Settlement},
     object::{Object, ObjectKey},
@@ -46,6 +47,20 @@ pub(super) struct MarketContext<'a> {
     pub(super) by: &'a Address,
     /// Minimum amount that opens an account.
     pub(super) dust: Amount,
+    /// Whether the corrections of protocol 7 are in force.
+    pub(super) is_corrected: bool,
+}
+
+impl<'a> MarketContext<'a> {
+    pub(super) const fn new(
+        at: Moment,
+        id: BodyId,
+        by: &'a Address,
+        config: &NetworkConfig,
+    ) -> Self {
+        let is_corrected = config.protocol >= PROTOCOL_CORRECTIONS;
+        Self { at, id, by, dust: config.params.dust, is_corrected }
+    }
 }
 
 /// Effect of a market payload, if its issuer can pay for it.
@@ -102,6 +117,8 @@ pub(super) fn effect(
         | Payload::ModulePublication(_)
         | Payload::AgreementProposal(_)
         | Payload::AgreementCall(_)
+        | Payload::AgreementVote(_)
+        | Payload::AgreementTopUp(_)
         | Payload::AgreementSettlement(_) => Ok(MarketEffect::default()),
         Payload::Offer(offer) => offers::list(context, offer),
         Payload::OfferEnd(end) => offers::end(context, end, tables),

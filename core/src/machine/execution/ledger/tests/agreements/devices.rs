@@ -131,3 +131,43 @@ fn owner_pays_the_bond_for_a_grant_with_a_new_expiry() {
     net.run(BUYER, revoke(id)).unwrap();
     assert_eq!(net.balance(SELLER), before);
 }
+
+#[test]
+fn settlement_removes_the_grants_and_other_grants_keep_the_bond() {
+    for is_upgraded in [false, true] {
+        let (mut net, spec) = Network::with_goods();
+        if is_upgraded {
+            net.upgrade();
+        }
+        let spec = Spec { end: Time::from_millis(200 * DAY), ..spec };
+        let id = net.start(Spec { terms: proceed(&[grant(DAY)]), ..spec.clone() });
+        net.run(LAB, vote(id, &[])).unwrap();
+        assert_eq!(net.grants().is_empty(), is_upgraded);
+
+        let id = net.start(Spec { terms: end(1, &[grant(90 * DAY)]), ..spec });
+        net.wait(89 * DAY);
+        assert_eq!((net.grants().len(), net.agreement(id).is_some()), (1, is_upgraded));
+        net.wait(DAY);
+        assert_eq!((net.grants().len(), net.agreement(id), net.gains()[0]), (0, None, 0));
+    }
+}
+
+#[test]
+fn transfer_to_a_claimed_or_retired_party_reaches_its_owner() {
+    for (is_upgraded, is_retired, owner) in
+        [(false, false, BUYER), (false, true, BUYER), (true, false, AUTHOR), (true, true, AUTHOR)]
+    {
+        let (mut net, spec) = Network::with_goods();
+        if is_upgraded {
+            net.upgrade();
+        }
+        let id = net.start(spec);
+        net.run(AUTHOR, claim(BUYER, None)).unwrap();
+        if is_retired {
+            net.run(AUTHOR, update(BUYER, None, DeviceOperation::Retire)).unwrap();
+        }
+        let deal = [Effect::Transfer { device: 0, to: 0 }, pay(0, 1, 1_000)];
+        net.run(SELLER, say(id, end(1, &deal))).unwrap();
+        assert_eq!((net.goods().owner, net.gains()[1]), (address(owner), 900));
+    }
+}

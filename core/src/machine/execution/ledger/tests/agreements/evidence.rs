@@ -10,7 +10,7 @@ use crate::{
     market::batch::{Chunk, Reading, SealLevel, SealedBatch},
     params::ORDER_LAG,
     time::Span,
-    tx::NetworkId,
+    tx::{DeviceOperation, NetworkId},
     units::Round,
 };
 
@@ -54,9 +54,18 @@ fn evidence(by: u8, data: Data, outcome: Outcome, round: Round) -> (ReadingEvide
 }
 
 /// Presents evidence to a new agreement, `lag` rounds after the recent commit.
-fn present((evidence, recent): (ReadingEvidence, CommitRecord), lag: u64) -> Result<u16, Outcome> {
+fn present(evidence: (ReadingEvidence, CommitRecord), lag: u64) -> Result<u16, Outcome> {
     let mut net = Network::new();
     let id = net.start(net.spec());
+    present_to(&mut net, id, evidence, lag)
+}
+
+fn present_to(
+    net: &mut Network,
+    id: BodyId,
+    (evidence, recent): (ReadingEvidence, CommitRecord),
+    lag: u64,
+) -> Result<u16, Outcome> {
     for one in [record(net.index, Round(recent.leader.round.0 + lag)), recent] {
         for (_, store) in &mut net.ledgers {
             store.tables().write(Table::Commit, &one.index.0.to_be_bytes(), &one);
@@ -110,5 +119,21 @@ fn evidence_of_a_sealed_batch_shows_the_whole_chunk() {
     assert_eq!(shown(chunk(&[4, 5])), Ok(4));
     for incomplete in [chunk(&[5]), chunk(&[5, 4]), None] {
         assert_eq!(shown(incomplete), Err(Outcome::BadEvidence));
+    }
+}
+
+#[test]
+fn evidence_counts_only_if_no_buyer_of_the_source_can_have_posted_it() {
+    for (sales, expected) in [(1, Ok(4)), (2, Err(Outcome::BadEvidence))] {
+        let results = Network::under_both(|net| {
+            net.run(SELLER, claim(CARRIER, None)).unwrap();
+            let (id, owners) = (net.start(net.spec()), [SELLER, BUYER, AUTHOR]);
+            for sale in 0..sales {
+                net.sell(CARRIER, (owners[sale], owners[sale + 1]));
+            }
+            net.run(owners[sales], update(CARRIER, None, DeviceOperation::Retire)).unwrap();
+            present_to(net, id, evidence(CARRIER, data(end(4, &[])), Outcome::Applied, Round(2)), 0)
+        });
+        assert_eq!(results, [Ok(4), expected]);
     }
 }

@@ -6,7 +6,11 @@ mod devices;
 mod evidence;
 mod failures;
 mod lifecycle;
+mod members;
+mod ownership;
 mod random;
+mod sales;
+mod votes;
 
 use alloc::{boxed::Box, sync::Arc, vec, vec::Vec};
 
@@ -16,13 +20,14 @@ use wast::{Wat, parser};
 use super::{
     super::{Executed, Ledger, Moment, account, agreements, total},
     Table, TestStore,
+    devices::{claim, purchase, sale, update},
     pair::{DUST, Pair, address, body},
 };
 use crate::{
     agreement::{self, Agreement, Answer, Effect, Party, Source, Spec, Status},
     codec::{Decode as _, Encode as _},
     digest::{BodyId, ModuleId, TxId},
-    epoch::{NetworkConfig, PROTOCOL_AGREEMENTS},
+    epoch::{NetworkConfig, PROTOCOL_AGREEMENTS, PROTOCOL_CORRECTIONS},
     object::Object,
     outcome::Outcome,
     time::Time,
@@ -30,7 +35,7 @@ use crate::{
         AgreementCall, AgreementProposal, AgreementSettlement, CallInput, ContentType, Data,
         ModulePublication, Payload, StreamName,
     },
-    units::{Amount, CommitIndex},
+    units::{Amount, CommitIndex, Sequence},
 };
 
 const DAY: u64 = 86_400_000;
@@ -68,6 +73,37 @@ impl Network {
         let mut network = Self { ledgers, module: ModuleId::of(&code()), now: 1_000, index: 0 };
         network.run(AUTHOR, publication(code(), 300 * DAY)).unwrap();
         network
+    }
+
+    fn change_config(&mut self, change: impl Fn(&mut NetworkConfig)) {
+        for (ledger, _) in &mut self.ledgers {
+            change(Arc::make_mut(&mut ledger.config));
+        }
+    }
+
+    fn upgrade(&mut self) {
+        self.change_config(|config| config.protocol = PROTOCOL_CORRECTIONS);
+    }
+
+    fn upgraded() -> Self {
+        let mut net = Self::new();
+        net.upgrade();
+        net
+    }
+
+    /// The results of a scenario under protocols 6 and 7.
+    fn under_both<T>(scenario: impl Fn(&mut Self) -> T) -> [T; 2] {
+        [Self::new(), Self::upgraded()].each_mut().map(scenario)
+    }
+
+    fn outcome(&mut self, by: u8, payload: Payload) -> Outcome {
+        self.run(by, payload).err().unwrap_or(Outcome::Applied)
+    }
+
+    /// Sells a device for 1. The buyer keeps its first key in force.
+    fn sell(&mut self, device: u8, (seller, buyer): (u8, u8)) -> Outcome {
+        self.run(seller, update(device, None, sale(None, 1, self.now + DAY))).unwrap();
+        self.outcome(buyer, purchase(device, 1, Some(device)))
     }
 
     /// An agreement in which the buyer deposits 1,000 and the seller 100. It ends after 10 days.
@@ -119,6 +155,15 @@ impl Network {
     fn run_now(&mut self, by: u8, payload: Payload) -> Result<BodyId, Outcome> {
         assert_eq!(Payload::from_bytes(&payload.to_bytes()).as_ref(), Ok(&payload));
         let sequence = self.sequence(by);
+        self.execute(by, sequence, payload)
+    }
+
+    fn execute(&mut self, by: u8, sequence: u64, payload: Payload) -> Result<BodyId, Outcome> {
+        let is_fresh = |net: &mut Self| {
+            account(&address(by), &net.store().tables())
+                .is_none_or(|one| one.is_fresh(Sequence(sequence)))
+        };
+        let was_fresh = is_fresh(self);
         let (body, at) = (body(by, sequence, payload), self.moment());
         let tx = Executed { id: TxId::ZERO, body_id: body.id(), body: &body, anchor_ok: true };
         let [outcome, other] = self
@@ -126,7 +171,7 @@ impl Network {
             .each_mut()
             .map(|(ledger, store)| ledger.execute(at, tx, &mut store.tables()));
         assert_eq!(outcome, other);
-        assert_eq!(self.sequence(by) > sequence, outcome.consumes_sequence());
+        assert_eq!(was_fresh && !is_fresh(self), outcome.consumes_sequence());
         self.check();
         if outcome == Outcome::Applied { Ok(body.id()) } else { Err(outcome) }
     }
@@ -143,7 +188,8 @@ impl Network {
             let steps = agreements::steps::page(&stored.id, 0, usize::MAX, &store.written);
             let mut replayed = Agreement::proposed(&steps[0].1).unwrap();
             steps[1..].iter().for_each(|(_, step)| drop(replayed.apply(step).unwrap()));
-            assert_eq!(replayed, *stored);
+            assert!(stored.matches_replay(replayed));
+            assert_eq!(Object::Agreement(stored).to_bytes(), bytes);
         }
     }
 

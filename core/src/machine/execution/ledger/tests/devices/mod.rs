@@ -125,7 +125,7 @@ pub(super) fn purchase(device: u8, limit: u64, new_key: Option<u8>) -> Payload {
     Payload::DevicePurchase(Box::new(DevicePurchase { device, limit, key }))
 }
 
-fn issue(rights: Rights, expiry: Option<u64>) -> Payload {
+pub(super) fn issue(rights: Rights, expiry: Option<u64>) -> Payload {
     let expiry = expiry.map(Time::from_millis);
     Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry }))
 }
