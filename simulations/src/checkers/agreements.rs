@@ -88,7 +88,8 @@ pub(crate) fn ordered_effects(action: &Action) -> &[Effect] {
             answer: Answer::Proceed { effects, .. } | Answer::End { effects, .. },
             ..
         }
-        | Action::Vote { effects, .. } => effects,
+        | Action::Vote { effects, .. }
+        | Action::ExpiringVote { effects, .. } => effects,
         _ => &[],
     }
 }

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weft_core::{
     address::Address,
+    agreement::Step,
     codec::Decode as _,
-    digest::KeyId,
+    digest::{BodyId, KeyId},
+    epoch::PROTOCOL_CORRECTIONS,
     genesis::Genesis,
     machine::{Archive, Reads as _, recount},
     outcome::Outcome,
@@ -16,7 +18,7 @@ use weft_core::{
 
 use super::{
     Rule, Violation, agreements::Deposits, devices::Devices, durability::is_whole, expect,
-    governance::Governance, market::Market,
+    governance::Governance, market::Market, rights::Refusals,
 };
 use crate::world::{Node, events::Commit};
 
@@ -44,18 +46,26 @@ impl ReferenceLedger {
         let account = self.accounts.get(&body.issuer);
         let key = account.and_then(|account| account.key).unwrap_or(body.issuer.first_key());
         let used = account.is_some_and(|account| account.used.contains(&body.sequence));
+        let is_outsider = !self.admits(body, time);
+        let is_final =
+            self.devices.is_corrected && (known || !matches!(body.payload, Payload::Data(_)));
         if !anchor_ok {
             Outcome::BadAnchor
         } else if !known && body.sequence != Sequence::ZERO {
             Outcome::NoAccount
         } else if body.signing_key() != key || self.devices.is_disabled(&body.issuer) {
             Outcome::BadKey
+        } else if is_outsider && !is_final {
+            Outcome::NotMember
         } else if body.expires != Time::ZERO && body.expires <= time {
             Outcome::Expired
         } else if used {
             Outcome::SeqUsed
+        } else if is_outsider {
+            self.of(body.issuer).used.insert(body.sequence);
+            Outcome::NotMemberFinal
         } else if body.payload.is_agreement_operation() {
-            if reported.consumes_sequence() {
+            if reported.consumes_sequence() && reported != Outcome::NotMemberFinal {
                 self.of(body.issuer).used.insert(body.sequence);
                 return reported;
             }
@@ -64,6 +74,38 @@ impl ReferenceLedger {
             self.of(body.issuer).used.insert(body.sequence);
             self.apply(body, time)
         }
+    }
+
+    /// Whether a network for members admits a body. No run has a Grant `member`.
+    fn admits(&self, body: &Body, time: Time) -> bool {
+        let config = &self.governance.config;
+        let is_member = |one| {
+            config.members.is_none_or(|only| only == one) || config.approval_weight(&[one]) > 0
+        };
+        is_member(body.issuer)
+            || self.devices.owner(&body.issuer).is_some_and(is_member)
+            || matches!(body.payload, Payload::AgreementSettlement(_) | Payload::AgreementVote(_))
+            || (self.devices.is_corrected && self.deposits.has_role(body, time))
+    }
+
+    /// Executes those of `steps` that `cause` caused.
+    fn take_steps(
+        &mut self,
+        steps: &[(BodyId, Step)],
+        cause: Option<BodyId>,
+    ) -> Result<(), Violation> {
+        for (id, step) in steps.iter().filter(|(_, step)| step.body == cause) {
+            for (address, change) in self.deposits.execute(*id, step, &mut self.devices)? {
+                let balance = &mut self.of(self.devices.payee(address)).balance;
+                *balance = balance.checked_add_signed(change).ok_or_else(|| {
+                    Violation::new(
+                        Rule::C3Conservation,
+                        format!("{address:?} overdraws by a deposit"),
+                    )
+                })?;
+            }
+        }
+        Ok(())
     }
 
     /// Executes automatic payments that are due before the bodies of a record with this time.
@@ -89,13 +131,25 @@ impl ReferenceLedger {
                         return Outcome::Dust;
                     }
                 }
+                if transfer.outputs().iter().any(|output| self.devices.is_retired(&output.to)) {
+                    return Outcome::NoDevice;
+                }
                 self.of(body.issuer).balance -= transfer.total().0;
                 for output in transfer.outputs() {
                     self.of(output.to).balance += output.amount.0;
                 }
             }
             Payload::DeviceClaim(claim) => return self.claim(body.issuer, claim),
-            Payload::DeviceUpdate(update) => return self.devices.update(body.issuer, update),
+            Payload::DeviceUpdate(update) => match self.devices.update(body.issuer, update) {
+                Err(outcome) => return outcome,
+                Ok(bond) => {
+                    let balance = std::mem::take(&mut self.of(update.device).balance);
+                    self.of(self.devices.payee(update.device)).balance += balance + bond;
+                }
+            },
+            Payload::DevicePurchase(purchase) => {
+                return self.devices.purchase(purchase.device, body.issuer, time);
+            }
             payload if payload.is_governance() => return self.governance.execute(body),
             _ => {
                 let balance = self.of(body.issuer).balance;
@@ -117,15 +171,21 @@ impl ReferenceLedger {
     fn claim(&mut self, owner: Address, claim: &DeviceClaim) -> Outcome {
         let (device, bond) = (claim.device, 10 * self.dust().0);
         let key = self.of(device).key.unwrap_or(device.first_key());
-        if device == owner || self.devices.is_claimed(&device) || claim.key.id() != key {
+        if self.devices.refuses_owner(&owner) {
+            return Outcome::NotAllowed;
+        }
+        if device == owner || self.devices.is_device(&device) || claim.key.id() != key {
             return Outcome::DeviceTaken;
+        }
+        if self.devices.refuses_device(&device) {
+            return Outcome::NotAllowed;
         }
         let payer = if self.of(device).balance >= bond { device } else { owner };
         let Some(rest) = self.of(payer).balance.checked_sub(bond) else {
             return Outcome::Insufficient;
         };
         self.of(payer).balance = rest;
-        self.devices.claim(device, owner);
+        self.devices.claim(device, owner, bond);
         Outcome::Applied
     }
 
@@ -162,11 +222,16 @@ pub(super) fn replay(node: &Node, genesis: &Genesis, chain: &[Commit]) -> Result
         reference.of(*address).balance = balance.0;
     }
     let mut anchors: BTreeSet<CommitRef> = [genesis.commit()].into();
+    let mut refusals = Refusals::default();
     for Commit { record, leaves, .. } in chain {
         while let Some(handover) = handovers.next_if(|next| next.last.index < record.index) {
             reference.governance.enter(handover)?;
         }
+        reference.devices.is_corrected =
+            reference.governance.config.protocol >= PROTOCOL_CORRECTIONS;
         reference.execute_due(record.time);
+        let steps = Deposits::steps_in(record.index, archive);
+        reference.take_steps(&steps, None)?;
         for leaf in &**leaves {
             let missing =
                 || Violation::new(Rule::C3Conservation, format!("{} has no body", leaf.tx));
@@ -175,19 +240,19 @@ pub(super) fn replay(node: &Node, genesis: &Genesis, chain: &[Commit]) -> Result
             let body = SealedBody::from_bytes(&bytes)
                 .map_err(|e| Violation::new(Rule::C3Conservation, e.to_string()))?
                 .body;
+            if reference.devices.is_corrected {
+                refusals.note(&body, leaf.outcome)?;
+            }
             let anchor_ok = anchors.contains(&entry.attachment.anchor);
             let expected = reference.execute(&body, anchor_ok, record.time, leaf.outcome);
             let same = leaf.outcome == expected && leaf.body == body.id();
             expect(Rule::C3Conservation, same, || format!("{leaf:?} should be {expected:?}"))?;
             reference.deposits.note_body(&body, leaf.outcome);
+            if leaf.outcome == Outcome::Applied {
+                reference.take_steps(&steps, Some(leaf.body))?;
+            }
         }
-        let ReferenceLedger { deposits, devices, .. } = &mut reference;
-        for (address, change) in deposits.execute(record.index, archive, devices)? {
-            let balance = &mut reference.of(address).balance;
-            *balance = balance.checked_add_signed(change).ok_or_else(|| {
-                Violation::new(Rule::C3Conservation, format!("{address:?} overdraws by a deposit"))
-            })?;
-        }
+        reference.deposits.check_causes(record.index, &steps)?;
         anchors.insert(record.reference());
     }
     same_objects(&reference, archive)
@@ -201,8 +266,14 @@ fn same_objects(reference: &ReferenceLedger, archive: Archive<'_>) -> Result<(),
             format!("{address:?} belongs to {kept:?} instead of {owner:?}")
         })?;
     }
+    // The last owner has all value of a retired device, and will get its bonds.
+    let mut bonds = BTreeMap::<Address, u64>::new();
+    for address in reference.accounts.keys() {
+        *bonds.entry(reference.devices.payee(*address)).or_default() +=
+            reference.deposits.bonds_of(address, archive);
+    }
     for (address, account) in &reference.accounts {
-        let bonds = reference.deposits.bonds_of(address, archive);
+        let bonds = bonds.get(address).unwrap_or(&0);
         let kept = archive.account(address).map(|kept| kept.balance.0 + bonds);
         let expected = Some(account.balance);
         expect(Rule::C3Conservation, kept == expected, || {

@@ -26,6 +26,7 @@ pub mod losses;
 mod market;
 pub mod outcomes;
 pub mod recovery;
+pub(crate) mod rights;
 mod rule;
 pub mod signing;
 mod suite;

@@ -1,4 +1,5 @@
-//! Plans with agreements: protocol 6 under faults, epoch changes, pruning and state sync.
+//! Plans with agreements: faults, sales, epoch changes, pruning and state sync. Some runs begin
+//! with protocol 6, and upgrade under load.
 //!
 //! Invariant: one further node keeps the complete history and has no faults. The load and the
 //! checkers read its archive.
@@ -82,6 +83,10 @@ pub(super) fn draw(seed: u64) -> Plan {
         let params = Change::Params { work_bits: 0, dust, snapshot_every };
         add(dice.span(ms(0), load), proposal(params));
     }
+    let mut upgrade_dice = Seed::new(seed).dice("upgrade", 0);
+    if upgrade_dice.chance(30) {
+        add(upgrade_dice.span(ms(2_000), CHAOS), upgrade());
+    }
     faults.sort_by_key(|planned| planned.after);
     let posting = Posting { every: dice.span(ms(500), ms(2_000)), ..Posting::default() };
     Plan {
@@ -117,6 +122,10 @@ fn options(dice: &mut Dice, validators: usize, is_long: bool) -> Options {
     }
 }
 
+fn upgrade() -> Fault {
+    proposal(Change::Protocol(PROTOCOL_NEWEST))
+}
+
 fn proposal(change: Change) -> Fault {
     Fault::Propose(Proposal { changes: vec![change], ..Proposal::default() })
 }
@@ -130,7 +139,9 @@ pub(super) fn run(plan: &Plan, world: &mut World) -> Result<usize, Violation> {
         world.reach("the age of the network", Span::from_secs(3_600), is_old)?;
     }
     let round_ms = if plan.load > LOAD { RoundTime::MIN.as_millis() } else { ROUND_MS };
-    for change in [Change::Protocol(PROTOCOL_AGREEMENTS), Change::RoundMs(round_ms)] {
+    let upgrades_later = plan.faults.iter().any(|planned| planned.fault == upgrade());
+    let protocol = if upgrades_later { PROTOCOL_AGREEMENTS } else { PROTOCOL_NEWEST };
+    for change in [Change::Protocol(protocol), Change::RoundMs(round_ms)] {
         world.fault(&proposal(change));
         world.run_until_changed(plan.patience)?;
     }

@@ -20,6 +20,7 @@ mod on_node;
 mod on_tangle;
 pub mod overrides;
 pub mod plan;
+pub(crate) mod protocol;
 pub mod read;
 pub mod sample;
 pub mod setting;

@@ -13,6 +13,7 @@ use crate::{
         config::Scenario,
         journal,
         observe::{IssuerGroups, Observer},
+        protocol,
         sample::{Outcome, Sample},
         setting::{self, Costs, FaultKind, FaultPlan, Home, Load, Net, Nodes, Times, Topology},
     },
@@ -25,6 +26,7 @@ use crate::{
         faults::Fault,
         load::Issuing,
         measure::Issuer,
+        operators::Change,
     },
 };
 
@@ -59,7 +61,14 @@ pub(super) fn run(
         Ok(settings) => settings,
         Err(what) => return failed(what),
     };
-    let (mut world, groups) = populate(&parts, settings);
+    let (mut world, groups) = match populate(&parts, settings, protocol::changes(scenario, nodes)) {
+        Ok(populated) => populated,
+        Err(broken) => {
+            let is_late = broken.rule.outcome() == RunOutcome::NoProgress;
+            let outcome = if is_late { Outcome::NoProgress } else { Outcome::CheckerFailed };
+            return Sample { outcome, ..failed(format!("before the load: {broken}")) };
+        }
+    };
     let begin = world.now();
     let mut observer = Observer::new(&world, &parts, groups);
     // Failed assertions of the simulator count as violations too.
@@ -147,7 +156,11 @@ fn per_million(share: f64) -> u64 {
 }
 
 /// Creates the world with all parties, and returns it with the issuers.
-fn populate(parts: &Parts<'_>, settings: Settings) -> (World, IssuerGroups) {
+fn populate(
+    parts: &Parts<'_>,
+    settings: Settings,
+    changes: Vec<Change>,
+) -> Result<(World, IssuerGroups), Violation> {
     let Parts { nodes, load, .. } = parts;
     let mut world = World::new(settings);
     let validators = match nodes.topology {
@@ -163,6 +176,7 @@ fn populate(parts: &Parts<'_>, settings: Settings) -> (World, IssuerGroups) {
         }
         followers.push(node);
     }
+    world.prepare(changes)?;
     let victims = if followers.is_empty() { &validators } else { &followers };
     for _ in 0..nodes.byzantine {
         let attacks = [Attack::FalseFrontier, Attack::FalseHave];
@@ -181,7 +195,7 @@ fn populate(parts: &Parts<'_>, settings: Settings) -> (World, IssuerGroups) {
     for _ in 0..load.clients {
         world.add_client(load.client_every.span(), parts.time.duration.span());
     }
-    (world, groups)
+    Ok((world, groups))
 }
 
 /// Adds the issuers: honest ones at all homes round robin, spammers at the first home.

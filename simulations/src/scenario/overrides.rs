@@ -9,6 +9,7 @@ use toml::{Table, Value};
 
 use crate::scenario::{
     config::Scenario,
+    protocol,
     read::{BadScenario, check, meant, nearest},
     setting::Costs,
 };
@@ -34,6 +35,9 @@ pub fn set(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, B
     let place = format!("{path}={value}");
     let bad = |what: String| BadScenario::new(place.clone(), what);
     let path = resolve(scenario, path).map_err(bad)?;
+    if path == protocol::PATH {
+        return protocol::select(scenario, value).map_err(bad);
+    }
     let mut table = Table::try_from(scenario).map_err(|error| bad(error.to_string()))?;
     let slot = slot(&mut table, &path).ok_or_else(|| bad(format!("no parameter `{path}`")))?;
     // Integers are accepted for floats.
@@ -57,7 +61,7 @@ pub fn set(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, B
 /// An unknown or ambiguous path; the message names similar ones.
 pub(crate) fn resolve(scenario: &Scenario, path: &str) -> Result<String, String> {
     let table = Table::try_from(scenario).map_err(|error| error.to_string())?;
-    let mut paths = Vec::new();
+    let mut paths = Vec::from_iter(scenario.nodes.as_ref().map(|_| protocol::PATH.to_owned()));
     for (name, value) in table.iter().filter(|(name, _)| !ABOUT.contains(&name.as_str())) {
         leaves(name, value, &mut paths);
     }

@@ -112,6 +112,9 @@ pub(crate) fn meant(message: &str) -> String {
     let (Some(key), true) = (quoted.next(), message.starts_with("unknown")) else {
         return message.to_owned();
     };
+    if super::protocol::is_path(key) {
+        return "select the protocol under [sweep], as \"nodes.protocol\" = [2]".to_owned();
+    }
     let kind = if message.starts_with("unknown variant") { "value" } else { "key" };
     match nearest(key, quoted) {
         Some(near) => format!("unknown {kind} `{key}`; did you mean `{near}`?"),

@@ -64,7 +64,8 @@ pub struct Nodes {
     /// are no followers. Default 0.
     #[serde(rename = "rogues", alias = "byzantine")]
     pub byzantine: u64,
-    /// Minimum duration of a round while there are transactions to order. Default 50 ms.
+    /// Minimum duration of a round while there are transactions to order. The default, 50 ms,
+    /// selects the round time of the protocol.
     pub round_min: Duration,
     /// Initial leader timeout of a round. Default 200 ms, far above a round trip.
     pub leader_timeout: Duration,

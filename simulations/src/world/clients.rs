@@ -4,6 +4,7 @@
 //! after `compute_limit`, or when its attachments can no longer be ordered.
 
 mod finals;
+mod replay;
 
 use weft_core::{
     address::Address,

@@ -11,15 +11,16 @@ use weft_core::{
     address::Address,
     checkpoint::Vote,
     digest::BodyId,
-    epoch::NetworkConfig,
+    epoch::{ConfigChange, NetworkConfig},
     keys::Sign as _,
     machine::{Archive, Input, Recovery, Status},
-    time::Span,
-    tx::{GovernanceApproval, Payload},
+    time::{Span, Time},
+    tx::{GovernanceApproval, GovernanceProposal, Payload},
 };
 
 pub use self::proposal::{Change, NOBODY, Proposal};
 use super::{Node, World, WorldEvent, clients::Client, faults::Fault};
+use crate::checkers::Violation;
 
 /// Time between two steps of the operators.
 const STEP: Span = Span::from_millis(100);
@@ -27,10 +28,15 @@ const STEP: Span = Span::from_millis(100);
 /// Number of new commits after which a recovery is complete or needless.
 const RECOVERED_COMMITS: usize = 8;
 
+/// Longest time for one change of a network without faults.
+const CHANGE_TIME_MAX: Span = Span::from_secs(300);
+
 /// Tasks of the operators.
 #[derive(Debug, Default)]
 pub(crate) struct Operators {
     queued: VecDeque<Proposal>,
+    /// Changes that no plan can name.
+    unplanned: VecDeque<ConfigChange>,
     /// The proposal that collects approvals.
     open: Option<BodyId>,
     /// The client of each governor that has acted, by node.
@@ -45,7 +51,10 @@ pub(crate) struct Operators {
 
 impl Operators {
     pub(crate) fn is_idle(&self) -> bool {
-        self.queued.is_empty() && self.open.is_none() && !self.is_recovering()
+        self.queued.is_empty()
+            && self.unplanned.is_empty()
+            && self.open.is_none()
+            && !self.is_recovering()
     }
 
     pub(crate) const fn is_recovering(&self) -> bool {
@@ -74,6 +83,27 @@ impl World {
     pub(super) fn propose(&mut self, proposal: Proposal) {
         self.wake_operators();
         self.operators.queued.push_back(proposal);
+    }
+
+    pub(crate) fn propose_change(&mut self, change: ConfigChange) {
+        self.wake_operators();
+        self.operators.unplanned.push_back(change);
+    }
+
+    /// Makes changes one after the other in a world without clients. No measurement includes them.
+    pub(crate) fn prepare(&mut self, changes: Vec<Change>) -> Result<(), Violation> {
+        for change in changes {
+            self.propose(Proposal { changes: vec![change], ..Proposal::default() });
+            self.run_until_changed(CHANGE_TIME_MAX)?;
+            self.run_until_final(CHANGE_TIME_MAX)?;
+        }
+        self.operators.clients.clear();
+        self.clients.clear();
+        self.finals.bodies.clear();
+        self.finals.submitted.clear();
+        self.submissions.clear();
+        self.traffic.fill_with(Default::default);
+        Ok(())
     }
 
     pub(super) fn recover(&mut self, without: Vec<usize>) {
@@ -127,6 +157,10 @@ impl World {
         }
         let next = self.operators.queued.pop_front();
         let payload = next.and_then(|next| next.payload(self, config, pending));
+        let payload = payload.or_else(|| {
+            let changes = vec![self.operators.unplanned.pop_front()?];
+            Some(Payload::GovernanceProposal(GovernanceProposal { deadline: Time::ZERO, changes }))
+        });
         let made = self.governors(config, &[]).pop().zip(payload);
         self.operators.open = made.map(|(governor, payload)| self.post_as(governor, payload));
     }

@@ -8,7 +8,13 @@ use weft_simulations::dst::{CampaignKind, Plan};
 const SEEDS: [u64; 3] = [6, 7, 8];
 
 /// Events that must occur in some run; otherwise the campaign does not test them.
-const EVENTS: [&str; 32] = [
+const EVENTS: [&str; 38] = [
+    "votes before the upgrade",
+    "top-ups",
+    "replayed after not_member",
+    "refused owners",
+    "sales",
+    "retirements",
     "proposals",
     "acceptances",
     "starts",

@@ -15,7 +15,8 @@ use weft_core::{
     digest::{BodyId, ModuleId},
     machine::Archive,
     outcome::Outcome,
-    tx::{Body, Payload},
+    time::Time,
+    tx::{Body, CallInput, Payload},
     units::CommitIndex,
 };
 
@@ -38,8 +39,17 @@ struct OpenAgreement {
     spec: Spec,
     /// Remaining deposit of each party that accepted.
     remaining: BTreeMap<u8, i64>,
-    votes: BTreeMap<Member, Vec<Effect>>,
-    has_started: bool,
+    votes: BTreeMap<Member, Vote>,
+    start: Option<Time>,
+    /// The party that holds each transferred device.
+    holders: BTreeMap<u8, u8>,
+}
+
+struct Vote {
+    effects: Vec<Effect>,
+    cast: Time,
+    /// `None` under protocol 6.
+    expiry: Option<Time>,
 }
 
 impl Deposits {
@@ -54,34 +64,54 @@ impl Deposits {
         }
     }
 
-    /// Executes the steps of a commit, after its bodies were noted.
-    pub(in crate::checkers) fn execute(
-        &mut self,
+    /// The steps of a commit, each with its agreement.
+    pub(in crate::checkers) fn steps_in(
         commit: CommitIndex,
         archive: Archive<'_>,
-        devices: &mut Devices,
-    ) -> Result<Moves, Violation> {
-        let positions = archive.steps_in(commit).into_iter();
+    ) -> Vec<(BodyId, Step)> {
         let step = |(id, number)| Some((id, archive.steps(&id, number, 1).pop()?.1));
-        let mut steps: Vec<(BodyId, Step)> = positions.filter_map(step).collect();
-        // A device can pass from one agreement to the next within a commit.
-        let leaves = archive.leaves(commit).unwrap_or_default();
-        steps.sort_by_key(|(_, step)| {
-            let is_cause = |body| Some(body) == step.body;
-            leaves.iter().position(|leaf| is_cause(leaf.body) && leaf.outcome == Outcome::Applied)
-        });
+        archive.steps_in(commit).into_iter().filter_map(step).collect()
+    }
+
+    /// Whether a body is for an active agreement in which its issuer has a role.
+    pub(in crate::checkers) fn has_role(&self, body: &Body, time: Time) -> bool {
+        let open = match &body.payload {
+            Payload::AgreementCall(call) if call.input != CallInput::Acceptance => {
+                self.open.get(&call.agreement)
+            }
+            Payload::AgreementTopUp(more) => self.open.get(&more.agreement),
+            _ => None,
+        };
+        open.is_some_and(|OpenAgreement { spec, start, .. }| {
+            start.is_some() && time <= spec.end && spec.accounts().contains(&body.issuer)
+        })
+    }
+
+    /// Checks that the noted bodies of a commit caused its steps.
+    pub(in crate::checkers) fn check_causes(
+        &mut self,
+        commit: CommitIndex,
+        steps: &[(BodyId, Step)],
+    ) -> Result<(), Violation> {
         let causes = mem::take(&mut self.causes);
         let named: BTreeSet<BodyId> = steps.iter().filter_map(|(_, step)| step.body).collect();
         let holds = named.iter().all(|body| causes.contains_key(body))
             && causes.iter().all(|(body, must)| !must || named.contains(body));
         expect(Rule::C3Conservation, holds, || {
             format!("commit {commit} has steps of {named:?}, but applied {causes:?}")
-        })?;
+        })
+    }
+
+    /// Executes a step of agreement `id`.
+    pub(in crate::checkers) fn execute(
+        &mut self,
+        id: BodyId,
+        step: &Step,
+        devices: &mut Devices,
+    ) -> Result<Moves, Violation> {
         let mut moves = Moves::new();
-        for (id, step) in steps {
-            let taken = self.take(id, &step.action, devices, &mut moves);
-            expect(Rule::C3Conservation, taken.is_some(), || format!("{id} cannot have {step:?}"))?;
-        }
+        let taken = self.take(id, step, devices, &mut moves);
+        expect(Rule::C3Conservation, taken.is_some(), || format!("{id} cannot have {step:?}"))?;
         Ok(moves)
     }
 
@@ -99,33 +129,60 @@ impl Deposits {
     fn take(
         &mut self,
         id: BodyId,
-        action: &Action,
+        step: &Step,
         devices: &mut Devices,
         moves: &mut Moves,
     ) -> Option<()> {
+        let action = &step.action;
         if let Action::Propose { spec, .. } = action {
             let (spec, remaining, votes) = (Spec::clone(spec), BTreeMap::new(), BTreeMap::new());
             return self
                 .open
-                .insert(id, OpenAgreement { spec, remaining, votes, has_started: false })
+                .insert(
+                    id,
+                    OpenAgreement { spec, remaining, votes, start: None, holders: BTreeMap::new() },
+                )
                 .is_none()
                 .then_some(());
         }
         let open = self.open.get_mut(&id)?;
+        if devices.is_corrected && open.is_by_buyer(step, devices) {
+            return None;
+        }
+        if let Action::Run { event: Event::Statement { by, .. }, .. } = action
+            && devices.is_corrected
+        {
+            open.votes.remove(by);
+        }
         let ends = match action {
+            Action::TopUp { party, amount } => {
+                let amount = i64::try_from(amount.0).ok()?;
+                *open.remaining.get_mut(party)? += amount;
+                moves.push((open.spec.party(*party)?, -amount));
+                false
+            }
             Action::Accept(index) => return open.accept(*index, moves),
-            Action::Vote { member, effects } if !open.vote(*member, effects) => return Some(()),
+            Action::Vote { member, .. } | Action::ExpiringVote { member, .. }
+                if !open.vote(*member, step, devices) =>
+            {
+                return Some(());
+            }
             Action::Run { answer: Answer::End { .. }, .. }
             | Action::Vote { .. }
+            | Action::ExpiringVote { .. }
             | Action::Expire => true,
             _ => false,
         };
         if matches!(action, Action::Run { event: Event::Start, .. }) {
             open.votes.clear();
-            open.has_started = true;
+            open.start = Some(step.time);
         }
+        let before = (open.remaining.clone(), open.holders.clone());
         for effect in ordered_effects(action) {
             open.book(effect, devices, moves)?;
+        }
+        if devices.is_corrected && (&before.0, &before.1) != (&open.remaining, &open.holders) {
+            open.votes.clear();
         }
         if ends {
             let OpenAgreement { spec, remaining, .. } = self.open.remove(&id)?;
@@ -145,15 +202,39 @@ impl OpenAgreement {
         self.remaining.insert(index, deposit).is_none().then_some(())
     }
 
+    /// Whether a step comes from a source or an arbiter that was sold during the agreement.
+    fn is_by_buyer(&self, step: &Step, devices: &Devices) -> bool {
+        let (account, until) = match &step.action {
+            Action::Run { event: Event::Readings { source, posted, .. }, .. } => {
+                (self.spec.sources.get(usize::from(*source)).map(|one| one.account), *posted)
+            }
+            Action::Run { event: Event::Statement { by: by @ Member::Arbiter(_), .. }, .. }
+            | Action::ExpiringVote { member: by @ Member::Arbiter(_), .. } => {
+                (self.spec.account(*by), step.time)
+            }
+            _ => return false,
+        };
+        account.zip(self.start).is_some_and(|(account, start)| {
+            devices.sales(account).any(|time| (start..=until).contains(&time))
+        })
+    }
+
     /// Counts a vote. Returns whether the vote completes a settlement.
-    fn vote(&mut self, member: Member, effects: &[Effect]) -> bool {
-        self.votes.insert(member, effects.to_vec());
-        let agrees = |member| self.votes.get(&member).is_some_and(|other| other == effects);
+    fn vote(&mut self, member: Member, step: &Step, devices: &Devices) -> bool {
+        let (effects, expiry) = (ordered_effects(&step.action), step.action.vote_expiry());
+        self.votes.retain(|voter, vote| {
+            let mut sales =
+                self.spec.account(*voter).into_iter().flat_map(|one| devices.sales(one));
+            !devices.is_corrected || sales.all(|time| time < vote.cast)
+        });
+        self.votes.insert(member, Vote { effects: effects.to_vec(), cast: step.time, expiry });
+        self.votes.retain(|_, vote| !devices.is_corrected || vote.expiry >= Some(step.time));
+        let agrees = |member| self.votes.get(&member).is_some_and(|vote| vote.effects == effects);
         let arbiters =
             (0..).zip(&self.spec.arbiters).filter(|(at, _)| agrees(Member::Arbiter(*at)));
         match member {
             Member::Arbiter(_) => arbiters.count() >= self.spec.arbiters_required.into(),
-            _ if self.has_started => {
+            _ if self.start.is_some() => {
                 (0..).zip(&self.spec.parties).all(|(party, _)| agrees(Member::Party(party)))
             }
             _ => self.remaining.keys().all(|party| agrees(Member::Party(*party))),
@@ -170,6 +251,11 @@ impl OpenAgreement {
             Effect::Transfer { device, to } => {
                 let pledge = self.spec.devices.get(usize::from(device))?;
                 self.remaining.get(&pledge.party)?;
+                if to == pledge.party {
+                    self.holders.remove(&device);
+                } else {
+                    self.holders.insert(device, to);
+                }
                 devices.transfer(pledge.device, self.spec.party(to)?);
             }
             _ => {}

@@ -10,6 +10,7 @@ use weft_core::{
     digest::ModuleId,
     machine::Archive,
     outcome::Outcome,
+    tx::{DeviceOperation, Payload},
 };
 use weft_templates::Outcome as TemplateResult;
 
@@ -35,6 +36,17 @@ pub(in crate::dst) fn counts(world: &World, archive: usize) -> BTreeMap<&'static
     }
     for leaves in world.finals().bodies.values() {
         events.extend(outcome_name(leaves));
+        let applied = leaves.iter().find(|leaf| leaf.outcome == Outcome::Applied);
+        match applied
+            .and_then(|leaf| Archive::new(node.store()).kept_body(&leaf.body))
+            .map(|one| one.body.payload)
+        {
+            Some(Payload::DevicePurchase(_)) => events.push("sales"),
+            Some(Payload::DeviceUpdate(one)) if one.operation == DeviceOperation::Retire => {
+                events.push("retirements")
+            }
+            _ => {}
+        }
     }
     for late in archive + 1..world.nodes().count() {
         events.extend(durability::is_whole(world.node(late)).then_some("nodes that replayed"));
@@ -59,7 +71,9 @@ const fn step_name(action: &Action) -> &'static str {
         Action::Run { event: Event::Readings { origin: Origin::Live, .. }, .. } => "live readings",
         Action::Run { event: Event::Readings { .. }, .. } => "readings as evidence",
         Action::TimerFailed => "failed timers",
-        Action::Vote { .. } => "votes",
+        Action::Vote { .. } => "votes before the upgrade",
+        Action::ExpiringVote { .. } => "votes",
+        Action::TopUp { .. } => "top-ups",
         Action::Expire => "expiries",
         _ => "other steps",
     }
@@ -96,6 +110,9 @@ fn outcome_name(leaves: &[Leaf]) -> Option<&'static str> {
         _ if leaves.first()?.outcome == Outcome::ComputeLimit => {
             "attached again after compute_limit"
         }
+        Outcome::NotMemberFinal if leaves.len() > 1 => "replayed after not_member",
+        Outcome::NotAllowed => "refused owners",
+        Outcome::OutdatedVote => "outdated_vote",
         Outcome::NoModule => "no_module",
         Outcome::NoAgreement => "no_agreement",
         Outcome::BadEvidence => "bad_evidence",

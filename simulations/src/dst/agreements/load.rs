@@ -3,6 +3,8 @@
 //! The accounts do not wait for outcomes, so many operations fail. Each agreement ends a few
 //! seconds after the load at the latest.
 
+mod disruptions;
+
 use bytes::Bytes;
 use weft_core::{
     address::Address,
@@ -25,7 +27,7 @@ use weft_templates::{
 
 use super::script::{self, Scripts};
 use crate::{
-    checkers::Violation,
+    checkers::{Violation, rights},
     kernel::random::{Dice, Seed},
     world::{World, clients, device::reading},
 };
@@ -68,6 +70,8 @@ pub(super) struct Load {
     open: Vec<BodyId>,
     /// Plain readings of the sensor, with their streams.
     readings: Vec<(StreamName, BodyId)>,
+    /// Payments that will be attached again after their outcome.
+    payments: Vec<BodyId>,
     /// Ledger time at the last action.
     now: Time,
     /// Ledger time at which the load ends, unless clocks are wrong.
@@ -76,7 +80,7 @@ pub(super) struct Load {
 }
 
 impl Load {
-    /// Registers the accounts, claims one device for each party, and publishes both modules.
+    /// Registers the accounts, claims three devices, and publishes both modules.
     pub(super) fn new(world: &mut World, archive: usize, span: Span) -> Self {
         let (scheme, seed) = (world.settings().scheme, Seed::new(world.settings().seed));
         let account = |number| {
@@ -95,6 +99,7 @@ impl Load {
             modules: Vec::new(),
             open: Vec::new(),
             readings: Vec::new(),
+            payments: Vec::new(),
             now: world.now(),
             until: world.now() + span,
             dice: seed.dice("agreement load", 0),
@@ -103,7 +108,8 @@ impl Load {
             let (key, genesis) =
                 (scheme.key(&seed.bytes("goods", owner as u64)), world.genesis.id());
             let device = Address::of(key.public_key().id());
-            world.post_with(load.account(owner).0, |issuer, sequence| {
+            // The last party owns nothing, so that it can become a device.
+            world.post_with(load.account(owner % (PARTIES - 1)).0, |issuer, sequence| {
                 let claim = DeviceClaim::new(&genesis, &issuer, sequence, device, &key);
                 Payload::DeviceClaim(claim.expect("a whole key signs").into())
             });
@@ -124,7 +130,9 @@ impl Load {
                 let code = Bytes::from(vec![0; CODE_BYTES_MAX]);
                 (0..BURST).for_each(|_| self.publish(world, code.clone(), self.span));
             }
+            rights::settlements_leave_no_grants(world.node(self.archive), &self.open)?;
             self.act(world);
+            self.disrupt(world, action);
         }
         Ok(())
     }

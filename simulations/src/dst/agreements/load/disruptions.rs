@@ -1,0 +1,114 @@
+//! Disruptions of running agreements: claims, sales and retirements of their accounts, the end of
+//! memberships, replayed payments, votes that wait, and top-ups.
+
+use weft_core::{
+    device::Sale,
+    epoch::{ConfigChange, PROTOCOL_CORRECTIONS},
+    machine::Archive,
+    time::Span,
+    tx::{
+        AgreementSettlement, AgreementTopUp, AgreementVote, DeviceClaim, DeviceOperation,
+        DevicePurchase, DeviceUpdate, KeyRotate, Output, Payload, Transfer,
+    },
+    units::Amount,
+};
+
+use super::{ACCOUNTS, ACTIONS, Load, PARTIES};
+use crate::{
+    kernel::random::Seed,
+    world::{World, clients},
+};
+
+/// The actions at which the network closes to all accounts but one, and opens again.
+const MEMBERS_ONLY: [u64; 2] = [ACTIONS / 2, ACTIONS * 5 / 8];
+
+impl Load {
+    /// Sometimes adds a disruption to the action with this number.
+    pub(super) fn disrupt(&mut self, world: &mut World, action: u64) {
+        let status = world.node(self.archive).status();
+        let is_corrected =
+            status.is_some_and(|one| one.epoch.anchor_config.protocol >= PROTOCOL_CORRECTIONS);
+        if MEMBERS_ONLY.contains(&action) && world.settings().seed.is_multiple_of(2) {
+            let organisation = (action == MEMBERS_ONLY[0]).then(|| self.account(0).1);
+            world.propose_change(ConfigChange::Members(organisation));
+        }
+        let [by, other] = [(); 2].map(|()| self.dice.index(ACCOUNTS));
+        match self.dice.below(20) {
+            0..2 => self.trade(world, by, other, is_corrected && action > ACTIONS * 3 / 4),
+            2 => self.pay(world, by, other),
+            3 => {
+                let body = self
+                    .dice
+                    .pick(&self.payments)
+                    .filter(|body| world.finals().outcome(body).is_some());
+                body.into_iter().for_each(|body| world.replay(self.archive, body));
+            }
+            4..8 => self.vote_or_top_up(world, is_corrected),
+            _ => {}
+        }
+    }
+
+    /// Takes the next step in the life of the account `subject` as a device. It keeps its key.
+    fn trade(&mut self, world: &mut World, by: usize, subject: usize, may_retire: bool) {
+        let (device, settings) = (self.account(subject).1, world.settings());
+        let key = clients::key(settings.scheme, Seed::new(settings.seed), subject as u64);
+        let (genesis, network) = (world.genesis.id(), world.genesis.network());
+        match Archive::new(world.node(self.archive).store()).device(&device) {
+            None => world.post_with(self.account(by).0, |issuer, sequence| {
+                let claim = DeviceClaim::new(&genesis, &issuer, sequence, device, &key);
+                Payload::DeviceClaim(claim.expect("a whole key signs").into())
+            }),
+            Some(stored) if stored.sale.is_some() && !may_retire => {
+                world.post_with(self.account(by).0, |issuer, sequence| {
+                    let key = KeyRotate::new(network, &issuer, sequence, &key).ok();
+                    Payload::DevicePurchase(
+                        DevicePurchase { device, limit: Amount::ZERO, key }.into(),
+                    )
+                })
+            }
+            Some(stored) => {
+                let sale = Sale {
+                    buyer: None,
+                    price: Amount::ZERO,
+                    expiry: self.now + Span::from_secs(3_600),
+                };
+                let operation = if may_retire {
+                    DeviceOperation::Retire
+                } else {
+                    DeviceOperation::Sell(Some(sale))
+                };
+                let owner = self.accounts.iter().position(|(_, one)| *one == stored.owner);
+                let update = DeviceUpdate { device, grant: None, operation };
+                self.post(world, owner.unwrap_or(by), Payload::DeviceUpdate(update.into()))
+            }
+        };
+    }
+
+    fn pay(&mut self, world: &mut World, by: usize, to: usize) {
+        let outputs = vec![Output { to: self.account(to).1, amount: Amount(1) }];
+        let transfer = Transfer::new(outputs, Vec::new().into()).expect("one output above zero");
+        self.payments.push(self.post(world, by, Payload::Transfer(transfer)));
+    }
+
+    /// Posts a single vote for a refund, which later votes can complete, or a top-up.
+    fn vote_or_top_up(&mut self, world: &mut World, is_corrected: bool) {
+        let ledger = Archive::new(world.node(self.archive).store());
+        let open = self.dice.pick(&self.open).and_then(|id| ledger.agreement(id));
+        let Some(open) = open.filter(|one| one.start.is_some()) else { return };
+        let settlement = AgreementSettlement { agreement: open.id, effects: Vec::new() };
+        let payload = match self.dice.below(4) {
+            0 if is_corrected => Payload::AgreementTopUp(AgreementTopUp {
+                agreement: open.id,
+                amount: Amount(self.dice.below(200)),
+            }),
+            1 | 2 if is_corrected => {
+                let expiry = self.now + self.dice.span(Span::default(), Span::from_secs(3));
+                let deposits = open.deposits.iter().map(|left| left.unwrap_or_default()).collect();
+                Payload::AgreementVote(AgreementVote { settlement, expiry, deposits }.into())
+            }
+            _ => Payload::AgreementSettlement(settlement.into()),
+        };
+        let by = self.dice.index(PARTIES);
+        self.post(world, by, payload);
+    }
+}
