@@ -17,7 +17,7 @@ from quiet import Screen, expect_text, press, rows
 
 STEPS = "**/v1/agreements/*/steps?*"
 PROOFS = "**/v1/proofs/objects/agreement/*"
-DEV = "dev --protocol 6 --nodes 1 --quiet --api-port 25265"
+DEV = "dev --nodes 1 --quiet --api-port 25265"
 PROPOSE = (
     "agree new cold-chain --profile gdp-2-8 --allow 30m --tolerate 10m --pay 120000"
     " --arrival-by 3d --to {seller} --arbiter {lab} --sensor {box}/box-7/temp"

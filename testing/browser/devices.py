@@ -23,7 +23,6 @@ class Fleet:
     """Network for members. Acme made the devices, and Ann owns them."""
 
     def __init__(self, weft: Weft) -> None:
-        weft.environment["WEFT_MACHINE__PROTOCOL_MAX"] = "5"
         self.weft, self.network = weft, QuietNetwork(weft)
         self.addresses: dict[str, str] = {}
 

@@ -42,7 +42,8 @@ class QuietNetwork:
     def __init__(self, weft: Weft) -> None:
         self.weft = weft
         self.url = ""
-        weft.run("init", "--nodes", "1", "--out", "net", "--work-bits", "2").ok()
+        # The pages of epochs begin with the genesis.
+        weft.run("init", "--nodes=1", "--out=net", "--work-bits=2", "--protocol=1").ok()
         for key in ("ann.key", "eve.key"):
             weft.run("key", "new", key).ok()
 

@@ -95,7 +95,8 @@ def check(program: Path, built: clients.Built) -> int:
                 print(f"not checked: market and amounts of sample {path.name}: its offer expired")
                 recorded = sample.without_market(recorded)
             found = observe(weft, facts, recorded)
-            if count == 0:
+            # A sample that names its protocol is of a network that began with it.
+            if count == 0 or "protocol" in facts:
                 broken += run_clients(weft, built)
         count += len(recorded)
         for place, answer in recorded.items():

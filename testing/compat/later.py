@@ -10,8 +10,8 @@ from program import Server, StepError, Weft, ask, wait
 PROOF = "trip.agreement"
 
 
-def make_agreement(weft: Weft, facts: dict[str, str]) -> None:
-    """Ends an agreement. Its parties are new accounts, because the bonds return after 30 days."""
+def start_agreement(weft: Weft) -> str:
+    """Starts an agreement. Its parties are new accounts, because the bonds return after 30 days."""
     address = {}
     for name in ("buyer", "seller"):
         weft.run("key", "new", f"{name}.key").ok()
@@ -20,8 +20,19 @@ def make_agreement(weft: Weft, facts: dict[str, str]) -> None:
     terms = ("cold-chain", "--profile", "gdp-2-8", "--pay", "1200", "--arrival-by", "3d")
     parties = ("--to", address["seller"], "--sensor", f"{address['seller']}/box/temp")
     proposed = weft.value("agree", "new", *terms, *parties, "--key", "buyer.key")
-    facts["agreement"] = agreement = proposed["agreement"]
+    agreement: str = proposed["agreement"]
     weft.run("agree", "accept", agreement, "--yes", "--key", "seller.key").ok()
+    return agreement
+
+
+def make_agreement(weft: Weft, facts: dict[str, str]) -> None:
+    """Ends an agreement after a top-up and a vote, and retires a device."""
+    facts["agreement"] = agreement = start_agreement(weft)
+    weft.run("agree", "top-up", agreement, "5", "--key", "buyer.key").ok()
+    weft.run("agree", "settle", agreement, "--refund", "--key", "buyer.key").ok()
+    retired = weft.value("key", "new", "retired.key")["address"]
+    weft.run("device", "claim", "--device-key", "retired.key", "--key", "seller.key").ok()
+    weft.run("device", "retire", retired, "--yes", "--key", "seller.key").ok()
     for value in ("4.1", "8.3"):
         weft.run("agree", "report", agreement, value, "--key", "seller.key").ok()
     weft.run("agree", "save", agreement, PROOF).ok()

@@ -76,12 +76,10 @@ def make(weft: Weft) -> None:
     facts: dict[str, str] = {}
     work = ("--label", "sample", "--work-bits", "8")
     weft.run("init", "--nodes", "1", "--out", "net", *work).ok()
-    with (weft.folder / CONFIGURATION).open("a") as settings:
-        settings.write("\n[machine]\nprotocol_max = 6\n")
     with node(weft) as validator:
         ledger(weft)
-        for change in (["upgrade"], ["set", "round_ms", "10"]):
-            weft.run("network", *change, "--key", "net/node0/node.key", "--yes").ok()
+        facts["protocol"] = str(weft.value("network", "upgrade")["protocol"])
+        weft.run("network", "set", "round_ms", "10", "--key", "net/node0/node.key", "--yes").ok()
         market(weft, facts)
         devices(weft)
         later.make_agreement(weft, facts)

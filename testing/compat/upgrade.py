@@ -1,15 +1,20 @@
 """Rolling upgrade: a network of a released program gets this program and a new committee.
 
 The released program stays the client throughout. Node 4 is a follower that is upgraded last.
+A release with agreements begins with protocol 6 and an active agreement.
 """
 
 from __future__ import annotations
 
 import json
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from itertools import cycle
+from threading import Event
 from typing import TYPE_CHECKING, Any
 
+import later
 from program import PATIENCE, Server, StepError, Weft, ask
 
 if TYPE_CHECKING:
@@ -31,6 +36,7 @@ class Network:
         self.nodes: dict[int, Server] = {}
         self.args: dict[int, tuple[str, ...]] = {}
         self.posted: list[str] = []
+        self.has_agreements = old.run("agree", "templates").code == 0
 
     def start(self, weft: Weft, number: int, *args: str) -> None:
         """Starts a node, with the arguments of its first start."""
@@ -64,7 +70,11 @@ class Network:
 
     def upgrade(self, number: int) -> None:
         """Restarts a node with the new program. Posts one reading meanwhile, and one afterwards."""
-        self.nodes[number].stop()
+        if number == FOLLOWER:
+            # The released follower may have ended at the new protocol.
+            self.nodes[number].kill()
+        else:
+            self.nodes[number].stop()
         self.post(1 if number == 0 else 0)
         self.start(self.new, number)
         self.post(number)
@@ -82,6 +92,8 @@ def wait(subject: str, is_done: Callable[[], bool]) -> None:
 def start_released(net: Network) -> None:
     """Starts four validators and a follower with the released program."""
     net.old.run("init", "--nodes", "4", "--out", "net", "--base-port", str(PORT)).ok()
+    if net.has_agreements:
+        net.old.environment["WEFT_MACHINE__PROTOCOL_MAX"] = "6"
     for number in VALIDATORS:
         net.start(net.old, number, "--config", f"net/node{number}.toml")
     net.old.run("key", "new", "follower.key").ok()
@@ -92,17 +104,83 @@ def start_released(net: Network) -> None:
     net.post(FOLLOWER)
 
 
+def load(weft: Weft, stop: Event) -> list[str]:
+    """Posts to the validators in turn until `stop` is set. Returns the acknowledged bodies."""
+    bodies = []
+    for number in cycle(VALIDATORS):
+        options = ("--key=net/sensor.key", f"--node=http://127.0.0.1:{PORT + number}")
+        posted = weft.run("--json", "post", "load", "-", *options, stdin="1\n" * 10)
+        bodies += [line["body"] for line in posted.lines() if "body" in line]
+        if stop.wait(0.1):
+            break
+    return bodies
+
+
+def upgrade_under_load(net: Network) -> None:
+    """Upgrades the validators, and requires that each acknowledged reading takes effect."""
+    stop = Event()
+    with ThreadPoolExecutor() as pool:
+        bodies = pool.submit(load, net.old, stop)
+        try:
+            upgrade_validators(net)
+        finally:
+            stop.set()
+
+    def is_applied(body: str) -> bool:
+        return b'"applied"' in ask(net.url(0), "GET", f"/v1/bodies/{body}").body
+
+    wait("the load", lambda: bool(bodies.result()) and all(map(is_applied, bodies.result())))
+    print(f"ok  all {len(bodies.result())} readings of the load are applied")
+
+
+def vote(weft: Weft, agreement: str, party: str) -> str:
+    """Votes for a refund, and returns the status of the agreement."""
+    return str(weft.value("agree", "settle", agreement, "--refund", f"--key={party}.key")["status"])
+
+
+def upgrade_with_proofs(net: Network) -> None:
+    """Upgrades between the creation and the verification of proofs, and between two votes."""
+    proofs, agreement = ["old.proof"], ""
+    if net.has_agreements:
+        net.old.run("network", "upgrade", *APPROVE).ok()
+        agreement = later.start_agreement(net.old)
+        vote(net.old, agreement, "buyer")
+        net.old.run("agree", "save", agreement, "old.agreement").ok()
+        proofs += ["old.agreement", "new.agreement"]
+    net.old.run("proof", net.post(0), "--out", "old.proof").ok()
+    upgrade_under_load(net)
+    if agreement:
+        states = [vote(net.old, agreement, party) for party in ("seller", "buyer")]
+        if states != ["active", "ended"]:
+            raise StepError(f"two votes after the upgrade gave {states}")
+        net.new.run("agree", "save", agreement, "new.agreement").ok()
+        print("ok  the upgrade voids a stored vote, and the released program settles")
+    for proof in proofs:
+        net.new.run("verify", proof, "--committee", "net/genesis.toml").ok()
+    print(f"ok  {', '.join(proofs)} verified")
+
+
+def use_new_network(old: Weft, new: Weft) -> None:
+    """Sends and verifies with the released program on plain `weft dev`."""
+    with new.serve("ready", "dev", "--quiet", f"--api-port={PORT}") as dev:
+        old.use(dev.ready["nodes"][0]["api"])
+        sent = old.value("send", dev.ready["sensor"]["address"], "5", "--key=weft-dev/demo0.key")
+        old.run("proof", sent["id"], "--out", "sent.proof").ok()
+        old.run("verify", "sent.proof", "--committee", "weft-dev/genesis.toml").ok()
+    print("ok  the released program sends and verifies on a new network")
+
+
 def upgrade_validators(net: Network) -> None:
     """Upgrades the programs, then the protocol."""
     for number in range(3):
         net.upgrade(number)
     print("ok  the data of the released program opens")
-    if net.new.run("network", "upgrade", *APPROVE).code == 0:
+    if not net.has_agreements and net.new.run("network", "upgrade", *APPROVE).code == 0:
         raise StepError("a proposal was taken while a released validator signs")
     # Without node 2, each certificate needs the released validator.
     net.upgrade(2)
     net.post(3)
-    print("ok  three new validators run with a released one, and hold proposals back")
+    print("ok  three new validators run with a released one")
     net.upgrade(3)
     wait("support of protocol 2", lambda: bool(net.get(0, "/v1/network")["accepts_proposals"]))
     epoch = net.new.run("--json", "network", "upgrade", *APPROVE).ok().lines()[-1]["epoch"]
@@ -129,10 +207,10 @@ def check(old: Weft, new: Weft) -> None:
     with ExitStack() as stack:
         net = Network(old, new, stack)
         start_released(net)
-        upgrade_validators(net)
+        upgrade_with_proofs(net)
         replace_validator(net)
         refused = old.run("node", *net.args[3])
-        if refused.code == 0 or "weft-store 5" not in refused.err:
+        if refused.code == 0 or "weft-store 10" not in refused.err:
             raise StepError(f"the released program does not name the store format: {refused.err}")
         print("ok  the released program refuses a store of a later epoch")
         net.upgrade(FOLLOWER)
@@ -140,3 +218,4 @@ def check(old: Weft, new: Weft) -> None:
         for number in net.nodes:
             net.wait_for_readings(number)
         print(f"ok  all {len(net.nodes)} nodes prove all {len(net.posted)} readings")
+    use_new_network(old, new)

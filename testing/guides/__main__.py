@@ -6,11 +6,12 @@ import argparse
 import os
 import signal
 import sys
+import tempfile
 import time
 from pathlib import Path
 
 import isolation
-from page import PageError, parse
+from page import PageError, parse, shares_network
 from runner import POLL_S, REPOSITORY, run_page
 
 GUIDES = REPOSITORY / "docs" / "guide"
@@ -28,13 +29,18 @@ def main() -> int:
     # An exception ends the processes of the current page.
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
+    with tempfile.TemporaryDirectory(prefix="weft-guides-") as folder:
+        return _check_all(args, Path(folder) if args.one_network else None)
+
+
+def _check_all(args: argparse.Namespace, shared: Path | None) -> int:
     failed = 0
     for name in args.pages:
         text = (GUIDES / f"{name}.md").read_text(encoding="utf-8")
         if ports := _taken_ports(text):
             print(f"cannot run {name}: ports {ports} are in use; stop the programs that use them")
             return 2
-        failed += not _check(name, text, args.program.absolute().parent, args.verbose)
+        failed += not _check(name, text, args.program.absolute().parent, args.verbose, shared)
     print(f"{len(args.pages) - failed} of {len(args.pages)} pages passed")
     return 1 if failed else 0
 
@@ -45,6 +51,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("program", type=Path, help="the program weft; its folder is put in PATH")
     parser.add_argument("pages", nargs="*", default=names, help="names of pages (default: all)")
     parser.add_argument("--verbose", action="store_true", help="print the output of each block")
+    parser.add_argument("--one-network", action="store_true", help="keep the folder of `weft dev`")
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     args = parser.parse_args()
     if args.program.name != "weft" or not args.program.is_file():
@@ -64,11 +71,11 @@ def _taken_ports(text: str) -> list[int]:
     return taken
 
 
-def _check(name: str, text: str, programs: Path, verbose: bool) -> bool:
+def _check(name: str, text: str, programs: Path, verbose: bool, shared: Path | None) -> bool:
     start = time.monotonic()
     try:
         blocks = parse(text)
-        run_page(blocks, programs, verbose)
+        run_page(blocks, programs, verbose, shared=shared if shares_network(blocks) else None)
     except PageError as error:
         print(f"{name:<28} FAILED\ndocs/guide/{name}.md:{error.line}: {error}")
         return False

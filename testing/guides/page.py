@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 DIRECTIVE = re.compile(r"<!-- test: *(\S+) *(.*?) *-->")
-DIRECTIVES = ("background", "dev", "example", "file", "repository", "retry", "skip")
+DIRECTIVES = ("alone", "background", "dev", "example", "file", "repository", "retry", "skip")
+PLAIN_DEV = re.compile(r"^weft dev( --quiet)? *(#|$)", re.MULTILINE)
 EXIT_CODE = re.compile(r"\s#.*\bexit code (\d+)")
 # These programs change the machine outside of the page's folder.
 SYSTEM_PROGRAM = re.compile(r"\b(sudo|systemctl|apt-get|podman|docker) ")
@@ -89,6 +90,14 @@ def parse(text: str) -> list[Block]:
     return blocks
 
 
+def shares_network(blocks: list[Block]) -> bool:
+    """Whether a page runs on plain `weft dev`, and leaves its settings alone."""
+    starts = any(
+        block.directives.get("dev") == "" or PLAIN_DEV.search(block.text) for block in blocks
+    )
+    return starts and not any("alone" in block.directives for block in blocks)
+
+
 def first_missing(stated: list[str], output: str) -> str | None:
     """Returns the first stated line that `output` lacks, in order."""
     lines = (" ".join(line.split()) for line in output.splitlines())
@@ -113,7 +122,7 @@ def _check(block: Block) -> None:
     for name, argument in block.directives.items():
         if name not in DIRECTIVES:
             raise PageError(block.line, f"unknown directive {name}; use {', '.join(DIRECTIVES)}")
-        if name in ("file", "skip") and not argument:
+        if name in ("alone", "file", "skip") and not argument:
             raise PageError(block.line, f"the directive {name} needs an argument")
     if block.language in OTHER_SHELLS:
         raise PageError(block.line, "name the language: sh for commands, text for output")

@@ -20,12 +20,16 @@ SHOWN_CHARS_MAX = 4000
 
 
 def run_page(
-    blocks: list[Block], programs: Path, verbose: bool = False, timeout_s: float = TIMEOUT_S
+    blocks: list[Block],
+    programs: Path,
+    verbose: bool = False,
+    timeout_s: float = TIMEOUT_S,
+    shared: Path | None = None,
 ) -> None:
-    """Runs the blocks in a fresh folder. Raises `PageError` at the first fault."""
+    """Runs the blocks in `shared` or a fresh folder. Raises `PageError` at the first fault."""
     with tempfile.TemporaryDirectory(prefix="weft-guide-") as name:
         folder = Path(name)
-        with contextlib.closing(Terminal(folder, programs, timeout_s)) as terminal:
+        with contextlib.closing(Terminal(shared or folder, programs, timeout_s)) as terminal:
             steps = (step for block in blocks for step in _expand(block))
             for index, step in enumerate(steps):
                 log, start = folder / f"{index}.log", time.monotonic()

@@ -29,7 +29,7 @@ class Terminal:
         self._jobs: dict[str, tuple[Command, Path]] = {}
         self.last_job = ""
         for name in ("home", "work"):
-            (folder / name).mkdir()
+            (folder / name).mkdir(exist_ok=True)
         self._bash = subprocess.Popen(
             ["bash", "--norc"],
             bufsize=0,

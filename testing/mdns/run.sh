@@ -67,7 +67,7 @@ search() {
     echo "$1: exit code $code, $3"
 }
 
-start dev "$program" dev --quiet --nodes 1 --protocol 4
+start dev "$program" dev --quiet --nodes 1
 node=$!
 for name in robot any-ipv4 one-ipv4 link-local-ipv6 unannounced; do
     weft key new $name.key >/dev/null

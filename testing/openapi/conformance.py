@@ -16,7 +16,7 @@ def main(program: Path) -> int:
     """Returns the exit code of Schemathesis."""
     with tempfile.TemporaryDirectory() as folder:
         weft = Weft(program, Path(folder))
-        with weft.serve("ready", "dev", "--quiet", "--nodes=1", "--protocol=6") as dev:
+        with weft.serve("ready", "dev", "--quiet", "--nodes=1") as dev:
             url = f"{dev.ready['nodes'][0]['api']}/openapi.json"
             command = [str(SCHEMATHESIS), "--config-file", str(SETTINGS), "run", "--seed=1", url]
             return subprocess.run(command, cwd=folder, timeout=SECONDS_MAX, check=False).returncode

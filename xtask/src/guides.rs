@@ -46,7 +46,7 @@ pub(crate) fn all_step(shell: &Shell) -> Result<Passed> {
         shell.run(&Command::new(command))?;
     }
     let folders = [suites::data_folder(shell), shell.root().join(ENGINES)];
-    let pages = Command::new("python3 testing/guides target/release/weft");
+    let pages = Command::new("python3 testing/guides target/release/weft --one-network");
     shell.run(&pages.find_in(shell, &folders)?)?;
     let transcript = shell.transcript();
     let note = transcript.lines().find(|line| line.ends_with("pages passed")).unwrap_or_default();

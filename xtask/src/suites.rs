@@ -49,6 +49,10 @@ pub(crate) fn openapi(shell: &Shell) -> Result<Passed> {
     run(shell, "openapi")
 }
 
+pub(crate) fn operators(shell: &Shell) -> Result<Passed> {
+    run(shell, "operators")
+}
+
 pub(crate) fn package(shell: &Shell) -> Result<Passed> {
     run(shell, "package")
 }

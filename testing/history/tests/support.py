@@ -98,7 +98,7 @@ class NetworkTest(unittest.TestCase):
     @classmethod
     def start_node(cls) -> None:
         """Start the node on its files."""
-        command = "weft node --config net/node0.toml --set machine.protocol_max=4"
+        command = "weft node --config net/node0.toml"
         cls.node = cls.spawn(*command.split())
         cls.read_line(cls.node)
 
