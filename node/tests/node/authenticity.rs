@@ -1,5 +1,8 @@
 //! Authenticity: a body counts for its issuer only under a key that the ledger authorises.
 
+use std::collections::BTreeSet;
+
+use futures_util::future::join_all;
 use weft_core::{
     codec::Encode as _,
     tx::{KeyRotate, Payload, SealedBody},
@@ -69,14 +72,15 @@ async fn foreign_bodies_appear_only_by_id(world: World, has_finality: bool) {
             .replace("{address}", &address)
             .replace("{stream}", "hall")
             .replace("{index}", "1");
-        for id in [foreign.text("id"), foreign.text("body")] {
-            for query in [
-                "",
-                "stream=hall",
-                "stream=hall&final=1&issuer=all",
-                &format!("stream=hall&issuer={address}"),
-            ] {
-                let answer = api.get(&format!("{}?{query}", path.replace("{id}", id))).await;
+        let of_owner = format!("stream=hall&issuer={address}");
+        let queries = ["", "stream=hall", "stream=hall&final=1&issuer=all", &of_owner];
+        let ids = [foreign.text("id"), foreign.text("body")];
+        let paths = BTreeSet::from_iter(ids.map(|id| path.replace("{id}", id)));
+        for path in paths {
+            // Without finality, a request can wait for 20 s.
+            for answer in
+                join_all(queries.map(async |query| api.get(&format!("{path}?{query}")).await)).await
+            {
                 let text = String::from_utf8_lossy(&answer.bytes);
                 listed += usize::from(text.contains("\"text\":\"last\""));
                 if text.contains("FORGED") {
