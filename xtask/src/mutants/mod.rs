@@ -13,6 +13,7 @@
 
 mod agreements;
 mod change;
+mod corrections;
 mod devices;
 mod epochs;
 mod function;
@@ -120,6 +121,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
         .chain(sessions::MUTANTS)
         .chain(peers::MUTANTS)
         .chain(promises::MUTANTS)
+        .chain(corrections::MUTANTS)
         .chain(gateway::MUTANTS)
         .chain(receipts::MUTANTS)
         .chain(reports::MUTANTS)
