@@ -7,11 +7,38 @@
 
 #[cfg(feature = "alloc")]
 use alloc::vec::Vec;
-use core::ops::Add;
+use core::{ops::Add, time::Duration};
 
 #[cfg(feature = "alloc")]
 use crate::codec::Encode;
 use crate::codec::{Decode, DecodeError, Reader};
+
+/// Exponential backoff: the pause before a retry doubles after each failure, up to a limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Backoff {
+    first: Duration,
+    next: Duration,
+    max: Duration,
+}
+
+impl Backoff {
+    /// Pauses from `first` up to `max`.
+    pub const fn new(first: Duration, max: Duration) -> Self {
+        Self { first, next: first, max }
+    }
+
+    /// Returns the pause after a further failure.
+    pub fn next_pause(&mut self) -> Duration {
+        let pause = self.next.min(self.max);
+        self.next = pause.saturating_mul(2);
+        pause
+    }
+
+    /// Returns to the first pause, after a success.
+    pub const fn reset(&mut self) {
+        self.next = self.first;
+    }
+}
 
 /// An instant, in milliseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -86,5 +113,13 @@ impl Span {
     /// The duration in milliseconds.
     pub const fn as_millis(self) -> u64 {
         self.0
+    }
+
+    #[test]
+    fn backoff_doubles_up_to_its_limit_until_a_reset() {
+        let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
+        assert_eq!([(); 5].map(|()| backoff.next_pause().as_secs()), [1, 2, 4, 5, 5]);
+        backoff.reset();
+        assert_eq!(backoff.next_pause().as_secs(), 1);
     }
 }
