@@ -91,8 +91,8 @@ impl Builder {
         self.draft(sequence, Payload::KeyRotate(rotation))
     }
 
-    /// Drafts a body with any payload, such as those of the market (docs/MARKET.md). Returns an
-    /// error for a payload that nodes would reject.
+    /// Drafts a body with any payload, such as those of the market (docs/spec/market.md). Returns
+    /// an error for a payload that nodes would reject.
     ///
     /// An offer or a channel has the id of the body that opened it.
     pub fn payload(&self, sequence: Sequence, payload: Payload) -> Result<Draft, DraftError> {

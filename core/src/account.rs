@@ -2,7 +2,7 @@
 //!
 //! A sequence is unused if it is at or above `next` or inside a gap. Bodies can therefore be
 //! ordered out of sequence, an outage leaves one gap that can be filled days later, and gaps stay
-//! visible (docs/PROTOCOL.md, "Ledger"). Invariant: gaps ascend, do not touch, end below the
+//! visible (docs/spec/ledger.md). Invariant: gaps ascend, do not touch, end below the
 //! highest used sequence, and are at most [`GAPS_MAX`]. A used sequence stays used. Only an excess
 //! of gaps closes one.
 //!

@@ -60,7 +60,7 @@ pub enum Domain {
     Stream,
     /// The checksum of a record that the store keeps outside the database.
     Content,
-    /// One step down a pay chain (docs/MARKET.md, "The pay chain").
+    /// One step down a pay chain (docs/spec/market.md, "The pay chain").
     Pay,
     /// A leaf of the tree over a pay chain.
     PayLeaf,

@@ -1,4 +1,4 @@
-//! Execution outcome of an ordered body (docs/PROTOCOL.md, "Ledger").
+//! Execution outcome of an ordered body (docs/spec/ledger.md).
 //!
 //! An outcome is final and the same on every node, since it follows from the ledger alone. The
 //! first failed check determines it. Outcomes are part of the leaves of commit records.

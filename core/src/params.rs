@@ -91,8 +91,8 @@ pub const ORDER_LAG: u64 = 600;
 pub const ANCHOR_LAG: u64 = 600;
 
 /// Retention horizon: rounds below the last leader whose transactions can still affect ordering.
-/// Every node keeps them, and a node that joins by a snapshot fetches them (docs/PROTOCOL.md
-/// section 12).
+/// Every node keeps them, and a node that joins by a snapshot fetches them
+/// (docs/spec/network.md, "State sync").
 pub const KEEP_ROUNDS: u64 = GC_DEPTH + ORDER_LAG + ANCHOR_LAG;
 
 /// Minimum lag after which a validator may skip rounds. Not scaled: a validator with a new disk

@@ -1,4 +1,4 @@
-//! Recovery policy: k of n guardians replace the lost key of an account (docs/DEVICES.md).
+//! Recovery policy: k of n guardians replace the lost key of an account (docs/spec/devices.md).
 //!
 //! ```text
 //! approvals of one key by k guardians -> pending key -> delay -> activation

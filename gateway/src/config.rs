@@ -236,7 +236,7 @@ pub struct QueueConfig {
     pub batch_wait_ms: u64,
     /// `device`: a transaction contains readings of one device. `fleet`: the readings of all
     /// devices form encrypted chunks that stay at the gateway, and the ledger gets one sealed batch
-    /// per chunk (docs/HISTORY.md). Default `device`.
+    /// per chunk (docs/spec/private-streams.md). Default `device`.
     pub seal: SealMode,
     /// Time after which a fleet chunk is deleted, whether an exporter has read it or not: a number
     /// with the unit s, m, h or d. Default `62d`.

@@ -15,8 +15,8 @@
 //! **Invariants.** The state machines access no clock, socket, disk or random source, so the
 //! simulator can inject crashes, disconnections and fraud at every step of the shipped code. A
 //! payment is sent after it is on disk, and a key is sent after its payment is on disk, so a crash
-//! cannot revoke a sent frame. Section "Maximum losses" of docs/MARKET.md states what each side can
-//! lose.
+//! cannot revoke a sent frame. Section "Maximum losses" of docs/spec/market.md states what each
+//! side can lose.
 //!
 //! Left out on purpose: the ledger's rules for channels (`weft-core`), and access to a ledger
 //! (`weft-client`).

@@ -13,7 +13,7 @@ import { bytes } from "./words.js";
  * @property {Value[]} values
  */
 
-/** Content type of a sealed batch (docs/MARKET.md). */
+/** Content type of a sealed batch (docs/spec/market.md). */
 const SEALED_BATCH = 65000;
 const TEXT_CHARS_MAX = 90;
 

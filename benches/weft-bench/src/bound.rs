@@ -165,7 +165,7 @@ impl Bare {
 }
 
 /// Fields of a reading that is signed with the issuer's first key, split at the offsets of
-/// docs/PROTOCOL.md section 2 without decoding.
+/// docs/spec/transactions.md without decoding.
 struct Pieces<'a> {
     all: &'a [u8],
     parents: [&'a [u8]; 2],

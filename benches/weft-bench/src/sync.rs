@@ -6,7 +6,7 @@
 //! node is ready and has the last commit of the first node. Both methods check all bytes and
 //! signatures, so they have the same lower bound per transaction: [`bound::measure`].
 //!
-//! A node that lacks no more than the keep window (docs/PROTOCOL.md section 12, some 64 seconds
+//! A node that lacks no more than the keep window (docs/spec/network.md, some 64 seconds
 //! under load) replays commits in both cases. So the first node is filled for a longer time by
 //! default. The field `by` contains the method that the new node reports.
 //!

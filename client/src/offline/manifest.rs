@@ -4,8 +4,8 @@
 //! magic 8 | version 1 | grant 32 | count 4 | digest of each part 32 | handovers | state proof
 //! ```
 //!
-//! A part digest is a leaf of the Merkle tree of docs/PROTOCOL.md, and the `terms` of the Grant are
-//! the root. The manifest needs no signature of its own: the state proof covers the root.
+//! A part digest is a leaf of the Merkle tree of docs/spec/ledger.md, and the `terms` of the Grant
+//! are the root. The manifest needs no signature of its own: the state proof covers the root.
 
 use alloc::vec::Vec;
 

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! The handshake follows SIGMA-I, with a KEM in place of Diffie-Hellman and an AEAD in place of the
-//! MAC. State proofs take the place of certificates. docs/PEERS.md has the rules and the bytes.
+//! MAC. State proofs take the place of certificates. docs/spec/peers.md has rules and bytes.
 //!
 //! The caller supplies the transport, a monotonic timer (`uptime`), and 32 fresh random bytes per
 //! handshake. The caller also ends a handshake that takes too long, and repeats a lost frame with

@@ -3,7 +3,7 @@
 //! Two records are written alternately. Each contains the limit of the sequences in use. A power
 //! cut during a write damages one record and leaves the other. After a start, the counter continues
 //! at the highest written limit. Reserved sequences that were not used remain unused, which the
-//! ledger allows (docs/PROTOCOL.md, "Ledger").
+//! ledger allows (docs/spec/ledger.md).
 //!
 //! ```text
 //! record   limit 8, little-endian | first 8 bytes of H("weft.con", limit)

@@ -1,4 +1,4 @@
-//! Answers of a module, and their effects (docs/AGREEMENTS.md, "Module interface").
+//! Answers of a module, and their effects (docs/spec/agreements.md, "Module interface").
 //!
 //! ```text
 //! answer   0 reject: reason 2 | 1 proceed: timer 8, state, effects | 2 end: result 2, effects

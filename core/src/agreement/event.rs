@@ -1,4 +1,4 @@
-//! Events and the input of a module (docs/AGREEMENTS.md, "Module interface").
+//! Events and the input of a module (docs/spec/agreements.md, "Module interface").
 //!
 //! ```text
 //! input   now 8 | start 8 | end 8 | count 1, parties (accepted 1, remaining 8) | terms | state

@@ -1,4 +1,4 @@
-//! Agreements: deposits and devices whose owner a WebAssembly module decides (docs/AGREEMENTS.md).
+//! Agreements: deposits and devices that a WebAssembly module controls (docs/spec/agreements.md).
 //!
 //! ```text
 //! Agreement + Event -> input -> module -> Answer -> Step -> Agreement::apply -> Effects

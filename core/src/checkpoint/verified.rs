@@ -5,7 +5,7 @@
 //!        -> (slot or id seen before: the caller's filter) -> signature ::verify
 //! ```
 //!
-//! The rules on references are in docs/PROTOCOL.md section 10. The rule of one quorum per round
+//! The rules on references are in docs/spec/consensus.md. The rule of one quorum per round
 //! comes from Mysticeti (arXiv 2310.14821); the rules on the own reference and on lag are specific
 //! to Weft.
 //!
@@ -154,7 +154,7 @@ fn author_key(
     Ok(validator.key.clone())
 }
 
-/// Checks the rules on references of docs/PROTOCOL.md section 10. A checkpoint without a reference
+/// Checks the rules on references of docs/spec/consensus.md. A checkpoint without a reference
 /// to its own author counts as the author's first, since a validator may start at any round. A
 /// false first checkpoint counts among the f faults, like any other equivocation.
 fn check_references(

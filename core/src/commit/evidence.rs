@@ -8,7 +8,7 @@
 //! at [`Evidence::author`].
 //!
 //! Left out on purpose: the consequences. Checkpoints of a convicted validator are no longer
-//! referenced; consensus does not halt and no balance is locked (docs/PROTOCOL.md section 10).
+//! referenced; consensus does not halt and no balance is locked (docs/spec/consensus.md).
 
 use alloc::vec::Vec;
 

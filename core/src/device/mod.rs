@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A [`Device`] records the owner and the key of an account. A [`Grant`] records a right that one
-//! account gives to another. docs/DEVICES.md has the rules and their reasons.
+//! account gives to another. docs/spec/devices.md has the rules and their reasons.
 //!
 //! Invariant: a sale increases the generation of a device, and each Grant names the generations for
 //! which it was given. So a sale voids all Grants on and to the device without a write to them.

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The genesis defines config 0. The number of an epoch is the number of its config, and the upper
-//! bits of each of its rounds. docs/EPOCHS.md has the rules and their reasons.
+//! bits of each of its rounds. docs/spec/epochs.md has the rules and their reasons.
 //!
 //! Left out on purpose: when a node signals, closes and switches (`machine/step/handover.rs`).
 

@@ -1,7 +1,7 @@
 //! Checks of arrivals, cheapest first: seen bytes, encoding, stored body, key, signature.
 //!
 //! [`Checks::classify`] runs all checks that need no signature. Its result is an input for the
-//! machine, a signature to verify, or a rejection with a code. PROTOCOL.md section 4 lists the
+//! machine, a signature to verify, or a rejection with a code. docs/spec/transactions.md lists the
 //! rules.
 //!
 //! Invariant: a rejection depends on the bytes alone, so every node rejects the same transactions.

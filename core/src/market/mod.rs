@@ -10,7 +10,7 @@
 //! Invariant: each check here needs the encoded bytes alone, so a device can verify all of them.
 //!
 //! Left out on purpose: the ledger's rules for offers and channels (`machine/ledger/market`), and
-//! the protocol between buyer and seller (`weft-market`). docs/MARKET.md describes the whole.
+//! the protocol between buyer and seller (`weft-market`). docs/spec/market.md describes the whole.
 
 pub mod batch;
 pub mod chain;

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Asks for the ancestors of `want` in one self-contained answer: parents before children, without
-/// the ancestors of `have`. The message is called `GetCone` in docs/PROTOCOL.md.
+/// the ancestors of `have`. The message is called `GetCone` in docs/spec/network.md.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetAncestors {
     /// Transactions whose ancestors are missing.
@@ -98,7 +98,7 @@ impl Decode for GetCheckpoints {
 /// Asks for a part of the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GetObjects {
-    /// The commit of the snapshot. An index from 2^63 asks for a report instead (docs/EPOCHS.md).
+    /// The commit of the snapshot. An index from 2^63 asks for a report (docs/spec/epochs.md).
     pub snapshot: CommitIndex,
     /// The first byte of the requested keys.
     pub part: u8,

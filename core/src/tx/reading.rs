@@ -102,7 +102,7 @@ impl ContentType {
     /// Readings of one stream under one signature, in plain: the bytes are a
     /// chunk of the market (from the same range).
     pub const BATCH: Self = Self(65_001);
-    /// The Merkle root over access receipts of a gateway (docs/DEVICES.md).
+    /// The Merkle root over access receipts of a gateway (docs/spec/private-streams.md).
     pub const ACCESS_RECEIPTS: Self = Self(65_002);
     /// Random bytes at the end of a paid chunk, which keep its root from revealing the readings.
     pub const BLINDING: Self = Self(65_010);

@@ -1,4 +1,4 @@
-//! Tip selection: transactions that a new one may approve (PROTOCOL.md section 1).
+//! Tip selection: transactions that a new one may approve (docs/spec/transactions.md, "Tips").
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Canonical encoding: decoders reject every other encoding of a value (PROTOCOL.md, preamble).
+//! Canonical encoding: decoders reject every other encoding of a value (docs/spec/README.md).
 
 use std::fmt::Debug;
 

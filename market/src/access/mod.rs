@@ -14,7 +14,7 @@
 //!
 //! **Invariant: no chunk key leaves without a receipt on disk.** The only function that returns
 //! keys takes the result of an access check, and returns after the sync of the receipt.
-//! docs/RECEIPTS.md has the rules and bytes.
+//! docs/spec/private-streams.md has the rules and bytes.
 //!
 //! Left out on purpose: payments. A paid stream has a seller of its own.
 

@@ -1,4 +1,4 @@
-//! Loss checker: after each step, neither side has lost more than docs/MARKET.md allows.
+//! Loss checker: after each step, neither side has lost more than docs/spec/market.md allows.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Sessions of buyer and seller over an unreliable network, with crashes and dishonest sides.
 //!
 //! - `world`: a seller, a buyer, their connection, two disks and a small ledger, step by step.
-//! - `loss_checker`: the maximum losses of docs/MARKET.md, checked after each step.
+//! - `loss_checker`: the maximum losses of docs/spec/market.md, checked after each step.
 //! - `random_steps`: random steps with crashes, followed by a regular end.
 //! - `sellers`, `buyers`: dishonest sides.
 //! - `restored_copies`: a side that is restored from an older copy of its directory.

@@ -1,7 +1,7 @@
 //! Evidence against validators that signed conflicting messages.
 //!
 //! Invariant: each proof consists of two conflicting signed messages of one validator. Anyone who
-//! knows the committee can check it without this node (docs/PROTOCOL.md section 10).
+//! knows the committee can check it without this node (docs/spec/consensus.md).
 
 use axum::{Json, extract::State};
 use data_encoding::HEXLOWER;

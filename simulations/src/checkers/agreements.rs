@@ -1,4 +1,4 @@
-//! A1 to A3 of docs/AGREEMENTS.md: equal steps on all nodes, an end for each agreement, and proofs.
+//! A1 to A3 of docs/spec/agreements.md: equal steps on all nodes, a guaranteed end, and proofs.
 //!
 //! The reference ledger of C3 checks A2 with [`Deposits`].
 

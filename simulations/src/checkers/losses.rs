@@ -1,4 +1,4 @@
-//! C17: limits of the losses of buyer and seller, whatever crashed (docs/MARKET.md section 6).
+//! C17: limits of the losses of buyer and seller, whatever crashed (docs/spec/market.md).
 //!
 //! Left out on purpose: a fraudulent seller. The buyer's risk is then the same exposure, which the
 //! tests of `weft-market` check.

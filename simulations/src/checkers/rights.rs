@@ -36,7 +36,7 @@ pub(super) struct Refusals(BTreeSet<BodyId>);
 
 impl Refusals {
     /// C9: a refused body never takes effect. Only a reading, and a body whose key comes into force
-    /// later, can (docs/DEVICES.md).
+    /// later, can (docs/spec/devices.md).
     pub(super) fn note(&mut self, body: &Body, outcome: Outcome) -> Result<(), Violation> {
         let id = body.id();
         match outcome {

@@ -39,7 +39,7 @@ pub enum Rule {
     C15Censorship,
     /// Restarts are idempotent.
     C16Recovery,
-    /// Losses of both sides of a trade stay within the table of docs/MARKET.md section 6.
+    /// Losses of both sides of a trade stay within the table of docs/spec/market.md.
     C17Losses,
     /// All nodes have one chain of handovers. Each handover starts an approved config, and keeps
     /// all certified commits.

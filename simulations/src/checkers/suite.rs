@@ -85,7 +85,7 @@ impl World {
     }
 
     /// Whether nodes without unordered transactions have ordered the same ones, and an attachment
-    /// is stale. Peers do not fetch stale attachments (docs/PROTOCOL.md section 12).
+    /// is stale. Peers do not fetch stale attachments (docs/spec/network.md, "State sync").
     fn differ_by_stale_attachments(&self) -> bool {
         let has_stale = |node: &Node| {
             let (events, archive) = (node.events(), Archive::new(node.store()));

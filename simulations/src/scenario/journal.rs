@@ -34,7 +34,7 @@ enum Event {
 #[derive(Debug, Serialize)]
 struct BodyOutcome {
     body: String,
-    /// Outcome, as named in docs/PROTOCOL.md.
+    /// Outcome, as named in docs/spec/README.md.
     outcome: String,
 }
 

@@ -5,9 +5,9 @@
 //!
 //! The published bounds (Starfish, ePrint 2025/567, table 2: 6δ to 7δ, and 12δ + 4Δ with a timeout
 //! of 2Δ) are for a protocol that counts from the leader's checkpoint, never changes its schedule
-//! and pushes all referenced blocks. The bounds here are derived from the rules in docs/PROTOCOL.md
-//! section 10. Latency counts from the time of a commit, the median of the round before its leader
-//! R, until a node reports the commit.
+//! and pushes all referenced blocks. The bounds here are derived from the rules in
+//! docs/spec/consensus.md. Latency counts from the time of a commit, the median of the round before
+//! its leader R, until a node reports the commit.
 //!
 //! **Rounds.** Let D be the time within which all honest validators accept what one of them
 //! accepted, p the pause and P the leader timeout, P >= 2D. A validator creates a checkpoint of a

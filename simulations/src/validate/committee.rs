@@ -5,7 +5,7 @@
 //! Transactions travel along the gossip tree, over one or two links, and a checkpoint waits for the
 //! transactions that it cites.
 //!
-//! References are derived from the rules in docs/PROTOCOL.md section 10. The time of a commit is
+//! References are derived from the rules in docs/spec/consensus.md. The time of a commit is
 //! that of the round before its leader, one round before the leader's own.
 //!
 //! E3 uses a committee of two, whose tree is one link. In larger committees, transactions do not

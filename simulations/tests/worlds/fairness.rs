@@ -1,5 +1,5 @@
 //! Fairness at ten times the capacity: issuers within their share keep their latency, and the
-//! others get shares by weight (docs/FAIRNESS.md).
+//! others get shares by weight (docs/spec/network.md).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -68,7 +68,7 @@ fn latency(every: Span, span: Span) -> [u64; 3] {
     [50, 99, 100].map(|percent| taken[(taken.len() - 1) * percent / 100])
 }
 
-/// The latency model gives 141 and 210 ms (docs/PROTOCOL.md section 10).
+/// The latency model gives 141 and 210 ms (docs/spec/consensus.md).
 #[test]
 fn finality_in_a_local_network_takes_three_rounds() {
     let [p50, p99, most] = latency(ms(50), secs(20));

@@ -1,5 +1,5 @@
 //! Validators with a lost or outdated disk resume signing by themselves, and never sign two
-//! checkpoints of a round (docs/PROTOCOL.md section 10).
+//! checkpoints of a round (docs/spec/consensus.md).
 
 use weft_core::{
     machine::Signing,

@@ -5,7 +5,7 @@
 //!                               \--> forward -> NATS, Kafka, MQTT, webhook, Prometheus
 //! ```
 //!
-//! `weft` starts this program and passes a [`Job`] on standard input. docs/HISTORY.md has the
+//! `weft` starts this program and passes a [`Job`] on standard input. docs/spec/tables.md has the
 //! rules.
 
 mod convert;

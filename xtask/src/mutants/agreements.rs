@@ -1,4 +1,4 @@
-//! Mutants of the ledger rules of agreements (docs/AGREEMENTS.md).
+//! Mutants of the ledger rules of agreements (docs/spec/agreements.md).
 
 use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};

@@ -1,4 +1,4 @@
-//! Mutants of devices, Grants and networks for members (docs/DEVICES.md).
+//! Mutants of devices, Grants and networks for members (docs/spec/devices.md).
 
 use super::Mutant;
 use super::change::Change::{Body, Swap, Without};

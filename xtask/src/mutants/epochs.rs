@@ -1,4 +1,4 @@
-//! Mutants of epoch changes and recoveries (docs/EPOCHS.md).
+//! Mutants of epoch changes and recoveries (docs/spec/epochs.md).
 
 use super::Mutant;
 use super::change::Change::{Body, Swap};

@@ -1,4 +1,4 @@
-//! Mutants of the device features of a gateway (docs/DEVICES.md section 8).
+//! Mutants of the device features of a gateway (docs/spec/devices.md, "At a gateway").
 
 use super::Mutant;
 use super::change::Change::{Body, Swap};

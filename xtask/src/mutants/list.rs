@@ -111,7 +111,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         name: "claim-past-due",
-        invariant: "a channel that is due answers like a closed one (docs/MARKET.md)",
+        invariant: "a channel that is due answers like a closed one (docs/spec/market.md)",
         package: "core",
         function: "channel",
         change: Swap("!channel.is_over(at.time)", "true"),
@@ -119,7 +119,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         name: "claim-unchecked",
-        invariant: "a claim is an element of the channel's pay chain (docs/MARKET.md)",
+        invariant: "a claim is an element of the channel's pay chain (docs/spec/market.md)",
         package: "core",
         function: "claimed",
         change: If(1, "false"),
@@ -127,7 +127,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         name: "settled-too-early",
-        invariant: "claims count up to the due instant, settlement comes after (docs/MARKET.md)",
+        invariant: "claims count up to the due instant, settlement follows (docs/spec/market.md)",
         package: "core",
         function: "due_between",
         change: Swap("<", "<="),
@@ -135,7 +135,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         name: "index-of-another-ledger",
-        invariant: "a fetched ledger finds the objects that are due in it (docs/MARKET.md)",
+        invariant: "a fetched ledger finds the objects that are due in it (docs/spec/market.md)",
         package: "core",
         function: "Ledger::replace_part",
         change: Without("update"),
@@ -263,7 +263,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         name: "takes-back-pruned-history",
-        invariant: "no expired transaction is attached (docs/PROTOCOL.md section 12)",
+        invariant: "no expired transaction is attached (docs/spec/network.md)",
         package: "core",
         function: "Components::is_expired",
         change: Body("false"),
@@ -287,7 +287,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     },
     Mutant {
         name: "first-come-first-served",
-        invariant: "an issuer within its share does not wait for others (docs/FAIRNESS.md)",
+        invariant: "an issuer within its share does not wait for others (docs/spec/network.md)",
         package: "core",
         function: "Scheduler::enqueue",
         change: Swap(

@@ -1,4 +1,4 @@
-//! Mutants of offline verification: access checks and firmware releases (docs/DEVICES.md).
+//! Mutants of offline verification: access checks and firmware releases (docs/spec/devices.md).
 
 use super::Mutant;
 use super::change::Change::{If, Swap};

@@ -1,4 +1,4 @@
-//! Mutants of the handshake between devices and of delegation tokens (docs/PEERS.md).
+//! Mutants of the handshake between devices and of delegation tokens (docs/spec/peers.md).
 
 use super::Mutant;
 use super::change::Change::{Swap, Without};

@@ -1,4 +1,4 @@
-//! Mutants of private streams and access receipts (docs/RECEIPTS.md).
+//! Mutants of private streams and access receipts (docs/spec/private-streams.md).
 
 use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};

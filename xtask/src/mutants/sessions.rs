@@ -1,4 +1,4 @@
-//! Mutants of paid sessions (docs/MARKET.md sections 5 and 6).
+//! Mutants of paid sessions (docs/spec/market.md).
 
 use super::Mutant;
 use super::change::Change::{Body, If, Swap};

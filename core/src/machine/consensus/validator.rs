@@ -2,7 +2,7 @@
 //!
 //! A validator that forgot what it signed could sign two checkpoints of one round. A lost disk, or
 //! one restored from a backup, looks complete from inside. So at each start the validator asks all
-//! others for the newest checkpoint of itself, and of them (docs/PROTOCOL.md section 10).
+//! others for the newest checkpoint of itself, and of them (docs/spec/consensus.md).
 //!
 //! ```text
 //! Asking ---------------------> Active      the disk lacks no own checkpoint

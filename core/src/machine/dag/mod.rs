@@ -132,7 +132,7 @@ impl Dag {
     }
 
     /// Anchors neither decrease from parent to child nor increase by more than the limit of the
-    /// child's epoch (docs/PROTOCOL.md section 10). So each ancestor of a transaction that a leader
+    /// child's epoch (docs/spec/consensus.md). So each ancestor of a transaction that a leader
     /// can order is ordered, or too old for every later leader.
     fn has_fitting_anchor(&self, tx: &Verified, cx: &mut Context<'_>) -> bool {
         let attachment = tx.transaction().attachment;

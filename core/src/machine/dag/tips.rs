@@ -2,7 +2,7 @@
 //!
 //! A transaction is a tip from its attachment until a short time after its first child, so that the
 //! Tangle keeps its width. A tip without a child expires by age, except for the two newest. Only
-//! the first known attachment of a body becomes a tip (docs/PROTOCOL.md section 1).
+//! the first known attachment of a body becomes a tip (docs/spec/transactions.md, "Tips").
 //!
 //! Invariant: a sampled tip has all its ancestors attached. Its anchor is neither above the own
 //! round nor so far below it that no child can be attached, so the sample is empty after a long

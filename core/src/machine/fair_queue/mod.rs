@@ -8,7 +8,7 @@
 //! ```
 //!
 //! The unused share of a class, peer or issuer goes to the others. Identities are free, so all
-//! unfunded issuers share one fixed part, however many they are (docs/FAIRNESS.md).
+//! unfunded issuers share one fixed part, however many they are (docs/spec/network.md).
 //!
 //! Service is charged after it is given, as in surplus round robin (Adiseshu, Parulkar and
 //! Varghese, A Reliable and Scalable Striping Protocol, 1996). The shares are the same, and a flow

@@ -152,7 +152,7 @@ impl Components {
     }
 
     /// Whether the anchor is so old that neither the transaction nor its ancestors can affect the
-    /// order (docs/PROTOCOL.md section 12). Most nodes have dropped those, so they are taken only
+    /// order (docs/spec/network.md). Most nodes have dropped those, so they are taken only
     /// where a newer transaction depends on them. A local submission is refused as stale instead.
     fn is_expired(&self, source: Source, tx: &Verified) -> bool {
         let anchor = tx.transaction().attachment.anchor.round;

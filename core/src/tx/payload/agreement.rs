@@ -1,5 +1,5 @@
 //! Agreement payloads: publication of a module, proposal, calls and settlement
-//! (docs/AGREEMENTS.md).
+//! (docs/spec/agreements.md).
 //!
 //! ```text
 //! 24 publication   expiry 8 | code

@@ -1,4 +1,4 @@
-//! Payment channel payloads: a deposit that is paid out tick by tick (docs/MARKET.md).
+//! Payment channel payloads: a deposit that is paid out tick by tick (docs/spec/market.md).
 //!
 //! Invariant: a [`ChannelOpen`] has a price, a deposit, a nonempty chain and a grace period within
 //! its limits; a [`Claim`] covers at least one tick. The ledger checks permissions and the validity

@@ -1,4 +1,4 @@
-//! Data payload: a reading of a known type in a named stream (docs/PROTOCOL.md section 2).
+//! Data payload: a reading of a known type in a named stream (docs/spec/transactions.md, "Bytes").
 //!
 //! Invariant: the bytes of type sealed batch decode as one. The bytes of any other type are
 //! unchecked.

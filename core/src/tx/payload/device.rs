@@ -1,4 +1,4 @@
-//! Device payloads: claim, update and purchase (docs/DEVICES.md).
+//! Device payloads: claim, update and purchase (docs/spec/devices.md).
 //!
 //! Invariant: [`admit`](crate::admit) verifies the signature of a claim and the proof of a new key.
 //! Both are valid for one issuer and sequence. The ledger checks the rest.

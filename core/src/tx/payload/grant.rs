@@ -1,4 +1,4 @@
-//! Grant payloads: request, issuance and update (docs/DEVICES.md).
+//! Grant payloads: request, issuance and update (docs/spec/devices.md).
 //!
 //! An expiry of `None` means "until the revocation".
 

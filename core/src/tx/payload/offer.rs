@@ -1,4 +1,4 @@
-//! Offer payload: a stream for sale, its price, and its seller's addresses (docs/MARKET.md).
+//! Offer payload: a stream for sale, its price, and its seller's addresses (docs/spec/market.md).
 //!
 //! Invariant: an [`Offer`] has a price, a printable title, and at least one address. The ledger
 //! checks the seller's balance and the expiry.

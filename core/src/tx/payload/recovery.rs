@@ -1,4 +1,4 @@
-//! Recovery payloads: the update of a policy, and the steps of a recovery (docs/DEVICES.md).
+//! Recovery payloads: the update of a policy, and the steps of a recovery (docs/spec/devices.md).
 
 use alloc::{format, string::String, vec::Vec};
 

@@ -1,7 +1,7 @@
 //! Transfer payload: amounts for one or more accounts, and a short payment reference.
 //!
 //! Invariant: a [`Transfer`] has 1 to 64 outputs above 0 whose sum fits an amount. The ledger
-//! checks the balance (docs/PROTOCOL.md, "Ledger").
+//! checks the balance (docs/spec/ledger.md).
 
 use alloc::vec::Vec;
 

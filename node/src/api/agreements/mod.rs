@@ -1,4 +1,4 @@
-//! Agreement API: agreements, their steps, modules and proofs (docs/AGREEMENTS.md).
+//! Agreement API: agreements, their steps, modules and proofs (docs/spec/agreements.md).
 //!
 //! State and steps of an agreement contain readings, so these routes need a token for all content.
 //!

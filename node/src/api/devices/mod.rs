@@ -1,4 +1,4 @@
-//! Device API: devices, Grants, their state proofs, and recovery policies (docs/DEVICES.md).
+//! Device API: devices, Grants, their state proofs, and recovery policies (docs/spec/devices.md).
 //!
 //! Answers contain the last commit of this node and name it. A Grant that is over counts as
 //! removed, even before its bond returns.

@@ -54,7 +54,7 @@ struct FeedParams {
 
 /// Returns up to 4 MiB of commits and transactions in ledger order, up to the newest certified
 /// commit. Waits up to 20 s for a commit. With `Accept: application/octet-stream`, the response has
-/// the bytes of docs/HISTORY.md.
+/// the bytes of docs/spec/tables.md.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/history", tag = "ledger", params(FeedParams),
     responses(

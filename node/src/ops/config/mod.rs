@@ -241,7 +241,7 @@ pub struct MachineConfig {
     pub waiting_bytes: u64,
     /// Throughput limit for new transactions, in bytes per second. Set it below the capacity of
     /// this machine, which `weft bench pipeline` measures. Up to one second of excess transactions
-    /// is queued; fair queueing serves the issuers by weight (docs/FAIRNESS.md). Default 32 MiB,
+    /// is queued; fair queueing serves issuers by weight (docs/spec/network.md). Default 32 MiB,
     /// some 9,000 transactions. The node also admits twice as much fuel of agreements per second.
     pub take_bytes_per_s: u64,
     /// Checked inputs that wait for the machine. When full, checking stops. Small on purpose, since

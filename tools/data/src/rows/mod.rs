@@ -15,7 +15,7 @@ use serde_json::json;
 
 pub(crate) use self::{batch::BatchBuilder, buffer::RowBuffer};
 
-/// Version of the rules in docs/HISTORY.md: the table property `weft.rules`.
+/// Version of the rules in docs/spec/tables.md: the table property `weft.rules`.
 pub(crate) const RULES: &str = "1";
 
 /// Partition column: the UTC day of `committed`. Its values are in the names of folders only.

@@ -2,7 +2,7 @@
 //!
 //! Conditions: all references are accepted or garbage-collected; all cited transactions are
 //! attached, with an anchor in range; and the time is above that of the author's checkpoint before
-//! (docs/PROTOCOL.md section 10).
+//! (docs/spec/consensus.md).
 //!
 //! Invariant: a checkpoint is accepted after its ancestors. A slot has one accepted version, and
 //! others only if a needed checkpoint references them, or during a standstill.
@@ -171,7 +171,7 @@ impl Engine {
     }
 
     /// The round until which a checkpoint is blocked because its time is not above that of the
-    /// author's checkpoint before (docs/PROTOCOL.md section 10). Afterwards no node can check the
+    /// author's checkpoint before (docs/spec/consensus.md). Afterwards no node can check the
     /// rule.
     fn blocked_until(&self, checkpoint: &VerifiedCheckpoint) -> Option<Round> {
         let before = checkpoint.checkpoint().self_reference()?;
@@ -183,7 +183,7 @@ impl Engine {
 }
 
 /// Whether a checkpoint of `round` may cite a transaction with an anchor of round `anchor`
-/// (docs/PROTOCOL.md section 10).
+/// (docs/spec/consensus.md).
 fn is_fitting(anchor: Round, round: Round, horizon: Horizon) -> bool {
     anchor.is_within(horizon.anchor_lag(round), round)
 }

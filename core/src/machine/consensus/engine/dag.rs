@@ -1,6 +1,6 @@
 //! Checkpoint DAG: accepted checkpoints above the gc round, with their votes and certificates.
 //!
-//! `vote` and `cert` (Mysticeti, arXiv 2310.14821, section 3; docs/PROTOCOL.md section 10) depend
+//! `vote` and `cert` (Mysticeti, arXiv 2310.14821, section 3; docs/spec/consensus.md) depend
 //! on direct references alone, and a checkpoint has one reference per author. So both are unique,
 //! and computed once, on acceptance.
 //!

@@ -9,7 +9,7 @@
 //!
 //! A slot is decided directly by a quorum of certificates or of missing votes. Otherwise the first
 //! slot from r+3 on that is not skipped decides it. An anchor in r+2 would cause forks: the anchor
-//! itself may be a certificate that other nodes do not know (docs/PROTOCOL.md section 10).
+//! itself may be a certificate that other nodes do not know (docs/spec/consensus.md).
 //!
 //! Invariant: with at most f faults all nodes decide every slot alike, independent of the
 //! checkpoints they have. A decision is final unless the schedule changes below it.

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The commit rule is that of Mysticeti (arXiv 2310.14821), the pacemaker that of Starfish (ePrint
-//! 2025/567). Section 10 of docs/PROTOCOL.md describes the differences.
+//! 2025/567). docs/spec/consensus.md describes the differences.
 //!
 //! Invariant: with up to f faults, nodes decide and order alike, whichever checkpoints they have
 //! and in whichever order these arrive.

@@ -1,6 +1,6 @@
 //! Linearizer: orders the checkpoints of a committed leader, then the transactions that they cite.
 //!
-//! The rule is that of Mysticeti (arXiv 2310.14821, section 3.3; docs/PROTOCOL.md section 10).
+//! The rule is that of Mysticeti (arXiv 2310.14821, section 3.3; docs/spec/consensus.md).
 //!
 //! Invariant: every checkpoint and every transaction is ordered once, after its ancestors. The
 //! order depends on the leader and its causal history alone, so it is the same on all nodes.

@@ -13,7 +13,7 @@
 //! - (C2) the pause and the leader timeout are over.
 //!
 //! A validator that lags by [`JUMP_MIN`] rounds jumps instead of filling them. This rule is an
-//! addition of Weft (docs/PROTOCOL.md section 10).
+//! addition of Weft (docs/spec/consensus.md).
 //!
 //! Invariant: the round never falls, and each round has one request to create.
 //!

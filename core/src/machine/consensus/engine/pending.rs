@@ -6,7 +6,7 @@
 //! Invariant: pending checkpoints do not count for any rule. Their number per author and their
 //! bytes are limited. The highest rounds are evicted first, because low rounds arrive sooner and
 //! others depend on them. All state at or below the gc round is removed. So a checkpoint that waits
-//! for a lost or invalid one becomes complete then (docs/PROTOCOL.md section 10).
+//! for a lost or invalid one becomes complete then (docs/spec/consensus.md).
 //!
 //! Left out on purpose: requests for missing checkpoints (the caller), and the rules of acceptance
 //! (`accept`).

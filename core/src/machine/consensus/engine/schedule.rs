@@ -4,7 +4,7 @@
 //! A fixed order over a part of the validators could prevent three honest leaders in a row, which
 //! Starfish (ePrint 2025/567) needs to commit. After every [`SCHEDULE_LEADERS`] committed leaders,
 //! inactive validators are demoted, up to weight f. They return as soon as they take part again
-//! (docs/PROTOCOL.md section 10).
+//! (docs/spec/consensus.md).
 //!
 //! Invariant: the schedule follows from commits alone, so it is the same on all nodes.
 //!

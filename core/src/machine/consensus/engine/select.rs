@@ -1,4 +1,4 @@
-//! Reference selection: chooses the references of an own checkpoint (docs/PROTOCOL.md section 10).
+//! Reference selection: chooses the references of an own checkpoint (docs/spec/consensus.md).
 //!
 //! References are the last own checkpoint, the first accepted version of every author of the round
 //! before, and for other authors the newest checkpoint that the own causal history lacks. Late

@@ -3,7 +3,7 @@
 //! Input: executed transactions of a leader. Output: stored records with their leaves, the outcome
 //! of every transaction, and the mountain nodes that proofs of earlier commits need.
 //!
-//! Invariant: all nodes make the same records, to the byte (docs/PROTOCOL.md section 11). A record
+//! Invariant: all nodes make the same records, to the byte (docs/spec/ledger.md). A record
 //! is written in the step that reports it.
 //!
 //! Left out on purpose: the order (`consensus`), and the effects of bodies (`ledger`).

@@ -6,7 +6,7 @@
 //!
 //! The rules are a list in `plan.rs`, further ones in `market`, `devices` and `agreements`.
 //! `apply.rs` writes a plan and cannot fail. `trie.rs` computes the state root from the changed
-//! objects (docs/PROTOCOL.md, "Ledger").
+//! objects (docs/spec/ledger.md).
 //!
 //! Invariants: an outcome depends on the objects and the ledger time alone, so a node that started
 //! from a snapshot gets the same one. No rule creates or destroys value. An object changes together

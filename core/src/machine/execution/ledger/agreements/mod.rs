@@ -8,7 +8,7 @@
 //! Invariants: a failed rule or module changes nothing but the compute budget. After its end, an
 //! agreement holds no deposit and locks no device, whatever its module does.
 //!
-//! docs/AGREEMENTS.md has the reasons for these rules.
+//! docs/spec/agreements.md has the reasons for these rules.
 
 mod course;
 mod meter;

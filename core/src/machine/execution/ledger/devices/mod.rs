@@ -8,7 +8,7 @@
 //! the key id zero while it is disabled or retired. No key has that id, so the existing check
 //! `bad_key` refuses the device, and other payloads read no Device.
 //!
-//! docs/DEVICES.md has the reasons for these rules.
+//! docs/spec/devices.md has the reasons for these rules.
 
 mod grants;
 pub(crate) mod index;

@@ -10,7 +10,7 @@
 //! other due channels. An old claim never reduces a payout.
 //!
 //! Left out on purpose: sessions and all other data outside the ledger (`weft-market`).
-//! docs/MARKET.md has the reasons for these rules.
+//! docs/spec/market.md has the reasons for these rules.
 
 mod channels;
 pub(super) mod index;

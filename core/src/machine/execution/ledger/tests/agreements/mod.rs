@@ -1,4 +1,4 @@
-//! Tests of agreements. A1 to A3 are the invariants of docs/AGREEMENTS.md.
+//! Tests of agreements. A1 to A3 are the invariants of docs/spec/agreements.md.
 //!
 //! The module of all tests takes its answer from its input (`tests/data/scripted.wat`).
 

@@ -1,4 +1,4 @@
-//! Tests of devices and Grants. D1 to D10 are the invariants of docs/DEVICES.md.
+//! Tests of devices and Grants. D1 to D10 are the invariants of docs/spec/devices.md.
 
 mod compare;
 mod grants;
