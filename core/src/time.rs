@@ -114,6 +114,11 @@ impl Span {
     pub const fn as_millis(self) -> u64 {
         self.0
     }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
 
     #[test]
     fn backoff_doubles_up_to_its_limit_until_a_reset() {
