@@ -7,7 +7,6 @@ use weft_client::host::{
     Attach, NodeClient, Poster,
     market::{Budget, HttpLedger, StreamPurchase},
 };
-use weft_core::keys::HostKey;
 
 type Outcome = Result<(), Box<dyn Error>>;
 
@@ -20,7 +19,7 @@ async fn main() -> Outcome {
 
 /// Buys readings of one offer and reports each.
 pub async fn buy(url: &str, key: &str, offer: &str, dir: &Path, report: impl Fn(&str)) -> Outcome {
-    let (key, node): (Arc<HostKey>, _) = (Arc::new(seed::key(key)?), NodeClient::new(url)?);
+    let (key, node) = (Arc::new(weft_keys::open(Path::new(key))?), NodeClient::new(url)?);
     let poster = Poster::open(node.clone(), key.clone(), Attach::Here).await?;
     let genesis = node.genesis().await?;
     let ledger = Arc::new(HttpLedger::open(node, Arc::new(poster)).await?.proving(genesis));
@@ -32,6 +31,3 @@ pub async fn buy(url: &str, key: &str, offer: &str, dir: &Path, report: impl Fn(
     }
     Ok(())
 }
-
-#[path = "seed/mod.rs"]
-mod seed;

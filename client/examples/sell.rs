@@ -6,7 +6,7 @@ use weft_client::host::{
     Attach, NodeClient, Poster,
     market::{HttpLedger, SaleSettings, SellerEndpoint, StreamSale},
 };
-use weft_core::{keys::HostKey, market::batch::Reading, time::Time, tx::ContentType};
+use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
 
 type Outcome = Result<(), Box<dyn Error>>;
 
@@ -19,7 +19,7 @@ async fn main() -> Outcome {
 
 /// Offers a stream, reports the id of the offer, and serves buyers.
 pub async fn sell(url: &str, key: &str, at: &str, dir: &Path, report: impl Fn(&str)) -> Outcome {
-    let (key, node): (Arc<HostKey>, _) = (Arc::new(seed::key(key)?), NodeClient::new(url)?);
+    let (key, node) = (Arc::new(weft_keys::open(Path::new(key))?), NodeClient::new(url)?);
     let poster = Poster::open(node.clone(), key, Attach::Here).await?;
     let ledger = Arc::new(HttpLedger::open(node, Arc::new(poster)).await?);
     let counter = SellerEndpoint::open(at.parse()?, Vec::new(), [7; 32]).await?;
@@ -34,6 +34,3 @@ pub async fn sell(url: &str, key: &str, at: &str, dir: &Path, report: impl Fn(&s
     }
     Ok(())
 }
-
-#[path = "seed/mod.rs"]
-mod seed;

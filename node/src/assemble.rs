@@ -25,6 +25,7 @@ use weft_core::{
     machine::{Input, Machine, Setup, Status},
     message::Hello,
 };
+use weft_keys::{Key, RetryingKey};
 use weft_net::{Events, Net};
 use weft_storage::{FjallStore, Opened, Store, time_index::TimeIndex};
 
@@ -45,7 +46,6 @@ use crate::{
         serve::{ConnectionLimits, serve},
     },
     clock::Clock,
-    keys::{Key, RetryingKey},
     node::StartError,
     ops::{
         config::Config,

@@ -19,7 +19,6 @@
 mod api;
 mod assemble;
 mod clock;
-pub mod keys;
 mod lock;
 mod node;
 mod ops;
@@ -35,10 +34,10 @@ pub use ops::{
     config::{self, Config, ConfigError, Setting},
     genesis_file,
     health::StopCause,
-    key_file::{self, Seed},
     logging, tokens,
 };
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
+pub use weft_keys::{self as keys, Seed, key_file};
 
 /// The version of this node.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

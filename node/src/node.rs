@@ -5,6 +5,7 @@ use std::{future::Future, net::SocketAddr, sync::Arc};
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, task::JoinHandle};
 use weft_core::{digest::NodeId, epoch::PROTOCOL_GENESIS, genesis::Genesis, keys::Scheme};
+use weft_keys::{Key, Seed, key_file::KeyFileError};
 use weft_net::{AlpnListener, IdentityError, Net, NetError};
 use weft_storage::StoreError;
 
@@ -14,12 +15,10 @@ use crate::{
         node_key::{derive_key, open_key},
     },
     clock::Clock,
-    keys::Key,
     ops::{
         config::{Config, ConfigError},
         genesis_file::{self, GenesisFileError},
         health::StopCause,
-        key_file::{KeyFileError, Seed},
     },
     pipeline::submit::Submitter,
     stop::StopSender,

@@ -21,9 +21,9 @@ use weft_core::{
     tx::{GovernanceApproval, GovernanceProposal, Payload},
     units::Sequence,
 };
+use weft_keys::Key;
 
 use super::{Api, SharedApi};
-use crate::keys::Key;
 
 /// Time between two looks at the ledger.
 const POLL: Duration = Duration::from_millis(25);

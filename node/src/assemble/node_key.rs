@@ -3,21 +3,17 @@
 use std::{path::Path, sync::Arc};
 
 use weft_core::keys::{Scheme, Sign as _};
+use weft_keys::{Key, RetryingKey, Seed, key_file::KeyFileError};
 use weft_net::Identity;
 
-use crate::{
-    key_file::{KeyFileError, Seed},
-    keys::{self, Key, RetryingKey},
-    node::StartError,
-    stop::StopSignal,
-};
+use crate::{node::StartError, stop::StopSignal};
 
 /// File in the data directory that replaces the seed of a key in an agent or a token.
 const SECRET_FILE: &str = "node.secret";
 
 /// Opens the key at `uri`, which must be able to sign for a node.
 pub(crate) fn open_key(uri: &Path) -> Result<Key, StartError> {
-    let opened = keys::open(uri).and_then(|key| Ok(key.check_signing().map(|()| key)?));
+    let opened = weft_keys::open(uri).and_then(|key| Ok(key.check_signing().map(|()| key)?));
     let key = opened.map_err(|error| error.into_file_error(uri))?;
     check_scheme(key.public_key().scheme())?;
     Ok(key)

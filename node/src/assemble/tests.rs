@@ -20,11 +20,11 @@ use weft_core::{
     tx::{Body, CommitRef, ContentType, Data, Payload, Seal, SealedBody, StreamName},
     units::{Position, Sequence},
 };
+use weft_keys::Seed;
 use weft_net::NetConfig;
 use weft_storage::{MemoryStore, Space, Stats, StoreError, Totals};
 
 use super::*;
-use crate::Seed;
 use crate::ops::config::FixedPeer;
 
 /// A memory store that can be told to fail all writes.

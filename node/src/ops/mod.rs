@@ -1,10 +1,9 @@
-//! Operations: settings, key and genesis files, log, metrics and health checks of a node.
+//! Operations: settings, genesis file, log, metrics and health checks of a node.
 
 pub(crate) mod chain_marker;
 pub mod config;
 pub mod genesis_file;
 pub(crate) mod health;
-pub mod key_file;
 pub mod logging;
 pub(crate) mod metrics;
 pub(crate) mod retention;

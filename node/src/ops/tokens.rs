@@ -16,8 +16,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 use weft_client::host::StreamPattern;
 use weft_core::time::Time;
+use weft_keys::key_file::create_new;
 
-use super::{config::Readers, key_file::create_new};
+use super::config::Readers;
 
 pub use secret::{ReaderToken, TokenName, TokenNameError};
 

@@ -31,12 +31,12 @@ use weft_core::{
     time::Time,
     units::Position,
 };
+use weft_keys::RetryingKey;
 use weft_net::Net;
 use weft_storage::{Store, StoreError, read_for_client};
 
 use crate::{
     clock::Clock,
-    keys::RetryingKey,
     ops::{chain_marker::ChainMarker, health::StopCause, metrics::Metrics, retention::DiskMonitor},
     pipeline::{
         checks::Checks,

@@ -12,6 +12,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Only its features `host` and `machine`.
     ("core", &["weft-mldsa", "weft-vm"]),
     ("client/formats", &["weft-core"]),
+    ("client/keys", &["weft-core", "weft-durable"]),
     ("net", &["weft-core"]),
     ("storage/durable", &[]),
     ("storage", &["weft-core", "weft-durable"]),
@@ -26,6 +27,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "weft-core",
             "weft-formats",
+            "weft-keys",
             "weft-mldsa",
             "weft-net",
             "weft-durable",

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use tokio::task::spawn_blocking;
 use weft_client::host::machine_time;
+use weft_keys::{Seed, key_file::KeyFileError};
 
 use super::{Reader, grant_token::TokenKey};
 use crate::{
     api::problem::{ApiResult, Problem},
     ops::{
         config::Config,
-        key_file::{KeyFileError, Seed},
         tokens::{ReaderToken, TokenStore},
     },
 };

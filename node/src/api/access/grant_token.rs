@@ -25,14 +25,12 @@ use weft_core::{
     machine::{Archive, SubmitRefusal},
     time::{Span, Time},
 };
+use weft_keys::Seed;
 
-use crate::{
-    api::{
-        Api, SharedApi,
-        params::Octets,
-        problem::{ApiResult, Problem},
-    },
-    ops::key_file::Seed,
+use crate::api::{
+    Api, SharedApi,
+    params::Octets,
+    problem::{ApiResult, Problem},
 };
 
 /// Start of each grant token. No name of another token contains a colon.

@@ -22,15 +22,12 @@ use weft_client::host::{
     market::{Bought, Budget, Buying, HttpLedger, MarketError, Progress},
 };
 use weft_core::digest::BodyId;
+use weft_keys::{Key, Location, key_file::KeyFileError};
 
 use self::token::Token;
 use crate::{
-    keys::{self, Key, Location},
     lock::lock,
-    ops::{
-        config::{Config, MarketConfig},
-        key_file::KeyFileError,
-    },
+    ops::config::{Config, MarketConfig},
     stop::StopSignal,
     tokens::ReaderToken,
 };
@@ -86,7 +83,7 @@ pub(crate) struct Purchases {
 }
 
 fn open_key(uri: &Path) -> Result<Arc<Key>, KeyFileError> {
-    keys::open(uri).map(Arc::new).map_err(|error| error.into_file_error(uri))
+    weft_keys::open(uri).map(Arc::new).map_err(|error| error.into_file_error(uri))
 }
 
 impl Purchases {

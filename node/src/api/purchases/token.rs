@@ -9,11 +9,9 @@ use std::{io, path::Path};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use axum::http::HeaderMap;
 use data_encoding::HEXLOWER;
+use weft_keys::key_file::{KeyFileError, create_new};
 
-use crate::{
-    api::access::bearer_token,
-    ops::key_file::{KeyFileError, create_new},
-};
+use crate::api::access::bearer_token;
 
 /// Size of a new token, in bytes.
 const TOKEN_BYTES: usize = 32;

@@ -10,8 +10,7 @@ use aws_lc_rs::{
     digest::{SHA256, digest},
 };
 use data_encoding::HEXLOWER;
-
-use crate::ops::key_file::KeyFileError;
+use weft_keys::key_file::KeyFileError;
 
 const SECRET_BYTES: usize = 20;
 const NAME_BYTES_MAX: usize = 48;

@@ -36,7 +36,7 @@ impl RetryingKey {
     }
 
     /// Whether a shutdown ended the wait for a signature.
-    pub(crate) fn was_interrupted(&self) -> bool {
+    pub fn was_interrupted(&self) -> bool {
         self.was_interrupted.load(Ordering::Relaxed)
     }
 

@@ -12,7 +12,7 @@ use std::{
     thread,
 };
 
-use crate::keys::BackendError;
+use crate::BackendError;
 
 type Job = Box<dyn FnOnce() + Send>;
 

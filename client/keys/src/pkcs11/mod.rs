@@ -26,8 +26,7 @@ use cryptoki::{
 use weft_core::keys::{PublicKey, Scheme};
 
 use self::{login::Login, uri::Uri};
-use super::{Backend, BackendError, Key};
-use crate::lock::lock;
+use super::{Backend, BackendError, Key, lock};
 
 /// Opens the key of the URI with `attributes`. With a scheme in `create`, generates the key first.
 pub(super) fn open(attributes: &str, create: Option<Scheme>) -> Result<Key, BackendError> {

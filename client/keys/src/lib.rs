@@ -15,6 +15,7 @@
 
 pub mod agent;
 mod error;
+pub mod key_file;
 mod location;
 #[cfg(feature = "pkcs11")]
 mod pkcs11;
@@ -24,7 +25,7 @@ use std::{
     fmt,
     path::Path,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -37,13 +38,11 @@ use weft_core::{
 
 pub use self::{
     error::{BackendError, Fault, OpenError},
+    key_file::Seed,
     location::Location,
     retrying::RetryingKey,
 };
-use crate::{
-    key_file::{KeyFileError, Seed},
-    lock::lock,
-};
+use crate::key_file::KeyFileError;
 
 /// Opens the key at `uri`. Blocks while an agent or a token answers.
 pub fn open(uri: &Path) -> Result<Key, OpenError> {
@@ -220,6 +219,11 @@ impl ExternalKey {
             )
         })
     }
+}
+
+/// Locks a mutex, also after a panic of another holder: no guarded state can be half updated.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Replaces the back end in a static program, which cannot load a module.

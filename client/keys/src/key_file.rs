@@ -10,7 +10,7 @@
 //! under another name with mode 0600, synced, and then linked to its path, which must not exist.
 //!
 //! Left out on purpose: encryption at rest, a task for the disk, the service manager or a token
-//! ([`crate::keys`]).
+//! ([`crate::open`]).
 
 use std::{
     fmt, fs,
@@ -184,7 +184,7 @@ pub(crate) fn refuse_open(_: &Path, _: &fs::Metadata) -> Result<(), KeyFileError
 
 /// Creates a file with all of `bytes` or not at all, and its missing directories. Never overwrites
 /// a file.
-pub(crate) fn create_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+pub fn create_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let directory = parent.unwrap_or(Path::new("."));
     fs::create_dir_all(directory)?;

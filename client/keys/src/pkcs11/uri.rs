@@ -9,7 +9,7 @@ use std::{
 
 use percent_encoding::percent_decode_str;
 
-use crate::keys::BackendError;
+use crate::BackendError;
 
 const PATH_ATTRIBUTES: [&str; 8] =
     ["token", "manufacturer", "model", "serial", "slot-id", "object", "id", "type"];

@@ -15,10 +15,7 @@ use cryptoki::{
 use weft_core::digest::{DIGEST_BYTES, Hasher};
 
 use super::{token_failed, uri::Uri};
-use crate::{
-    key_file::refuse_open,
-    keys::{BackendError, Location, location::credential_file},
-};
+use crate::{BackendError, Location, key_file::refuse_open, location::credential_file};
 
 /// An initialised module, which opens sessions with the token of a URI.
 pub(super) struct Login {

@@ -43,7 +43,7 @@ pub enum Fault {
 impl OpenError {
     /// Converts the error for interfaces that report key files. [`BackendError::within`] is the
     /// inverse.
-    pub(crate) fn into_file_error(self, uri: &Path) -> KeyFileError {
+    pub fn into_file_error(self, uri: &Path) -> KeyFileError {
         match self {
             Self::File(error) => error,
             Self::Backend(error) => {
