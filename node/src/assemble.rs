@@ -28,6 +28,7 @@ use weft_core::{
 use weft_keys::{Key, RetryingKey};
 use weft_net::{Events, Net};
 use weft_storage::{FjallStore, Opened, Store, time_index::TimeIndex};
+use weft_tls::{ConnectionLimits, ConnectionSlots};
 
 use self::{
     machine_config::{join, limits, queue_limits},
@@ -35,15 +36,8 @@ use self::{
 };
 use crate::{
     api::{
-        self, Api,
-        access::Authenticator,
-        body_locks::BodyLocks,
-        listen::Listeners,
-        network::recovery::OperatorAuth,
-        proof_of_work::WorkPool,
-        purchases::Purchases,
-        quota::Quota,
-        serve::{ConnectionLimits, serve},
+        self, Api, access::Authenticator, body_locks::BodyLocks, network::recovery::OperatorAuth,
+        proof_of_work::WorkPool, purchases::Purchases, quota::Quota, serve::Listeners,
     },
     clock::Clock,
     node::StartError,
@@ -185,7 +179,7 @@ impl Components {
             batch_max: limits.batch_max,
         };
         let [machine_ended, ingest_ended] = start_threads(runner, ingest, &self.store, &queue)?;
-        let server = serve(self.api.all, api::router(api.clone()), connections, stopping.clone());
+        let server = self.api.serve(api::router(api.clone()), connections, stopping.clone());
         let watched = Supervisor {
             stopping,
             cause,
@@ -203,11 +197,10 @@ impl Components {
     }
 
     fn connections(&self) -> ConnectionLimits {
-        ConnectionLimits {
-            all: self.config.api.connections_max,
-            per_client: self.config.api.connections_per_client,
-            drain_time: Duration::from_millis(self.config.api.submit_timeout_ms),
-        }
+        let api = &self.config.api;
+        let slots = ConnectionSlots::new(api.connections_max);
+        let drain_time = Duration::from_millis(api.submit_timeout_ms);
+        ConnectionLimits::new(slots, api.connections_per_client, drain_time)
     }
 
     /// Restores the machine from the store. Reads the live transactions. Also returns its key.

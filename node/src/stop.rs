@@ -31,7 +31,11 @@ impl StopSignal {
 
     /// Waits for the signal.
     pub(crate) async fn wait(&mut self) {
-        // An error means that the sender is gone, which counts as the signal.
-        let _ = self.0.wait_for(|stop| *stop).await;
+        weft_tls::wait_until_set(&mut self.0).await;
+    }
+
+    /// The signal as a listener expects it.
+    pub(crate) fn flag(&self) -> watch::Receiver<bool> {
+        self.0.clone()
     }
 }

@@ -1,4 +1,4 @@
-//! TLS server configuration: loads certificate and key from files, and reloads them on changes.
+//! TCP servers: a listener with connection limits, and TLS with a certificate that is reloaded.
 //!
 //! Supports TLS 1.3, and 1.2 for older devices. The hybrid key exchange X25519MLKEM768 is
 //! preferred, so that each client that offers it uses it.
@@ -7,6 +7,9 @@
 //! files match again, so a renewal may replace them one after the other.
 
 #![forbid(unsafe_code)]
+
+mod clients;
+mod listen;
 
 use std::{
     fmt::Display,
@@ -28,6 +31,11 @@ use rustls::{
     version::{TLS12, TLS13},
 };
 use tokio_rustls::TlsAcceptor;
+
+pub use self::{
+    clients::Client,
+    listen::{ConnectionHandler, ConnectionLimits, ConnectionSlots, listen, wait_until_set},
+};
 
 /// Error of a certificate or key that cannot be used.
 #[derive(Debug, thiserror::Error)]

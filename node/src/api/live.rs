@@ -30,6 +30,7 @@ use weft_core::{
     machine::Archive,
     market::{objects::Listing, terms::GRACE_MIN},
 };
+use weft_tls::Client;
 
 use super::{
     SharedApi,
@@ -37,10 +38,7 @@ use super::{
     problem::{ApiResult, Problem},
     routing::{Routes, routes},
 };
-use crate::api::{
-    purchases::{PurchaseError, PurchaseEvent},
-    quota::Client,
-};
+use crate::api::purchases::{PurchaseError, PurchaseEvent};
 
 /// Interval of comments that keep an idle connection open.
 const HEARTBEAT: Duration = Duration::from_secs(15);

@@ -24,7 +24,6 @@ pub(crate) mod history_feed;
 mod keys;
 mod ledger;
 mod ledger_state;
-pub(crate) mod listen;
 mod live;
 mod market;
 pub(crate) mod network;

@@ -2,39 +2,16 @@
 //!
 //! Invariant: no client exceeds the burst at once or the rate in the long run. A client with a full
 //! bucket gets at least one body done, whatever its cost.
-//!
-//! A client is an IPv4 address or an IPv6 /64, since addresses within a /64 cost nothing.
 
 use std::{
     collections::HashMap,
-    net::{IpAddr, Ipv6Addr},
     sync::Mutex,
     time::{Duration, Instant},
 };
 
+use weft_tls::Client;
+
 use crate::lock::lock;
-
-/// A client, as far as limits are concerned.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Client(IpAddr);
-
-impl Client {
-    /// Returns the client of an address.
-    pub(crate) fn of(address: IpAddr) -> Self {
-        Self(match address.to_canonical() {
-            IpAddr::V6(ip) if !ip.is_loopback() => {
-                let network = u128::from(ip) >> 64 << 64;
-                IpAddr::V6(Ipv6Addr::from(network))
-            }
-            alone => alone,
-        })
-    }
-
-    /// Whether the client runs on this machine.
-    pub(crate) const fn is_this_machine(self) -> bool {
-        self.0.is_loopback()
-    }
-}
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {

@@ -21,6 +21,7 @@ use weft_core::{
     tx::{Attachment, SealedBody, Transaction, choose_parents},
 };
 use weft_storage::Store;
+use weft_tls::Client;
 
 use super::{
     Api, SharedApi,
@@ -32,10 +33,7 @@ use super::{
     wait::{FinalityWait, WaitParams},
 };
 use crate::{
-    api::{
-        proof_of_work::{PoolFull, random},
-        quota::Client,
-    },
+    api::proof_of_work::{PoolFull, random},
     pipeline::submit::Pending,
 };
 

@@ -1,0 +1,153 @@
+//! TCP listener: accepts connections within limits, with or without TLS, for any protocol.
+//!
+//! Invariant: a connection is accepted only while a slot is free, and occupies the slot until it
+//! ends. A handshake that times out releases its slot.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpListener,
+    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+use tokio_rustls::TlsAcceptor;
+
+use crate::clients::{Client, ClientLimiter};
+
+/// Timeout of a TLS handshake.
+const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
+
+/// Delay after a failed accept, which usually means that file descriptors are exhausted.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Protocol implementation for accepted connections.
+pub trait ConnectionHandler: Send + Sync + 'static {
+    /// Serves a connection until it ends or `stop` is set.
+    fn handle_connection<Io>(
+        &self,
+        io: Io,
+        client: Client,
+        stop: watch::Receiver<bool>,
+    ) -> impl Future<Output = ()> + Send
+    where
+        Io: AsyncRead + AsyncWrite + Unpin + Send + 'static;
+}
+
+/// Waits until a flag is set, or until its sender is dropped.
+pub async fn wait_until_set(flag: &mut watch::Receiver<bool>) {
+    // The returned guard must not be held across an await point.
+    let _ = flag.wait_for(|flag| *flag).await;
+}
+
+/// Connection slots of one protocol, shared by its listeners.
+#[derive(Clone, Debug)]
+pub struct ConnectionSlots {
+    free: Arc<Semaphore>,
+    all: u32,
+}
+
+impl ConnectionSlots {
+    /// Creates `all` slots, at most 2^28, which a semaphore holds on each platform.
+    pub fn new(all: usize) -> Self {
+        let all = u32::try_from(all).unwrap_or(u32::MAX).min(1 << 28);
+        Self { free: Arc::new(Semaphore::new(all as usize)), all }
+    }
+
+    /// Takes a slot; `None` if all are occupied.
+    pub fn try_acquire(&self) -> Option<OwnedSemaphorePermit> {
+        self.free.clone().try_acquire_owned().ok()
+    }
+
+    /// Waits until a slot is free, without taking it.
+    async fn wait_free(&self) {
+        // The semaphore is never closed.
+        drop(self.free.acquire().await);
+    }
+
+    /// Waits until all slots are free.
+    async fn wait_all_free(&self) {
+        let _ = self.free.acquire_many(self.all).await;
+    }
+}
+
+/// Connection limits. Listeners with clones of one value count their connections together.
+#[derive(Clone, Debug)]
+pub struct ConnectionLimits {
+    slots: ConnectionSlots,
+    clients: Arc<ClientLimiter>,
+    drain_time: Duration,
+}
+
+impl ConnectionLimits {
+    /// Connections beyond `slots` wait to be accepted, and those beyond `per_client` are closed.
+    /// At shutdown, connections have `drain_time` to end.
+    pub fn new(slots: ConnectionSlots, per_client: usize, drain_time: Duration) -> Self {
+        Self { slots, clients: ClientLimiter::new(per_client), drain_time }
+    }
+}
+
+/// Serves `listener` until `stop` is set, then waits for the open connections.
+pub async fn listen<S: ConnectionHandler>(
+    listener: TcpListener,
+    tls: Option<TlsAcceptor>,
+    handler: Arc<S>,
+    limits: ConnectionLimits,
+    mut stop: watch::Receiver<bool>,
+) {
+    let ConnectionLimits { slots, clients, drain_time } = limits;
+    let mut connections = JoinSet::new();
+    loop {
+        let accepted = tokio::select! {
+            biased;
+            () = wait_until_set(&mut stop) => break,
+            Some(_) = connections.join_next() => continue,
+            accepted = async {
+                slots.wait_free().await;
+                listener.accept().await
+            } => accepted,
+        };
+        let (stream, remote) = match accepted {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept a connection");
+                sleep(ACCEPT_PAUSE).await;
+                continue;
+            }
+        };
+        // Another listener may have taken the slot meanwhile.
+        let slot = tokio::select! {
+            () = wait_until_set(&mut stop) => break,
+            slot = slots.free.clone().acquire_owned() => slot,
+        };
+        let client = Client::of(remote.ip());
+        let Some(permit) = clients.acquire(client) else {
+            tracing::debug!(%remote, "closed a connection: client limit reached");
+            continue;
+        };
+        // Responses are written as a whole, so delaying packets only adds latency.
+        let _ = stream.set_nodelay(true);
+        let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
+        connections.spawn(async move {
+            match tls {
+                None => handler.handle_connection(stream, client, stop).await,
+                Some(tls) => match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
+                    Ok(Ok(stream)) => handler.handle_connection(stream, client, stop).await,
+                    Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
+                    Err(_) => tracing::debug!("TLS handshake timed out"),
+                },
+            }
+            drop((permit, slot));
+        });
+    }
+    drop(listener);
+    let all = async {
+        while connections.join_next().await.is_some() {}
+        // Includes connections that arrived through another listener, such as WebSocket.
+        slots.wait_all_free().await;
+    };
+    if timeout(drain_time, all).await.is_err() {
+        connections.shutdown().await;
+    }
+}
