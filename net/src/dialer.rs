@@ -15,7 +15,7 @@ use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout_at},
 };
-use weft_core::{digest::NodeId, message::PeerAddress};
+use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
 
 use crate::{
     config::NetConfig,
@@ -134,7 +134,7 @@ pub(crate) async fn keep(shared: Arc<Shared>, target: PeerAddress) {
             }
         }
         if !shared.registry.is_connected(&target.id) {
-            sleep(backoff.next_delay(rand::random())).await;
+            sleep(jittered(backoff.next_pause(), rand::random())).await;
         }
     }
 }
@@ -191,31 +191,11 @@ pub(crate) async fn connect(
     })
 }
 
-/// Exponential backoff with jitter: each delay is random between half and all of its nominal value,
-/// so that two nodes that lost each other do not retry in lockstep.
-#[derive(Clone, Copy, Debug)]
-struct Backoff {
-    min: Duration,
-    max: Duration,
-    next: Duration,
-}
-
-impl Backoff {
-    const fn new(min: Duration, max: Duration) -> Self {
-        Self { min, max, next: min }
-    }
-
-    const fn reset(&mut self) {
-        self.next = self.min;
-    }
-
-    /// The next delay; `random` is uniformly distributed.
-    fn next_delay(&mut self, random: u32) -> Duration {
-        let half = self.next / 2;
-        let jitter = half.mul_f64(f64::from(random) / f64::from(u32::MAX));
-        self.next = self.next.saturating_mul(2).min(self.max);
-        half + jitter
-    }
+/// A delay between half and all of `pause`, so that two nodes that lost each other do not retry in
+/// lockstep. `random` is uniformly distributed.
+fn jittered(pause: Duration, random: u32) -> Duration {
+    let half = pause / 2;
+    half + half.mul_f64(f64::from(random) / f64::from(u32::MAX))
 }
 
 #[cfg(test)]
@@ -226,11 +206,11 @@ mod tests {
     fn delays_double_up_to_the_maximum_and_reset() {
         let ms = Duration::from_millis;
         let mut backoff = Backoff::new(ms(200), ms(1_000));
-        let longest: Vec<_> = (0..5).map(|_| backoff.next_delay(u32::MAX)).collect();
+        let longest: Vec<_> = (0..5).map(|_| jittered(backoff.next_pause(), u32::MAX)).collect();
         assert_eq!(longest, [ms(200), ms(400), ms(800), ms(1_000), ms(1_000)]);
-        assert_eq!(backoff.next_delay(0), ms(500));
+        assert_eq!(jittered(backoff.next_pause(), 0), ms(500));
         backoff.reset();
-        assert_eq!(backoff.next_delay(0), ms(100));
+        assert_eq!(jittered(backoff.next_pause(), 0), ms(100));
     }
 
     #[test]

@@ -23,6 +23,7 @@ use weft_core::{
         batch::SealedBatch,
         objects::{Channel, Listing},
     },
+    time::Backoff,
     tx::ContentType,
 };
 
@@ -106,7 +107,7 @@ pub struct BuyerSession {
     batch_lookups: FuturesUnordered<BoxFuture<(BodyId, BatchResult)>>,
     channel_lookup: BoxFuture<Result<Option<Box<Channel>>, LedgerError>>,
     connection: ConnectionState,
-    redial_pause: Duration,
+    redial: Backoff,
     has_ended: bool,
 }
 
@@ -164,7 +165,7 @@ impl BuyerSession {
             current_write: None,
             batch_lookups: FuturesUnordered::new(),
             connection: ConnectionState::Disconnected(Some(Instant::now())),
-            redial_pause: REDIAL_MIN,
+            redial: Backoff::new(REDIAL_MIN, REDIAL_MAX),
             has_ended: false,
         }
     }
@@ -248,13 +249,12 @@ impl BuyerSession {
                 None
             }
             ConnectionEvent::Failed(cause) => {
-                let pause = jittered(self.redial_pause);
-                self.redial_pause = (self.redial_pause * 2).min(REDIAL_MAX);
+                let pause = jittered(self.redial.next_pause());
                 self.connection = ConnectionState::Disconnected(Some(Instant::now() + pause));
                 Some(BuyerSessionEvent::Apart { cause, pause })
             }
             ConnectionEvent::Frame(frame) => {
-                self.redial_pause = REDIAL_MIN;
+                self.redial.reset();
                 self.handle(Input::Frame(frame));
                 None
             }

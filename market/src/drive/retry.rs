@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
+use weft_core::time::Backoff;
 
 use super::ledger::LedgerError;
 
@@ -17,13 +18,13 @@ pub(crate) async fn retry_transient<T, F>(mut request: impl FnMut() -> F) -> Res
 where
     F: Future<Output = Result<T, LedgerError>>,
 {
-    let mut pause = PAUSE_MIN;
+    let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     loop {
         match request().await {
             Err(LedgerError::Passing { cause, retry_after }) => {
                 tracing::warn!(%cause, "ledger request failed; retrying");
+                let pause = backoff.next_pause();
                 sleep(retry_after.unwrap_or(pause).min(PAUSE_MAX)).await;
-                pause = (pause * 2).min(PAUSE_MAX);
             }
             result => return result,
         }
