@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 import markdown
@@ -10,11 +12,15 @@ from program import Weft
 
 # Options of every command. They are listed once.
 GLOBAL = ("--json", "--help", "--version")
+# An option is common if this many commands have it with the same text.
+COMMON_USES_MIN = 10
 # A flag or argument, then at least two spaces, then its meaning.
 ENTRY = re.compile(r"^ {2,}(\S(?:.*?\S)??)(?: {2,}(\S.*))?$")
 PURPOSE = """\
 All commands of `weft` with their arguments and options. `weft COMMAND --help` prints the same.
 Every command takes `--json` (one JSON value per line instead of text), `--help` and `--version`."""
+COMMON = """\
+Each command names the common options that it takes. A number tells meanings of one flag apart."""
 
 
 @dataclass
@@ -53,27 +59,66 @@ def page(weft: Weft) -> str:
     lines += ["## Exit codes", ""]
     codes = top.sections["Exit codes"]
     lines += markdown.table(("Code", "Meaning"), codes)
-    for name, _ in commands:
-        lines += command(weft, (name,))
+    helps = {path: help_ for name, _ in commands for path, help_ in walk(weft, (name,))}
+    common = common_options(helps.values())
+    lines += ["## Common options", "", COMMON, ""]
+    rows = [(markdown.code(flag) + number, meaning) for (flag, meaning), number in common.items()]
+    lines += markdown.table(("Option", "Meaning"), rows)
+    for path, help_ in helps.items():
+        lines += command(path, help_, common)
     return markdown.page(lines)
 
 
-def command(weft: Weft, path: tuple[str, ...]) -> list[str]:
-    """Describes one command and those below it."""
+def walk(weft: Weft, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], Help]]:
+    """Reads the help of one command and of those below it."""
     help_ = read(weft.run(*path, "-h").ok().out.decode())
-    lines = [f"{'#' * (len(path) + 1)} weft {' '.join(path)}", "", f"{help_.about}.", ""]
-    below = [name for name, _ in help_.sections.pop("Commands", []) if name != "help"]
-    if not below:
-        lines += ["```text", help_.usage, "```", ""]
+    yield path, help_
+    for name, _ in help_.sections.get("Commands", []):
+        if name != "help":
+            yield from walk(weft, (*path, name))
+
+
+def arguments(help_: Help) -> list[tuple[str, str]]:
+    """Lists flag and meaning of each argument, without the global options."""
     rows = []
     for section, entries in help_.sections.items():
         note = "" if section in ("Arguments", "Options") else f" ({section})"
         for flag, meaning in entries:
-            if not any(name in flag for name in GLOBAL):
-                rows.append((markdown.code(flag), defaults(meaning) + note))
-    lines += markdown.table(("Argument", "Meaning"), rows)
-    for name in below:
-        lines += command(weft, (*path, name))
+            if section != "Commands" and not any(name in flag for name in GLOBAL):
+                rows.append((flag, defaults(meaning) + note))
+    return rows
+
+
+def common_options(helps: Iterable[Help]) -> dict[tuple[str, str], str]:
+    """Finds the common options, each with a number if its flag has several common meanings."""
+    uses = Counter(row for help_ in helps for row in arguments(help_) if row[0].startswith("-"))
+    by_name: dict[str, list[tuple[str, str]]] = {}
+    for row, count in uses.most_common():
+        if count >= COMMON_USES_MIN:
+            by_name.setdefault(option_name(row[0]), []).append(row)
+    return {
+        row: f" ({number})" if len(rows) > 1 else ""
+        for _, rows in sorted(by_name.items())
+        for number, row in enumerate(rows, 1)
+    }
+
+
+def option_name(flag: str) -> str:
+    """Shortens `-a, --all <X>` to `--all`."""
+    return [word for word in flag.split() if word.startswith("-")][-1]
+
+
+def command(path: tuple[str, ...], help_: Help, common: dict[tuple[str, str], str]) -> list[str]:
+    """Describes one command, and names its common options."""
+    lines = [f"{'#' * (len(path) + 1)} weft {' '.join(path)}", "", f"{help_.about}.", ""]
+    if "Commands" not in help_.sections:
+        lines += ["```text", help_.usage, "```", ""]
+    rows = arguments(help_)
+    own = [(markdown.code(row[0]), row[1]) for row in rows if row not in common]
+    lines += markdown.table(("Argument", "Meaning"), own)
+    names = [markdown.code(option_name(row[0])) + common[row] for row in rows if row in common]
+    if names:
+        lines += [f"[Common options](#common-options): {', '.join(names)}.", ""]
     return lines
 
 

@@ -23,6 +23,28 @@ class Pages(unittest.TestCase):
         codes = cli.read("Usage: x\nExit codes:\n  0  done\n").sections["Exit codes"]
         self.assertEqual(codes, [("0", "done")])
 
+    def test_common_options(self) -> None:
+        """Frequent options appear by name, and no command gets the meaning of another."""
+
+        def help_with(key: str) -> cli.Help:
+            options = f"  -n, --node <URL>  Node\n  --key <FILE>  {key}\n  --json  JSON\n"
+            return cli.read(f"Do\nUsage: weft do\nArguments:\n  <ID>  Id\nOptions:\n{options}")
+
+        own, governor, rare = help_with("Own"), help_with("Governor"), help_with("Rare")
+        uses = cli.COMMON_USES_MIN
+        common = cli.common_options([governor] * uses + [own] * (uses + 1) + [rare] * (uses - 1))
+        expected = {
+            ("--key <FILE>", "Own"): " (1)",
+            ("--key <FILE>", "Governor"): " (2)",
+            ("-n, --node <URL>", "Node"): "",
+        }
+        self.assertEqual(common, expected)
+        link = "[Common options](#common-options)"
+        lines = cli.command(("do",), governor, common)
+        self.assertEqual(lines[-4:-1], ["| `<ID>` | Id |", "", f"{link}: `--node`, `--key` (2)."])
+        lines = cli.command(("do",), rare, common)
+        self.assertEqual(lines[-4:-1], ["| `--key <FILE>` | Rare |", "", f"{link}: `--node`."])
+
     def test_settings(self) -> None:
         """Doc comments of fields, with the default in a column of its own."""
         code = "pub struct A {\n    /// Port. Default `1`: free.\n    #[a]\n    pub port: u16,\n}\n"
