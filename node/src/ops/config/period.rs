@@ -1,8 +1,9 @@
-//! Lengths of time in settings, written `90s`, `2m`, `12h` or `30d`.
+//! Lengths of time in settings, written as in commands: `90s`, `2m`, `1h30m` or `30d`.
 
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+use weft_client::host::time_text::parse_span;
 use weft_core::time::Span;
 
 const SECONDS_MAX: u64 = 100 * 365 * 24 * 3_600;
@@ -10,7 +11,7 @@ const SECONDS_MAX: u64 = 100 * 365 * 24 * 3_600;
 /// Units, largest first: a time is shown in the largest unit without a remainder.
 const UNITS: [(char, u64); 4] = [('d', 24 * 3_600), ('h', 3_600), ('m', 60), ('s', 1)];
 
-/// A length of time from one second to 100 years.
+/// A length of time in whole seconds, from one second to 100 years.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Period {
     pub(super) seconds: u64,
@@ -32,10 +33,8 @@ impl FromStr for Period {
     type Err = ParsePeriodError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let in_unit = |(sign, unit): (char, u64)| {
-            text.strip_suffix(sign)?.parse::<u64>().ok()?.checked_mul(unit)
-        };
-        match UNITS.into_iter().find_map(in_unit) {
+        let ms = parse_span(text).map(Span::as_millis).filter(|ms| ms.is_multiple_of(1_000));
+        match ms.map(|ms| ms / 1_000) {
             Some(seconds @ 1..=SECONDS_MAX) => Ok(Self { seconds }),
             _ => Err(ParsePeriodError(text.to_owned())),
         }

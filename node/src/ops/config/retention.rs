@@ -91,8 +91,12 @@ mod tests {
             let shown = text.parse::<Retention>().map(|time| time.to_string());
             assert_eq!(shown.as_deref(), Ok(text));
         }
-        let in_another_unit = "120s".parse::<Retention>().map(|time| time.to_string());
-        assert_eq!(in_another_unit.as_deref(), Ok("2m"));
+        for (text, expected) in
+            [("120s", "2m"), ("1h30m", "90m"), ("90min", "90m"), ("1.5h", "90m"), ("1w", "7d")]
+        {
+            let shown = text.parse::<Retention>().map(|time| time.to_string());
+            assert_eq!(shown.as_deref(), Ok(expected));
+        }
         assert_eq!("2m".parse::<Retention>().map(Retention::span), Ok(Span::from_secs(120)));
     }
 
@@ -105,8 +109,10 @@ mod tests {
             "9s",
             "0d",
             "-1d",
-            "1.5h",
-            "1w",
+            "10.5s",
+            "now",
+            "1mo",
+            "1d ago",
             "30dd",
             "36501d",
             "99999999999999999999d",
