@@ -89,6 +89,7 @@ impl ConnectionLimits {
 }
 
 /// Serves `listener` until `stop` is set, then waits for the open connections.
+#[expect(clippy::disallowed_methods, reason = "the accept loop of all servers")]
 pub async fn listen<S: ConnectionHandler>(
     listener: TcpListener,
     tls: Option<TlsAcceptor>,

@@ -179,6 +179,7 @@ async fn liar(tips: Vec<u8>, proof: Vec<u8>) -> String {
     let listener = TcpListener::bind(ANY).await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async move {
+        #[expect(clippy::disallowed_methods, reason = "a mock needs no limits")]
         while let Ok((mut stream, _)) = listener.accept().await {
             let mut asked = Vec::new();
             while !asked.ends_with(b"\r\n\r\n") {
