@@ -36,8 +36,13 @@ use self::{
 };
 use crate::{
     api::{
-        self, Api, access::Authenticator, body_locks::BodyLocks, network::recovery::OperatorAuth,
-        proof_of_work::WorkPool, purchases::Purchases, quota::Quota, serve::Listeners,
+        self,
+        context::Api,
+        http::serve::Listeners,
+        services::{
+            authenticator::Authenticator, body_locks::BodyLocks, operator::OperatorAuth,
+            proof_of_work::WorkPool, purchases::Purchases, quota::Quota,
+        },
     },
     clock::Clock,
     node::StartError,
@@ -147,8 +152,7 @@ impl Components {
             patience: Duration::from_millis(self.config.api.submit_timeout_ms),
         };
         let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
-        let api =
-            self.api(&shared, index, status, submitter.clone(), &stopping, cause.subscribe())?;
+        let api = self.api(&shared, index, status, submitter.clone(), &stopping, &cause)?;
         let SharedState { net, checks, feed, metrics, queue, activity, clock } = shared;
         let runner = Runner {
             machine,
@@ -184,8 +188,8 @@ impl Components {
             stopping,
             cause,
             server: tokio::spawn(server),
-            reattach: tokio::spawn(api::reattach::run(api.clone(), due)),
-            first_upgrade: tokio::spawn(api::first_upgrade::run(api.clone(), self.key)),
+            reattach: tokio::spawn(api::tasks::reattach::run(api.clone(), due)),
+            first_upgrade: tokio::spawn(api::tasks::first_upgrade::run(api.clone(), self.key)),
             retention: tokio::spawn(retention::run(api)),
             machine_ended,
             ingest_ended,
@@ -271,7 +275,7 @@ impl Components {
         status: watch::Receiver<Arc<Status>>,
         submitter: Submitter,
         stopping: &StopSignal,
-        cause: watch::Receiver<Option<StopCause>>,
+        cause: &watch::Sender<Option<StopCause>>,
     ) -> Result<Arc<Api>, StartError> {
         let (config, token) = (self.config.api.clone(), self.authenticator.internal.clone());
         Ok(Arc::new(Api {
@@ -298,13 +302,13 @@ impl Components {
             lists: Arc::default(),
             registrations: Recent::new(REGISTRATIONS_MAX),
             subscribers: Arc::new(Semaphore::new(config.subscribers_max)),
-            history_reads: Arc::new(Semaphore::new(api::history_feed::READS_MAX)),
+            history_reads: Arc::new(Semaphore::new(api::routes::history_feed::READS_MAX)),
             history: self.config.node.history.clone(),
             authenticator: self.authenticator.clone(),
             operator: OperatorAuth::new(self.key.public_key().clone(), secret()?),
             purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
             stopping: stopping.clone(),
-            cause,
+            cause: cause.subscribe(),
             config,
         }))
     }

@@ -3,6 +3,7 @@
 //! The macros at the handlers provide paths, parameters and schemas. Invariant: the schema of a
 //! parameter accepts only values that the handler can parse.
 
+mod access;
 mod flat;
 
 use axum::http::StatusCode;
@@ -15,9 +16,11 @@ use utoipa::openapi::{
 };
 
 use super::{
-    dag::RATE_MAX,
-    params::LIMIT_MAX,
-    readings::{EVERY_MAX_MS, LAST_MAX},
+    http::params::LIMIT_MAX,
+    routes::{
+        dag::RATE_MAX,
+        readings::{EVERY_MAX_MS, LAST_MAX},
+    },
 };
 
 const OCTETS: &str = "application/octet-stream";
@@ -31,13 +34,13 @@ const ANYWHERE: [StatusCode; 2] = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::
 
 /// Completes the document of the macros.
 fn generate() -> Value {
-    let mut openapi: OpenApi = super::routes().into_openapi();
+    let mut openapi: OpenApi = super::routes::all().into_openapi();
     openapi.info = InfoBuilder::new()
         .title("Weft node")
         .version(crate::VERSION)
         .description(Some("Positions and cursors are valid at the answering node only."))
         .build();
-    super::access::openapi::describe(&mut openapi);
+    access::describe(&mut openapi);
     for (path, item) in &mut openapi.paths.paths {
         for operation in [&mut item.get, &mut item.post].into_iter().flatten() {
             responses(operation);

@@ -3,14 +3,19 @@
 //! Ids are 64 lower-case hexadecimal digits, positions are decimal strings, and times are
 //! milliseconds since the Unix epoch.
 
+mod agreement;
+pub(super) mod device;
+pub(super) mod governance;
+pub(super) mod market;
 mod payload;
+pub(super) mod tx_status;
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,
-    codec::{Decode as _, Encode as _},
+    codec::{Decode as _, Encode},
     digest::{BodyId, TxId},
     machine::LogEntry,
     tx::{Body, Data, Payload, Transaction},
@@ -19,7 +24,7 @@ use weft_core::{
 use weft_formats::{Decoded, decode};
 
 pub(crate) use self::payload::PayloadView;
-use super::{params::Cursor, tx_status::TxStatus};
+use super::{http::params::Cursor, views::tx_status::TxStatus};
 
 /// Maximum length of the field `decoded` in JSON, in bytes. Clients accept events of 256 KiB, and
 /// the escaped content can take 144 KiB.
@@ -287,4 +292,9 @@ pub(super) fn text_or_hex(bytes: &[u8]) -> (Option<String>, Option<String>) {
         Ok(text) => (Some(text.to_owned()), None),
         Err(_) => (None, Some(HEXLOWER.encode(bytes))),
     }
+}
+
+/// The encoding of `value` in hexadecimal.
+pub(super) fn hex(value: &impl Encode) -> String {
+    HEXLOWER.encode(&value.to_bytes())
 }

@@ -6,15 +6,16 @@ use weft_core::{
     tx::{self, Body, CallInput, Payload, Transfer},
 };
 
-use super::{Content, text_or_hex};
-use crate::api::{
-    agreements::AgreementPayload,
-    devices::{DevicePayload, RecoveryPayload},
+use super::{
+    Content,
+    agreement::AgreementPayload,
+    device::{DevicePayload, RecoveryPayload},
+    governance::{ApprovalPayload, ProposalPayload},
     market::{
         ChannelReference, ChannelTerms, ClaimPayload, ClosePayload, OfferPayload, OfferReference,
         TopUpPayload,
     },
-    network::payloads::{ApprovalPayload, ProposalPayload},
+    text_or_hex,
 };
 
 /// Payload of a body.

@@ -23,7 +23,7 @@ use weft_core::units::CommitIndex;
 use weft_storage::{Space, Store, read_for_client};
 
 use self::{controller::Controller, forecast::Forecast, policy::Policy, target::StoredHistory};
-use crate::{api::SharedApi, lock::lock, ops::config::NodeConfig};
+use crate::{api::context::SharedApi, lock::lock, ops::config::NodeConfig};
 
 /// Shortest pause between two measurements.
 const PAUSE_MIN: Duration = Duration::from_secs(1);

@@ -1,0 +1,166 @@
+//! State of the node that all handlers share, and the reads that several of them need.
+
+mod grants;
+pub(super) mod ledger_state;
+pub(super) mod retention;
+pub(super) mod wait;
+
+use std::{any::Any, sync::Arc, time::Instant};
+
+use axum::http::StatusCode;
+use tokio::{
+    sync::{Semaphore, watch},
+    task::spawn_blocking,
+};
+use weft_core::{
+    address::Address,
+    digest::{NodeId, TxId},
+    genesis::Genesis,
+    machine::{By, Input, Status, SubmitRefusal},
+    units::CommitIndex,
+};
+use weft_net::Net;
+use weft_storage::{Store, read_for_client};
+
+use crate::{
+    api::{
+        http::problem::{ApiResult, Problem},
+        services::{
+            authenticator::Authenticator, authenticity::ListFilter, body_locks::BodyLocks,
+            operator::OperatorAuth, proof_of_work::WorkPool, purchases::Purchases, quota::Quota,
+        },
+        views::tx_status::AsOf,
+    },
+    clock::Clock,
+    ops::{
+        config::{ApiConfig, HistoryUrl, MachineConfig},
+        health::StopCause,
+        metrics::Metrics,
+        retention::DiskMonitor,
+    },
+    pipeline::{
+        checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue, run::MachineActivity,
+        submit::Submitter,
+    },
+    recent::Recent,
+    stop::StopSignal,
+};
+
+/// State of the node that the handlers read.
+pub(crate) struct Api {
+    pub(crate) own: NodeId,
+    pub(crate) genesis: Genesis,
+    /// The protocol to which the validators upgrade epoch 0.
+    pub(crate) start_protocol: u16,
+    pub(crate) config: ApiConfig,
+    pub(crate) machine: MachineConfig,
+    pub(crate) index: IndexHandle,
+    pub(crate) checks: Arc<Checks>,
+    pub(crate) feed: Arc<Feed>,
+    pub(crate) net: Arc<Net>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) status: watch::Receiver<Arc<Status>>,
+    pub(crate) submitter: Submitter,
+    pub(crate) queue: Arc<Queue<Input>>,
+    pub(crate) activity: Arc<MachineActivity>,
+    pub(crate) disk: Arc<DiskMonitor>,
+    pub(crate) clock: Clock,
+    pub(crate) started: Instant,
+    /// Synced transactions that the store had lost when it was opened.
+    pub(crate) lost: u64,
+    pub(crate) authenticator: Authenticator,
+    pub(crate) operator: OperatorAuth,
+    pub(crate) quota: Quota,
+    pub(crate) work_pool: WorkPool,
+    pub(crate) body_locks: BodyLocks,
+    pub(crate) lists: Arc<ListFilter>,
+    /// Transactions that registered accounts through this API.
+    pub(crate) registrations: Recent<Address, TxId>,
+    pub(crate) subscribers: Arc<Semaphore>,
+    pub(crate) history_reads: Arc<Semaphore>,
+    /// Tables that contain pruned data.
+    pub(crate) history: Option<HistoryUrl>,
+    /// Purchases of streams for local applications.
+    pub(crate) purchases: Arc<Purchases>,
+    /// Set when the node accepts no more requests.
+    pub(crate) stopping: StopSignal,
+    /// Cause of the end of the node, once it has stopped.
+    pub(crate) cause: watch::Receiver<Option<StopCause>>,
+}
+
+/// Shared state of all handlers.
+pub(crate) type SharedApi = Arc<Api>;
+
+type BoxedRead = Box<dyn FnOnce(&dyn Store) -> Box<dyn Any + Send> + Send>;
+
+impl Api {
+    /// Returns an error while a snapshot is being applied: parts of the ledger are from different
+    /// commits.
+    pub(super) fn whole_ledger(&self) -> ApiResult<()> {
+        if self.status.borrow().sync.is_some_and(|sync| sync.by == By::Snapshot) {
+            return Err(SubmitRefusal::Behind.into());
+        }
+        Ok(())
+    }
+
+    /// The last commit of this node.
+    pub(super) fn committed(&self) -> CommitIndex {
+        self.status.borrow().anchor.index
+    }
+
+    /// The last certified commit of this node.
+    pub(super) fn certified(&self) -> CommitIndex {
+        self.status.borrow().certified
+    }
+
+    /// The last commit that this node pruned or never fetched; `None` for a complete history.
+    pub(super) fn pruned_at(&self) -> Option<u64> {
+        let last = self.status.borrow().lowest.0.saturating_sub(1);
+        (last > 0).then_some(last)
+    }
+
+    /// The error for a missing resource. Names pruning as a possible cause.
+    pub(super) fn absent(&self, what: &str) -> Problem {
+        let Some(pruned) = self.pruned_at() else {
+            return Problem::not_found(format!(
+                "no {what} here; another node may have it, or it has not arrived yet"
+            ));
+        };
+        let detail = format!(
+            "no {what} here: pruned at commit {pruned}; if it is older, ask an archive node, else \
+             it may not have arrived yet"
+        );
+        self.pruned_problem(StatusCode::NOT_FOUND, detail)
+    }
+
+    /// Progress of finality.
+    pub(super) fn as_of(&self) -> AsOf {
+        let status = self.status.borrow();
+        AsOf { certified: status.certified, round: status.anchor.round }
+    }
+
+    /// Parses an address of this network.
+    pub(super) fn address(&self, text: &str) -> ApiResult<Address> {
+        Address::parse(text, self.genesis.kind)
+            .map_err(|error| Problem::parameter(error.to_string()))
+    }
+
+    /// Reads the store on a blocking thread. A failed read ends this request alone.
+    pub(super) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn Store) -> T + Send + 'static,
+    ) -> ApiResult<T> {
+        let answer = self.read_boxed(Box::new(|store| Box::new(read(store)))).await?;
+        Ok(*answer.downcast().expect("the answer has the type that `read` returns"))
+    }
+
+    /// Not generic, because each type of task would get its own copy of tokio's task code.
+    async fn read_boxed(&self, read: BoxedRead) -> ApiResult<Box<dyn Any + Send>> {
+        let store = self.checks.store.clone();
+        let done = spawn_blocking(move || read_for_client(&*store, read));
+        let answer = done.await.map_err(|_| Problem::stopping())?;
+        answer.map_err(|error| {
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "store", error.to_string())
+        })
+    }
+}

@@ -1,0 +1,102 @@
+//! Retention in the API: its status, the refusal of readings, and errors about pruned data.
+
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use serde::Serialize;
+use weft_client::host::codes;
+use weft_core::{time::Span, tx::Payload};
+use weft_storage::read_for_client;
+
+use super::Api;
+use crate::{
+    api::{
+        http::problem::{ApiResult, Problem},
+        services::pruned::pruned_before,
+    },
+    ops::{config::ByteSize, retention::RetentionState},
+};
+
+/// Pause that a client should make after a refusal for lack of space.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+
+/// Limits of the history, and disk use.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct RetentionStatus {
+    /// Whether the node deletes nothing and refuses new readings at the limit.
+    archive: bool,
+    /// `node.retention` in ms; null without an age limit.
+    max_age_ms: Option<u64>,
+    /// `node.disk_max` in bytes; null if it is not set.
+    disk_max_bytes: Option<u64>,
+    /// Size of the store with its indexes, in bytes.
+    used_bytes: u64,
+    /// Size that the store may reach, in bytes: the lower of `node.disk_max` and the disk's limit.
+    limit_bytes: u64,
+    /// Free space of the disk, in bytes.
+    free_bytes: u64,
+    /// Size of the disk, in bytes; 0 if the system does not report it.
+    total_bytes: u64,
+    /// `used_bytes` per stored transaction; a batch counts once. Null below 100 transactions.
+    bytes_per_reading: Option<u64>,
+    /// Estimated days until the limit; null if the growth is unknown or the age limit ends it.
+    days_until_full: Option<f64>,
+    /// Ledger time before which data is missing, in ms since the Unix epoch; null if none is.
+    pruned_before: Option<u64>,
+    /// Reaction to the limit.
+    state: RetentionState,
+}
+
+impl Api {
+    pub(crate) fn retention(&self) -> RetentionStatus {
+        let usage = self.disk.usage();
+        let days = |seconds: u64| (seconds as f64 / 86_400.0 * 100.0).round() / 100.0;
+        RetentionStatus {
+            archive: usage.policy.archive,
+            max_age_ms: usage.policy.max_age.map(Span::as_millis),
+            disk_max_bytes: usage.policy.disk_max_bytes,
+            used_bytes: usage.space.used_bytes,
+            limit_bytes: usage.limit_bytes(),
+            free_bytes: usage.space.free_bytes,
+            total_bytes: usage.space.total_bytes,
+            bytes_per_reading: usage.bytes_per_reading,
+            days_until_full: usage.seconds_until_full.map(days),
+            pruned_before: self.history_start_ms(),
+            state: usage.state,
+        }
+    }
+
+    pub(crate) fn refuses_readings(&self) -> bool {
+        self.disk.usage().state == RetentionState::Refusing
+    }
+
+    /// Rejects a new reading while the node lacks space. Other payloads pass: a key rotation or the
+    /// claim of a channel cannot wait.
+    pub(crate) fn check_space(&self, payload: &Payload) -> ApiResult<()> {
+        if payload.reading().is_none() || !self.refuses_readings() {
+            return Ok(());
+        }
+        let usage = self.disk.usage();
+        let [used, limit] =
+            [usage.space.used_bytes, usage.limit_bytes()].map(|bytes| ByteSize(bytes).rounded());
+        let detail = format!(
+            "disk limit reached: the store of this node has {used}, the limit is {limit}; use \
+             another node, or retry after the operator has freed disk space or raised node.disk_max"
+        );
+        let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "disk_full", detail);
+        self.metrics.refusal("local", problem.code());
+        Err(problem.retry_after(RETRY_AFTER))
+    }
+
+    /// The error for data that this node may have pruned.
+    pub(crate) fn pruned_problem(&self, status: StatusCode, detail: String) -> Problem {
+        Problem::new(status, codes::PRUNED, detail).pruned_before(self.history_start_ms())
+    }
+
+    /// Reads two records, which the retention task keeps in the cache.
+    fn history_start_ms(&self) -> Option<u64> {
+        self.pruned_at()?;
+        read_for_client(&*self.checks.store, pruned_before).ok()?
+    }
+}

@@ -1,0 +1,134 @@
+//! Read access: the streams that a reader token opens, and reader tokens for Grants.
+
+use axum::{Extension, Json, extract::State, http::StatusCode};
+use serde::Serialize;
+use tokio::task::spawn_blocking;
+use weft_client::host::{codes, devices::TokenRequest};
+use weft_core::{
+    codec::Decode as _,
+    keys::{HostVerifier, Verify as _},
+    time::Time,
+};
+
+use super::table::{Routes, routes};
+use crate::{
+    api::{
+        context::SharedApi,
+        http::{
+            params::Octets,
+            problem::{ApiResult, Problem},
+        },
+        services::{
+            grant_token::{self, AGE_MAX, Claims},
+            reader::Reader,
+        },
+    },
+    ops::config::Readers,
+};
+
+/// Maximum size of a request, in bytes: above the longest key with its signature.
+const REQUEST_BYTES_MAX: usize = 8 << 10;
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/access" => access,
+        post "/v1/access/tokens" => issue_token,
+    }
+}
+
+/// Read access of a client.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Access {
+    /// Setting of the node: `open` or `tokens`.
+    #[cfg_attr(test, schema(value_type = String))]
+    readers: Readers,
+    /// Name of the token; missing at an open node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+    /// Patterns of the readable streams; `*` matches any characters.
+    read: Vec<String>,
+    /// Whether transactions, commits, histories and proofs are readable too.
+    all: bool,
+    /// Expiry of the token, in ms since the Unix epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until: Option<u64>,
+}
+
+/// Returns the streams that the token of the request opens.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/access", tag = "node", responses((status = 200, body = Access))
+))]
+async fn access(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+) -> Json<Access> {
+    let (name, read, until) = match &reader {
+        Reader::Token { name, scope } => (
+            Some(name.to_string()),
+            scope.read.iter().map(ToString::to_string).collect(),
+            scope.until,
+        ),
+        Reader::Grant(access) => {
+            let name = format!("{}{}", grant_token::PREFIX, access.grant);
+            (Some(name), vec![access.scope.to_string()], access.until.map(Time::as_millis))
+        }
+        Reader::Unrestricted | Reader::Unknown(_) => (None, Vec::new(), None),
+    };
+    let all = reader.reads_all();
+    let read = if all { vec!["*".into()] } else { read };
+    Json(Access { readers: api.config.readers, name, read, all, until })
+}
+
+/// Reader token for a Grant.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct IssuedToken {
+    /// The token, for the header `Authorization`. Valid at this node only.
+    token: String,
+    /// Streams of the device that the token opens. A final `*` matches any suffix.
+    scope: String,
+    /// Expiry of the Grant, in ms since the Unix epoch; null until its revocation.
+    until: Option<u64>,
+}
+
+/// Takes a request of `weft grant token`, signed by an account with a Grant `read`. The token opens
+/// queries by time for the readings of one device since its last change of owner.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/access/tokens", tag = "devices",
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses(
+        (status = 200, body = IssuedToken),
+        (status = 400, description = "Malformed request", body = Problem),
+        (status = 403, description = "Invalid signature or time, or no access", body = Problem),
+        (status = 413, description = "Request too long", body = Problem),
+    )
+))]
+async fn issue_token(
+    State(api): State<SharedApi>,
+    Octets(bytes): Octets<REQUEST_BYTES_MAX>,
+) -> ApiResult<Json<IssuedToken>> {
+    let request = TokenRequest::from_bytes(&bytes).map_err(|error| {
+        let detail = format!("invalid token request: {error}; use `weft grant token`");
+        Problem::new(StatusCode::BAD_REQUEST, "malformed", detail)
+    })?;
+    let refuse = |detail: String| Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail);
+    let (_, now) = api.status.borrow().committed;
+    if now.since(request.time).max(request.time.since(now)) > AGE_MAX {
+        return Err(refuse("the request is not of the current ledger time; sign it again".into()));
+    }
+    let TokenRequest { account, grant, device, .. } = request;
+    let (claims, node) = (Claims { account, grant, device, key: request.key.id() }, api.own);
+    // The check on the ledger costs less than the signature, and reveals only public state.
+    let access = api.check_claims(claims).await?;
+    let access = access.map_err(|cause| refuse(format!("{cause}; see `weft grant list`")))?;
+    let (message, TokenRequest { key, signature, .. }) = (request.message(&node), request);
+    let verdict = spawn_blocking(move || HostVerifier.verify(&key, &message, &signature)).await;
+    let verdict = verdict.map_err(|_| Problem::stopping())?;
+    verdict.map_err(|error| refuse(format!("{error}; sign the request for node {node}")))?;
+    Ok(Json(IssuedToken {
+        token: api.authenticator.grants.seal(claims),
+        scope: access.scope.to_string(),
+        until: access.until.map(Time::as_millis),
+    }))
+}

@@ -1,0 +1,206 @@
+//! History of accounts: their own transactions and received transfers.
+//!
+//! Left out on purpose: payouts of channels, which the market API lists.
+
+use axum::{Json, extract::State};
+use serde::Serialize;
+use weft_core::{
+    address::{Address, NetworkKind},
+    codec::Decode as _,
+    digest::{BodyId, TxId},
+    machine::{Archive, Place},
+    params::LEAVES_MAX,
+    tx::{Body, Payload, SealedBody},
+    units::{Amount, CommitIndex, Sequence},
+};
+use weft_storage::Store;
+
+use super::table::{Routes, routes};
+#[cfg(test)]
+use crate::api::http::problem::Problem;
+use crate::api::{
+    context::SharedApi,
+    http::{
+        params::{Cursor, Paging, Params, Segment, page},
+        problem::ApiResult,
+    },
+    views::{PayloadView, tx_status::TxStatus},
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/accounts/{address}/history" => history,
+        get "/v1/accounts/{address}/received" => received,
+    }
+}
+
+/// Transaction that consumed a sequence of its account.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Done))]
+struct HistoryEntry {
+    /// Sequence of the body.
+    sequence: u64,
+    /// Transaction id.
+    id: String,
+    /// Body id.
+    body: String,
+    /// Clock of the device, in ms since the Unix epoch; 0 if it has no clock.
+    time: u64,
+    /// Payload of the body.
+    content: PayloadView,
+    /// Status of the transaction.
+    #[serde(flatten)]
+    tx_status: TxStatus,
+}
+
+impl HistoryEntry {
+    fn of(
+        id: &TxId,
+        body_id: &BodyId,
+        body: &Body,
+        kind: NetworkKind,
+        tx_status: TxStatus,
+    ) -> Self {
+        Self {
+            sequence: body.sequence.0,
+            id: id.to_string(),
+            body: body_id.to_string(),
+            time: body.time.as_millis(),
+            content: PayloadView::of(body, kind),
+            tx_status,
+        }
+    }
+}
+
+/// Page of an account's history.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct HistoryPage {
+    /// Transactions ordered by sequence.
+    bodies: Vec<HistoryEntry>,
+    /// Cursor of the next page.
+    #[cfg_attr(test, schema(value_type = String))]
+    next: Cursor,
+}
+
+/// Lists the transactions that consumed a sequence of the account, ordered by sequence. Unordered
+/// transactions are missing, and so are those that lost their sequence to another body. `received`
+/// lists transfers from other accounts.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/accounts/{address}/history", tag = "ledger",
+    params(Paging, ("address" = String,)),
+    responses((status = 200, body = HistoryPage), (status = 400, body = Problem))
+))]
+async fn history(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<HistoryPage>> {
+    let address = api.address(&text)?;
+    let (after, limit) = paging.read()?;
+    let (kind, as_of) = (api.genesis.kind, api.as_of());
+    let page = api.read(move |store| {
+        let found = Archive::new(store).history(&address, Sequence(after.begin().0), limit);
+        let behind = |(sequence, _): &(Sequence, TxId)| Cursor::behind(sequence.0);
+        let (bodies, next) = page(&found, after, behind, |(_, id)| {
+            let (body_id, body) = stored(store, id)?;
+            Some(HistoryEntry::of(id, &body_id, &body, kind, TxStatus::of(store, id, as_of)))
+        });
+        HistoryPage { bodies, next }
+    });
+    Ok(Json(page.await?))
+}
+
+/// Transfer to an account.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Received {
+    /// Address of the sender.
+    from: String,
+    /// Amount for this account in base units, as a decimal string.
+    amount: String,
+    /// The whole transfer, with the sequence of its issuer.
+    #[serde(flatten)]
+    done: HistoryEntry,
+}
+
+/// Page of received transfers.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct ReceivedPage {
+    /// Transfers in ledger order.
+    transfers: Vec<Received>,
+    /// Cursor of the next page.
+    #[cfg_attr(test, schema(value_type = String))]
+    next: Cursor,
+}
+
+/// Lists executed transfers to an account in ledger order, as far back as this node keeps commits.
+/// The market API lists payouts of channels.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/accounts/{address}/received", tag = "ledger",
+    params(Paging, ("address" = String,)),
+    responses((status = 200, body = ReceivedPage), (status = 400, body = Problem))
+))]
+async fn received(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<ReceivedPage>> {
+    let address = api.address(&text)?;
+    let (after, limit) = paging.read()?;
+    let (kind, as_of) = (api.genesis.kind, api.as_of());
+    let page = api.read(move |store| {
+        let found = Archive::new(store).received(&address, place_at(after), limit);
+        let (transfers, next) = page(
+            &found,
+            after,
+            |(place, _)| behind(*place),
+            |(_, id)| {
+                let (body_id, body) = stored(store, id)?;
+                let done =
+                    HistoryEntry::of(id, &body_id, &body, kind, TxStatus::of(store, id, as_of));
+                let amount = paid_to(&address, &body).to_string();
+                Some(Received { from: body.issuer.text(kind), amount, done })
+            },
+        );
+        ReceivedPage { transfers, next }
+    });
+    Ok(Json(page.await?))
+}
+
+/// Maps a cursor to a place in the ledger. Cursors count as if every commit were full.
+pub(super) fn place_at(cursor: Cursor) -> Place {
+    let (number, full) = (cursor.begin().0, LEAVES_MAX as u64);
+    let leaf = u32::try_from(number % full).unwrap_or(0);
+    Place { index: CommitIndex(number / full), number: leaf }
+}
+
+pub(super) fn behind(place: Place) -> Cursor {
+    let full = LEAVES_MAX as u64;
+    Cursor::behind(place.index.0.saturating_mul(full).saturating_add(place.number.into()))
+}
+
+fn paid_to(address: &Address, body: &Body) -> Amount {
+    let Payload::Transfer(transfer) = &body.payload else { return Amount::ZERO };
+    let own = transfer.outputs().iter().filter(|output| output.to == *address);
+    Amount(own.map(|output| output.amount.0).fold(0, u64::saturating_add))
+}
+
+/// Returns the body of a transaction with its id.
+pub(super) fn stored(store: &dyn Store, id: &TxId) -> Option<(BodyId, Body)> {
+    let id = store.entry(id)?.body;
+    Some((id, SealedBody::from_bytes(&store.sealed_body(&id)?).ok()?.body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_begins_right_behind_the_last_place() {
+        let last = Place { index: CommitIndex(7), number: 4_095 };
+        assert_eq!(place_at(behind(last)), Place { index: CommitIndex(8), number: 0 });
+        assert_eq!(place_at(Cursor::START), Place { index: CommitIndex(0), number: 0 });
+    }
+}

@@ -1,0 +1,57 @@
+//! Agreement API: agreements, their steps, modules and proofs (docs/spec/agreements.md).
+//!
+//! State and steps of an agreement contain readings, so these routes need a token for all content.
+//!
+//! Left out on purpose: the execution of modules. Clients run `describe` themselves.
+
+mod objects;
+mod proofs;
+mod step_view;
+mod steps;
+
+pub(super) use self::step_view::StepView;
+
+use data_encoding::BASE64;
+use weft_core::{
+    agreement::{Action, Spec},
+    codec::Encode,
+    digest::BodyId,
+    machine::Archive,
+};
+
+use super::table::Routes;
+use crate::api::http::problem::Problem;
+
+pub(super) fn routes() -> Routes {
+    objects::routes().merge(steps::routes()).merge(proofs::routes())
+}
+
+/// Returns the specification of an agreement, from the ledger or else from its first step.
+pub(super) fn stored_spec(archive: Archive<'_>, id: &BodyId) -> Option<Spec> {
+    let proposed = || match archive.steps(id, 0, 1).pop()?.1.action {
+        Action::Propose { spec, .. } => Some(*spec),
+        _ => None,
+    };
+    archive.agreement(id).map(|agreement| agreement.spec).or_else(proposed)
+}
+
+/// Whether the stored step `number` ended its agreement.
+pub(super) fn is_last_step(archive: Archive<'_>, id: &BodyId, number: u64) -> bool {
+    let next = number.saturating_add(1);
+    match archive.agreement(id) {
+        Some(agreement) => agreement.has_ended() && agreement.steps == next,
+        // The ledger removes ended agreements only.
+        None => archive.steps(id, next, 1).is_empty(),
+    }
+}
+
+fn no_agreement(id: &BodyId) -> Problem {
+    Problem::not_found(format!(
+        "no agreement {id}: it is not final yet, or ended more than 30 days ago; see `weft agree \
+         list`"
+    ))
+}
+
+fn base64(value: &impl Encode) -> String {
+    BASE64.encode(&value.to_bytes())
+}

@@ -1,0 +1,276 @@
+//! Agreements and modules: one by its id, and the agreements of an account.
+
+use axum::{Json, extract::State};
+use data_encoding::HEXLOWER;
+use serde::Serialize;
+use weft_core::{
+    address::NetworkKind,
+    agreement::{Agreement, Party, Pledge, Source, Status},
+    digest::{BodyId, ModuleId},
+    time::Time,
+    units::Amount,
+};
+
+use super::{base64, no_agreement};
+use crate::api::{
+    context::{SharedApi, ledger_state::LedgerState},
+    http::{
+        params::{Paging, Params, Segment, page},
+        problem::{ApiResult, Problem},
+    },
+    routes::table::{Routes, routes},
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/agreements/{id}" => agreement,
+        get "/v1/accounts/{address}/agreements" => agreements,
+        get "/v1/modules/{id}" => module,
+    }
+}
+
+/// Agreement. Times are ledger times, in ms since the Unix epoch.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct AgreementView {
+    /// Id of the body that proposed the agreement.
+    id: String,
+    /// Id of the module.
+    module: String,
+    /// `proposed`, `active` or `ended`.
+    status: &'static str,
+    /// Result of an ended agreement: a code of the module, 65533 (not accepted), 65534 (settled) or
+    /// 65535 (expired).
+    result: Option<u16>,
+    /// Parties; the first one proposed the agreement.
+    parties: Vec<PartyView>,
+    /// Pledged devices.
+    devices: Vec<PledgeView>,
+    /// Streams whose readings are events.
+    sources: Vec<SourceView>,
+    /// Addresses of the arbiters.
+    arbiters: Vec<String>,
+    /// Number of arbiters that a settlement needs.
+    arbiters_required: u8,
+    /// Terms in hexadecimal; empty after the end.
+    terms: String,
+    /// State of the module in hexadecimal; empty after the end.
+    state: String,
+    /// Last time of the start.
+    deadline: u64,
+    /// Time of the start.
+    start: Option<u64>,
+    /// Last time of an event.
+    end: u64,
+    /// Time of the last step of an ended agreement.
+    ended: Option<u64>,
+    /// Time after which the next timer event is due.
+    timer: Option<u64>,
+    /// Number of steps.
+    steps: u64,
+    /// Locked value of the first party in base units, as a decimal string.
+    bond: String,
+    /// The Agreement, encoded in Base64, without the fields that protocol 7 adds.
+    bytes: String,
+    /// The Agreement with all fields, if it differs from `bytes`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    full_bytes: Option<String>,
+    /// Commit of this state.
+    commit: u64,
+    /// Time of that commit.
+    time: u64,
+}
+
+/// Party of an agreement. Amounts are base units, as decimal strings.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct PartyView {
+    /// Address of the account.
+    address: String,
+    /// Whether the start needs the acceptance by this party.
+    must_accept: bool,
+    /// Amount that the acceptance locks.
+    deposit: String,
+    /// Remaining deposit; null before the acceptance.
+    remaining: Option<String>,
+}
+
+/// Device that a party pledges.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct PledgeView {
+    /// Address of the device.
+    address: String,
+    /// Index of the party that pledges the device.
+    party: u8,
+    /// Index of the party that owns the device by this agreement; null before the acceptance.
+    holder: Option<u8>,
+}
+
+/// Stream of one account.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct SourceView {
+    /// Address of the account that posts the readings.
+    account: String,
+    /// Stream name.
+    stream: String,
+}
+
+impl AgreementView {
+    fn of(agreement: &Agreement, LedgerState { kind, commit, time, .. }: LedgerState<'_>) -> Self {
+        let (status, result, ended) = match agreement.status {
+            Status::Proposed => ("proposed", None, None),
+            Status::Active => ("active", None, None),
+            Status::Ended { result, at } => ("ended", Some(result), Some(at.as_millis())),
+        };
+        let (spec, reduced) = (&agreement.spec, agreement.for_protocol_6());
+        let parties = spec.parties.iter().zip(&agreement.deposits);
+        let pledge = |(pledge, holder): (&Pledge, &Option<u8>)| PledgeView {
+            address: pledge.device.text(kind),
+            party: pledge.party,
+            holder: *holder,
+        };
+        let source = |Source { account, stream }: &Source| SourceView {
+            account: account.text(kind),
+            stream: stream.to_string(),
+        };
+        Self {
+            id: agreement.id.to_string(),
+            module: spec.module.to_string(),
+            status,
+            result,
+            parties: parties.map(|(party, left)| PartyView::of(party, *left, kind)).collect(),
+            devices: spec.devices.iter().zip(&agreement.holders).map(pledge).collect(),
+            sources: spec.sources.iter().map(source).collect(),
+            arbiters: spec.arbiters.iter().map(|arbiter| arbiter.text(kind)).collect(),
+            arbiters_required: spec.arbiters_required,
+            terms: HEXLOWER.encode(&spec.terms),
+            state: HEXLOWER.encode(&agreement.state),
+            deadline: spec.deadline.as_millis(),
+            start: agreement.start.map(Time::as_millis),
+            end: spec.end.as_millis(),
+            ended,
+            timer: agreement.timer.map(Time::as_millis),
+            steps: agreement.steps,
+            bond: agreement.bond.to_string(),
+            bytes: base64(&reduced),
+            full_bytes: (reduced != *agreement).then(|| base64(agreement)),
+            commit: commit.0,
+            time: time.as_millis(),
+        }
+    }
+}
+
+impl PartyView {
+    fn of(party: &Party, remaining: Option<Amount>, kind: NetworkKind) -> Self {
+        Self {
+            address: party.address.text(kind),
+            must_accept: party.must_accept,
+            deposit: party.deposit.to_string(),
+            remaining: remaining.map(|amount| amount.to_string()),
+        }
+    }
+}
+
+/// Returns an agreement. An ended one stays for 30 days, or until its last Grant expires.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/agreements/{id}", tag = "agreements", params(("id" = String,)),
+    responses(
+        (status = 200, body = AgreementView),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+))]
+async fn agreement(
+    State(api): State<SharedApi>,
+    Segment(id): Segment<BodyId>,
+) -> ApiResult<Json<AgreementView>> {
+    let found = api.read_ledger(move |ledger| {
+        Some(AgreementView::of(&ledger.archive.agreement(&id)?, ledger))
+    });
+    found.await?.map(Json).ok_or_else(|| no_agreement(&id))
+}
+
+/// Page of agreements.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct AgreementPage {
+    /// Agreements in ascending order of their ids.
+    agreements: Vec<AgreementView>,
+    /// Cursor of the next page. The list ends where the cursor no longer changes.
+    next: String,
+}
+
+/// Lists the agreements that name an account as a party, an arbiter, a device, or the account of a
+/// source.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/accounts/{address}/agreements", tag = "agreements",
+    params(Paging, ("address" = String,)),
+    responses((status = 200, body = AgreementPage), (status = 400, body = Problem))
+))]
+async fn agreements(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<AgreementPage>> {
+    let (account, (after, limit)) = (api.address(&text)?, paging.read_ids()?);
+    let after = after.map(BodyId);
+    let found = api.read_ledger(move |ledger| {
+        let ids = ledger.archive.agreements_of(&account, after, limit);
+        let show = |id: &BodyId| Some(AgreementView::of(&ledger.archive.agreement(id)?, ledger));
+        let (agreements, next) = page(&ids, after, |last| Some(*last), show);
+        AgreementPage { agreements, next: next.map_or("0".to_owned(), |last| last.to_string()) }
+    });
+    Ok(Json(found.await?))
+}
+
+/// Module on the ledger.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct ModuleView {
+    /// Id of the published code.
+    id: String,
+    /// Address of the account that paid the bond.
+    holder: String,
+    /// Locked value in base units, as a decimal string.
+    bond: String,
+    /// Last ledger time of the module, in ms since the Unix epoch.
+    expiry: u64,
+    /// Length of the code with its counters, in bytes.
+    size: u64,
+    /// The Module with that code, encoded in Base64.
+    bytes: String,
+    /// Commit of this state.
+    commit: u64,
+}
+
+/// Returns a module.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/modules/{id}", tag = "agreements", params(("id" = String,)),
+    responses(
+        (status = 200, body = ModuleView),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+))]
+async fn module(
+    State(api): State<SharedApi>,
+    Segment(id): Segment<ModuleId>,
+) -> ApiResult<Json<ModuleView>> {
+    let found = api.read_ledger(move |ledger| {
+        let module = ledger.archive.module(&id)?;
+        Some(ModuleView {
+            id: module.id.to_string(),
+            holder: module.holder.text(ledger.kind),
+            bond: module.bond.to_string(),
+            expiry: module.expiry.as_millis(),
+            size: module.code.len() as u64,
+            bytes: base64(&module),
+            commit: ledger.commit.0,
+        })
+    });
+    found.await?.map(Json).ok_or_else(|| {
+        Problem::not_found(format!("no module {id}: it expired, or needs `weft agree publish`"))
+    })
+}

@@ -1,0 +1,100 @@
+//! DID view: a device as a DID document (W3C DID Core), with its key as a JSON Web Key (RFC 9964).
+//!
+//! Invariant: the document has a key only while bodies with that key take effect.
+
+use axum::{
+    Json,
+    extract::State,
+    http::header,
+    response::{IntoResponse as _, Response},
+};
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use serde_json::{Value, json};
+use weft_core::{
+    address::Address,
+    device::DeviceState,
+    digest::KeyId,
+    keys::{PublicKey, Scheme},
+    machine::Archive,
+    tx::Payload,
+};
+use weft_storage::Store;
+
+use crate::api::{
+    context::SharedApi,
+    http::{
+        params::{Cursor, Segment},
+        problem::{ApiResult, Problem},
+    },
+    routes::{
+        account_history::{place_at, stored},
+        table::{Routes, routes},
+    },
+};
+
+const CONTEXT: [&str; 2] = ["https://www.w3.org/ns/did/v1", "https://w3id.org/security/jwk/v1"];
+
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/devices/{address}/did" => did }
+}
+
+/// Returns the DID document of a device. Its id is `did:weft:NETWORK:ADDRESS`, where NETWORK is the
+/// genesis id. The owner is the `controller`. A disabled device has no verification method.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/devices/{address}/did", tag = "devices", params(("address" = String,)),
+    responses(
+        (status = 200, body = Object, content_type = "application/did+ld+json"),
+        (status = 400, body = Problem),
+        (status = 404, description = "Not claimed, `retired`, or unknown key", body = Problem),
+    )
+))]
+async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> ApiResult<Response> {
+    let address = api.address(&text)?;
+    let device = api.read_ledger(move |ledger| ledger.device(&address)).await??;
+    let (network, kind) = (api.genesis.id(), api.genesis.kind);
+    let did = |account: Address| format!("did:weft:{network}:{}", account.text(kind));
+    let mut methods = Vec::new();
+    if let Some(id) = device.key.filter(|_| device.state == DeviceState::Enabled) {
+        let key =
+            api.read(move |store| find_key(store, &address, &id)).await?.ok_or_else(|| {
+                Problem::not_found(format!(
+                    "this node lacks key {id} of the device; ask another node"
+                ))
+            })?;
+        methods.extend(json_web_key(&key).map(|jwk| {
+            json!({
+                "id": format!("{}#{id}", did(address)), "type": "JsonWebKey",
+                "controller": did(address), "publicKeyJwk": jwk,
+            })
+        }));
+    }
+    let ids = Vec::from_iter(methods.iter().filter_map(|method| method.get("id")));
+    let document = json!({
+        "@context": CONTEXT, "id": did(address), "controller": did(device.owner),
+        "verificationMethod": methods, "authentication": ids, "assertionMethod": ids,
+    });
+    Ok(([(header::CONTENT_TYPE, "application/did+ld+json")], Json(document)).into_response())
+}
+
+/// Key `id` of a device. Before the first body of the device, only its claim contains the key.
+fn find_key(store: &dyn Store, device: &Address, id: &KeyId) -> Option<PublicKey> {
+    store.key(id).or_else(|| {
+        let (_, first) =
+            Archive::new(store).device_history(device, place_at(Cursor::START), 1).pop()?;
+        match stored(store, &first)?.1.payload {
+            Payload::DeviceClaim(claim) if claim.key.id() == *id => Some(claim.key),
+            _ => None,
+        }
+    })
+}
+
+/// `None` for the scheme that precedes the standard, which has no algorithm name.
+fn json_web_key(key: &PublicKey) -> Option<Value> {
+    let algorithm = match key.scheme() {
+        Scheme::MlDsa44 => "ML-DSA-44",
+        Scheme::MlDsa65 => "ML-DSA-65",
+        Scheme::Dilithium2 => return None,
+    };
+    let bytes = BASE64_URL_SAFE_NO_PAD.encode(key.as_bytes());
+    Some(json!({ "kty": "AKP", "alg": algorithm, "pub": bytes }))
+}

@@ -1,0 +1,85 @@
+//! Device events of agreements: transfers and Grants that are effects of steps, without a payload.
+
+use weft_core::{
+    address::NetworkKind,
+    agreement::{Action, Answer, Effect, Spec, Step},
+    digest::{BodyId, TxId},
+    machine::Archive,
+    units::CommitIndex,
+};
+use weft_storage::Store;
+
+use super::DeviceEvent;
+use crate::api::{
+    routes::agreements::{is_last_step, stored_spec},
+    views::{PayloadView, device::DevicePayload},
+};
+
+impl DeviceEvent {
+    /// The events of the steps of a commit, numbered from `first` on. The issuer of each event is
+    /// the first party of its agreement.
+    pub(crate) fn of_steps(
+        store: &dyn Store,
+        index: CommitIndex,
+        first: u32,
+        kind: NetworkKind,
+    ) -> Vec<Self> {
+        let (archive, mut events) = (Archive::new(store), Vec::new());
+        for (id, number) in archive.steps_in(index) {
+            let Some((_, step)) = archive.steps(&id, number, 1).pop() else { continue };
+            let effects = device_effects(archive, (&id, number), &step);
+            let Some(spec) = effects.first().and_then(|_| stored_spec(archive, &id)) else {
+                continue;
+            };
+            let body = step.body.unwrap_or(BodyId::ZERO);
+            let is_ordered_here = |tx: &TxId| archive.place(tx).is_some_and(|at| at.index == index);
+            let tx = store.attachments(&body).into_iter().find(is_ordered_here);
+            let changes = effects.iter().filter_map(|effect| change(effect, &id, &spec, kind));
+            events.extend(changes.map(|change| Self {
+                commit: index.0,
+                leaf: first,
+                time: step.time.as_millis(),
+                id: tx.unwrap_or(TxId::ZERO).to_string(),
+                body: body.to_string(),
+                issuer: spec.party(0).map(|party| party.text(kind)).unwrap_or_default(),
+                content: PayloadView::AgreementEffect(change),
+            }));
+        }
+        events.iter_mut().zip(first..).for_each(|(event, leaf)| event.leaf = leaf);
+        events
+    }
+}
+
+/// The transfers and Grants that took place in a step.
+fn device_effects<'a>(
+    archive: Archive<'_>,
+    (id, number): (&BodyId, u64),
+    step: &'a Step,
+) -> Vec<&'a Effect> {
+    let effects = match &step.action {
+        Action::Run {
+            answer: Answer::Proceed { effects, .. } | Answer::End { effects, .. },
+            ..
+        } => effects.as_slice(),
+        Action::Vote { effects, .. } | Action::ExpiringVote { effects, .. }
+            if is_last_step(archive, id, number) =>
+        {
+            effects
+        }
+        _ => &[],
+    };
+    let on_device = |one: &&Effect| matches!(one, Effect::Transfer { .. } | Effect::Grant { .. });
+    effects.iter().filter(on_device).collect()
+}
+
+fn change(effect: &Effect, id: &BodyId, spec: &Spec, kind: NetworkKind) -> Option<DevicePayload> {
+    let (operation, device, to) = match effect {
+        Effect::Transfer { device, to } => ("transfer".to_owned(), device, to),
+        Effect::Grant { device, to, actions, .. } => (format!("grant {actions} on"), device, to),
+        _ => return None,
+    };
+    let device = spec.devices.get(usize::from(*device))?.device.text(kind);
+    let to = spec.party(*to)?.text(kind);
+    let summary = format!("{operation} device {device} to {to} by agreement {id}");
+    Some(DevicePayload { summary, device: Some(device), grants: Vec::new() })
+}

@@ -1,0 +1,88 @@
+//! State proofs of devices and Grants, under the newest certificate of this node.
+
+use std::collections::BTreeSet;
+
+use axum::{extract::State, response::Response};
+use serde::Deserialize;
+use weft_core::{digest::BodyId, object::ObjectKey};
+
+use super::LedgerState;
+#[cfg(test)]
+use crate::api::http::problem::Problem;
+use crate::api::{
+    context::SharedApi,
+    http::{
+        params::{Params, Segment},
+        problem::ApiResult,
+    },
+    routes::table::{Routes, routes},
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/proofs/objects/device/{address}" => device_proof,
+        get "/v1/proofs/objects/grant/{id}" => grant_proof,
+    }
+}
+
+/// Returns a state proof of a device, signed by the committee in force. After a change of the
+/// ledger, the answer is 503 with the code `not_proven` until the next state root is certified.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/proofs/objects/device/{address}", tag = "devices",
+    params(("address" = String,)),
+    responses(
+        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+))]
+async fn device_proof(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+) -> ApiResult<Response> {
+    let address = api.address(&text)?;
+    api.state_proof(move |ledger| Ok([ObjectKey::device(&ledger.device(&address)?.id)].into()))
+        .await
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct DeviceParam {
+    /// Address of a further device to prove. A Grant for all devices of an owner names none.
+    device: Option<String>,
+}
+
+/// Returns a state proof of a Grant, its parent, and the Devices that they name, like that of a
+/// device.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/proofs/objects/grant/{id}", tag = "devices",
+    params(DeviceParam, ("id" = String,)),
+    responses(
+        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+))]
+async fn grant_proof(
+    State(api): State<SharedApi>,
+    Segment(id): Segment<BodyId>,
+    Params(DeviceParam { device }): Params<DeviceParam>,
+) -> ApiResult<Response> {
+    let device = device.map(|text| api.address(&text)).transpose()?;
+    let keys = move |ledger: LedgerState<'_>| {
+        let grant = ledger.grant(&id)?;
+        let parent = grant.rights.parent.and_then(|parent| ledger.grant(&parent).ok());
+        let mut keys = BTreeSet::new();
+        if let Some(address) = device {
+            keys.insert(ObjectKey::device(&ledger.device(&address)?.id));
+        }
+        for grant in parent.into_iter().chain([grant]) {
+            let named = grant.rights.device.into_iter().chain(grant.rights.receiver.account());
+            let devices = named.filter_map(|named| ledger.archive.device(&named.address));
+            keys.extend(devices.map(|device| ObjectKey::device(&device.id)));
+            keys.insert(ObjectKey::grant(&grant.id));
+        }
+        Ok(keys)
+    };
+    api.state_proof(keys).await
+}

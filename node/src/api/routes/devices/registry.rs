@@ -1,0 +1,142 @@
+//! Devices: one by its address, those of an owner, and the history of one.
+
+use axum::{Json, extract::State, http::StatusCode};
+use serde::{Deserialize, Serialize};
+use weft_client::{host::codes, views::DeviceView};
+use weft_core::{address::Address, device::Device, digest::KeyId, machine::Archive};
+
+use super::{DeviceEvent, LedgerState};
+use crate::api::{
+    context::SharedApi,
+    http::{
+        params::{Cursor, Paging, Params, Segment, page},
+        problem::{ApiResult, Problem},
+    },
+    routes::{
+        account_history::{behind, place_at},
+        table::{Routes, routes},
+    },
+    views::hex,
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/devices/{address}" => device,
+        get "/v1/devices" => devices,
+        get "/v1/devices/{address}/history" => changes,
+    }
+}
+
+impl LedgerState<'_> {
+    fn device_view(&self, device: &Device) -> DeviceView {
+        DeviceView::new(device, self.kind, self.time, self.commit.0)
+    }
+
+    /// Returns a device, or the reason why the account is none.
+    pub(super) fn device(&self, address: &Address) -> ApiResult<Device> {
+        self.archive.device(address).ok_or_else(|| {
+            let text = address.text(self.kind);
+            if self.archive.generation(address).is_none() {
+                let detail = format!("device {text} is retired; its address cannot be used again");
+                return Problem::new(StatusCode::NOT_FOUND, codes::RETIRED, detail);
+            }
+            Problem::not_found(format!(
+                "device {text} is not claimed; check the address, or use `weft device claim`"
+            ))
+        })
+    }
+}
+
+/// Returns a device. Devices exist from protocol 4 on.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/devices/{address}", tag = "devices", params(("address" = String,)),
+    responses(
+        (status = 200, body = DeviceView),
+        (status = 400, body = Problem),
+        (status = 404, description = "Not claimed, or `retired`", body = Problem),
+    )
+))]
+async fn device(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+) -> ApiResult<Json<DeviceView>> {
+    let address = api.address(&text)?;
+    api.read_ledger(move |ledger| Ok(Json(ledger.device_view(&ledger.device(&address)?)))).await?
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct OwnerParam {
+    /// Address of the owner.
+    owner: String,
+}
+
+/// Page of devices.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct DevicePage {
+    /// Devices in ascending order of the bytes of their addresses.
+    devices: Vec<DeviceView>,
+    /// Cursor of the next page. The list ends where the cursor no longer changes.
+    next: String,
+}
+
+/// Lists the devices of an owner.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/devices", tag = "devices", params(OwnerParam, Paging),
+    responses((status = 200, body = DevicePage), (status = 400, body = Problem))
+))]
+async fn devices(
+    State(api): State<SharedApi>,
+    Params(OwnerParam { owner }): Params<OwnerParam>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<DevicePage>> {
+    let (owner, (after, limit)) = (api.address(&owner)?, paging.read_ids::<32>()?);
+    let after = after.map(|id| Address::of(KeyId(id)));
+    let found = api.read_ledger(move |ledger| {
+        let addresses = ledger.archive.devices_of(&owner, after, limit);
+        // A commit between the two reads can change the owner.
+        let owned = |id: &Address| ledger.archive.device(id).filter(|one| one.owner == owner);
+        let show = |id: &Address| Some(ledger.device_view(&owned(id)?));
+        let (devices, next) = page(&addresses, after, |last| Some(*last), show);
+        DevicePage { devices, next: next.map_or("0".to_owned(), |last| hex(&last)) }
+    });
+    Ok(Json(found.await?))
+}
+
+/// Page of the history of a device.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct DeviceHistoryPage {
+    /// Changes in ledger order.
+    changes: Vec<DeviceEvent>,
+    /// Cursor of the next page, valid at every node.
+    #[cfg_attr(test, schema(value_type = String))]
+    next: Cursor,
+}
+
+/// Lists the claim, updates and purchases of a device, as far back as this node keeps commits. Key
+/// rotations by the device are in the history of its account.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/devices/{address}/history", tag = "devices",
+    params(Paging, ("address" = String,)),
+    responses((status = 200, body = DeviceHistoryPage), (status = 400, body = Problem))
+))]
+async fn changes(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<DeviceHistoryPage>> {
+    let (address, (after, limit), kind) = (api.address(&text)?, paging.read()?, api.genesis.kind);
+    let found = api.read(move |store| {
+        let found = Archive::new(store).device_history(&address, place_at(after), limit);
+        let (changes, next) = page(
+            &found,
+            after,
+            |(place, _)| behind(*place),
+            |(place, id)| DeviceEvent::stored(store, *place, id, kind),
+        );
+        DeviceHistoryPage { changes, next }
+    });
+    Ok(Json(found.await?))
+}

@@ -1,0 +1,390 @@
+//! Event stream: attached, committed and certified transactions as resumable server-sent events.
+//!
+//! A subscriber with a cursor first receives the stored events after it, then new ones, without a
+//! gap or repetition. For readings, it subscribes before it reads the store, events follow their
+//! write, and events below the replayed position are skipped. Commits are always read from the
+//! store, so a subscriber cannot miss one. A transaction is reported as attached before it is
+//! reported as committed.
+//!
+//! A subscriber that does not keep up loses its place in the buffer of readings. It is told where
+//! to resume and disconnected; other subscribers are not delayed.
+
+mod commits;
+mod resume;
+mod subscriber;
+mod takeover;
+
+use std::{collections::VecDeque, convert::Infallible, time::Duration};
+
+use axum::{
+    Extension,
+    extract::State,
+    http::{HeaderMap, StatusCode},
+    response::{
+        Sse,
+        sse::{Event, KeepAlive},
+    },
+};
+use futures_util::{Stream, stream};
+use serde::{Deserialize, Serialize};
+use weft_core::{
+    address::{Address, NetworkKind},
+    authenticity::Authentic,
+    codec::Decode as _,
+    commit::Leaf,
+    digest::StreamId,
+    time::Time,
+    tx::{Body, SealedBody},
+    units::CommitIndex,
+};
+use weft_storage::Store;
+
+use self::{
+    commits::CommitKind,
+    subscriber::{Phase, Subscriber},
+};
+#[cfg(test)]
+use super::{agreements::StepView, devices::DeviceEvent};
+use super::{
+    events::resume::{CommitProgress, Resume},
+    table::{Routes, routes},
+};
+#[cfg(test)]
+use crate::api::views::Reading;
+use crate::{
+    api::{
+        context::{Api, SharedApi},
+        http::{
+            params::{Cursor, Params, stream_name},
+            problem::{ApiResult, Problem},
+        },
+        services::{authenticity::authenticate, reader::Reader},
+        views::tx_status::OutcomeView,
+    },
+    pipeline::feed::FinalityProgress,
+};
+
+/// Interval of comments that keep an idle connection open.
+const HEARTBEAT: Duration = Duration::from_secs(15);
+
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/events" => events }
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct EventParams {
+    /// Stream name.
+    stream: Option<String>,
+    /// Address of the issuer.
+    issuer: Option<String>,
+    /// Address that the agreements of `agreements` events name as a party, an arbiter, a device, or
+    /// the account of a source.
+    account: Option<String>,
+    /// Kinds of events, separated by commas: `attached`, `committed`, `certified`, `epochs`,
+    /// `devices`, `agreements`. Default `attached`.
+    kinds: Option<String>,
+    /// Id of the last received event; missing for new events only. The header `Last-Event-ID` takes
+    /// precedence. `@COMMIT` continues the stream of another node after its last `certified` event:
+    /// with all readings that this commit has not ordered, some of which the client may know.
+    after: Option<String>,
+}
+
+/// Commit of a transaction.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct CommittedEvent {
+    /// Index of the commit.
+    commit: u64,
+    /// Index of the transaction in the commit.
+    leaf: u32,
+    /// Ledger time of the commit, in ms since the Unix epoch.
+    time: u64,
+    /// Transaction id.
+    id: String,
+    /// Body id.
+    body: String,
+    /// Result of the execution.
+    outcome: OutcomeView,
+    /// Address of the issuer; only in filtered streams.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    issuer: Option<String>,
+    /// Sequence of the body; only in filtered streams.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sequence: Option<u64>,
+}
+
+/// Data of an event, by kind.
+#[cfg(test)]
+#[derive(utoipa::ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "describes the events for the OpenAPI document")]
+enum EventData {
+    /// `attached`.
+    Attached(Box<Reading>),
+    /// `committed`.
+    Committed(CommittedEvent),
+    /// `certified`: a quorum signed this commit and thereby all earlier ones.
+    Certified {
+        /// Index of the commit.
+        commit: u64,
+    },
+    /// `lagged`: the client is too slow and disconnected; it can resume after this event id.
+    Lagged {
+        /// Event id.
+        resume: String,
+    },
+    /// `epochs`: the node is in this epoch.
+    Epochs {
+        /// Number of the epoch.
+        epoch: u32,
+    },
+    /// `devices`.
+    Devices(Box<DeviceEvent>),
+    /// `agreements`.
+    Agreements(Box<StepView>),
+}
+
+/// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of
+/// any kind with its commit and outcome. `certified`, with `{"commit": N}`: a quorum signed commit
+/// N and thereby all earlier ones; some N are skipped. `lagged`, with `{"resume": ID}`: sent before
+/// a slow client is disconnected. A reader token restricts `attached` and `committed` to the
+/// readings of its streams. `epochs`, with `{"epoch": N}`: the epoch in force, at the start of the
+/// stream and after each change. `devices`: an applied change of a device or of Grants.
+/// `agreements`: a step of an agreement, once its commit is certified; the code `pruned` refuses a
+/// cursor that would leave a gap. These two kinds need a token for all content, and exclude each
+/// other and `committed`.
+///
+/// A body under a key that the ledger does not authorise for its issuer appears only as `committed`
+/// in a stream without a filter.
+///
+/// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
+/// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
+/// commit: then commits start with the next one, or with the first one after cursor 0.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/events", tag = "events",
+    params(EventParams, ("Last-Event-ID" = Option<String>, Header)),
+    responses(
+        (status = 200, body = EventData, content_type = "text/event-stream"),
+        (status = 400, body = Problem),
+        (status = 404, description = "`pruned`", body = Problem),
+        (status = 503, body = Problem),
+    )
+))]
+async fn events(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    Params(query): Params<EventParams>,
+    headers: HeaderMap,
+) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
+    let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
+    let filter = Filter::new(&api, reader, &query, kinds)?;
+    let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());
+    let floor = query.after.as_deref().and_then(takeover::parse);
+    let after = last.or(query.after.as_deref().filter(|_| floor.is_none()));
+    let after = after.map(str::parse::<Resume>).transpose()?;
+    let slot = api.subscribers.clone().try_acquire_owned();
+    let slot = slot.map_err(|_| Problem::busy("too many open event streams"))?;
+    let after = match (after, floor) {
+        (None, Some(floor)) => Some(takeover::resume(&api, floor).await?),
+        _ => after,
+    };
+    // Subscribe first: transactions attached from here on are not missed.
+    let live = api.feed.subscribe();
+    let reached = api.feed.progress();
+    let last = *reached.borrow();
+    // The status is published before the events, so no client is ahead of it.
+    let newest = Cursor::newest(api.status.borrow().next);
+    let cursor = after.map(|after| after.cursor);
+    let shown = match after {
+        Some(Resume { shown: Some(shown), .. }) => shown,
+        Some(Resume { cursor: Cursor::START, .. }) => CommitProgress::all_of(CommitIndex::ZERO),
+        _ => CommitProgress::all_of(kinds.last_commit(last)),
+    };
+    let shown = if kinds.has_steps() { without_gap(&api, shown)? } else { shown };
+    let is_ahead = kinds.commits.is_some() && shown.commit > last.committed;
+    // Replayed transactions can be in the store shortly before the status includes them.
+    let stored = Cursor::newest(api.checks.store.next_position());
+    if is_ahead || cursor.is_some_and(|cursor| cursor > stored) {
+        let shown = kinds.shown(CommitProgress::all_of(last.committed), last.certified);
+        return Err(ahead(Resume { cursor: stored, shown }));
+    }
+    let replays = cursor.is_some() && kinds.attached;
+    let subscriber = Subscriber {
+        next: cursor.unwrap_or(newest).begin(),
+        shown,
+        // A resuming client learns the current progress at once.
+        certified: if after.is_some() { CommitIndex::ZERO } else { last.certified },
+        phase: if replays { Phase::Replay } else { Phase::Live { has_received: true } },
+        epoch: None,
+        stop: api.stopping.clone(),
+        ready: VecDeque::new(),
+        api,
+        filter,
+        floor,
+        kinds,
+        live,
+        reached,
+        _slot: slot,
+    };
+    let events = stream::unfold(subscriber, |mut subscriber| async move {
+        let event = subscriber.next_event().await?;
+        Some((Ok(event), subscriber))
+    });
+    Ok(Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT).text("alive")))
+}
+
+/// Kinds of events that a subscriber receives.
+#[derive(Clone, Copy, Default)]
+struct Kinds {
+    attached: bool,
+    /// The events of commits. Two such kinds would have the same event ids.
+    commits: Option<CommitKind>,
+    certified: bool,
+    epochs: bool,
+}
+
+impl Kinds {
+    fn parse(text: &str) -> ApiResult<Self> {
+        let mut kinds = Self::default();
+        for name in text.split(',') {
+            match name {
+                "attached" => kinds.attached = true,
+                "committed" => kinds.select(CommitKind::Committed)?,
+                "certified" => kinds.certified = true,
+                "epochs" => kinds.epochs = true,
+                "devices" => kinds.select(CommitKind::Devices)?,
+                "agreements" => kinds.select(CommitKind::Agreements)?,
+                _ => {
+                    let detail = "kinds must be attached, committed, certified, epochs, devices \
+                                  or agreements, separated by commas";
+                    return Err(Problem::parameter(detail));
+                }
+            }
+        }
+        Ok(kinds)
+    }
+
+    fn select(&mut self, kind: CommitKind) -> ApiResult<()> {
+        let Some(other) = self.commits.replace(kind).filter(|other| *other != kind) else {
+            return Ok(());
+        };
+        let (other, kind) = (other.name(), kind.name());
+        Err(Problem::parameter(format!("{other} and {kind} need one event stream each")))
+    }
+
+    fn has_steps(self) -> bool {
+        self.commits == Some(CommitKind::Agreements)
+    }
+
+    /// The last commit whose events are due. Steps wait for their certificate.
+    fn last_commit(self, reached: FinalityProgress) -> CommitIndex {
+        if self.has_steps() { reached.committed.min(reached.certified) } else { reached.committed }
+    }
+
+    const fn of_finality(self) -> bool {
+        self.commits.is_some() || self.certified || self.epochs
+    }
+
+    /// The progress in commits that event ids contain.
+    fn shown(self, shown: CommitProgress, last: CommitIndex) -> Option<CommitProgress> {
+        let progress = if self.commits.is_some() { shown } else { CommitProgress::all_of(last) };
+        self.of_finality().then_some(progress)
+    }
+}
+
+/// Filter of events.
+#[derive(Clone)]
+struct Filter {
+    reader: Reader,
+    stream: Option<StreamId>,
+    issuer: Option<Address>,
+    account: Option<Address>,
+}
+
+impl Filter {
+    /// Refuses a request for content that the reader may not read.
+    fn new(api: &Api, reader: Reader, query: &EventParams, kinds: Kinds) -> ApiResult<Self> {
+        match kinds.commits {
+            Some(CommitKind::Devices | CommitKind::Agreements) => reader.require_all(),
+            Some(CommitKind::Committed) | None => reader.require_no_grant(),
+        }?;
+        let stream = query.stream.as_deref().map(stream_name).transpose()?;
+        stream.iter().try_for_each(|name| reader.require_stream(name.as_str()))?;
+        let address = |text: &Option<String>| text.as_ref().map(|it| api.address(it)).transpose();
+        let (issuer, account) = (address(&query.issuer)?, address(&query.account)?);
+        Ok(Self { reader, stream: stream.map(|name| name.id()), issuer, account })
+    }
+
+    /// Returns `None` if a leaf is filtered out, and its body if the filter had to read the body.
+    fn pass(&self, store: &dyn Store, leaf: &Leaf) -> Option<Option<SealedBody>> {
+        if self.stream.is_none() && self.issuer.is_none() && self.reader.reads_all() {
+            return Some(None);
+        }
+        let sealed = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?;
+        let is_authentic = || {
+            Authentic::executed(&sealed.body, leaf.outcome)
+                .or_else(|| authenticate(store, &leaf.body, &sealed.body))
+                .is_some()
+        };
+        (self.matches(&sealed.body) && is_authentic()).then_some(Some(sealed))
+    }
+
+    /// Whether the subscriber has requested a body and may read it.
+    fn matches(&self, body: &Body) -> bool {
+        let is_selected = match body.payload.reading() {
+            Some(data) => {
+                self.stream.is_none_or(|stream| stream == data.stream.id())
+                    && self.reader.reads(data.stream.as_str())
+            }
+            None => self.stream.is_none() && self.reader.reads_all(),
+        };
+        is_selected && self.issuer.is_none_or(|issuer| issuer == body.issuer)
+    }
+}
+
+impl CommittedEvent {
+    fn of(
+        leaf: &Leaf,
+        (index, number, time): (CommitIndex, u32, Time),
+        sealed: Option<SealedBody>,
+        kind: NetworkKind,
+    ) -> Self {
+        let body = sealed.map(|sealed| sealed.body);
+        Self {
+            commit: index.0,
+            leaf: number,
+            time: time.as_millis(),
+            id: leaf.tx.to_string(),
+            body: leaf.body.to_string(),
+            outcome: leaf.outcome.into(),
+            issuer: body.as_ref().map(|body| body.issuer.text(kind)),
+            sequence: body.as_ref().map(|body| body.sequence.0),
+        }
+    }
+}
+
+/// Refuses a cursor after which steps may be pruned. Cursor 0 stands for the oldest stored commit.
+fn without_gap(api: &Api, shown: CommitProgress) -> ApiResult<CommitProgress> {
+    let Some(pruned) = api.pruned_at().filter(|pruned| *pruned > shown.commit.0) else {
+        return Ok(shown);
+    };
+    if shown == CommitProgress::all_of(CommitIndex::ZERO) {
+        return Ok(CommitProgress::all_of(CommitIndex(pruned)));
+    }
+    let detail = format!(
+        "the steps after commit {} are pruned up to commit {pruned}; ask an archive node, or start \
+         again with after=0",
+        shown.commit
+    );
+    Err(api.pruned_problem(StatusCode::NOT_FOUND, detail))
+}
+
+/// The error for a cursor that is ahead of this node. Waiting would leave a gap.
+fn ahead(newest: Resume) -> Problem {
+    let detail = format!(
+        "cursor ahead of this node, which is at {newest}: the cursor is from another node, or this \
+         node lost data; start again with after=0 or with a cursor of this node"
+    );
+    Problem::new(StatusCode::BAD_REQUEST, "cursor", detail)
+}

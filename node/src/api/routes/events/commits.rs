@@ -1,0 +1,115 @@
+//! Events of commits: ordered transactions, changes of devices, and steps of agreements.
+//!
+//! Invariant: the number of an event within its commit is the same at every node and with every
+//! filter, so an event id resumes anywhere.
+
+use serde::Serialize;
+use weft_core::{
+    address::NetworkKind,
+    digest::BodyId,
+    machine::{Archive, Place},
+    outcome::Outcome,
+    units::CommitIndex,
+};
+use weft_storage::Store;
+
+use super::{CommittedEvent, Filter};
+use crate::api::routes::{
+    agreements::{StepView, stored_spec},
+    devices::DeviceEvent,
+};
+
+/// Kind of the events that a subscriber receives from commits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CommitKind {
+    Committed,
+    Devices,
+    Agreements,
+}
+
+impl CommitKind {
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Committed => "committed",
+            Self::Devices => "devices",
+            Self::Agreements => "agreements",
+        }
+    }
+}
+
+/// Reader of the events of one commit.
+pub(super) struct CommitEvents<'a> {
+    pub(super) store: &'a dyn Store,
+    pub(super) filter: &'a Filter,
+    pub(super) index: CommitIndex,
+    /// Number of the first event that the subscriber lacks.
+    pub(super) first: u32,
+    pub(super) network: NetworkKind,
+}
+
+impl CommitEvents<'_> {
+    /// Returns number and data of each event. `None` if the commit is pruned.
+    pub(super) fn read(&self, kind: CommitKind) -> Option<Vec<(u32, String)>> {
+        match kind {
+            CommitKind::Committed => self.transactions(),
+            CommitKind::Devices => self.device_changes(),
+            CommitKind::Agreements => self.steps(),
+        }
+    }
+
+    fn transactions(&self) -> Option<Vec<(u32, String)>> {
+        let (archive, index) = (Archive::new(self.store), self.index);
+        let (record, leaves) = (archive.record(index)?, archive.leaves(index)?);
+        let events = self.unsent(&leaves).filter_map(|(leaf, number)| {
+            let sealed = self.filter.pass(self.store, leaf)?;
+            let place = (index, number, record.time);
+            encode(number, &CommittedEvent::of(leaf, place, sealed, self.network))
+        });
+        Some(events.collect())
+    }
+
+    /// The effects of agreements follow the transactions.
+    fn device_changes(&self) -> Option<Vec<(u32, String)>> {
+        let Self { store, filter, index, network, .. } = *self;
+        let leaves = Archive::new(store).leaves(index)?;
+        let applied = self.unsent(&leaves).filter(|(leaf, _)| leaf.outcome == Outcome::Applied);
+        let posted = applied.filter_map(|(leaf, number)| {
+            filter.pass(store, leaf)?;
+            DeviceEvent::stored(store, Place { index, number }, &leaf.tx, network)
+        });
+        let effects = DeviceEvent::of_steps(store, index, leaves.len().try_into().ok()?, network);
+        let effects = effects.into_iter().filter(|event| {
+            event.leaf >= self.first
+                && filter.stream.is_none()
+                && filter.issuer.is_none_or(|issuer| issuer.text(network) == event.issuer)
+        });
+        Some(posted.chain(effects).filter_map(|event| encode(event.leaf, &event)).collect())
+    }
+
+    fn steps(&self) -> Option<Vec<(u32, String)>> {
+        let archive = Archive::new(self.store);
+        let is_selected = |id: &BodyId| {
+            self.filter.account.is_none_or(|account| {
+                stored_spec(archive, id).is_some_and(|spec| spec.accounts().contains(&account))
+            })
+        };
+        let steps = archive.steps_in(self.index);
+        let selected = self.unsent(&steps).filter(|((id, _), _)| is_selected(id));
+        let events = selected.filter_map(|((id, step_number), number)| {
+            let (_, step) = archive.steps(id, *step_number, 1).pop()?;
+            encode(number, &StepView::of(archive, (id, *step_number), &step, self.network))
+        });
+        let events = events.collect();
+        // Checked last: pruning can remove the steps during the reads.
+        (self.index >= archive.lowest()).then_some(events)
+    }
+
+    fn unsent<'a, T>(&self, items: &'a [T]) -> impl Iterator<Item = (&'a T, u32)> + use<'a, T> {
+        let first = self.first;
+        items.iter().zip(0_u32..).filter(move |(_, number)| *number >= first)
+    }
+}
+
+fn encode(number: u32, data: &impl Serialize) -> Option<(u32, String)> {
+    Some((number, serde_json::to_string(data).ok()?))
+}

@@ -1,0 +1,279 @@
+//! Event subscriber: replays the store, then follows the live feed.
+
+use std::{collections::VecDeque, pin::pin, sync::Arc};
+
+use axum::response::sse::Event;
+use futures_util::future;
+use tokio::{
+    sync::{
+        OwnedSemaphorePermit,
+        broadcast::{
+            self,
+            error::{RecvError, TryRecvError},
+        },
+        watch,
+    },
+    time::sleep,
+};
+use weft_core::units::{CommitIndex, Position};
+
+use super::{
+    Filter, Kinds,
+    commits::{CommitEvents, CommitKind},
+    resume::{CommitProgress, Resume},
+    takeover::is_ordered_by,
+};
+use crate::{
+    api::{
+        context::SharedApi,
+        http::params::Cursor,
+        services::authenticity::{OUTCOME_POLL, Undecided, stored_body},
+        views::Reading,
+    },
+    pipeline::feed::{Attachment, FinalityProgress},
+    stop::StopSignal,
+};
+
+/// Log entries per read during the replay. Bounds the memory of a subscriber.
+const REPLAY_PAGE: usize = 64;
+
+/// Commits without events that one read skips.
+const COMMITS_PER_READ: usize = 64;
+
+pub(super) enum Phase {
+    /// Reading the store until its end.
+    Replay,
+    /// Following the feed. `has_received`: whether an event has arrived since then.
+    Live { has_received: bool },
+    /// Told to resume later, and about to be disconnected.
+    Cut,
+}
+
+/// One subscriber.
+pub(super) struct Subscriber {
+    pub(super) api: SharedApi,
+    pub(super) filter: Filter,
+    /// Commit whose readings, and all earlier ones, the client received from another node.
+    pub(super) floor: Option<CommitIndex>,
+    pub(super) kinds: Kinds,
+    pub(super) live: broadcast::Receiver<Arc<Attachment>>,
+    pub(super) reached: watch::Receiver<FinalityProgress>,
+    /// The first position that was not sent.
+    pub(super) next: Position,
+    /// Progress in the commits.
+    pub(super) shown: CommitProgress,
+    /// The last commit that was reported as certified.
+    pub(super) certified: CommitIndex,
+    /// The last epoch that was reported.
+    pub(super) epoch: Option<u32>,
+    pub(super) phase: Phase,
+    pub(super) ready: VecDeque<Event>,
+    pub(super) stop: StopSignal,
+    pub(super) _slot: OwnedSemaphorePermit,
+}
+
+impl Subscriber {
+    /// Returns the next event, or `None` at the end of the stream.
+    pub(super) async fn next_event(&mut self) -> Option<Event> {
+        loop {
+            if let Some(event) = self.ready.pop_front() {
+                return Some(event);
+            }
+            match self.phase {
+                _ if self.stop.is_set() => return None,
+                Phase::Cut => return None,
+                Phase::Replay => self.replay().await?,
+                Phase::Live { has_received } => self.listen(has_received).await?,
+            }
+        }
+    }
+
+    /// The event id after all sent events.
+    fn resume(&self) -> Resume {
+        let cursor = Cursor::newest(self.next);
+        Resume { cursor, shown: self.kinds.shown(self.shown, self.certified) }
+    }
+
+    /// Reads one page from the store. A failed read ends the stream.
+    async fn replay(&mut self) -> Option<()> {
+        let (filter, next, kind) = (self.filter.clone(), self.next, self.api.genesis.kind);
+        let (floor, lists) = (self.floor, self.api.lists.clone());
+        let page = self.api.read(move |store| {
+            let (entries, end) = match filter.stream {
+                Some(stream) => {
+                    let after = next.0.checked_sub(1).map(Position);
+                    let entries = store.readings(&stream, after, REPLAY_PAGE);
+                    let end = entries.len() < REPLAY_PAGE;
+                    (entries, end)
+                }
+                None => {
+                    let entries = store.log(next, REPLAY_PAGE);
+                    let end = entries.len() < REPLAY_PAGE;
+                    (entries, end)
+                }
+            };
+            let (mut readings, mut last) = (Vec::new(), None);
+            for entry in entries {
+                // Further attachments carry no new data; the stream index excludes them.
+                let first = filter.stream.is_some()
+                    || store.attachments(&entry.body).first() == Some(&entry.id);
+                let is_known = floor.is_some_and(|floor| is_ordered_by(store, &entry.body, floor));
+                let sealed = if first && !is_known { stored_body(store, &entry) } else { None };
+                if let Some(sealed) = sealed
+                    && sealed.body.payload.reading().is_some()
+                    && filter.matches(&sealed.body)
+                {
+                    let Ok(body) = lists.check(store, &entry, &sealed.body) else {
+                        return (readings, last, Err(Undecided));
+                    };
+                    readings.extend(body.and_then(|body| Reading::stored(&entry, body, kind)));
+                }
+                last = Some(entry.position);
+            }
+            (readings, last, Ok(end))
+        });
+        let (readings, last, end) = page.await.ok()?;
+        for reading in &readings {
+            self.attached(reading);
+        }
+        if let Some(last) = last {
+            self.next = Cursor::of(last).begin();
+        }
+        match end {
+            Ok(true) => self.phase = Phase::Live { has_received: false },
+            Ok(false) => {}
+            Err(Undecided) => sleep(OUTCOME_POLL).await,
+        }
+        Some(())
+    }
+
+    /// Takes an available event or waits for one. Attached transactions come before commits, so the
+    /// feed is read first, and commits only up to the progress before that.
+    async fn listen(&mut self, has_received: bool) -> Option<()> {
+        let reached = *self.reached.borrow_and_update();
+        if self.kinds.attached {
+            match self.live.try_recv() {
+                Ok(attachment) => {
+                    self.handle_attachment(&attachment);
+                    return Some(());
+                }
+                Err(TryRecvError::Empty) => {}
+                Err(TryRecvError::Lagged(_)) => {
+                    self.lagged(has_received);
+                    return Some(());
+                }
+                Err(TryRecvError::Closed) => return None,
+            }
+        }
+        let last = self.kinds.last_commit(reached);
+        if let Some(kind) = self.kinds.commits.filter(|_| last > self.shown.commit) {
+            return self.show_commit(kind, last).await;
+        }
+        if self.kinds.certified && reached.certified > self.certified {
+            self.certified = reached.certified;
+            let event = Event::default().event("certified").id(self.resume().to_string());
+            self.ready.push_back(event.data(format!("{{\"commit\":{}}}", self.certified)));
+            return Some(());
+        }
+        if self.kinds.epochs && self.epoch.replace(reached.epoch) != Some(reached.epoch) {
+            let event = Event::default().event("epochs").id(self.resume().to_string());
+            self.ready.push_back(event.data(format!("{{\"epoch\":{}}}", reached.epoch)));
+            return Some(());
+        }
+        let Self { live, reached, kinds, stop, .. } = self;
+        let attached =
+            async { if kinds.attached { live.recv().await } else { future::pending().await } };
+        let finality = async {
+            if kinds.of_finality() { reached.changed().await } else { future::pending().await }
+        };
+        let received = tokio::select! {
+            biased;
+            () = stop.wait() => return None,
+            received = pin!(attached) => Some(received),
+            changed = pin!(finality) => changed.ok().map(|()| None)?,
+        };
+        match received {
+            Some(Ok(attachment)) => self.handle_attachment(&attachment),
+            Some(Err(RecvError::Lagged(_))) => self.lagged(has_received),
+            Some(Err(RecvError::Closed)) => return None,
+            None => {}
+        }
+        Some(())
+    }
+
+    fn handle_attachment(&mut self, attachment: &Attachment) {
+        self.phase = Phase::Live { has_received: true };
+        if attachment.position < self.next {
+            return;
+        }
+        let is_selected =
+            attachment.first_of_body && self.filter.matches(&attachment.tx.transaction().body);
+        if is_selected
+            && !attachment.is_authentic
+            && attachment.tx.transaction().body.payload.reading().is_some()
+        {
+            // The replay waits for the outcome, and then sends or skips the reading.
+            (self.next, self.phase) = (attachment.position, Phase::Replay);
+            return;
+        }
+        self.next = Cursor::of(attachment.position).begin();
+        if is_selected && let Some(reading) = Reading::live(attachment, self.api.genesis.kind) {
+            self.attached(&reading);
+        }
+    }
+
+    /// A subscriber that missed events during the replay continues to read the store. One that
+    /// misses events later is too slow and is disconnected.
+    fn lagged(&mut self, has_received: bool) {
+        if !has_received {
+            self.phase = Phase::Replay;
+            return;
+        }
+        let data = format!("{{\"resume\":\"{}\"}}", self.resume());
+        self.ready.push_back(Event::default().event("lagged").data(data));
+        self.phase = Phase::Cut;
+    }
+
+    /// Encoding cannot fail: the data has no line breaks.
+    fn attached(&mut self, reading: &Reading) {
+        let id = Resume { cursor: reading.cursor, ..self.resume() };
+        let event = Event::default().event("attached").id(id.to_string()).json_data(reading);
+        self.ready.extend(event.ok());
+    }
+
+    /// Sends the events of the next commit up to `last` that has any. A failed read ends the
+    /// stream, and so do pruned steps.
+    async fn show_commit(&mut self, kind: CommitKind, last: CommitIndex) -> Option<()> {
+        let (filter, from, network) = (self.filter.clone(), self.shown, self.api.genesis.kind);
+        let (next, skips_pruned) = (from.commit.0.saturating_add(1), !self.kinds.has_steps());
+        // Archive nodes have the pruned commits.
+        let start = if skips_pruned { next.max(self.api.status.borrow().lowest.0) } else { next };
+        let read = self.api.read(move |store| {
+            let mut found = (CommitIndex(start), Vec::new());
+            for index in (start..=last.0.max(start)).take(COMMITS_PER_READ).map(CommitIndex) {
+                let first = if index.0 == next { from.leaves } else { 0 };
+                let events = CommitEvents { store, filter: &filter, index, first, network };
+                found = (index, events.read(kind).or_else(|| skips_pruned.then(Vec::new))?);
+                if !found.1.is_empty() {
+                    break;
+                }
+            }
+            Some(found)
+        });
+        let (index, events) = read.await.ok()??;
+        let count = events.len();
+        for (at, (number, json)) in events.into_iter().enumerate() {
+            // The id of the last event marks the commit as complete.
+            let (commit, leaves) = (CommitIndex(index.0 - 1), number.saturating_add(1));
+            self.shown = if at + 1 == count {
+                CommitProgress::all_of(index)
+            } else {
+                CommitProgress { commit, leaves }
+            };
+            let event = Event::default().event(kind.name()).id(self.resume().to_string());
+            self.ready.push_back(event.data(json));
+        }
+        self.shown = CommitProgress::all_of(index);
+        Some(())
+    }
+}

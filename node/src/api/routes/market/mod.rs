@@ -1,0 +1,32 @@
+//! Market API: offers and channels in the ledger.
+//!
+//! Answers contain the last commit of this node and name it. A closed channel remains available
+//! while the node keeps the commit that closed it.
+//!
+//! Left out on purpose: sessions with sellers.
+
+mod channels;
+mod offers;
+
+use weft_core::{machine::Archive, time::Time, units::CommitIndex};
+
+use super::table::Routes;
+
+pub(super) fn routes() -> Routes {
+    offers::routes().merge(channels::routes())
+}
+
+/// Commit of an answer.
+#[derive(Clone, Copy)]
+struct Now {
+    commit: CommitIndex,
+    /// Ledger time of the commit.
+    time: Time,
+}
+
+impl Now {
+    /// The state of `commit`, the last one of this node. The genesis has no time.
+    fn of(commit: CommitIndex, archive: Archive<'_>) -> Self {
+        Self { commit, time: archive.record(commit).map_or(Time::ZERO, |record| record.time) }
+    }
+}

@@ -1,0 +1,163 @@
+//! Offers of streams.
+
+use axum::{Json, extract::State};
+use data_encoding::HEXLOWER;
+use serde::{Deserialize, Serialize};
+use weft_core::{
+    address::{Address, NetworkKind},
+    digest::{BodyId, StreamId},
+    machine::Archive,
+    market::objects::Listing,
+};
+
+use super::Now;
+use crate::api::{
+    context::SharedApi,
+    http::{
+        params::{Paging, Params, Segment, stream_name},
+        problem::{ApiResult, Problem},
+    },
+    routes::table::{Routes, routes},
+    views::market::OfferPayload,
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/market/offers" => offers,
+        get "/v1/market/offers/{id}" => offer,
+    }
+}
+
+/// Listed offer.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OfferShown))]
+struct ListedOffer {
+    /// Offer id: the id of the body that made the offer.
+    id: String,
+    /// Address of the seller.
+    seller: String,
+    /// Deposit that is locked while the offer is listed, in base units.
+    bond: String,
+    /// Terms of the offer.
+    #[serde(flatten)]
+    offer: OfferPayload,
+    /// Commit of this state.
+    commit: u64,
+}
+
+impl ListedOffer {
+    fn of(listing: &Listing, kind: NetworkKind, now: Now) -> Self {
+        Self {
+            id: listing.id.to_string(),
+            seller: listing.seller.text(kind),
+            bond: listing.bond.to_string(),
+            offer: OfferPayload::of(&listing.offer, kind),
+            commit: now.commit.0,
+        }
+    }
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct OfferParams {
+    /// Stream name.
+    stream: Option<String>,
+    /// Address of the seller.
+    seller: Option<String>,
+}
+
+/// Page of offers.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct OfferPage {
+    /// Offers, grouped by stream name.
+    offers: Vec<ListedOffer>,
+    /// Cursor of the next page.
+    next: String,
+}
+
+/// Filter and page of a request.
+struct Wanted {
+    after: Option<(StreamId, BodyId)>,
+    limit: usize,
+    stream: Option<StreamId>,
+    seller: Option<Address>,
+}
+
+/// Lists the offers. A page can have fewer items than `limit`, or none. The list ends where `next`
+/// no longer changes.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/market/offers", tag = "market", params(Paging, OfferParams),
+    responses((status = 200, body = OfferPage), (status = 400, body = Problem))
+))]
+async fn offers(
+    State(api): State<SharedApi>,
+    Params(paging): Params<Paging>,
+    Params(query): Params<OfferParams>,
+) -> ApiResult<Json<OfferPage>> {
+    api.whole_ledger()?;
+    let (after, limit) = paging.read_ids::<64>()?;
+    let wanted = Wanted {
+        after: after.and_then(|ids| {
+            let (stream, id) = ids.split_first_chunk::<32>()?;
+            Some((StreamId(*stream), BodyId(id.try_into().ok()?)))
+        }),
+        limit,
+        stream: query.stream.map(|name| stream_name(&name)).transpose()?.map(|name| name.id()),
+        seller: query.seller.map(|text| api.address(&text)).transpose()?,
+    };
+    let (kind, commit) = (api.genesis.kind, api.committed());
+    let page = api.read(move |store| {
+        let archive = Archive::new(store);
+        found(&wanted, archive, kind, Now::of(commit, archive))
+    });
+    Ok(Json(page.await?))
+}
+
+fn found(wanted: &Wanted, archive: Archive<'_>, kind: NetworkKind, now: Now) -> OfferPage {
+    // Starts before the first offer of the stream, unless the previous page was among them.
+    let first = wanted.stream.map(|stream| (stream, BodyId::ZERO));
+    let (mut next, mut offers) = (wanted.after.max(first), Vec::new());
+    for (stream, id) in archive.offers(next, wanted.limit) {
+        if wanted.stream.is_some_and(|only| only != stream) {
+            break;
+        }
+        next = Some((stream, id));
+        // An expired offer counts as removed, even before its removal.
+        let listing = archive.listing(&id).filter(|listing| !listing.is_over(now.time));
+        let listing = listing.filter(|one| wanted.seller.is_none_or(|only| only == one.seller));
+        offers.extend(listing.map(|listing| ListedOffer::of(&listing, kind, now)));
+    }
+    let next =
+        next.map_or("0".to_owned(), |(stream, id)| HEXLOWER.encode(&[stream.0, id.0].concat()));
+    OfferPage { offers, next }
+}
+
+/// Returns a listed offer.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/market/offers/{id}", tag = "market", params(("id" = String,)),
+    responses(
+        (status = 200, body = ListedOffer),
+        (status = 400, body = Problem),
+        (status = 404, description = "Unknown, ended, expired or not final yet", body = Problem),
+    )
+))]
+async fn offer(
+    State(api): State<SharedApi>,
+    Segment(id): Segment<BodyId>,
+) -> ApiResult<Json<ListedOffer>> {
+    api.whole_ledger()?;
+    let (kind, commit) = (api.genesis.kind, api.committed());
+    let found = api.read(move |store| {
+        let archive = Archive::new(store);
+        let now = Now::of(commit, archive);
+        let listing = archive.listing(&id).filter(|listing| !listing.is_over(now.time))?;
+        Some(ListedOffer::of(&listing, kind, now))
+    });
+    found.await?.map(Json).ok_or_else(|| {
+        Problem::not_found(format!(
+            "offer {id} is not listed: it ended, expired, or is not final yet; see GET \
+             /v1/bodies/{id} for its status, and GET /v1/market/offers for all offers"
+        ))
+    })
+}

@@ -1,0 +1,61 @@
+//! Recovery commands: authenticates the operator, and passes one command at a time to the machine.
+
+use axum::{Json, extract::State, http::StatusCode};
+use serde::Serialize;
+use tokio::task::spawn_blocking;
+use weft_client::host::network::RecoveryCommand;
+use weft_core::machine::{Input, Recovery};
+
+use crate::api::{
+    context::SharedApi,
+    http::{
+        params::Octets,
+        problem::{ApiResult, Problem},
+    },
+};
+
+/// Maximum size of a request, in bytes: above a config of 100 validators with the longest keys.
+const BYTES_MAX: usize = 512 << 10;
+
+/// Result of a recovery command.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct RecoveryAccepted {
+    /// Number of the epoch in force after the command.
+    epoch: u32,
+}
+
+/// Takes a command of `weft committee recover`, signed by the key of this node. Responds once the
+/// effect is on disk.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/network/recovery", tag = "network",
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses(
+        (status = 200, body = RecoveryAccepted),
+        (status = 400, description = "Malformed request", body = Problem),
+        (status = 403, description = "Not signed by the key of this node", body = Problem),
+        (status = 409, description = "Used challenge, or recovery not possible", body = Problem),
+        (status = 413, description = "Request too long", body = Problem),
+        (status = 503, description = "Another command runs, or the node stops", body = Problem),
+    )
+))]
+pub(super) async fn post_recovery(
+    State(api): State<SharedApi>,
+    Octets(request): Octets<BYTES_MAX>,
+) -> ApiResult<Json<RecoveryAccepted>> {
+    let shared = api.clone();
+    let queued = spawn_blocking(move || {
+        let command = match shared.operator.authenticate(&request)? {
+            RecoveryCommand::Sign { commit, without } => Recovery::Sign { commit, without },
+            RecoveryCommand::Trust { handover } => Recovery::Trust(handover),
+        };
+        let result = shared.feed.register_recovery();
+        let result = result.ok_or_else(|| Problem::busy("another recovery command runs"))?;
+        let queued = shared.queue.put([(Input::Recover(command), request.len())]);
+        queued.map(|()| result).map_err(|_| Problem::stopping())
+    });
+    let result = queued.await.map_err(|_| Problem::stopping())??;
+    let result = result.await.map_err(|_| Problem::stopping())?;
+    result.map_err(|cause| Problem::new(StatusCode::CONFLICT, cause.code(), cause.to_string()))?;
+    Ok(Json(RecoveryAccepted { epoch: api.status.borrow().epoch.current.number() }))
+}

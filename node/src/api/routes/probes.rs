@@ -1,0 +1,140 @@
+//! Routes for monitoring: liveness, health checks and metrics.
+
+use axum::{
+    Json,
+    extract::State,
+    http::{HeaderValue, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use serde::Serialize;
+
+use super::table::{Routes, routes};
+use crate::{
+    api::{
+        context::{Api, SharedApi},
+        http::problem::ApiResult,
+    },
+    ops::{
+        health::{HealthSnapshot, Readiness},
+        metrics::{Gauges, signing_kind},
+    },
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/healthz" => healthz,
+        get "/readyz" => readyz,
+        get "/metrics" => metrics,
+    }
+}
+
+/// Liveness of the process.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Health {
+    /// Always `ok`.
+    status: &'static str,
+    /// Duration of the running step of the machine, in ms. Seconds mean that disk or key hang.
+    busy_ms: u64,
+}
+
+/// Returns `ok` while the process responds.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/healthz", tag = "node", responses((status = 200, body = Health))
+))]
+async fn healthz(State(api): State<SharedApi>) -> Json<Health> {
+    let busy = api.activity.busy_since().map(|since| api.clock.now().since(since));
+    Json(Health { status: "ok", busy_ms: busy.unwrap_or_default().as_millis() })
+}
+
+/// Runs the health checks. Failed checks name the cause and the next step.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/readyz", tag = "node",
+    responses((status = 200, body = Readiness), (status = 503, body = Readiness))
+))]
+async fn readyz(State(api): State<SharedApi>) -> (StatusCode, Json<Readiness>) {
+    let readiness = api.readiness();
+    let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, Json(readiness))
+}
+
+/// Returns the metrics in the OpenMetrics format, for Prometheus.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/metrics", tag = "node",
+    responses((status = 200, body = String, content_type = "application/openmetrics-text"))
+))]
+async fn metrics(State(api): State<SharedApi>) -> ApiResult<Response> {
+    let text = api.metrics.encode(&api.gauges());
+    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    Ok(([(header::CONTENT_TYPE, HeaderValue::from_static(kind))], text).into_response())
+}
+
+impl Api {
+    fn readiness(&self) -> Readiness {
+        let store = &self.checks.store;
+        let health = store.health().map_err(|error| error.to_string());
+        let status = self.status.borrow().clone();
+        HealthSnapshot {
+            stopped: self.cause.borrow().clone(),
+            store: health.map(|()| store.stats()),
+            busy_since: self.activity.busy_since(),
+            now: self.clock.now(),
+            status: &status,
+            submissions: *self.submitter.status.borrow(),
+            fixed_peers: self.net.fixed().len(),
+            own: self.own,
+            awaited_protocol: self.awaited_protocol(&status),
+            committee: &status.epoch.current.config.committee,
+            switched_at: self.activity.switched_at(),
+            recovery_after: self.machine.recovery_after.span(),
+            committed_at: self.activity.committed_at(),
+        }
+        .readiness()
+    }
+
+    fn gauges(&self) -> Gauges {
+        let status = self.status.borrow().clone();
+        let stats = self.checks.store.stats();
+        let open_bodies = self.submitter.status.borrow().open_bodies;
+        let (held_count, held_bytes) = self.checks.held_size();
+        Gauges {
+            peers: status.peers.len(),
+            known_addresses: status.known_addresses,
+            tips: status.tip_count,
+            position: status.next.0,
+            live_count: status.live_count,
+            live_bytes: status.live_bytes,
+            waiting_count: status.waiting_count,
+            waiting_bytes: status.waiting_bytes,
+            mempool_count: status.queued_count,
+            mempool_bytes: status.queued_bytes,
+            mempool_rejected: status.rejected_count,
+            held_count,
+            held_bytes,
+            missing: status.wanted,
+            seen_entries: self.checks.seen_entries(),
+            keys_cached: self.checks.keys.len(),
+            expanded_keys: self.checks.verifier.stats(),
+            submissions: self.submitter.waiting(),
+            machine_queue: self.queue.len(),
+            subscribers: self.feed.subscribers(),
+            disk_bytes: stats.disk_bytes,
+            journals: stats.journals,
+            committed: status.anchor.index.0,
+            certified: status.certified.0,
+            epoch: status.epoch.current.number(),
+            pending_epoch: status.epoch.pending.as_ref().map_or(0, |next| next.config.number),
+            protocol: status.epoch.current.config.protocol,
+            pending_protocol: status.epoch.pending.as_ref().map_or(0, |next| next.config.protocol),
+            newest_protocol: self.machine.protocol_max,
+            round: status.round.count(),
+            unordered: status.unordered,
+            open_bodies,
+            lowest: status.lowest.0,
+            sync_target: status.sync.map_or(0, |sync| sync.to.0),
+            signing: signing_kind(status.signing),
+            disk: self.disk.usage(),
+            ready: self.readiness().ready,
+        }
+    }
+}

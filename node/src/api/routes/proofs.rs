@@ -1,0 +1,153 @@
+//! Inclusion proofs for a verifier that trusts the committee of a given epoch.
+//!
+//! Programs of protocol 1 read only proofs without handovers. If the trusted validators that remain
+//! can still certify a commit, a request therefore waits for their late votes.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    extract::State,
+    http::{HeaderValue, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use serde::Deserialize;
+use tokio::time::{Instant, timeout_at};
+use weft_client::host::codes;
+use weft_core::{
+    codec::Encode as _,
+    committee::Committee,
+    digest::{BodyId, TxId},
+    epoch::EpochProof,
+    machine::{Archive, Epoch, NoProof},
+};
+use weft_storage::Store;
+
+use super::table::{Routes, routes};
+use crate::api::{
+    context::{Api, SharedApi},
+    http::{
+        params::{Params, Segment},
+        problem::{ApiResult, Problem},
+    },
+    views::tx_status::consumer,
+};
+
+/// Longest wait for late votes: three rounds of an idle network.
+const LATE_VOTES_WAIT: Duration = Duration::from_secs(3);
+
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/proofs/{id}" => proof }
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct ProofParams {
+    /// Epoch whose committee the verifier trusts. Default 0, the genesis.
+    trust: Option<u32>,
+}
+
+/// Returns the proof of a transaction and its outcome, or of the attachment that decided a body.
+/// `weft verify` checks the proof with the keys of the trusted committee alone. If too few of its
+/// validators remain, the proof has version 2 and begins with handovers.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/proofs/{id}", tag = "ledger", params(("id" = String,), ProofParams),
+    responses(
+        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+        (status = 400, body = Problem),
+        (status = 404, description = "Unknown, or not certified yet", body = Problem),
+        (status = 409, description = "No signatures lead from the trusted epoch", body = Problem),
+    )
+))]
+async fn proof(
+    State(api): State<SharedApi>,
+    Segment(id): Segment<TxId>,
+    Params(ProofParams { trust }): Params<ProofParams>,
+) -> ApiResult<Response> {
+    let trusted = api.epoch(trust.unwrap_or(0)).await?;
+    let found = api.read(move |store| {
+        let tx = if store.entry(&id).is_some() { id } else { decisive(store, &BodyId(id.0))? };
+        let archive = Archive::new(store);
+        (!archive.is_below(&tx)).then(|| (tx, archive.place(&tx)))
+    });
+    let absent = || api.absent(&format!("transaction or body {id}"));
+    let not_yet = |detail: String| {
+        Problem::new(StatusCode::NOT_FOUND, codes::NOT_FINAL, detail)
+            .retry_after(Duration::from_secs(1))
+    };
+    let (tx, Some(place)) = found.await?.ok_or_else(absent)? else {
+        return Err(not_yet(format!(
+            "{id} is attached but not ordered yet; retry in a second, or see /readyz"
+        )));
+    };
+    let certified = api.certified();
+    match api.shortest_proof(tx, &trusted).await? {
+        Ok(proof) => {
+            let octets = HeaderValue::from_static("application/octet-stream");
+            Ok(([(header::CONTENT_TYPE, octets)], proof.to_bytes()).into_response())
+        }
+        Err(NoProof::NotCertified) if place.index < trusted.first_commit => Err(not_yet(format!(
+            "no commit of epoch {} is certified yet; retry in a second",
+            trusted.number()
+        ))),
+        Err(NoProof::NotCertified) => Err(not_yet(format!(
+            "{id} is in commit {}, and only {certified} is certified yet; retry in a second",
+            place.index
+        ))),
+        Err(cause @ NoProof::NotLinked(_)) => {
+            Err(Problem::new(StatusCode::CONFLICT, "not_linked", cause.to_string()))
+        }
+    }
+}
+
+/// Returns the attachment that consumed the sequence of a body, else an ordered one, else the
+/// first.
+pub(super) fn decisive(store: &dyn Store, body: &BodyId) -> Option<TxId> {
+    let attachments = store.attachments(body);
+    let first = *attachments.first()?;
+    let archive = Archive::new(store);
+    let ordered = || attachments.iter().find(|id| archive.place(id).is_some()).copied();
+    consumer(archive, &attachments).or_else(ordered).or(Some(first))
+}
+
+impl Api {
+    /// Returns the proof with the fewest handovers that exists within [`LATE_VOTES_WAIT`].
+    async fn shortest_proof(
+        &self,
+        tx: TxId,
+        trusted: &Epoch,
+    ) -> ApiResult<Result<EpochProof, NoProof>> {
+        let (mut certificates, until) =
+            (self.feed.certificates(), Instant::now() + LATE_VOTES_WAIT);
+        loop {
+            let (recent, epoch) = (certificates.borrow_and_update().clone(), trusted.clone());
+            let found = self.read(move |store| {
+                let recent: Vec<_> = recent.values().rev().map(Arc::as_ref).collect();
+                Archive::new(store).epoch_proof(&tx, &epoch, &recent)
+            });
+            let found = found.await?;
+            let lacks_votes = match &found {
+                Ok(proof) => !proof.handovers.is_empty(),
+                Err(cause) => matches!(cause, NoProof::NotLinked(_)),
+            };
+            let waits = lacks_votes
+                && Instant::now() < until
+                && self.has_running_quorum(&trusted.config.committee);
+            if !waits || !matches!(timeout_at(until, certificates.changed()).await, Ok(Ok(()))) {
+                return Ok(found);
+            }
+        }
+    }
+
+    /// Whether a quorum of `trusted` is running, at the same places of the current committee.
+    fn has_running_quorum(&self, trusted: &Committee) -> bool {
+        let status = self.status.borrow().clone();
+        let current = &status.epoch.current.config.committee;
+        let validators = current.authors().zip(current.nodes()).zip(&status.epoch.validators);
+        let remaining = validators.filter_map(|((author, node), validator)| {
+            let is_connected = *node == self.own || status.peers.iter().any(|one| one.id == *node);
+            let is_running = validator.is_signing || is_connected;
+            (is_running && trusted.node(author) == Some(*node)).then_some(author)
+        });
+        trusted.weigh(remaining) >= trusted.quorum()
+    }
+}

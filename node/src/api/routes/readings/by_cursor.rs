@@ -1,0 +1,70 @@
+//! Query by cursor: the bodies of a stream in the order of their arrival at this node.
+
+use tokio::time::sleep;
+use weft_core::{digest::StreamId, tx::SealedBody};
+
+use super::{PAGE_BYTES, PageItem, ReadingPage, selection::Issuers};
+use crate::api::{
+    context::Api,
+    http::{
+        params::{Cursor, Paging},
+        problem::ApiResult,
+    },
+    services::{
+        authenticity::{OUTCOME_POLL, Undecided, stored_body},
+        pruned::pruned_before,
+    },
+    views::Reading,
+};
+
+impl Api {
+    pub(super) async fn readings_by_cursor(
+        &self,
+        stream: StreamId,
+        issuers: Issuers,
+        paging: &Paging,
+    ) -> ApiResult<ReadingPage> {
+        loop {
+            if let Ok(page) = self.page_by_cursor(stream, issuers, paging.read()?).await? {
+                return Ok(page);
+            }
+            sleep(OUTCOME_POLL).await;
+        }
+    }
+
+    /// Ends before an undecided body. Fails at a first one: an unchanged cursor means the end.
+    async fn page_by_cursor(
+        &self,
+        stream: StreamId,
+        issuers: Issuers,
+        (after, limit): (Cursor, usize),
+    ) -> ApiResult<Result<ReadingPage, Undecided>> {
+        let (lists, kind) = (self.lists.clone(), self.genesis.kind);
+        let is_selected = move |sealed: &SealedBody| match issuers {
+            Issuers::One(issuer) => issuer == sealed.body.issuer,
+            _ => true,
+        };
+        let page = self.read(move |store| {
+            let (mut readings, mut next, mut bytes) = (Vec::new(), after, 0);
+            for entry in store.readings(&stream, after.position(), limit) {
+                if bytes > PAGE_BYTES {
+                    break;
+                }
+                let sealed = stored_body(store, &entry).filter(is_selected);
+                let checked = sealed.as_ref().map(|it| lists.check(store, &entry, &it.body));
+                let body = match checked.unwrap_or(Ok(None)) {
+                    Err(Undecided) if next != after => break,
+                    checked => checked?,
+                };
+                next = Cursor::of(entry.position);
+                if let Some(reading) = body.and_then(|body| Reading::stored(&entry, body, kind)) {
+                    bytes += reading.decoded_bytes().max(entry.bytes as usize);
+                    readings.push(PageItem::Attached(reading));
+                }
+            }
+            let (next, pruned_before) = (next.to_string(), pruned_before(store));
+            Ok(ReadingPage { readings, next, pruned_before, ignored: Vec::new(), by_time: None })
+        });
+        page.await
+    }
+}

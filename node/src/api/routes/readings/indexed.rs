@@ -1,0 +1,273 @@
+//! Indexed reads: waits for the time index, and loads the readings that its rows refer to.
+
+use std::{
+    collections::{HashMap, hash_map::Entry},
+    fmt::Display,
+    ops::Range,
+    time::Duration,
+};
+
+use axum::http::StatusCode;
+use serde::Serialize;
+use tokio::time::timeout;
+use weft_client::host::codes;
+use weft_core::{
+    address::NetworkKind,
+    digest::{StreamId, TxId},
+    machine::{Archive, SubmitRefusal},
+    time::Time,
+    units::Position,
+};
+use weft_formats::{CommitClock, Decoded, decode_final};
+use weft_storage::{
+    Store,
+    time_index::{IndexError, Row, RowOrder, Series, TimeIndex},
+};
+
+use super::PAGE_BYTES;
+use crate::{
+    api::{
+        context::{
+            Api,
+            wait::{FinalityWait, Wait},
+        },
+        http::{
+            params::Cursor,
+            problem::{ApiResult, Problem},
+        },
+        services::{authenticity::stored_body, pruned::pruned_before},
+    },
+    pipeline::indexer::confirmation_time,
+};
+
+/// Longest wait of a query for the index, and for the finality of a submission.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Number of newest transactions among which a query looks for a submission that is not final.
+const RECENT: usize = 64;
+
+/// Maximum number of issuers that an answer lists per stream.
+const ISSUERS_LISTED: usize = 16;
+
+/// Decoded reading with its position in the ledger. Ledger time replaces a device time before the
+/// year 2000 or more than 1 h after the commit.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct FinalReading {
+    #[serde(flatten)]
+    decoded: Decoded,
+    #[serde(flatten)]
+    origin: ReadingOrigin,
+}
+
+impl FinalReading {
+    /// Ledger time of the commit.
+    pub(super) const fn committed(&self) -> Time {
+        Time::from_millis(self.origin.committed)
+    }
+}
+
+/// Transaction that contains a final reading.
+#[derive(Clone, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct ReadingOrigin {
+    /// Stream name.
+    stream: String,
+    /// Address of the issuer.
+    issuer: String,
+    /// Transaction id.
+    id: String,
+    /// Body id.
+    body: String,
+    /// Cursor of the transaction at this node.
+    #[cfg_attr(test, schema(value_type = String))]
+    cursor: Cursor,
+    /// Sequence of the body.
+    sequence: u64,
+    /// Index of the commit.
+    commit: u64,
+    /// Index of the transaction in the commit.
+    leaf: u32,
+    /// Ledger time of the commit, in ms since the Unix epoch.
+    committed: u64,
+}
+
+/// Accounts that post to a stream. Empty for a grant token.
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct IssuerList {
+    /// The first 16 issuers, in the order of their first posts.
+    issuers: Vec<IssuerSummary>,
+    /// Number of issuers; 0 for an unknown stream.
+    issuer_count: u64,
+}
+
+/// Stored readings of one issuer in one stream.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct IssuerSummary {
+    /// Address of the issuer.
+    issuer: String,
+    /// Number of readings.
+    readings: u64,
+    /// Time of the oldest reading, in ms since the Unix epoch.
+    first_time: u64,
+    /// Time of the newest reading, in ms since the Unix epoch.
+    last_time: u64,
+}
+
+impl Api {
+    /// Waits briefly until the newest submission to this node is final and indexed, so that a
+    /// client reads the reading that it has just posted.
+    pub(super) async fn await_submissions(&self, stream: Option<StreamId>) -> ApiResult<()> {
+        self.await_finality(stream).await?;
+        let last = self.status.borrow().anchor.index;
+        let coverage = self.index.wait_for(|coverage| coverage.indexed >= last, PATIENCE).await;
+        coverage.map(drop).map_err(index_failure)
+    }
+
+    async fn await_finality(&self, stream: Option<StreamId>) -> ApiResult<()> {
+        let is_pending = self.status.borrow().unordered > 0;
+        let wait = FinalityWait::begin(self, is_pending.then_some(Wait::Committed));
+        let Some(mut finality) = wait else { return Ok(()) };
+        let newest = self.read(move |store| {
+            let after = store.next_position().0.checked_sub(RECENT as u64 + 1).map(Position);
+            let recent = match stream {
+                Some(stream) => store.readings(&stream, after, RECENT),
+                None => store.newest(RECENT),
+            };
+            recent.into_iter().filter(|entry| entry.is_own).max_by_key(|entry| entry.position)
+        });
+        let Some(entry) = newest.await? else { return Ok(()) };
+        let outcome = timeout(PATIENCE, self.await_outcome(entry.body, &mut finality)).await;
+        // After a timeout, the query answers with the readings that are final.
+        outcome.map_or(Ok(()), |outcome| outcome.map(drop))
+    }
+
+    /// Reads the store and an index that contains all commits so far.
+    pub(super) async fn read_indexed<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&mut IndexedStore<'_>) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
+        let status = self.status.borrow().clone();
+        if status.sync.is_some() {
+            return Err(SubmitRefusal::Behind.into());
+        }
+        let last = status.anchor.index;
+        let coverage = self.index.wait_for(|coverage| coverage.examined >= last, PATIENCE).await;
+        let indexed = coverage.map_err(index_failure)?.examined;
+        if indexed < last {
+            let detail =
+                format!("the node builds its time index: commit {indexed} of {last}; retry later");
+            let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, codes::INDEXING, detail);
+            return Err(problem.retry_after(PATIENCE));
+        }
+        let (index, kind) = (self.index.index.clone(), self.genesis.kind);
+        let answer = self.read(move |store| {
+            read(&mut IndexedStore { store, index: &index, kind, loaded: HashMap::new(), bytes: 0 })
+        });
+        answer.await?
+    }
+}
+
+/// Store and index for one page.
+pub(super) struct IndexedStore<'a> {
+    store: &'a dyn Store,
+    pub(super) index: &'a TimeIndex,
+    pub(super) kind: NetworkKind,
+    /// Transactions of this page: the rows of a batch share one.
+    loaded: HashMap<TxId, (ReadingOrigin, Vec<Decoded>)>,
+    /// Size of the loaded transactions with their decoded content.
+    bytes: usize,
+}
+
+impl IndexedStore<'_> {
+    /// Rows of commits that the store has.
+    pub(super) fn rows(
+        &self,
+        series: &[Series],
+        range: &Range<RowOrder>,
+        descending: bool,
+    ) -> impl Iterator<Item = Result<Row, IndexError>> + use<> {
+        let lowest = Archive::new(self.store).lowest();
+        let is_pruned = move |row: &Row| row.order.position.commit() < lowest;
+        let rows = self.index.rows(series, range, descending);
+        rows.filter(move |row| !row.as_ref().is_ok_and(is_pruned))
+    }
+
+    /// Loads the reading of a row. `None` if the store pruned the reading meanwhile.
+    pub(super) fn reading(&mut self, row: &Row) -> ApiResult<Option<FinalReading>> {
+        let (reading, commit) = (self.load(row), row.order.position.commit());
+        if reading.is_none() && commit >= Archive::new(self.store).lowest() {
+            return Err(index_failure(format!("the store lacks a reading of commit {commit}")));
+        }
+        Ok(reading)
+    }
+
+    pub(super) const fn is_page_full(&self) -> bool {
+        self.bytes > PAGE_BYTES
+    }
+
+    pub(super) fn pruned_before(&self) -> Option<u64> {
+        pruned_before(self.store)
+    }
+
+    pub(super) fn issuers(&self, stream: &str) -> ApiResult<IssuerList> {
+        let summary = |series: Series| IssuerSummary {
+            issuer: series.issuer.text(self.kind),
+            readings: series.rows,
+            first_time: series.first.as_millis(),
+            last_time: series.last.as_millis(),
+        };
+        Ok(IssuerList {
+            issuers: self.index.issuers(stream, ISSUERS_LISTED)?.into_iter().map(summary).collect(),
+            issuer_count: self.index.issuer_count(stream)?,
+        })
+    }
+
+    fn load(&mut self, row: &Row) -> Option<FinalReading> {
+        let RowOrder { position, item, part, .. } = row.order;
+        let (origin, decoded) = match self.loaded.entry(row.tx) {
+            Entry::Occupied(loaded) => loaded.into_mut(),
+            Entry::Vacant(slot) => {
+                let entry = self.store.entry(&row.tx)?;
+                let body = stored_body(self.store, &entry)?.body;
+                let record = Archive::new(self.store).record(position.commit())?;
+                let confirmed = || confirmation_time(self.store, &record);
+                let clock = CommitClock { committed: record.time, confirmed: &confirmed };
+                let data = body.payload.reading()?;
+                let decoded = decode_final(data, body.time, clock)?;
+                self.bytes += entry.bytes as usize;
+                self.bytes += decoded.iter().map(Decoded::memory_bytes).sum::<usize>();
+                let origin = ReadingOrigin {
+                    stream: data.stream.to_string(),
+                    issuer: body.issuer.text(self.kind),
+                    id: entry.id.to_string(),
+                    body: entry.body.to_string(),
+                    cursor: Cursor::of(entry.position),
+                    sequence: body.sequence.0,
+                    commit: position.commit().0,
+                    leaf: position.leaf(),
+                    committed: record.time.as_millis(),
+                };
+                slot.insert((origin, decoded))
+            }
+        };
+        let at = decoded.binary_search_by_key(&(item, part), |it| (it.item, it.part)).ok()?;
+        Some(FinalReading { decoded: decoded.get(at)?.clone(), origin: origin.clone() })
+    }
+}
+
+impl From<IndexError> for Problem {
+    fn from(error: IndexError) -> Self {
+        index_failure(error)
+    }
+}
+
+fn index_failure(cause: impl Display) -> Problem {
+    let detail = format!(
+        "{cause}; ask another node. To rebuild the index, the operator stops this node, removes \
+         store/index from its data directory, and starts the node"
+    );
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "index", detail)
+}

@@ -1,0 +1,156 @@
+//! Readings of a stream: by cursor in the order of arrival, or by time from the time index.
+
+mod by_cursor;
+mod by_time;
+mod indexed;
+mod selection;
+mod streams;
+
+use axum::{
+    Extension, Json,
+    extract::{Request, State},
+};
+use serde::{Deserialize, Serialize};
+
+#[cfg(test)]
+pub(in crate::api) use self::selection::{EVERY_MAX_MS, LAST_MAX};
+use self::{
+    by_time::TimePageFields,
+    indexed::FinalReading,
+    selection::{Issuers, ReadingParams, Selection},
+};
+use super::table::{Routes, routes};
+#[cfg(test)]
+use crate::api::http::problem::Problem;
+use crate::api::{
+    context::{Api, SharedApi},
+    http::{
+        params::{Paging, Params, Segment, stream_name},
+        problem::ApiResult,
+    },
+    services::reader::Reader,
+    views::Reading,
+};
+
+/// Bytes that one page may read and decode. A page ends early above this size.
+const PAGE_BYTES: usize = 4 << 20;
+
+pub(super) fn routes() -> Routes {
+    streams::routes().merge(routes! {
+        get "/v1/readings" => readings,
+        get "/v1/streams/{stream}/readings" => readings_of,
+    })
+}
+
+/// Page of readings.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct ReadingPage {
+    /// Readings: `Reading` in a query by cursor, `FinalReading` in a query by time.
+    readings: Vec<PageItem>,
+    /// Cursor of the next page. The cursor of a query by time is valid on every node.
+    next: String,
+    /// Ledger time before which this node has no readings, in ms since the Unix epoch; null if the
+    /// node has all history.
+    pruned_before: Option<u64>,
+    /// Unknown parameters of the request, which had no effect.
+    ignored: Vec<String>,
+    #[serde(flatten)]
+    by_time: Option<TimePageFields>,
+}
+
+/// Item of a page of readings.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(untagged)]
+enum PageItem {
+    /// Body, in a query by cursor.
+    Attached(Reading),
+    /// Decoded reading, in a query by time.
+    Final(FinalReading),
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct StreamParam {
+    /// Stream name.
+    stream: String,
+}
+
+/// Lists the readings of a stream. A page can have fewer items than `limit`, or none.
+///
+/// With `at`, `since`, `until`, `last`, `order`, `every` or `final`, the request is a query by
+/// time: final readings, decoded, sorted by time and then by ledger position. The list ends where
+/// `more` is false. A node that builds its index answers 503 with the code `indexing`.
+///
+/// Otherwise the request is a query by cursor: each body once, in the order of arrival at this
+/// node, final or not. The list ends where `next` no longer changes.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/readings", tag = "query", params(StreamParam, Paging, ReadingParams),
+    responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
+))]
+async fn readings(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    Params(StreamParam { stream }): Params<StreamParam>,
+    Params(paging): Params<Paging>,
+    Params(query): Params<ReadingParams>,
+) -> ApiResult<Json<ReadingPage>> {
+    api.readings(&reader, &stream, &paging, &query).await
+}
+
+/// Lists readings like `/v1/readings`, with the stream in the path. A slash in the name can be
+/// written as `/` or as `%2F`; many reverse proxies reject `%2F`.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/streams/{stream}/readings", tag = "query",
+    params(Paging, ReadingParams, ("stream" = String,)),
+    responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
+))]
+async fn readings_of(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    Segment(stream): Segment<String>,
+    Params(paging): Params<Paging>,
+    Params(query): Params<ReadingParams>,
+) -> ApiResult<Json<ReadingPage>> {
+    api.readings(&reader, &stream, &paging, &query).await
+}
+
+/// Encodes the slashes of a stream name in the path, so that the router sees one segment.
+pub(in crate::api) async fn encode_stream_name(mut request: Request) -> Request {
+    let uri = request.uri();
+    let name = uri.path().strip_prefix("/v1/streams/").and_then(|it| it.strip_suffix("/readings"));
+    if let Some(name) = name {
+        let (name, query) = (name.replace('/', "%2F"), uri.query().unwrap_or_default());
+        if let Ok(encoded) = format!("/v1/streams/{name}/readings?{query}").parse() {
+            *request.uri_mut() = encoded;
+        }
+    }
+    request
+}
+
+impl Api {
+    async fn readings(
+        &self,
+        reader: &Reader,
+        stream: &str,
+        paging: &Paging,
+        query: &ReadingParams,
+    ) -> ApiResult<Json<ReadingPage>> {
+        let grant = reader.require_query(stream)?;
+        let (stream, issuers) = (stream_name(stream)?, query.issuers(self)?);
+        let page = match (Selection::parse(query, paging, self.clock.now())?, grant) {
+            (Some(selection), None) => self.readings_by_time(stream, issuers, selection).await?,
+            (None, None) => self.readings_by_cursor(stream.id(), issuers, paging).await?,
+            (Some(selection), Some(grant))
+                if [Issuers::Default, Issuers::One(grant.device)].contains(&issuers) =>
+            {
+                let (issuer, selection) =
+                    (Issuers::One(grant.device), selection.owned(grant.since));
+                self.readings_by_time(stream, issuer, selection).await?
+            }
+            (_, Some(grant)) => return Err(grant.refusal()),
+        };
+        Ok(Json(ReadingPage { ignored: query.ignored(), ..page }))
+    }
+}

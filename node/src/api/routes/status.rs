@@ -1,0 +1,315 @@
+//! State of the node: status and peers.
+
+use axum::{Json, extract::State};
+use serde::Serialize;
+use weft_core::{
+    machine::{By, Status, SyncStatus, WaitsFor},
+    time::Time,
+    units::Round,
+};
+use weft_net::PeerInfo;
+
+use super::table::{Routes, routes};
+use crate::{
+    api::{
+        context::{SharedApi, retention::RetentionStatus},
+        http::params::Cursor,
+    },
+    ops::{
+        metrics::signing_kind,
+        throughput::{ThroughputView, millis},
+    },
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/status" => status,
+        get "/v1/peers" => peers,
+    }
+}
+
+/// Number of items and their size.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Amount))]
+struct Volume {
+    /// Number of items.
+    count: usize,
+    /// Size in bytes.
+    bytes: u64,
+}
+
+/// State of the store.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct StoreStatus {
+    /// Synced transactions that were missing at the last start.
+    lost: u64,
+    /// Size on disk, in bytes.
+    disk_bytes: u64,
+    /// Journals that wait for compaction.
+    journals: u64,
+    /// Damage that does not stop the node, each with cause and next step.
+    warnings: Vec<String>,
+}
+
+/// Node status.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct StatusAnswer {
+    /// Node id.
+    node: String,
+    /// Version of the program.
+    version: &'static str,
+    /// Network number: 4 bytes in hexadecimal.
+    network: String,
+    /// Id of the genesis.
+    genesis: String,
+    /// Name of the network.
+    label: String,
+    /// Time since the start, in ms.
+    uptime_ms: u64,
+    /// Cursor of the newest transaction, and thereby the number of transactions.
+    #[cfg_attr(test, schema(value_type = String))]
+    position: Cursor,
+    /// Number of tips.
+    tips: usize,
+    /// Transactions of the DAG in memory.
+    live: Volume,
+    /// Transactions that wait for a missing parent.
+    waiting: Volume,
+    /// Transactions that wait for their signing key.
+    held: Volume,
+    /// Missing transactions and keys that are requested from peers.
+    wanted: usize,
+    /// Number of connected peers.
+    peers: usize,
+    /// Number of known addresses of other nodes.
+    known_addresses: usize,
+    /// Whether the node is fetching missing ancestors or syncing.
+    syncing: bool,
+    /// Progress of state sync; only while the node is syncing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sync: Option<SyncView>,
+    /// Progress of finality.
+    finality: FinalityStatus,
+    /// Same as `throughput`; kept for older clients.
+    pace: ThroughputView,
+    /// Throughput and commit latency of the last minute.
+    throughput: ThroughputView,
+    /// State of the store.
+    store: StoreStatus,
+    /// Limits of the history, and disk use.
+    retention: RetentionStatus,
+    /// `node.history`: URL of tables that contain pruned data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history: Option<String>,
+}
+
+/// Progress of finality at this node.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct FinalityStatus {
+    /// Index of the last commit; 0 is the genesis.
+    committed: u64,
+    /// Id of the last commit; without one, the id of the genesis.
+    commit: String,
+    /// Ledger time of the last commit, in ms since the Unix epoch.
+    time: u64,
+    /// Time at which this node made the last commit, or started, in ms since the Unix epoch.
+    made_at: u64,
+    /// Index of the last certified commit.
+    certified: u64,
+    /// Number of the epoch in force.
+    epoch: u32,
+    /// Highest round with a quorum of checkpoints.
+    round: u64,
+    /// Round that at least one honest validator has reached, as seen since the start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    heard: Option<u64>,
+    /// Attached transactions without a commit.
+    unordered: usize,
+    /// Acknowledged bodies without a settled outcome. The node attaches them again as needed.
+    open_bodies: usize,
+    /// Index of the oldest commit that is kept; 1 for a complete history.
+    lowest: u64,
+    /// Signing state: `follower` (not a validator), `asking` (recovering its last signed round from
+    /// the other validators), `active`, `observer` (its disk lacks signed checkpoints; signing
+    /// resumes at `signs_from`) or `alarmed`.
+    signing: &'static str,
+    /// Round at which an `observer` resumes signing, once enough validators have answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signs_from: Option<u64>,
+}
+
+/// Progress of state sync.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SyncShown))]
+struct SyncView {
+    /// `commits`: the node executes each commit; `snapshot`: the node fetches a snapshot of the
+    /// ledger.
+    by: &'static str,
+    /// Index of the last commit at this node.
+    at: u64,
+    /// Index of the commit that sync will reach.
+    to: u64,
+    /// Missing parts of the ledger, of 256.
+    parts: usize,
+    /// Average speed in commits per second.
+    commits_per_second: u64,
+    /// Reason for a pause: `offer` (no peer offers a snapshot), `commits` (no peer has the next
+    /// commit), `snapshot` (no peer has the snapshot), `answers` or `disk`.
+    waits_for: &'static str,
+}
+
+impl SyncView {
+    fn of(sync: &SyncStatus, now: Time) -> Self {
+        Self {
+            by: match sync.by {
+                By::Commits => "commits",
+                By::Snapshot => "snapshot",
+            },
+            at: sync.at.0,
+            to: sync.to.0,
+            parts: sync.parts,
+            commits_per_second: sync.commits_per_second(now),
+            waits_for: match sync.waits_for {
+                WaitsFor::Offer => "offer",
+                WaitsFor::Commits(_) => "commits",
+                WaitsFor::Snapshot(_) => "snapshot",
+                WaitsFor::Answers => "answers",
+                WaitsFor::Disk => "disk",
+            },
+        }
+    }
+}
+
+/// Returns the node status.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/status", tag = "node", responses((status = 200, body = StatusAnswer))
+))]
+async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
+    let status = api.status.borrow().clone();
+    let stats = api.checks.store.stats();
+    let (count, bytes) = api.checks.held_size();
+    let throughput = api.metrics.throughput();
+    Json(StatusAnswer {
+        node: api.own.to_string(),
+        version: crate::VERSION,
+        network: api.genesis.network().to_string(),
+        genesis: api.genesis.id().to_string(),
+        label: api.genesis.label.clone(),
+        uptime_ms: millis(api.started.elapsed()),
+        position: Cursor::newest(status.next),
+        tips: status.tip_count,
+        live: Volume { count: status.live_count, bytes: status.live_bytes },
+        waiting: Volume { count: status.waiting_count, bytes: status.waiting_bytes },
+        held: Volume { count, bytes },
+        wanted: status.wanted,
+        peers: status.peers.len(),
+        known_addresses: status.known_addresses,
+        syncing: status.fetching || status.sync.is_some(),
+        sync: status.sync.map(|sync| SyncView::of(&sync, api.clock.now())),
+        finality: FinalityStatus {
+            committed: status.anchor.index.0,
+            commit: status.committed.0.to_string(),
+            time: status.committed.1.as_millis(),
+            made_at: api.activity.committed_at().as_millis(),
+            certified: status.certified.0,
+            epoch: status.epoch.current.number(),
+            round: status.round.count(),
+            heard: status.heard.map(Round::count),
+            unordered: status.unordered,
+            open_bodies: api.submitter.status.borrow().open_bodies,
+            lowest: status.lowest.0,
+            signing: signing_kind(status.signing),
+            signs_from: status.signs_from.map(Round::count),
+        },
+        pace: throughput.clone(),
+        throughput,
+        retention: api.retention(),
+        history: api.history.as_ref().map(ToString::to_string),
+        store: StoreStatus {
+            lost: api.lost,
+            disk_bytes: stats.disk_bytes,
+            journals: stats.journals,
+            warnings: api.checks.store.warnings(),
+        },
+    })
+}
+
+/// Connected peer.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Peer {
+    /// Node id.
+    id: String,
+    /// Address that the peer advertises, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    address: Option<String>,
+    /// Remote address of the connection.
+    remote: String,
+    /// `in` if the peer opened the connection, `out` if this node did.
+    direction: &'static str,
+    /// Whether the peer is in the configuration.
+    fixed: bool,
+    /// Score, at most 1,000. Faults lower it and time restores it; a peer with score 0 is
+    /// disconnected.
+    score: u64,
+    /// Whether the peer gets full transactions instead of announcements.
+    eager: bool,
+    /// Bytes of frames sent.
+    sent_bytes: u64,
+    /// Bytes of frames received.
+    received_bytes: u64,
+    /// Bytes of UDP datagrams sent: frames, acknowledgements and retransmissions.
+    udp_sent_bytes: u64,
+    /// Bytes of UDP datagrams received.
+    udp_received_bytes: u64,
+    /// Bytes in the send queue.
+    waiting_bytes: u64,
+    /// Smoothed round-trip time, in ms.
+    rtt_ms: f64,
+}
+
+/// Connected peers.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Peers {
+    /// Peers ordered by id.
+    peers: Vec<Peer>,
+}
+
+/// Lists the connected peers.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/peers", tag = "node", responses((status = 200, body = Peers))
+))]
+async fn peers(State(api): State<SharedApi>) -> Json<Peers> {
+    let status = api.status.borrow().clone();
+    let mut infos = api.net.peers();
+    infos.sort_by_key(|info| info.id);
+    Json(Peers { peers: infos.iter().map(|info| Peer::of(info, &status)).collect() })
+}
+
+impl Peer {
+    /// Combines the state of the network and the machine, which may not know the peer yet.
+    fn of(info: &PeerInfo, status: &Status) -> Self {
+        /// Score without faults.
+        const FULL: u64 = 1_000;
+        let known = status.peers.iter().find(|peer| peer.id == info.id);
+        Self {
+            id: info.id.to_string(),
+            address: known.and_then(|peer| peer.address).map(|address| address.to_string()),
+            remote: info.remote.to_string(),
+            direction: if info.inbound { "in" } else { "out" },
+            fixed: info.fixed,
+            score: FULL.saturating_sub(known.map_or(0, |peer| peer.blame)),
+            eager: known.is_some_and(|peer| peer.eager),
+            sent_bytes: info.frames_sent,
+            received_bytes: info.frames_received,
+            udp_sent_bytes: info.udp_sent,
+            udp_received_bytes: info.udp_received,
+            waiting_bytes: info.waiting as u64,
+            rtt_ms: info.rtt.as_secs_f64() * 1_000.0,
+        }
+    }
+}

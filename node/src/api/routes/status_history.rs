@@ -1,0 +1,29 @@
+//! Status history: throughput and commit latency of the last hour. Shows no content.
+
+use axum::{Json, extract::State};
+use serde::Serialize;
+
+use super::table::{Routes, routes};
+use crate::{api::context::SharedApi, ops::throughput::ThroughputSample};
+
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/status/history" => status_history }
+}
+
+/// Throughput and commit latency over time.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct StatusHistory {
+    /// Consecutive intervals, oldest first. The last interval ends now and is incomplete.
+    samples: Vec<ThroughputSample>,
+}
+
+/// Returns throughput and commit latency of the last hour, in intervals of 10 s. The history
+/// begins at the start of the node.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/status/history", tag = "node",
+    responses((status = 200, body = StatusHistory))
+))]
+async fn status_history(State(api): State<SharedApi>) -> Json<StatusHistory> {
+    Json(StatusHistory { samples: api.metrics.throughput_history(api.clock.now()) })
+}

@@ -1,0 +1,247 @@
+//! Queries of the store: tips, transactions and bodies.
+
+use axum::{
+    Extension, Json,
+    extract::State,
+    http::{HeaderMap, HeaderValue, header},
+    response::{IntoResponse, Response},
+};
+use data_encoding::HEXLOWER;
+use serde::{Deserialize, Serialize};
+use weft_core::{
+    codec::Encode as _,
+    digest::{BodyId, TxId},
+    machine::{Archive, LogEntry, SubmitRefusal},
+};
+use weft_storage::Store;
+
+use super::table::{Routes, routes};
+use crate::api::{
+    context::{
+        SharedApi,
+        wait::{FinalityWait, WaitParams},
+    },
+    http::{
+        params::{Cursor, Paging, Params, Segment, page},
+        problem::{ApiResult, Problem},
+    },
+    services::{
+        authenticity::{authenticate, stored_body},
+        reader::Reader,
+    },
+    views::{TransactionView, tx_status::TxStatus},
+};
+
+const OCTETS: &str = "application/octet-stream";
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/tips" => tips,
+        get "/v1/transactions" => log,
+        get "/v1/transactions/{id}" => transaction,
+        get "/v1/bodies/{id}" => body,
+    }
+}
+
+/// Parameters for new transactions.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Tips {
+    /// Tips to attach to, at most 64, in random order.
+    tips: Vec<String>,
+    /// Anchor for new attachments: 32 bytes in hexadecimal.
+    anchor: String,
+    /// Proof of work for a small transaction, in zero bits.
+    work_bits: u8,
+    /// Network number in bodies: 4 bytes in hexadecimal.
+    network: String,
+    /// Id of the genesis.
+    genesis: String,
+    /// Prefix of addresses.
+    prefix: &'static str,
+    /// Signature schemes that the network accepts.
+    schemes: Vec<&'static str>,
+}
+
+/// Returns tips and network parameters for new transactions.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/tips", tag = "query",
+    responses((status = 200, body = Tips), (status = 503, body = Problem))
+))]
+async fn tips(State(api): State<SharedApi>) -> ApiResult<Json<Tips>> {
+    let status = api.status.borrow().clone();
+    if status.sync.is_some() {
+        // The network would never order a transaction attached to outdated tips.
+        return Err(SubmitRefusal::Behind.into());
+    }
+    let params = &status.epoch.anchor_config.params;
+    Ok(Json(Tips {
+        tips: status.tips.iter().map(ToString::to_string).collect(),
+        anchor: HEXLOWER.encode(&status.anchor.to_bytes()),
+        work_bits: params.work_bits,
+        network: api.genesis.network().to_string(),
+        genesis: api.genesis.id().to_string(),
+        prefix: api.genesis.kind.prefix(),
+        schemes: params.schemes.iter().map(|scheme| scheme.name()).collect(),
+    }))
+}
+
+/// Entry of the transaction log.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct LogLine {
+    /// Cursor of the transaction at this node.
+    #[cfg_attr(test, schema(value_type = String))]
+    cursor: Cursor,
+    /// Transaction id.
+    id: String,
+    /// Body id.
+    body: String,
+}
+
+/// Page of the transaction log.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct LogPage {
+    /// Entries in ascending order.
+    transactions: Vec<LogLine>,
+    /// Cursor of the next page.
+    #[cfg_attr(test, schema(value_type = String))]
+    next: Cursor,
+}
+
+/// Lists the transaction log of this node in ascending order.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/transactions", tag = "query", params(Paging),
+    responses((status = 200, body = LogPage), (status = 400, body = Problem))
+))]
+async fn log(
+    State(api): State<SharedApi>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<LogPage>> {
+    let (after, limit) = paging.read()?;
+    let entries = api.read(move |store| store.log(after.begin(), limit)).await?;
+    let line = |entry: &LogEntry| {
+        let (id, body) = (entry.id.to_string(), entry.body.to_string());
+        Some(LogLine { cursor: Cursor::of(entry.position), id, body })
+    };
+    let (transactions, next) = page(&entries, after, |last| Cursor::of(last.position), line);
+    Ok(Json(LogPage { transactions, next }))
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct TransactionParams {
+    /// Returns the bytes instead of JSON if set to 1.
+    raw: Option<String>,
+}
+
+/// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept: application/octet-stream`).
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/transactions/{id}", tag = "query", params(TransactionParams, ("id" = String,)),
+    responses(
+        (status = 200, content(
+            (TransactionView = "application/json"),
+            (Vec<u8> = "application/octet-stream"),
+        )),
+        (status = 400, body = Problem),
+        (status = 401, body = Problem),
+        (status = 403, body = Problem),
+        (status = 404, body = Problem),
+    )
+))]
+async fn transaction(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    Segment(id): Segment<TxId>,
+    Params(query): Params<TransactionParams>,
+    headers: HeaderMap,
+) -> ApiResult<Response> {
+    let as_of = api.as_of();
+    let found = api.read(move |store| {
+        let (entry, bytes) = (store.entry(&id)?, store.transaction(&id)?);
+        if Archive::new(store).is_below(&id) {
+            return None;
+        }
+        Some((entry, bytes, TxStatus::of(store, &id, as_of), is_authentic(store, &entry)))
+    });
+    let absent = || api.absent(&format!("transaction {id}"));
+    let Some((entry, bytes, tx_status, authentic)) = found.await? else {
+        return reader.require_all().and(Err(absent()));
+    };
+    let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
+    let raw = matches!(query.raw.as_deref(), Some("1" | "true"));
+    if raw || accept.is_some_and(|accept| accept.contains(OCTETS)) {
+        if let Err(refusal) = reader.require_all() {
+            return Err(if tx_status.needs_attachment() { resubmit() } else { refusal });
+        }
+        let octets = [(header::CONTENT_TYPE, HeaderValue::from_static(OCTETS))];
+        return Ok((octets, bytes).into_response());
+    }
+    let described = TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status, authentic)
+        .ok_or_else(unreadable)?;
+    match reader.require_all() {
+        Ok(()) => Ok(Json(described).into_response()),
+        // A new account attaches to its registration until the registration is ordered.
+        Err(_) if described.registers() => Ok(Json(described.redacted()).into_response()),
+        Err(refusal) => Err(refusal),
+    }
+}
+
+/// Refuses the bytes of a body that needs another attachment. Gateways of all versions submit their
+/// own copy after a 404.
+fn resubmit() -> Problem {
+    Problem::not_found("the body needs another attachment and is withheld; submit it again")
+}
+
+/// Returns the first attachment of a body with the ids of all attachments and the status of the
+/// body. At a node with reader tokens, only a token for all content gets more than ids, expiry and
+/// status: otherwise `content.kind` is `withheld`, and the other fields are empty.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/bodies/{id}", tag = "query", params(WaitParams, ("id" = String,)),
+    responses(
+        (status = 200, body = TransactionView),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+))]
+async fn body(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    Segment(id): Segment<BodyId>,
+    Params(WaitParams { wait }): Params<WaitParams>,
+) -> ApiResult<Json<TransactionView>> {
+    if let Some(mut finals) = FinalityWait::begin(&api, wait) {
+        // A missing body has no status, so there is nothing to wait for.
+        api.await_outcome(id, &mut finals).await?;
+    }
+    let as_of = api.as_of();
+    let found = api.read(move |store| {
+        let attachments = store.attachments(&id);
+        let first = attachments.first()?;
+        let archive = Archive::new(store);
+        if attachments.iter().all(|id| archive.is_below(id)) {
+            return None;
+        }
+        let tx_status = TxStatus::of_body(store, &attachments, as_of);
+        let (entry, bytes) = (store.entry(first)?, store.transaction(first)?);
+        Some((entry, bytes, attachments, tx_status, is_authentic(store, &entry)))
+    });
+    let absent = || api.absent(&format!("body {id}"));
+    let (entry, bytes, attachments, tx_status, authentic) = found.await?.ok_or_else(absent)?;
+    let described = TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status, authentic)
+        .ok_or_else(unreadable)?;
+    let described = if reader.reads_all() { described } else { described.redacted() };
+    Ok(Json(described.with_attachments(&attachments)))
+}
+
+fn is_authentic(store: &dyn Store, entry: &LogEntry) -> bool {
+    stored_body(store, entry)
+        .is_some_and(|sealed| authenticate(store, &entry.body, &sealed.body).is_some())
+}
+
+fn unreadable() -> Problem {
+    let status = axum::http::StatusCode::INTERNAL_SERVER_ERROR;
+    let detail = "the store contains an invalid transaction; check the disk and report this";
+    Problem::new(status, "store", detail)
+}

@@ -1,0 +1,74 @@
+//! Authentication: finds the reader that a token identifies.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use tokio::task::spawn_blocking;
+use weft_client::host::{codes, machine_time};
+use weft_keys::{Seed, key_file::KeyFileError};
+
+use super::{grant_token::TokenKey, reader::Reader};
+use crate::{
+    api::http::problem::{ApiResult, Problem},
+    ops::{
+        config::Config,
+        tokens::{ReaderToken, TokenStore},
+    },
+};
+
+/// The tokens that a node accepts.
+#[derive(Clone)]
+pub(crate) struct Authenticator {
+    store: TokenStore,
+    /// Token for all content, for clients in the process of the node. Never stored.
+    pub(crate) internal: ReaderToken,
+    pub(crate) grants: TokenKey,
+}
+
+impl Authenticator {
+    /// Selects the tokens in the data directory, which this node must have locked.
+    pub(crate) fn open(config: &Config, seed: &Seed) -> Result<Self, KeyFileError> {
+        let store = TokenStore::new(&config.node.data_dir);
+        if let Err(error) = store.record_setting(config.api.readers) {
+            tracing::warn!(%error, "cannot record api.readers for `weft token`");
+        }
+        let internal = ReaderToken::generate("node".parse().expect("a name of letters"))?;
+        Ok(Self { store, internal, grants: TokenKey::derive(seed) })
+    }
+
+    /// Identifies the client that sent `token`.
+    pub(crate) async fn identify(&self, token: Option<&str>) -> Reader {
+        self.verify(token).await.unwrap_or_else(|problem| Reader::Unknown(Arc::new(problem)))
+    }
+
+    async fn verify(&self, token: Option<&str>) -> ApiResult<Reader> {
+        let unknown =
+            || unauthorized("unknown reader token: mistyped, removed, or of another node");
+        let token = token.ok_or_else(|| unauthorized("this node requires a reader token"))?;
+        let token = ReaderToken::parse(token).ok_or_else(unknown)?;
+        if token.has_digest(&self.internal.digest()) {
+            return Ok(Reader::Unrestricted);
+        }
+        let (store, name) = (self.store.clone(), token.name().clone());
+        let verified = spawn_blocking(move || store.verify(&token)).await;
+        let scope = verified.map_err(|_| Problem::stopping())?.map_err(|error| {
+            let detail = format!(
+                "cannot read the file of this token ({}); the operator can check the file with \
+                 `weft token list`",
+                error.cause.kind()
+            );
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "token_file", detail)
+        })?;
+        let scope = scope.ok_or_else(unknown)?;
+        // The clock of the node ignores corrections of the system clock; an expiry must not.
+        if scope.is_expired(machine_time()) {
+            return Err(unauthorized(&format!("reader token {name} has expired")));
+        }
+        Ok(Reader::Token { name, scope: Arc::new(scope) })
+    }
+}
+
+fn unauthorized(cause: &str) -> Problem {
+    let detail = format!("{cause}; ask the operator of the node for a token");
+    Problem::new(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, detail)
+}

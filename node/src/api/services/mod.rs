@@ -1,0 +1,12 @@
+//! Services of the handlers: authentication, limits, proof of work and purchases.
+
+pub(crate) mod authenticator;
+pub(crate) mod authenticity;
+pub(crate) mod body_locks;
+pub(crate) mod grant_token;
+pub(crate) mod operator;
+pub(crate) mod proof_of_work;
+pub(crate) mod pruned;
+pub(crate) mod purchases;
+pub(crate) mod quota;
+pub(crate) mod reader;

@@ -1,0 +1,61 @@
+//! Authentication of the operator for recovery commands.
+//!
+//! Invariant: each command is signed by the key of this node, over a random challenge that is valid
+//! once. Requests without that signature change nothing, the challenge included.
+
+use std::sync::Mutex;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use weft_client::host::network::RecoveryCommand;
+use weft_core::{
+    codec::{Decode as _, DecodeError, Reader},
+    keys::{HostVerifier, PublicKey, Signature, Verify as _},
+};
+
+use crate::{
+    api::http::problem::{ApiResult, Problem},
+    lock::lock,
+};
+
+/// Authenticates the operator of this node.
+pub(crate) struct OperatorAuth {
+    key: PublicKey,
+    challenge: Mutex<[u8; 32]>,
+}
+
+impl OperatorAuth {
+    /// `challenge` must be random.
+    pub(crate) const fn new(key: PublicKey, challenge: [u8; 32]) -> Self {
+        Self { key, challenge: Mutex::new(challenge) }
+    }
+
+    pub(crate) fn challenge(&self) -> [u8; 32] {
+        *lock(&self.challenge)
+    }
+
+    /// Returns the command of a signed request, and replaces the challenge.
+    pub(crate) fn authenticate(&self, request: &[u8]) -> ApiResult<RecoveryCommand> {
+        let malformed = |error: DecodeError| {
+            let detail = format!("invalid recovery request: {error}; use `weft committee recover`");
+            Problem::new(StatusCode::BAD_REQUEST, "malformed", detail)
+        };
+        let mut reader = Reader::new(request);
+        let signed = reader.array().map_err(malformed)?;
+        let command = RecoveryCommand::decode(&mut reader).map_err(malformed)?;
+        let signature = Signature::new(self.key.scheme(), Bytes::copy_from_slice(reader.rest()));
+        let message = command.message(&signed);
+        if !signature.is_ok_and(|one| HostVerifier.verify(&self.key, &message, &one).is_ok()) {
+            let node = self.key.id();
+            let detail = format!("the command is not signed by node {node}; use its node.key");
+            return Err(Problem::new(StatusCode::FORBIDDEN, "not_operator", detail));
+        }
+        let mut challenge = lock(&self.challenge);
+        if *challenge != signed {
+            let detail = "the challenge was used, or the node restarted; give the command again";
+            return Err(Problem::new(StatusCode::CONFLICT, "challenge", detail));
+        }
+        getrandom::fill(&mut *challenge).map_err(|_| Problem::busy("no randomness available"))?;
+        Ok(command)
+    }
+}

@@ -1,0 +1,84 @@
+//! Authorization: the content that the client of a request may read.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use weft_client::host::codes;
+
+use super::grant_token::GrantAccess;
+use crate::{
+    api::http::problem::{ApiResult, Problem},
+    ops::tokens::{Scope, TokenName},
+};
+
+/// Client of a request. Handlers receive the reader as an extension.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Reader {
+    /// Any client of an open node, or the node itself.
+    Unrestricted,
+    /// Client with a valid token.
+    Token { name: TokenName, scope: Arc<Scope> },
+    /// Client with a valid grant token, which opens queries by time alone.
+    Grant(Arc<GrantAccess>),
+    /// Client without a valid token, with the reason.
+    Unknown(Arc<Problem>),
+}
+
+impl Reader {
+    /// Whether the client may read all content.
+    pub(crate) fn reads_all(&self) -> bool {
+        match self {
+            Self::Unrestricted => true,
+            Self::Token { scope, .. } => scope.all,
+            Self::Grant(_) | Self::Unknown(_) => false,
+        }
+    }
+
+    /// Whether the client may read a stream of every issuer.
+    pub(crate) fn reads(&self, stream: &str) -> bool {
+        let Self::Token { scope, .. } = self else { return self.reads_all() };
+        scope.all || scope.read.iter().any(|pattern| pattern.matches(stream))
+    }
+
+    /// Refuses a client without a valid token.
+    pub(crate) fn require_token(&self) -> ApiResult<()> {
+        match self {
+            Self::Unknown(problem) => Err(Problem::clone(problem)),
+            Self::Unrestricted | Self::Token { .. } | Self::Grant(_) => Ok(()),
+        }
+    }
+
+    /// Refuses a grant token.
+    pub(crate) fn require_no_grant(&self) -> ApiResult<()> {
+        if let Self::Grant(access) = self { Err(access.refusal()) } else { Ok(()) }
+    }
+
+    /// Refuses a client that may not query a stream by time. Returns the limits of a grant token.
+    pub(crate) fn require_query(&self, stream: &str) -> ApiResult<Option<&GrantAccess>> {
+        match self {
+            Self::Grant(access) if access.scope.matches(stream) => Ok(Some(access)),
+            _ => self.require_stream(stream).map(|()| None),
+        }
+    }
+
+    /// Refuses a client that may not read a stream, whether the stream exists or not.
+    pub(crate) fn require_stream(&self, stream: &str) -> ApiResult<()> {
+        if self.reads(stream) { Ok(()) } else { self.refuse(&format!("for stream {stream:?}")) }
+    }
+
+    /// Refuses a client that may not read all content.
+    pub(crate) fn require_all(&self) -> ApiResult<()> {
+        if self.reads_all() { Ok(()) } else { self.refuse("with --all") }
+    }
+
+    fn refuse(&self, needed: &str) -> ApiResult<()> {
+        self.require_no_grant()?;
+        let Self::Token { name, scope } = self else { return self.require_token() };
+        let patterns: Vec<_> = scope.read.iter().map(ToString::to_string).collect();
+        let detail = format!(
+            "token {name} opens only the readings of {}; ask the operator for a token {needed}",
+            patterns.join(", ")
+        );
+        Err(Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail))
+    }
+}

@@ -1,0 +1,4 @@
+//! Background tasks that submit transactions as the handlers do.
+
+pub(crate) mod first_upgrade;
+pub(crate) mod reattach;
