@@ -29,12 +29,9 @@ use weft_core::{
     keys::{HostKey, Scheme, Sign as _},
     units::Sequence,
 };
-use weft_node::{
-    key_file::Seed,
-    keys::{Key, Location},
-};
+use weft_keys::{Key, Location, Seed};
 
-use crate::{failure::Failure, key_source, labels, output::Output};
+use crate::{failure::Failure, files::labels, key_source, output::Output};
 
 /// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
 const NETWORKS_MAX: usize = 64;

@@ -5,17 +5,15 @@
 
 use std::{fmt::Display, process::ExitCode};
 
-use serde_json::json;
 use weft_client::{
     DraftError,
-    host::{ClientError, PostError, content::foreign, network::TrustError},
+    host::{ClientError, PostError, codes, network::TrustError},
 };
-use weft_node::{
-    config::ConfigError,
-    genesis_file::GenesisFileError,
-    key_file::KeyFileError,
-    keys::{BackendError, Fault, OpenError},
-};
+use weft_gateway::device::RegistryError;
+use weft_keys::{BackendError, Fault, OpenError, key_file::KeyFileError};
+use weft_node::{config::ConfigError, genesis_file::GenesisFileError};
+
+pub(crate) use weft_job::Exit;
 
 /// Exit codes as `--help` lists them.
 pub const EXIT_CODES: &str = "\
@@ -27,17 +25,6 @@ Exit codes:
   4  refused by the node or the ledger, or not final in time
   5  not found
   6  invalid proof";
-
-/// Exit codes other than 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Exit {
-    Failed = 1,
-    Usage = 2,
-    Unreachable = 3,
-    Refused = 4,
-    NotFound = 5,
-    NotProven = 6,
-}
 
 /// An error that ends a command.
 #[derive(Clone, Debug)]
@@ -96,17 +83,7 @@ impl Failure {
         if self.is_closed {
             return ExitCode::SUCCESS;
         }
-        let code = self.exit as u8;
-        if json {
-            let error = json!({ "exit": code, "cause": self.cause, "next": self.next });
-            eprintln!("{}", foreign::lines(&json!({ "error": error }).to_string()));
-        } else {
-            eprintln!("error: {}", foreign::lines(&self.cause));
-            if let Some(next) = &self.next {
-                eprintln!("  next: {}", foreign::lines(next));
-            }
-        }
-        ExitCode::from(code)
+        self.exit.report(&self.cause, self.next_step(), json)
     }
 }
 
@@ -129,7 +106,7 @@ impl From<ClientError> for Failure {
             (ClientError::Unreachable { .. }, _) => {
                 failure.next("run `weft dev` for a local network, or select a node with --node URL")
             }
-            (ClientError::Refused(problem), _) if problem.code == "unauthorized" => {
+            (ClientError::Refused(problem), _) if problem.code == codes::UNAUTHORIZED => {
                 failure.next("set WEFT_TOKEN or --token; `weft token new` creates a token")
             }
             (ClientError::Scheme { .. }, _) => {
@@ -204,6 +181,15 @@ impl From<GenesisFileError> for Failure {
     fn from(error: GenesisFileError) -> Self {
         match error {
             GenesisFileError::Unwritable { .. } => Self::failed(error),
+            _ => Self::usage(error),
+        }
+    }
+}
+
+impl From<RegistryError> for Failure {
+    fn from(error: RegistryError) -> Self {
+        match error {
+            RegistryError::Unwritable { .. } => Self::failed(error),
             _ => Self::usage(error),
         }
     }

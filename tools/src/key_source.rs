@@ -10,7 +10,7 @@ use std::{
 };
 
 use weft_core::keys::{KeyError, Scheme, Sign as _};
-use weft_node::keys::{self, Key, Location};
+use weft_keys::{Key, Location};
 
 use crate::{
     account::{default_key_file, is_taken},
@@ -24,13 +24,13 @@ static OPENED: Mutex<Vec<(PathBuf, Arc<Key>)>> = Mutex::new(Vec::new());
 /// Opens the key at `uri`.
 pub(crate) fn open(uri: &Path) -> Result<Arc<Key>, Failure> {
     if Location::of(uri).is_file() {
-        return Ok(Arc::new(keys::open(uri)?));
+        return Ok(Arc::new(weft_keys::open(uri)?));
     }
     let mut opened = opened();
     if let Some((_, key)) = opened.iter().find(|(known, _)| known == uri) {
         return Ok(key.clone());
     }
-    let key = Arc::new(keys::open(uri)?);
+    let key = Arc::new(weft_keys::open(uri)?);
     opened.push((uri.to_owned(), key.clone()));
     Ok(key)
 }
@@ -39,7 +39,7 @@ pub(crate) fn open(uri: &Path) -> Result<Arc<Key>, Failure> {
 pub(crate) fn create_missing_file(uri: &Path) -> Result<bool, Failure> {
     let is_missing = Location::of(uri).is_file() && !is_taken(uri);
     if is_missing {
-        keys::create(uri, Scheme::MlDsa44)?;
+        weft_keys::create(uri, Scheme::MlDsa44)?;
     }
     Ok(is_missing)
 }

@@ -4,51 +4,54 @@
 //! nothing or a [`failure::Failure`] with its exit code. The public modules are the shared part:
 //! arguments, output, exit codes, keys and local networks.
 //!
+//! Invariant: only `cli` and this file import a command. Shared code is beside `commands`.
+//!
 //! Left out on purpose: everything that is useful without a terminal. Nodes are `weft-node`,
 //! posting and following are `weft-client`.
 
 #![forbid(unsafe_code)]
 
 pub mod account;
-mod chain_start;
+mod agreements;
+mod args;
 mod cli;
 mod commands;
-mod committee_file;
 mod data;
-mod describe;
 mod devices;
 pub mod failure;
+mod files;
 mod governance;
+mod import;
 mod key_source;
-mod labels;
-mod logs;
 pub mod network;
 pub mod output;
 pub mod ports;
-mod private_file;
+mod print;
 pub mod program;
-mod public_key_file;
 mod query;
-mod retention;
+mod service;
+mod session;
 pub mod signals;
 pub mod target;
-mod text_file;
 pub mod time;
 mod variables;
 
 #[doc(hidden)]
-pub use commands::post::fuzz::rows_are_json;
+pub use import::fuzz::rows_are_json;
 
 use std::process::ExitCode;
 
-use cli::{Cli, Command};
-use commands::{
-    address, agree, balance, bench, committee, completions, config, dev, device, doctor, export,
-    faucet, firmware, forward, gateway, get, grant, history, init, key, label, market, node, org,
-    peer, post, proof, read, recovery, rotate, send, sql, status, streams, tail, token, verify,
+use self::{
+    cli::{Cli, Command},
+    commands::{
+        address, agree, balance, bench, committee, completions, config, dev, device, doctor,
+        export, faucet, firmware, forward, gateway, get, grant, history, init, key, label, market,
+        node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams, tail,
+        token, verify,
+    },
+    failure::Failure,
+    output::Output,
 };
-use failure::Failure;
-use output::Output;
 
 /// Runs the program `weft` with the arguments of this process and returns its exit code.
 pub fn main() -> ExitCode {

@@ -28,14 +28,14 @@ use weft_core::{
     time::Time,
     units::Amount,
 };
+use weft_keys::Seed;
 use weft_node::{
     ChainMarker,
     config::{Config, FixedPeer, Setting},
     genesis_file,
-    key_file::Seed,
 };
 
-use crate::{account::is_taken, failure::Failure, ports::Ports, public_key_file};
+use crate::{account::is_taken, failure::Failure, files::public_key_file, ports::Ports};
 
 /// A network with its genesis and keys in a folder.
 pub struct Network {

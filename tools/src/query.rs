@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use weft_client::host::{
-    ClientError, NodeClient, TimePage, TimeQuery,
+    ClientError, NodeClient, TimePage, TimeQuery, codes,
     content::foreign,
     machine_time,
     time_text::{self, TimeZone},
@@ -12,7 +12,7 @@ use weft_core::{time::Time, tx::StreamName};
 
 use crate::{
     failure::{Exit, Failure},
-    labels::{self, labelled},
+    files::labels::{self, labelled},
     output::Output,
     target::Target,
 };
@@ -173,10 +173,10 @@ pub(crate) async fn retry<T>(
             Err(error) => error,
         };
         match error.problem() {
-            Some(problem) if problem.code == "parameter" => {
+            Some(problem) if problem.code == codes::PARAMETER => {
                 return Err(Failure::usage(&problem.detail));
             }
-            Some(problem) if problem.code == "indexing" => {}
+            Some(problem) if problem.code == codes::INDEXING => {}
             _ if has_begun && error.is_transient() && began.elapsed() < OUTAGE_MAX => {}
             _ => return Err(error.into()),
         }

@@ -2,7 +2,7 @@
 
 use clap::{Command, CommandFactory as _};
 
-use crate::{cli::Cli, commands::node::environment, output::Output};
+use crate::{args::environment, cli::Cli, output::Output};
 
 /// Variable with the secret of webhooks. It has no flag, because other users can see flags.
 pub(crate) const WEBHOOK_SECRET: &str = "WEFT_WEBHOOK_SECRET";

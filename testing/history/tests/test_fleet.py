@@ -58,6 +58,7 @@ class Fleet(NetworkTest):
         self.assertEqual([self.values("a/temp"), self.values("b/temp")], [list(range(10))] * 2)
         self.assertIn("unknown stream", self.weft("export a/temp", code=5))
         self.check_proof()
+        self.check_agent()
         self.check_grants()
         self.check_deletion()
 
@@ -71,6 +72,15 @@ class Fleet(NetworkTest):
         reading = json.loads(self.weft(verify, "last.path"))["reading"]
         self.assertEqual((reading["stream"], reading["text"]), ("b/temp", "9"))
         self.weft(verify, "first.path", code=6)
+
+    def check_agent(self) -> None:
+        """The key of the reader can be in an agent, whose refusal ends the export."""
+        export = f"export --to by-agent --once --gateway {self.ready['fleet']}"
+        for limits, code in [("--allow data", 4), ("", 0)]:
+            serve = f"weft key serve --key weft-gateway.key --socket {code}.sock {limits}"
+            self.read_line(self.spawn(*serve.split()))
+            self.weft(f"{export} --key agent:{code}.sock", code=code)
+        self.assertEqual(self.values("b/temp", "by-agent"), list(range(10)))
 
     def check_grants(self) -> None:
         """The owner of a device reads that device. All devices need a grant of the gateway."""

@@ -3,25 +3,26 @@
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
+use weft_core::time::Backoff;
 
 use crate::{failure::Failure, output::Output};
 
 /// Time after which an outage ends the job.
-const OUTAGE_MAX: Duration = Duration::from_secs(600);
+pub(crate) const OUTAGE_MAX: Duration = Duration::from_secs(600);
 
-const PAUSE_MIN: Duration = Duration::from_millis(250);
-const PAUSE_MAX: Duration = Duration::from_secs(15);
+pub(crate) const BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(250), Duration::from_secs(15));
 
 /// Retries of one operation.
-pub(crate) struct Backoff {
+pub(crate) struct Retry {
     began: Instant,
-    pause: Duration,
+    backoff: Backoff,
     output: Output,
 }
 
-impl Backoff {
+impl Retry {
     pub(crate) fn new(output: Output) -> Self {
-        Self { began: Instant::now(), pause: PAUSE_MIN, output }
+        Self { began: Instant::now(), backoff: BACKOFF, output }
     }
 
     /// Pauses before the next try. Returns `failure` if the outage has lasted too long.
@@ -30,8 +31,7 @@ impl Backoff {
             return Err(failure);
         }
         self.output.note(&format!("waiting: {}", failure.cause));
-        sleep(self.pause).await;
-        self.pause = (self.pause * 2).min(PAUSE_MAX);
+        sleep(self.backoff.next_pause()).await;
         Ok(())
     }
 }

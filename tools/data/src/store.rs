@@ -23,7 +23,7 @@ use crate::{
     failure::Failure,
     output::Output,
     remote::{authorities, check_plain, root_cause, variable},
-    retry::Backoff,
+    retry::Retry,
 };
 
 /// Folder for incomplete files. Engines would read such a file in the folder of a table.
@@ -173,7 +173,7 @@ impl HistoryStore {
         name: &str,
         request: impl AsyncFn() -> Result<T, Error>,
     ) -> Result<T, Failure> {
-        let mut backoff = self.retries.map(Backoff::new);
+        let mut retry = self.retries.map(Retry::new);
         loop {
             let cause = match request().await {
                 Ok(answer) => return Ok(answer),
@@ -186,8 +186,8 @@ impl HistoryStore {
             let url = self.url.trim_end_matches('/');
             let failure =
                 Failure::failed(format!("cannot {verb} {url}/{name}: {cause}")).next(next);
-            match &mut backoff {
-                Some(backoff) => backoff.wait(failure).await?,
+            match &mut retry {
+                Some(retry) => retry.wait(failure).await?,
                 None => return Err(failure),
             }
         }

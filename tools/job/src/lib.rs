@@ -1,15 +1,21 @@
 //! Jobs: the interface between the programs `weft` and `weft-data`.
 //!
 //! `weft` parses and checks all arguments, and writes a [`Job`] as one line of JSON to the standard
-//! input of `weft-data`. So there is one command line, and secrets are in no argument.
+//! input of `weft-data`. So there is one command line, and secrets are in no argument. Both
+//! programs also take their exit codes and their cursor file from here.
 //!
 //! Left out on purpose: compatibility. Both programs must have the same version. `Debug` is not
 //! implemented, because jobs contain secrets.
+
+mod cursor;
+mod exit;
 
 use std::{net::SocketAddr, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 use weft_formats::Decoded;
+
+pub use self::{cursor::CursorFile, exit::Exit};
 
 /// Version of both programs.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -94,10 +100,8 @@ pub struct SealedStream {
     pub grant: Option<[u8; 32]>,
     /// Address of the reader.
     pub account: [u8; 32],
-    /// Signature scheme of the reader's key.
-    pub scheme: String,
-    /// Secret seed of that key.
-    pub seed: [u8; 32],
+    /// Path or URI of the reader's key.
+    pub key: PathBuf,
 }
 
 /// Export into tables.

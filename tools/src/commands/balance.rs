@@ -3,7 +3,7 @@
 use weft_client::host::Account;
 
 use crate::{
-    account::AccountArgs, failure::Failure, labels::labelled, output::Output, target::Target,
+    account::AccountArgs, failure::Failure, files::labels::labelled, output::Output, target::Target,
 };
 
 #[derive(Debug, clap::Args)]

@@ -13,8 +13,12 @@ use weft_node::{
     config::{Effective, InForce},
 };
 
-use super::node::{environment, not_started, parse_setting};
-use crate::{failure::Failure, output::Output};
+use crate::{
+    args::{environment, parse_setting},
+    failure::Failure,
+    output::Output,
+    service::node::not_started,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

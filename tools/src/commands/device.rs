@@ -13,7 +13,6 @@ mod owner;
 mod pair;
 mod pairing;
 mod presence;
-mod private;
 mod report;
 mod show;
 mod switch;
@@ -21,11 +20,16 @@ mod switch;
 use std::{fs, path::Path};
 
 use clap::Subcommand;
-use weft_gateway::device::{Device, DeviceName, Quota, Registrar, RegistryError};
+use weft_gateway::device::{Device, DeviceName, Quota, Registrar};
 
-use self::private::Credential;
-pub(crate) use self::private::ensure_endpoint;
-use crate::{devices::names::RegistryArgs, failure::Failure, output::Output};
+use crate::{
+    devices::{
+        names::RegistryArgs,
+        private::{self, Credential},
+    },
+    failure::Failure,
+    output::Output,
+};
 
 /// Registry of `weft dev` in its default folder.
 const DEV_REGISTRY: &str = "weft-dev/devices.toml";
@@ -121,7 +125,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 let next = format!("replace its token with `weft device token {name}`");
                 return Err(Failure::usage(format!("device {name} already exists")).next(next));
             }
-            private.apply(&file, &name)?;
+            private.apply(&registrar, &file, &name)?;
             let token = Credential::generate(&file, &name)?;
             let device = Device { batch, quota, ..Device::new(token.hash) };
             registrar.registry.devices.insert(name.clone(), device);
@@ -192,13 +196,4 @@ fn show_token(
         ));
     }
     Ok(())
-}
-
-impl From<RegistryError> for Failure {
-    fn from(error: RegistryError) -> Self {
-        match error {
-            RegistryError::Unwritable { .. } => Self::failed(error),
-            _ => Self::usage(error),
-        }
-    }
 }

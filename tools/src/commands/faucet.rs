@@ -8,11 +8,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::send::{Payment, parse_amount};
 use crate::{
     account::{Account, AccountArgs},
+    args::parse_amount,
     failure::{Exit, Failure},
     output::Output,
+    session::payment::Payment,
     target::Target,
     time::now_ms,
 };

@@ -14,21 +14,21 @@ use std::{
 };
 
 use serde_json::json;
-use weft_gateway::{Addresses, Config, Gateway, StartError, config::SealMode};
+use weft_gateway::{Addresses, Config, config::SealMode};
 use weft_node::{
     Setting,
     config::{ConfigError, LogConfig, load},
-    keys::RetryingKey,
 };
 
 use crate::{
-    commands::{
-        device::ensure_endpoint,
-        node::{environment, parse_setting},
-    },
+    args::{environment, parse_setting},
+    devices::private::ensure_endpoint,
     failure::Failure,
-    key_source, logs,
     output::Output,
+    service::{
+        gateway::{open, ready},
+        logs,
+    },
     signals::shutdown_signal,
 };
 
@@ -125,40 +125,4 @@ impl Args {
             .filter_map(|(key, value)| value.as_deref().map(|value| Setting::new(key, value)));
         given.chain(self.set.iter().cloned()).collect()
     }
-}
-
-/// Opens a gateway and creates its key file if it is missing. The gateway waits for an agent or a
-/// token that does not sign, until `is_stopping` is set.
-pub(crate) async fn open(
-    config: Config,
-    is_stopping: Arc<AtomicBool>,
-    output: Output,
-) -> Result<Gateway, Failure> {
-    let file = &config.gateway.key_file;
-    if key_source::create_missing_file(file)? {
-        output.note(&format!("created the gateway's key in {}; keep the file", file.display()));
-    }
-    let key =
-        RetryingKey::new(key_source::open(file)?, move || is_stopping.load(Ordering::Relaxed));
-    Gateway::open(config, Arc::new(key)).await.map_err(|error| not_started(&error))
-}
-
-fn not_started(error: &StartError) -> Failure {
-    match error {
-        StartError::Registry(_) | StartError::Node(_) | StartError::Tls(_) => Failure::usage(error),
-        StartError::Listen { .. } => Failure::failed(error).next(
-            "stop the program that uses this address, or set another one, such as \
-                  --set mqtt.listen=ADDRESS:PORT",
-        ),
-        StartError::Queue { .. } => Failure::failed(error)
-            .next("remove that cause, or select another directory with --data-dir DIR"),
-        StartError::Thread(_) => Failure::failed(error),
-    }
-}
-
-/// The addresses of all listeners, as JSON.
-pub(crate) fn ready(addresses: Addresses) -> serde_json::Value {
-    let Addresses { mqtt, mqtts, http, https, coap } = addresses;
-    json!({ "event": "ready", "mqtt": mqtt, "mqtts": mqtts, "http": format!("http://{http}"),
-        "https": https.map(|https| format!("https://{https}")), "coap": format!("coap://{coap}") })
 }

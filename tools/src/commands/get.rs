@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use serde::Serialize;
 use weft_client::host::{
-    BodyView, ClientError, NodeClient, ReadingView, TxDetails,
+    BodyView, ClientError, NodeClient, ReadingView, TxDetails, codes,
     content::{Decoded, foreign},
 };
 use weft_core::{
@@ -13,10 +13,10 @@ use weft_core::{
 };
 
 use crate::{
-    describe::{self, OtherPayload, market_operation},
     failure::{Exit, Failure},
-    labels::labelled,
+    files::labels::labelled,
     output::Output,
+    print::describe::{self, OtherPayload, market_operation},
     target::Target,
     time::date,
 };
@@ -82,7 +82,7 @@ async fn find(node: &NodeClient, id: TxId) -> Result<TxDetails, Failure> {
         found => return Ok(found?),
     }
     match node.body(BodyId(id.0)).await {
-        Err(error) if error.problem().is_some_and(|problem| problem.code == "pruned") => {
+        Err(error) if error.has_code(codes::PRUNED) => {
             let detail = error.problem().map(|problem| problem.detail.clone());
             let detail = detail.unwrap_or_default();
             Err(Failure::new(Exit::NotFound, format!("{}: {detail}", node.url())))

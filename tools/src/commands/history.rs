@@ -9,16 +9,16 @@ use weft_client::host::{
     BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page,
 };
 
+use self::newest::{newest, scan};
 use crate::{
     account::AccountArgs,
-    describe::{OtherPayload, market_operation, summary},
     failure::Failure,
-    labels::labelled,
+    files::labels::labelled,
     output::Output,
+    print::describe::{OtherPayload, market_operation, summary},
     target::Target,
     time::date,
 };
-use newest::{newest, scan};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

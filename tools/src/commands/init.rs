@@ -14,11 +14,11 @@ use serde_json::json;
 use weft_core::epoch::PROTOCOL_NEWEST;
 
 use crate::{
-    chain_start,
     failure::Failure,
     network::{Network, Plan},
     output::Output,
     ports::{BASE_MAX, NODES_MAX, Ports},
+    service::chain_start,
     target::API_PORT,
 };
 

@@ -18,14 +18,14 @@ use weft_core::{
     digest::NodeId,
     keys::{Scheme, Sign as _},
 };
-use weft_node::keys::{self, Key, Location};
+use weft_keys::{Key, Location};
 
 use crate::{
     account::{address_for, default_key_file, is_taken},
     failure::Failure,
+    files::public_key_file,
     key_source,
     output::Output,
-    public_key_file,
 };
 
 const AFTER_HELP: &str = "\
@@ -88,7 +88,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 return Err(Failure::usage(format!("the name {} is taken", taken.display()))
                     .next("name a new file with --public"));
             }
-            let key = keys::create(&file, scheme)?;
+            let key = weft_keys::create(&file, scheme)?;
             public
                 .iter()
                 .try_for_each(|public| public_key_file::store(key.public_key(), public))?;

@@ -5,7 +5,7 @@ use weft_core::address::{Address, NetworkKind};
 
 use crate::{
     failure::{Exit, Failure},
-    labels::{self, Labels},
+    files::labels::{self, Labels},
     output::Output,
 };
 

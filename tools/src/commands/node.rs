@@ -3,14 +3,22 @@
 //! Invariant: the only line on standard output is printed when the node accepts connections, and
 //! contains its addresses. All acknowledged transactions are on disk when the command returns.
 
-use std::{env, path::PathBuf, pin::pin};
+use std::{path::PathBuf, pin::pin};
 
 use serde_json::json;
-use weft_core::{epoch::PROTOCOL_NEWEST, keys::Sign as _};
-use weft_node::{Config, Node, Setting, StartError, StopCause, keys::BackendError};
+use weft_core::keys::Sign as _;
+use weft_node::{Config, Node, Setting, StopCause};
 
 use crate::{
-    chain_start, failure::Failure, key_source, logs, output::Output, public_key_file,
+    args::{environment, parse_setting},
+    failure::Failure,
+    files::public_key_file,
+    key_source,
+    output::Output,
+    service::{
+        chain_start, logs,
+        node::{gone, not_started},
+    },
     signals::shutdown_signal,
 };
 
@@ -57,11 +65,6 @@ pub(crate) struct Args {
     /// configuration]
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
-}
-
-pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
-    let (key, value) = text.split_once('=').ok_or("expected SECTION.KEY=VALUE")?;
-    Ok(Setting::new(key.trim(), value.trim()))
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -127,14 +130,6 @@ fn check_key(config: &Config) -> Result<(), Failure> {
         .next("select the settings and the key of the same node"))
 }
 
-/// Environment variables with valid UTF-8; settings never have other values.
-pub(crate) fn environment() -> Vec<(String, String)> {
-    let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
-        Some((name.into_string().ok()?, value.into_string().ok()?))
-    };
-    env::vars_os().filter_map(text).collect()
-}
-
 /// Names the threads that verify transactions, so that tools show their CPU time.
 fn name_checks() -> Result<(), Failure> {
     let named = rayon::ThreadPoolBuilder::new().thread_name(|at| format!("weft-check-{at}"));
@@ -147,42 +142,4 @@ fn ready(node: &Node, output: Output) -> Result<(), Failure> {
     let value = json!({ "event": "ready", "node": id.to_string(), "api": api,
         "p2p": p2p.to_string(), "peer": format!("{id}@{p2p}") });
     output.show(&value, || format!("ready: API {api}, peers {p2p}, node {id}"))
-}
-
-/// Maps a start error to an exit code: invalid settings, or a failure of this machine.
-pub(crate) fn not_started(error: &StartError) -> Failure {
-    if let StartError::Key(error) = error
-        && let Some(error) = BackendError::within(error)
-    {
-        return error.clone().into();
-    }
-    match error {
-        StartError::Config(_)
-        | StartError::Key(_)
-        | StartError::Scheme { .. }
-        | StartError::Identity(_)
-        | StartError::Genesis(_) => Failure::usage(error).next(
-            "find the problem with `weft doctor --config FILE`; `weft init` creates a network",
-        ),
-        StartError::Api { .. } => Failure::failed(error)
-            .next("stop the program that uses it, or select another address with --api"),
-        StartError::Store(_)
-        | StartError::Net(_)
-        | StartError::System { .. }
-        | StartError::Panic { .. } => {
-            Failure::failed(error).next("find the problem with `weft doctor --config FILE`")
-        }
-    }
-}
-
-/// Maps the end of a node to an exit code. A restart does not help a node that is too old.
-pub(crate) fn gone(cause: &StopCause) -> Failure {
-    if let StopCause::Unsupported { protocol, .. } = cause {
-        return Failure::usage(cause).next(if *protocol > PROTOCOL_NEWEST {
-            "install a newer weft and start the node again".to_owned()
-        } else {
-            format!("set machine.protocol_max to {protocol} and start the node again")
-        });
-    }
-    Failure::failed(format!("the node stopped: {cause}"))
 }

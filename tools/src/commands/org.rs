@@ -15,12 +15,11 @@ use weft_core::{
     tx::{GrantIssuance, Payload},
 };
 
-use super::grant::revoke;
 use crate::{
     devices::{
         Ledger, PAGE, SignerArgs,
         address_list::{AddressList, find_proof},
-        for_each, parse_expiry, parse_scope, view,
+        for_each, parse_expiry, parse_scope, revoke, view,
     },
     failure::{Exit, Failure},
     output::Output,

@@ -8,14 +8,14 @@ use std::{
 
 use serde_json::json;
 use tokio::time::sleep;
-use weft_client::host::{ClientError, content::history::HistoryPosition};
+use weft_client::host::{ClientError, codes, content::history::HistoryPosition};
 use weft_core::{codec::Encode as _, digest::TxId};
 use weft_job::{ProofQuery, Task};
 
 use crate::{
-    committee_file,
     data::{self, RemoteArgs},
     failure::Failure,
+    files::committee_file,
     output::Output,
     target::Target,
 };
@@ -69,8 +69,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     let node = args.target.client()?;
     let until = Instant::now() + Duration::from_secs(args.patience);
-    let is_early =
-        |error: &ClientError| error.problem().is_some_and(|problem| problem.code == "not_final");
+    let is_early = |error: &ClientError| error.has_code(codes::NOT_FINAL);
     let bytes = loop {
         match node.epoch_proof(id, trust).await {
             Ok(proof) => break proof.to_bytes(),

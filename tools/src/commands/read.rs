@@ -4,10 +4,10 @@ use weft_client::host::TimeQuery;
 use weft_core::tx::StreamName;
 
 use crate::{
-    describe,
     failure::{Exit, Failure},
-    labels::labelled,
+    files::labels::labelled,
     output::Output,
+    print::describe,
     query::{Query, QueryArgs},
 };
 

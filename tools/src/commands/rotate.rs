@@ -6,15 +6,17 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use weft_client::host::{Attach, NodeClient};
-use weft_core::{
-    address::{Address, NetworkKind},
-    keys::Sign as _,
-    time::Time,
-};
+use weft_client::host::Attach;
+use weft_core::{keys::Sign as _, time::Time};
 
-use super::send::{last_commit, settle};
-use crate::{account::Account, failure::Failure, output::Output, target::Target, time::now_ms};
+use crate::{
+    account::Account,
+    failure::Failure,
+    output::Output,
+    session::{Pending, key_check::must_be_unused, last_commit},
+    target::Target,
+    time::now_ms,
+};
 
 /// Last paragraph of `weft rotate --help`.
 const AFTER_HELP: &str = "\
@@ -55,36 +57,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let draft = builder.rotation(sequence, next.key())?;
         Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon))
     });
-    let posted = posted.await;
-    account.remember(&poster).await?;
+    let pending = Pending::post(&mut account, &poster, posted).await;
     // Commands with the new key continue with this sequence number at any node.
     next.remember(&poster).await?;
-    let posted = posted?;
+    let mut pending = pending?;
     let (key, address) = (next.key().public_key().id(), poster.address());
-    let mut value = json!({
-        "id": posted.id.to_string(), "body": posted.body.to_string(),
-        "sequence": posted.sequence.0, "account": address, "key": key.to_string(),
-    });
-    let commit = settle(&poster, &posted, &mut value).await?;
-    output.show(&value, || {
-        format!("{}\nkey {key} signs for {address}, final in commit {commit}", posted.id)
+    pending.describe(json!({ "account": address, "key": key.to_string() }));
+    let commit = pending.settle().await?;
+    output.show(&pending.value, || {
+        format!("{}\nkey {key} signs for {address}, final in commit {commit}", pending.posted.id)
     })
-}
-
-/// Refuses a new key that already has an account: one key file gives access to one account only.
-pub(super) async fn must_be_unused(
-    next: &Account,
-    node: &NodeClient,
-    kind: NetworkKind,
-) -> Result<(), Failure> {
-    let own = Address::of(next.key().public_key().id());
-    if own == next.address() {
-        return Ok(());
-    }
-    let known = node.account(&own.text(kind)).await?;
-    if !known.registered && !known.ledger.exists {
-        return Ok(());
-    }
-    let cause = format!("the new key already has its own account {}", known.address);
-    Err(Failure::usage(cause).next("create a key with `weft key new FILE`"))
 }

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 use weft_client::host::{Peer, Status};
 
 use crate::{
-    failure::Failure, output::Output, retention::RetentionStatus, target::Target, time::now_ms,
+    failure::Failure, output::Output, print::retention::RetentionStatus, target::Target,
+    time::now_ms,
 };
 
 /// Age of the last commit from which finality counts as stopped, in seconds.

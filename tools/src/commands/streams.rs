@@ -3,10 +3,10 @@
 use weft_client::host::{StreamPattern, StreamSummary};
 
 use crate::{
-    describe,
     failure::Failure,
-    labels::labelled,
+    files::labels::labelled,
     output::Output,
+    print::describe,
     query::retry,
     target::Target,
     time::{date, now_ms},

@@ -23,7 +23,7 @@ use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
 use self::issuers::IssuerFilter;
 use crate::{
     failure::Failure,
-    labels,
+    files::labels,
     output::{Output, text_or_hex},
     target::Target,
     time::date,

@@ -26,12 +26,11 @@ use weft_market::access::FLEET_STREAM;
 
 use self::batch_reading::BatchReading;
 use crate::{
-    commands::agree::saved,
-    committee_file,
-    describe::OtherPayload,
+    agreements::saved,
     failure::{Exit, Failure},
-    labels::labelled,
+    files::{committee_file, labels::labelled},
     output::{Output, hex, text_or_hex},
+    print::describe::OtherPayload,
     time::{date, now_ms, span},
 };
 

@@ -9,11 +9,10 @@ use weft_node::config::FixedPeer;
 
 use crate::{
     account::{address_of, default_key_file},
-    commands::grant::resolve_endpoint,
+    args::resolve_endpoint,
     failure::Failure,
-    key_source, labels,
+    files::{labels, text_file},
     target::Target,
-    text_file,
 };
 
 /// Arguments for a store or a target.
@@ -98,11 +97,7 @@ impl SourceArgs {
             None => FLEET_DEVICE,
         };
         let file = self.key.clone().map_or_else(default_key_file, Ok)?;
-        let key = key_source::open(&file)?;
-        let seed = key.seed().ok_or_else(|| {
-            Failure::usage("this command cannot use a key in an agent or a token")
-                .next("give a grant to an account with a key file, and pass --key and --grant")
-        })?;
+        let account = address_of(Some(&file))?;
         let endpoint = resolve_endpoint(gateway).await?;
         Ok(SealedStream {
             endpoint: endpoint.id.0,
@@ -110,9 +105,8 @@ impl SourceArgs {
             stream: self.private.as_ref().map_or(FLEET_STREAM, StreamName::as_str).to_owned(),
             device: device.first_key().0,
             grant: self.grant.map(|grant| grant.0),
-            account: address_of(Some(&file))?.first_key().0,
-            scheme: seed.scheme.name().to_owned(),
-            seed: seed.bytes,
+            account: account.first_key().0,
+            key: file,
         })
     }
 }

@@ -3,15 +3,9 @@
 //! Invariant: the proofs are on disk before the list is sent. They contain random salts, so no
 //! later command could create them again.
 
-use std::{
-    collections::BTreeSet,
-    fs::File,
-    io::{BufRead as _, BufReader},
-    path::Path,
-};
+use std::{collections::BTreeSet, path::Path};
 
 use data_encoding::HEXLOWER_PERMISSIVE;
-use encoding_rs::WINDOWS_1252;
 use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode as _, Encode as _},
@@ -21,7 +15,7 @@ use weft_core::{
 };
 
 use super::Session;
-use crate::{commands::post::text::TextFile, failure::Failure, output::hex, text_file};
+use crate::{failure::Failure, files::text_file, import::text::lines, output::hex};
 
 /// A Grant to all addresses of a file.
 pub(crate) struct AddressList<'a> {
@@ -112,15 +106,4 @@ pub(crate) fn find_proof(file: &Path, address: &str) -> Result<BatchProof, Failu
 /// Addresses and proofs contain no separator and no quote, so the first fields need no CSV parser.
 fn fields(line: &str) -> impl Iterator<Item = &str> {
     line.split([',', ';', '\t']).map(|field| field.trim().trim_matches('"').trim())
-}
-
-/// The lines of a text file in any encoding.
-pub(crate) fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, Failure>>, Failure> {
-    let name = file.display();
-    let unreadable = |error| Failure::usage(format!("cannot read {}: {error}", file.display()));
-    let open = |encoding| TextFile::open(File::open(file).map_err(unreadable)?, encoding);
-    // Only ASCII fields are read, so an uncertain encoding of the other fields does not matter.
-    let (text, _) = open(None).or_else(|_| open(Some(WINDOWS_1252)))?;
-    let text = text.text().map_err(|failure| failure.during(name))?;
-    Ok(BufReader::new(text).lines().map(move |line| line.map_err(unreadable)))
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod address_list;
 pub(crate) mod names;
+pub(crate) mod private;
 mod proofs;
 mod session;
 pub(crate) mod view;
@@ -11,11 +12,19 @@ pub(crate) use self::{
     session::{Applied, Ledger, Session, SignerArgs},
 };
 
+use std::collections::BTreeSet;
+
 use weft_client::host::{
     ClientError, MarketPage, machine_time,
     time_text::{self, TimeZone},
 };
-use weft_core::{device::Scope, market::terms::may_expire, time::Time};
+use weft_core::{
+    device::Scope,
+    digest::BodyId,
+    market::terms::may_expire,
+    time::Time,
+    tx::{GrantUpdate, Payload},
+};
 
 use crate::failure::Failure;
 
@@ -55,4 +64,15 @@ pub(crate) fn parse_scope(text: &str) -> Result<Scope, String> {
         return Err("expected a name with at most one `*`, at its end, such as hall/*".to_owned());
     }
     Scope::parse(text).map_err(|error| error.to_string())
+}
+
+/// Revokes any number of Grants, with as few bodies as possible.
+pub(crate) async fn revoke(session: &mut Session, grants: BTreeSet<BodyId>) -> Result<(), Failure> {
+    for ids in Vec::from_iter(grants).chunks(GrantUpdate::GRANTS_MAX) {
+        let applied = session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(ids.into()))).await?;
+        for id in ids.iter().map(ToString::to_string) {
+            applied.clone().show("revoked", &id, &[("grant", id.clone())])?;
+        }
+    }
+    Ok(())
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use weft_gateway::device::{Claim, Claims, DeviceName, Registrar};
 
-use crate::{failure::Failure, text_file};
+use crate::failure::Failure;
 
 /// Argument that selects the registry, and with it the names.
 #[derive(Debug, clap::Args)]
@@ -58,11 +58,10 @@ impl DeviceNames {
     ///
     /// An earlier name stays, so that a gateway continues to refuse the token of a seller.
     pub(crate) fn add(registry: &Path, name: DeviceName, claim: Claim) -> Result<(), Failure> {
-        let _lock = Registrar::open(registry)?;
+        let registrar = Registrar::open(registry)?;
         let mut names = Self::load(registry)?;
         names.check_free(&name, &claim.address)?;
         names.0.devices.insert(name, claim);
-        let text = toml::to_string(&names.0).map_err(Failure::failed)?;
-        text_file::replace(&Claims::path(registry), &text)
+        registrar.store_claims(&names.0).map_err(Failure::failed)
     }
 }

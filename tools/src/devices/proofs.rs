@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use weft_client::host::ClientError;
+use weft_client::host::{ClientError, codes};
 use weft_core::state_proof::StateProof;
 
 use crate::failure::Failure;
@@ -21,7 +21,7 @@ pub(crate) async fn await_proof(
             Ok(proof) => return Ok(proof),
             Err(error) => error,
         };
-        let early = error.problem().filter(|problem| problem.code == "not_proven");
+        let early = error.problem().filter(|problem| problem.code == codes::NOT_PROVEN);
         match early.and_then(|problem| problem.retry_after) {
             Some(pause) if Instant::now() + pause < until => sleep(pause).await,
             _ => return Err(error.into()),

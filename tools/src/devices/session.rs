@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use weft_client::host::{Attach, Authorities, NodeClient, Posted, Poster, machine_time};
+use weft_client::host::{Attach, Authorities, NodeClient, Posted, Poster, codes, machine_time};
 use weft_core::{
     address::{Address, NetworkKind},
     device::{AccountRef, Device},
@@ -21,11 +21,11 @@ use weft_core::{
 use super::names::DeviceNames;
 use crate::{
     account::{Account, address_of},
-    commands::send::{LIFETIME, settle},
     failure::{Exit, Failure},
+    files::labels,
     governance::progress::{UPGRADE_STEP, fetch_started},
-    labels,
     output::Output,
+    session::{LIFETIME, Pending},
     target::Target,
 };
 
@@ -167,9 +167,7 @@ impl Ledger {
     ) -> Result<Option<Device>, Failure> {
         match self.node.device(&address.text(self.kind)).await {
             Ok(device) => Ok(Some(device)),
-            Err(error) if error.problem().is_some_and(|problem| problem.code == "not_found") => {
-                Ok(None)
-            }
+            Err(error) if error.has_code(codes::NOT_FOUND) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
@@ -216,12 +214,10 @@ impl Session {
 
     /// Posts a body of [`Self::seal`] and waits until it took effect.
     pub(crate) async fn send(&mut self, sealed: &SealedBody) -> Result<Applied, Failure> {
-        let posted = self.poster.send(sealed).await;
-        self.account.remember(&self.poster).await?;
-        let posted @ Posted { id, body, sequence, .. } = posted?;
-        let mut value =
-            json!({ "id": id.to_string(), "body": body.to_string(), "sequence": sequence.0 });
-        let commit = settle(&self.poster, &posted, &mut value).await?;
+        let post = self.poster.send(sealed);
+        let mut pending = Pending::post(&mut self.account, &self.poster, post).await?;
+        let commit = pending.settle().await?;
+        let Pending { posted: Posted { body, sequence, .. }, value, .. } = pending;
         if sequence.registers() {
             // The poster would attach the registration again before its next body.
             self.poster = self.account.poster(self.ledger.node.clone(), Attach::Here).await?;

@@ -1,9 +1,11 @@
 //! Output of devices and Grants, as text and as JSON.
 
 use serde_json::{Value, json};
-use weft_client::host::devices::GrantInfo;
+use weft_client::{
+    host::devices::GrantInfo,
+    views::{DeviceView, GrantView},
+};
 use weft_core::{
-    address::Address,
     device::{Device, DeviceState, Grant, GrantState, Receiver},
     time::Time,
 };
@@ -33,30 +35,9 @@ pub(crate) fn state(device: &Device) -> String {
 impl Ledger {
     /// The fields of a device at the ledger time `now`, with the names of the node API.
     pub(crate) fn device_value(&self, device: &Device, now: Time) -> Value {
-        let text = |address: Address| address.text(self.kind);
-        let reason = match device.state {
-            DeviceState::Enabled => None,
-            DeviceState::Disabled(reason) => Some(reason.to_string()),
-        };
-        let origin = device.origin.as_ref().map(|origin| {
-            json!({
-                "manufacturer": text(origin.manufacturer), "model": origin.model.as_str(),
-                "made": origin.made.as_millis(),
-            })
-        });
-        let sale = device.open_sale(now).map(|sale| {
-            json!({
-                "buyer": sale.buyer.map(text), "price": sale.price.to_string(),
-                "expiry": sale.expiry.as_millis(),
-            })
-        });
-        json!({
-            "address": text(device.id), "name": self.names.name(&text(device.id)),
-            "owner": text(device.owner), "generation": device.generation,
-            "since": device.since.as_millis(), "enabled": reason.is_none(), "reason": reason,
-            "key": device.key.map(|key| key.to_string()), "origin": origin, "sale": sale,
-            "bond": device.bond.to_string(),
-        })
+        let mut fields = DeviceView::brief(device, self.kind, now);
+        fields.insert("name".to_owned(), json!(self.names.name(&device.id.text(self.kind))));
+        fields.into()
     }
 
     /// One line per field of a device at the ledger time `now`.
@@ -90,15 +71,7 @@ impl Ledger {
             GrantState::Requested => "requested",
             GrantState::Approved => "approved",
         };
-        let value = json!({
-            "id": id.to_string(), "state": state, "void": info.void, "giver": giver.text(self.kind),
-            "receiver": rights.receiver.account().map(|one| one.address.text(self.kind)),
-            "actions": Vec::from_iter(rights.actions.names()), "scope": rights.scope.as_str(),
-            "device": rights.device.map(|one| one.address.text(self.kind)),
-            "purpose": rights.purpose.to_string(), "may_delegate": rights.may_delegate,
-            "parent": rights.parent.map(|parent| parent.to_string()),
-            "expiry": expiry.map(Time::as_millis),
-        });
+        let value = GrantView::brief(grant, self.kind, info.void);
         self.output.show(&value, || {
             let receiver = match rights.receiver {
                 Receiver::Account(account) => self.named(&account.address),

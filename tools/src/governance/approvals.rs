@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use serde_json::Value;
 use weft_client::host::{
     Attach, NodeClient, machine_time,
     network::{NetworkInfo, ProposalInfo},
@@ -17,10 +16,10 @@ use weft_core::{
 use super::effect::{governor, list};
 use crate::{
     account::{Account, address_of},
-    commands::send::settle,
     failure::{Exit, Failure},
     key_source,
     output::Output,
+    session::Pending,
     time::date,
 };
 
@@ -62,12 +61,9 @@ impl GovernorKey {
         let posted = poster.post_draft(|builder, sequence| {
             Ok(builder.payload(sequence, payload.clone())?.time(machine_time()))
         });
-        let posted = posted.await;
-        account.remember(&poster).await?;
-        let posted = posted?;
+        let mut pending = Pending::post(&mut account, &poster, posted).await?;
         let next = "check `weft committee` and `weft network proposals` before you repeat this";
-        let commit = settle(&poster, &posted, &mut Value::Null).await;
-        Ok((posted.body, commit.map_err(|failure| failure.next(next))?))
+        Ok((pending.posted.body, pending.settle().await.map_err(|failure| failure.next(next))?))
     }
 }
 

@@ -9,8 +9,7 @@ use weft_core::{
     epoch::{Governors, NetworkConfig, NodePolicy},
 };
 
-use super::prefix::short;
-use crate::labels::labelled;
+use crate::{args::prefix::short, files::labels::labelled};
 
 /// One line per difference between two configs.
 pub(crate) fn differences(

@@ -7,7 +7,6 @@ mod approvals;
 pub(crate) mod effect;
 pub(crate) mod obstacles;
 pub(crate) mod overview;
-pub(crate) mod prefix;
 pub(crate) mod progress;
 mod session;
 
@@ -19,8 +18,9 @@ use weft_client::host::{
 };
 use weft_core::{epoch::ConfigChange, time::Time};
 
-pub(crate) use self::session::{GovernorSession, ProposalResult};
 use crate::{failure::Failure, output::Output};
+
+pub(crate) use self::session::{GovernorSession, ProposalResult};
 
 /// Default time to wait for a new epoch, in seconds.
 const PATIENCE_S: u32 = 60;

@@ -6,8 +6,8 @@ use weft_client::host::{
 };
 use weft_core::{digest::NodeId, epoch::NetworkConfig};
 
-use super::{effect::list, prefix::short};
-use crate::{failure::Failure, time::date};
+use super::effect::list;
+use crate::{args::prefix::short, failure::Failure, time::date};
 
 /// Obstacles for the config `next`.
 pub(super) async fn of_config(

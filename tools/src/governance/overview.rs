@@ -7,10 +7,9 @@ use super::{
     approvals::describe_approvals,
     effect::{differences, governors, rows, settings, tolerance},
     obstacles,
-    prefix::short,
     progress::{describe_epoch, fetch},
 };
-use crate::{failure::Failure, output::Output};
+use crate::{args::prefix::short, failure::Failure, output::Output};
 
 /// Prints the epoch, a change in progress, and the part of the config that `details` describes.
 pub(crate) async fn show(

@@ -23,11 +23,11 @@ use super::{
     approvals::{GovernorKey, describe_approvals},
     effect::{differences, rows},
     obstacles,
-    prefix::{find, short},
     progress::{describe_epoch, fetch_started, wait_for_epoch, watch},
 };
 use crate::{
     account::default_key_file,
+    args::prefix::{find, short},
     failure::{Exit, Failure},
     output::Output,
     time::{date, ms},

@@ -6,10 +6,10 @@ use tokio::{sync::mpsc, time::timeout};
 
 use crate::support::{DEADLINE, Nodes};
 
-#[allow(clippy::duplicate_mod, dead_code, unreachable_pub, reason = "its main is for people")]
+#[allow(dead_code, unreachable_pub, reason = "its main is for people")]
 #[path = "../../../client/examples/buy.rs"]
 mod buy;
-#[allow(clippy::duplicate_mod, dead_code, unreachable_pub, reason = "its main is for people")]
+#[allow(dead_code, unreachable_pub, reason = "its main is for people")]
 #[path = "../../../client/examples/sell.rs"]
 mod sell;
 

@@ -17,8 +17,8 @@ use rskafka::{
 };
 
 use super::{
+    endpoint::{Endpoint, SendError},
     message::Message,
-    target::{Endpoint, SendError},
 };
 use crate::failure::{Exit, Failure};
 

@@ -4,6 +4,7 @@
 //! Messages of one stream are sent in ledger order, and a repeated message has the same id.
 
 mod cursor;
+mod endpoint;
 mod kafka;
 mod message;
 mod mqtt;
@@ -20,7 +21,7 @@ use weft_core::units::CommitIndex;
 use weft_formats::history::HistoryPosition;
 use weft_job::Forward;
 
-use self::{cursor::CursorFile, message::Message, target::Target};
+use self::{cursor::Cursor, message::Message, target::Target};
 use crate::{
     failure::Failure,
     output::Output,
@@ -40,7 +41,7 @@ pub(crate) async fn run(job: &Forward, output: Output) -> Result<(), Failure> {
     let patterns = patterns.map_err(Failure::usage)?;
     let target = Target::open(&job.target, output).await?;
     let mut source = Source::open(&job.source, false, PAUSE, output).await?;
-    let mut cursor = CursorFile::open(job, &source, &target.name())?;
+    let mut cursor = Cursor::open(job, &source, &target.name())?;
     if job.from_now && cursor.position().is_none() {
         if source.feed != Feed::Ledger {
             return Err(Failure::usage("--from-now needs the ledger").next("omit --from-now"));
@@ -74,7 +75,7 @@ struct Sender<'a> {
     job: &'a Forward,
     patterns: Vec<StreamPattern>,
     target: Target<'a>,
-    cursor: CursorFile,
+    cursor: Cursor,
     /// Last position whose messages are all acknowledged or in `messages`.
     queued: Option<u64>,
     messages: Vec<Message>,

@@ -11,8 +11,8 @@ use tokio::task::JoinSet;
 
 use super::{
     IN_FLIGHT_MAX,
+    endpoint::{Endpoint, SendError},
     message::Message,
-    target::{Endpoint, SendError},
 };
 use crate::{remote::tls_config, store::random_name};
 

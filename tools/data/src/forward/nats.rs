@@ -10,8 +10,8 @@ use async_nats::{
 use percent_encoding::{AsciiSet, CONTROLS};
 
 use super::{
+    endpoint::{Endpoint, SendError},
     message::Message,
-    target::{Endpoint, SendError},
 };
 use crate::{
     failure::{Exit, Failure},

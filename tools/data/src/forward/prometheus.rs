@@ -12,8 +12,8 @@ use prometheus_remote_write::{
 use reqwest::{Client, header, redirect::Policy};
 
 use super::{
+    endpoint::{Endpoint, SendError},
     message::Message,
-    target::{Endpoint, SendError},
 };
 use crate::{
     failure::{Exit, Failure},

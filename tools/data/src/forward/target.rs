@@ -1,42 +1,29 @@
 //! Target of a connector: selects the protocol by URL, and repeats messages after an outage.
 
-use std::{fmt::Display, time::Duration};
+use std::time::Duration;
 
-use percent_encoding::percent_decode_str;
 use tokio::time::timeout;
 use url::Url;
 use weft_job::Remote;
 
 use super::{
-    kafka::Kafka, message::Message, mqtt::Mqtt, nats::Nats, prometheus::Prometheus,
+    endpoint::{Endpoint, SendError},
+    kafka::Kafka,
+    message::Message,
+    mqtt::Mqtt,
+    nats::Nats,
+    prometheus::Prometheus,
     webhook::Webhook,
 };
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    remote::{check_plain, variable},
-    retry::Backoff,
+    remote::check_plain,
+    retry::Retry,
 };
 
 /// Time in which a broker must accept a connection, or acknowledge the messages in flight.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Error of a target.
-pub(super) enum SendError {
-    /// A retry on a new connection can succeed.
-    Transient(String),
-    /// The target refuses the message with this id permanently.
-    Refused { id: String, cause: String },
-    /// The user must change the target or the arguments.
-    Fatal(Failure),
-}
-
-/// Parsed URL with its credentials.
-pub(super) struct Endpoint<'a> {
-    pub(super) remote: &'a Remote,
-    pub(super) url: Url,
-    pub(super) is_tls: bool,
-}
 
 pub(super) struct Target<'a> {
     endpoint: Endpoint<'a>,
@@ -97,11 +84,11 @@ impl<'a> Target<'a> {
 
     /// Returns when the target has acknowledged all messages.
     pub(super) async fn deliver(&mut self, messages: &[Message]) -> Result<(), Failure> {
-        let mut backoff = Backoff::new(self.output);
+        let mut retry = Retry::new(self.output);
         loop {
             match self.send(messages).await {
                 Ok(()) => return Ok(()),
-                Err(error @ SendError::Transient(_)) => backoff.wait(self.failure(error)).await?,
+                Err(error @ SendError::Transient(_)) => retry.wait(self.failure(error)).await?,
                 Err(error) => return Err(self.failure(error)),
             }
         }
@@ -148,40 +135,6 @@ impl<'a> Target<'a> {
             .next(format!("correct the target, or repeat the command with --skip {id}")),
             SendError::Fatal(failure) => failure,
         }
-    }
-}
-
-impl Endpoint<'_> {
-    pub(super) fn host(&self) -> &str {
-        self.url.host_str().unwrap_or_default()
-    }
-
-    /// The path of the URL as a prefix or topic.
-    pub(super) fn topic(&self) -> String {
-        let path = percent_decode_str(self.url.path().trim_matches('/')).decode_utf8_lossy();
-        if path.is_empty() { "weft".to_owned() } else { path.into_owned() }
-    }
-
-    /// The user of the URL, and the password of the environment. Either can be missing.
-    pub(super) fn login(&self) -> (Option<String>, Option<String>) {
-        let user = percent_decode_str(self.url.username()).decode_utf8_lossy().into_owned();
-        (Some(user).filter(|user| !user.is_empty()), variable(self.remote, "WEFT_TARGET_PASSWORD"))
-    }
-}
-
-impl SendError {
-    pub(super) fn transient(cause: impl Display) -> Self {
-        Self::Transient(cause.to_string())
-    }
-
-    pub(super) fn refused(message: &Message, cause: impl Display) -> Self {
-        Self::Refused { id: message.id.clone(), cause: cause.to_string() }
-    }
-}
-
-impl From<Failure> for SendError {
-    fn from(failure: Failure) -> Self {
-        Self::Fatal(failure)
     }
 }
 

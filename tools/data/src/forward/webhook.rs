@@ -1,20 +1,17 @@
 //! Webhooks: one request per message, with the headers of Standard Webhooks 1.0.
 
-use std::time::Duration;
-
 use futures_util::future::try_join_all;
-use tokio::time::sleep;
-use weft_client::host::webhook::WebhookEndpoint;
+use weft_client::host::webhook::{DeliveryError, WebhookEndpoint, WebhookRetry};
 
 use super::{
+    endpoint::{Endpoint, SendError},
     message::Message,
-    target::{Endpoint, SendError},
 };
 use crate::{
     failure::{Exit, Failure},
     output::{Output, format_time},
     remote::{http_authorities, variable},
-    retry::Backoff,
+    retry::{BACKOFF, OUTAGE_MAX},
 };
 
 const SECRET: &str = "WEFT_WEBHOOK_SECRET";
@@ -22,8 +19,11 @@ const SECRET: &str = "WEFT_WEBHOOK_SECRET";
 /// Maximum number of concurrent requests. The messages of one stream are sent one after another.
 const REQUESTS_MAX: usize = 16;
 
-/// Longest pause that a receiver can request.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
+const RETRY: WebhookRetry = WebhookRetry {
+    backoff: BACKOFF,
+    patience: OUTAGE_MAX,
+    is_refusal: |status| !matches!(status, 408 | 429 | 500..),
+};
 
 pub(super) struct Webhook {
     endpoint: WebhookEndpoint,
@@ -62,21 +62,13 @@ impl Webhook {
         // The standard separates the signed parts by dots, and allows none in the id.
         let (id, time) = (message.id.replace('.', "_"), format_time(message.time));
         let body = format!(r#"{{"type":"reading","timestamp":"{time}","data":{}}}"#, message.json);
-        let mut backoff = Backoff::new(self.output);
-        loop {
-            let cause = match self.endpoint.post(&id, &body).await {
-                Ok(answer) if matches!(answer.status, 408 | 429 | 500..) => {
-                    sleep(answer.retry_after.unwrap_or_default().min(RETRY_AFTER_MAX)).await;
-                    format!("HTTP {}", answer.status)
-                }
-                Ok(answer) if answer.status < 300 => return Ok(()),
-                Ok(answer) => {
-                    return Err(SendError::refused(message, format!("HTTP {}", answer.status)));
-                }
-                Err(error) => error.to_string(),
-            };
-            let cause = format!("cannot send to {}: {cause}", self.endpoint.origin());
-            backoff.wait(Failure::new(Exit::Unreachable, cause).next("check the receiver")).await?;
-        }
+        let unsent = |cause: &str| format!("cannot send to {}: {cause}", self.endpoint.origin());
+        let note = |cause: &str, _| self.output.note(&format!("waiting: {}", unsent(cause)));
+        self.endpoint.deliver(&id, &body, RETRY, note).await.map_err(|error| match error {
+            DeliveryError::Refused(status) => SendError::refused(message, format!("HTTP {status}")),
+            DeliveryError::Unavailable(cause) => {
+                Failure::new(Exit::Unreachable, unsent(&cause)).next("check the receiver").into()
+            }
+        })
     }
 }

@@ -3,11 +3,11 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep, sleep_until};
-use weft_client::host::NodeClient;
+use weft_client::host::{NodeClient, codes};
 use weft_core::units::CommitIndex;
 use weft_formats::history::{HistoryCommit, HistoryPage, HistoryPosition};
 
-use super::{Content, Record, Transaction, ask_node, has_code};
+use super::{Content, Record, Transaction, ask_node};
 use crate::{failure::Failure, output::Output};
 
 /// Longest wait of a job with `once` for transactions that are not ordered yet.
@@ -53,7 +53,7 @@ impl LedgerReader {
         let (node, proofs, output) = (&self.node, self.proofs, self.output);
         let fetch = |after| ask_node(output, move || node.history_page(after, proofs));
         let page = match fetch(self.after).await {
-            Err(error) if has_code(&error, "pruned") => fetch(None).await?,
+            Err(error) if error.has_code(codes::PRUNED) => fetch(None).await?,
             page => page?,
         };
         if !page.more {

@@ -25,7 +25,7 @@ use crate::{
     failure::{Exit, Failure},
     output::Output,
     remote::http_authorities,
-    retry::Backoff,
+    retry::Retry,
 };
 
 /// Transaction, empty commit or chunk.
@@ -169,17 +169,13 @@ pub(crate) async fn ask_node<T>(
     output: Output,
     request: impl AsyncFn() -> Result<T, ClientError>,
 ) -> Result<T, ClientError> {
-    let mut backoff = Backoff::new(output);
+    let mut retry = Retry::new(output);
     loop {
         match request().await {
             Err(error) if error.is_transient() => {
-                backoff.wait(Failure::failed(&error)).await.map_err(|_| error)?;
+                retry.wait(Failure::failed(&error)).await.map_err(|_| error)?;
             }
             answer => return answer,
         }
     }
-}
-
-fn has_code(error: &ClientError, code: &str) -> bool {
-    error.problem().is_some_and(|problem| problem.code == code)
 }

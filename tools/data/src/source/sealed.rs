@@ -6,12 +6,11 @@ use std::{sync::Arc, time::Duration};
 
 use data_encoding::HEXLOWER;
 use tokio::time::timeout;
-use weft_client::host::{NodeClient, market::BuyerEndpoint};
+use weft_client::host::{NodeClient, codes, market::BuyerEndpoint};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
     digest::{BodyId, Hasher, KeyId, NodeId, TxId},
-    keys::HostKey,
     message::PeerAddress,
     outcome::Outcome,
     proof::Proof,
@@ -19,6 +18,7 @@ use weft_core::{
 };
 use weft_formats::history::HistoryPosition;
 use weft_job::SealedStream;
+use weft_keys::{Fault, Key};
 use weft_market::{
     access::{
         AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query,
@@ -27,11 +27,11 @@ use weft_market::{
     seal,
 };
 
-use super::{Content, Feed, OpenedChunk, Record, ask_node, has_code};
+use super::{Content, Feed, OpenedChunk, Record, ask_node};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    retry::Backoff,
+    retry::Retry,
 };
 
 /// Time after which a reader without a new chunk returns, so that its consumer can close a file.
@@ -58,7 +58,7 @@ pub(super) struct SealedReader {
 struct Dialer {
     socket: Arc<BuyerEndpoint>,
     endpoint: PeerAddress,
-    key: HostKey,
+    key: Key,
     account: Address,
     device: Address,
     query: ChunkQuery,
@@ -72,18 +72,18 @@ impl SealedReader {
         once: bool,
         output: Output,
     ) -> Result<Self, Failure> {
-        let scheme = job.scheme.parse().map_err(Failure::usage)?;
         let stream = StreamName::parse(&job.stream).map_err(Failure::usage)?;
         let dialer = Dialer {
             socket: BuyerEndpoint::open().await.map_err(Failure::failed)?,
             endpoint: PeerAddress { id: NodeId(job.endpoint), address: job.address },
-            key: HostKey::from_seed(scheme, &job.seed).map_err(Failure::usage)?,
+            key: weft_keys::open(&job.key).map_err(Failure::usage)?,
             account: Address::of(KeyId(job.account)),
             device: Address::of(KeyId(job.device)),
             query: ChunkQuery { grant: job.grant.map(BodyId), stream, next: 0, follow: !once },
         };
         // A request beyond all chunks returns the account, and leaves no receipt.
-        let issuer = dialer.connect(u64::MAX).await?.gateway();
+        let issuer =
+            dialer.connect(u64::MAX).await.map_err(|error| dialer.explain(error))?.gateway();
         let generation = match dialer.device {
             FLEET_DEVICE => 0,
             device => node.device(&device.text(kind)).await?.generation,
@@ -106,7 +106,7 @@ impl SealedReader {
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<Vec<Record>>, Failure> {
-        let mut backoff = Backoff::new(self.output);
+        let mut retry = Retry::new(self.output);
         loop {
             match self.receive().await {
                 Ok(Some(ChunkEvent::Chunk(chunk, _))) => {
@@ -123,9 +123,12 @@ impl SealedReader {
                         Failure::usage(cause).next("omit --private, or use `weft grant read`")
                     );
                 }
-                Err(error) if error.is_transient() => {
+                // The key has signed before, so its agent or token can return.
+                Err(error)
+                    if error.is_transient() || matches!(error, AccessClientError::Key(_)) =>
+                {
                     self.session = None;
-                    backoff.wait(error.into()).await?;
+                    retry.wait(self.dialer.explain(error)).await?;
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -176,7 +179,7 @@ impl SealedReader {
             };
             tries += 1;
             // A node that has pruned also reports a body as pruned that has not arrived yet.
-            if has_code(&error, "pruned") && self.node.readiness().await?.ready {
+            if error.has_code(codes::PRUNED) && self.node.readiness().await?.ready {
                 return Ok(None);
             }
             if tries > PROOF_TRIES || error.problem().is_none_or(|problem| problem.status != 404) {
@@ -192,6 +195,19 @@ impl Dialer {
         let query = Query::Chunks(ChunkQuery { next, ..self.query.clone() });
         let request = Request { account: self.account, device: self.device, query };
         AccessClient::connect(&*self.socket, self.endpoint, request, &self.key).await
+    }
+
+    /// Replaces the error of a failed signature by the cause that the agent or the token gave.
+    fn explain(&self, error: AccessClientError) -> Failure {
+        let (AccessClientError::Key(_), Some(actual)) = (&error, self.key.last_failure()) else {
+            return error.into();
+        };
+        let exit = match actual.fault {
+            Fault::Setup => Exit::Usage,
+            Fault::Unavailable => Exit::Failed,
+            Fault::Refused => Exit::Refused,
+        };
+        Failure::new(exit, actual.cause).next(actual.next)
     }
 }
 

@@ -5,8 +5,9 @@ use weft_core::{
     tx::CallInput,
 };
 
-use super::{AgreementId, rules::LocalStep, session::AgreementSession, view::Overview};
+use super::{AgreementId, session::AgreementSession};
 use crate::{
+    agreements::{rules::LocalStep, view::Overview},
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

@@ -11,8 +11,7 @@ use std::{
 use serde::Deserialize;
 use serde_json::json;
 
-use super::rules::Rules;
-use crate::{failure::Failure, output::Output, text_file};
+use crate::{agreements::rules::Rules, failure::Failure, files::text_file, output::Output};
 
 /// Targets in the order of preference, with their flags. The first has WebAssembly 1.0 only.
 const TARGETS: [(&str, &str); 2] =

@@ -20,15 +20,15 @@ use weft_market::seal::{self, StreamSecret};
 
 use super::{
     AgreementId,
-    rules::clean,
     session::{connect, fetch_proposal, find, replay},
 };
 use crate::{
     account::{beside, is_taken},
+    agreements::rules::clean,
     devices::SignerArgs,
     failure::{Exit, Failure},
+    files::{private_file, text_file},
     output::{Output, hex},
-    private_file, text_file,
 };
 
 /// Maximum length of a door code, in bytes.

@@ -12,11 +12,11 @@ use weft_templates::Needs;
 use super::{
     door_code::SealedCode,
     module_terms::ModuleSource,
-    rules::{LocalStep, Rules, proposed},
     session::connect,
     terms::{TermsArgs, parse_time},
 };
 use crate::{
+    agreements::rules::{LocalStep, Rules, proposed},
     devices::{SignerArgs, view::minute},
     failure::Failure,
     output::Output,

@@ -26,9 +26,9 @@ use weft_core::{
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
-    commands::post::parse_content_type,
-    devices::{PAGE, SignerArgs, address_list::lines},
+    devices::{PAGE, SignerArgs},
     failure::{Exit, Failure},
+    import::{parse_content_type, text::lines},
     output::Output,
     query::retry,
 };

@@ -19,22 +19,17 @@ mod propose;
 mod publish;
 mod reading_file;
 mod report;
-mod rules;
-pub(in crate::commands) mod saved;
+mod save;
 mod say;
 mod session;
 mod settle;
 mod show;
-mod step_text;
 mod terms;
 mod top_up;
 mod trial;
-mod view;
 mod watch;
 
-use crate::{
-    devices::SignerArgs, failure::Failure, governance::prefix::parse_prefix, output::Output,
-};
+use crate::{args::prefix::parse_prefix, devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("key", |key| key.global(true)))]
@@ -77,7 +72,7 @@ enum Action {
     /// As a tenant, decrypt the door code with the key that the landlord stated
     DoorCode(door_code::Args),
     /// Download all steps with their proof, for `weft verify`
-    Save(saved::Args),
+    Save(save::Args),
     /// Create or compile the Rust project of an own module
     Build(build::Args),
     /// Store a compiled module on the ledger
@@ -113,7 +108,7 @@ async fn execute(action: Action, signer: &SignerArgs, output: Output) -> Result<
         Action::Settle(args) => settle::run(&args, signer, output).await,
         Action::TopUp(args) => top_up::run(&args, signer, output).await,
         Action::DoorCode(args) => door_code::run(&args, signer, output).await,
-        Action::Save(args) => saved::save(&args, signer, output).await,
+        Action::Save(args) => save::run(&args, signer, output).await,
         Action::Build(args) => build::run(&args, output),
         Action::Publish(args) => publish::run(&args, signer, output).await,
         Action::Demo(args) => demo::run(&args, signer, output).await,

@@ -12,12 +12,11 @@ use weft_core::{
 use super::{
     draft::{Accounts, Draft},
     publish::publish,
-    rules::Rules,
     session::{NetworkClock, connect, fetch, show_applied},
     terms::{TermsArgs, parse_time},
-    view::Overview,
 };
 use crate::{
+    agreements::{rules::Rules, view::Overview},
     devices::{Applied, Ledger, Session, SignerArgs},
     failure::{Exit, Failure},
     output::Output,

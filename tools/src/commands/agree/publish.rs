@@ -13,8 +13,9 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{rules::Rules, session::connect, step_text::grouped};
+use super::session::connect;
 use crate::{
+    agreements::{rules::Rules, step_text::grouped},
     devices::{Applied, Session, SignerArgs, parse_expiry, view::minute},
     failure::Failure,
     output::Output,

@@ -9,8 +9,8 @@ use serde_json::value::RawValue;
 use weft_core::{market::batch::Reading, params::PAYLOAD_BYTES_MAX};
 
 use crate::{
-    commands::post::{guess, options::FormatOptions, source::timed_rows},
     failure::Failure,
+    import::{guess, options::FormatOptions, source::timed_rows},
     output::Output,
 };
 

@@ -18,9 +18,9 @@ use weft_core::{
 
 use super::{AgreementId, reading_file::FileFormat, session::AgreementSession};
 use crate::{
-    commands::post::guess,
     devices::SignerArgs,
     failure::{Exit, Failure},
+    import::guess,
     output::Output,
 };
 

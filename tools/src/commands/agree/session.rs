@@ -15,15 +15,15 @@ use weft_core::{
     tx::{AgreementCall, CallInput, Payload},
 };
 
-use super::{
-    rules::{LocalStep, Rules},
-    step_text::StepLine,
-    view::status_name,
-};
 use crate::{
+    agreements::{
+        rules::{LocalStep, Rules},
+        step_text::StepLine,
+        view::status_name,
+    },
+    args::prefix,
     devices::{Applied, Ledger, Session, SignerArgs},
     failure::{Exit, Failure},
-    governance::prefix,
     output::Output,
     time::clock_correction,
 };

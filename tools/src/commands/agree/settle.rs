@@ -10,9 +10,10 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{AgreementId, rules::LocalStep, session::AgreementSession};
+use super::{AgreementId, session::AgreementSession};
 use crate::{
-    commands::send::parse_amount,
+    agreements::rules::LocalStep,
+    args::parse_amount,
     devices::{SignerArgs, parse_expiry},
     failure::{Exit, Failure},
     output::Output,

@@ -6,12 +6,18 @@ use weft_templates::TEMPLATES;
 
 use super::{
     AgreementId,
-    rules::{Rules, role_in, template_of},
     session::{connect, fetch_proposal, find, replay},
-    step_text::StepLine,
-    view::{Overview, status_name},
 };
-use crate::{devices::SignerArgs, failure::Failure, output::Output};
+use crate::{
+    agreements::{
+        rules::{Rules, role_in, template_of},
+        step_text::StepLine,
+        view::{Overview, status_name},
+    },
+    devices::SignerArgs,
+    failure::Failure,
+    output::Output,
+};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {

@@ -23,7 +23,7 @@ use weft_templates::{
 };
 
 use super::{door_code::SealedCode, module_terms::ModuleArgs};
-use crate::{commands::send::parse_amount, devices::address_list::read_entries, failure::Failure};
+use crate::{args::parse_amount, devices::address_list::read_entries, failure::Failure};
 
 /// A template or an own module, with its terms.
 #[derive(Debug, clap::Subcommand)]

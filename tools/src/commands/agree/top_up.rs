@@ -9,7 +9,7 @@ use weft_core::{
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
-    commands::send::parse_amount,
+    args::parse_amount,
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

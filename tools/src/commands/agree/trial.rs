@@ -18,14 +18,19 @@ use weft_core::{
 use super::{
     draft::{Accounts, Draft},
     reading_file::FileFormat,
-    rules::{LocalStep, Rules},
     session::{connect, find, require_open},
-    step_text::StepLine,
     terms::TermsArgs,
-    view::table,
 };
 use crate::{
-    devices::SignerArgs, failure::Failure, governance::prefix::parse_prefix, output::Output,
+    agreements::{
+        rules::{LocalStep, Rules},
+        step_text::StepLine,
+        view::table,
+    },
+    args::prefix::parse_prefix,
+    devices::SignerArgs,
+    failure::Failure,
+    output::Output,
 };
 
 #[derive(Debug, clap::Args)]

@@ -12,13 +12,11 @@ use weft_client::host::NodeClient;
 use weft_core::{committee::Validator, digest::NodeId, epoch::ConfigChange};
 
 use crate::{
+    args::prefix::{find_validator, parse_prefix},
     failure::Failure,
-    governance::{
-        GovernorArgs, GovernorSession, ProposalArgs, overview,
-        prefix::{find_validator, parse_prefix},
-    },
+    files::public_key_file,
+    governance::{GovernorArgs, GovernorSession, ProposalArgs, overview},
     output::Output,
-    public_key_file,
     target::Target,
 };
 

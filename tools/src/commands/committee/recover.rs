@@ -22,22 +22,25 @@ use weft_core::{
     keys::{PublicKey, Sign as _},
     units::CommitIndex,
 };
-use weft_node::{Config, keys::Key};
+use weft_keys::Key;
+use weft_node::Config;
 
 use super::{recovery_file, standstill};
 use crate::{
-    commands::node::environment,
+    args::{
+        environment,
+        prefix::{find_validator, parse_prefix, short},
+    },
     failure::{Exit, Failure},
+    files::public_key_file,
     governance::{
         DialogArgs,
         effect::{differences, rows},
         obstacles,
-        prefix::{find_validator, parse_prefix, short},
         progress::{describe_epoch, fetch, wait_for_epoch, watch},
     },
     key_source,
     output::Output,
-    public_key_file,
     target::local_client,
 };
 

@@ -13,7 +13,7 @@ use weft_core::{
     tx::NetworkId,
 };
 
-use crate::{failure::Failure, output::hex, text_file};
+use crate::{failure::Failure, files::text_file, output::hex};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -12,11 +12,10 @@ use weft_core::epoch::Trust;
 use super::recovery_file;
 use crate::{
     account::is_taken,
-    committee_file,
     failure::{Exit, Failure},
+    files::{committee_file, text_file},
     governance::progress::fetch,
     output::Output,
-    text_file,
 };
 
 #[derive(Debug, clap::Args)]

@@ -9,11 +9,11 @@ use weft_client::host::{NodeClient, network::NetworkInfo};
 use weft_core::digest::NodeId;
 
 use crate::{
+    args::prefix::short,
     failure::{Exit, Failure},
     governance::{
         effect::rows,
         obstacles::state,
-        prefix::short,
         progress::{fetch, watch},
     },
     output::Output,

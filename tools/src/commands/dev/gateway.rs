@@ -15,12 +15,12 @@ use weft_gateway::{
 };
 
 use crate::{
-    commands::gateway,
     failure::Failure,
+    files::private_file,
     network::Network,
     output::Output,
     ports::{is_tcp_free, is_udp_free, loopback},
-    private_file,
+    service::gateway,
     target::API_PORT,
 };
 

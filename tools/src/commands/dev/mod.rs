@@ -10,7 +10,7 @@
 mod folder;
 mod gateway;
 mod seller;
-pub(in crate::commands) mod sensor;
+mod sensor;
 mod show;
 mod start;
 mod upgrade;
@@ -30,21 +30,23 @@ use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::epoch::PROTOCOL_NEWEST;
 use weft_node::{Config, Node, Setting, StopCause, config::LogConfig, genesis_file};
 
+use self::{
+    folder::Folder,
+    gateway::DemoGateway,
+    sensor::{DemoEvent, Sensor},
+    show::{Arrivals, Banner, FINAL_TIME, is_sealed, offered},
+};
 use crate::{
     account::{address_of, is_taken},
-    commands::node::parse_setting,
+    args::parse_setting,
     failure::Failure,
-    logs,
     network::{ACCOUNTS, Network, Plan, key_file},
     output::Output,
     ports::{self, BASE_MAX, NODES_MAX},
+    service::logs,
     signals::shutdown_signal,
     target::API_PORT,
 };
-use folder::Folder;
-use gateway::DemoGateway;
-use sensor::{DemoEvent, Sensor};
-use show::{Arrivals, Banner, FINAL_TIME, is_sealed, offered};
 
 /// Number of nodes of a new network.
 const NODES: u16 = 4;

@@ -19,9 +19,9 @@ use weft_node::Node;
 
 use super::{
     folder::MARKET,
-    sensor::{DemoEvent, Gauges, STREAM},
+    sensor::{DemoEvent, STREAM},
 };
-use crate::{failure::Failure, network::Network, time::now_ms};
+use crate::{failure::Failure, import::telemetry::Gauges, network::Network, time::now_ms};
 
 const PERIOD: Duration = Duration::from_secs(1);
 

@@ -19,11 +19,11 @@ use super::{
     sensor::{STREAM, Sensor},
 };
 use crate::{
-    describe::summary,
     failure::Failure,
+    files::private_file,
     network::{Network, SENSOR_KEY},
     output::Output,
-    private_file,
+    print::describe::summary,
     time::{clock, ms, now_ms},
 };
 

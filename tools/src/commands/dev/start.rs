@@ -8,9 +8,9 @@ use weft_client::host::NodeClient;
 use weft_node::{Config, Node};
 
 use crate::{
-    commands::node::{gone, not_started},
     failure::Failure,
     governance::progress::START_TIME_MAX,
+    service::node::{gone, not_started},
 };
 
 /// Time between two health checks.

@@ -9,9 +9,9 @@ use weft_core::address::Address;
 use super::pairing::{GatewayArgs, gateway_failure};
 use crate::{
     account::address_of,
-    committee_file,
     failure::{Exit, Failure},
-    key_source, labels,
+    files::{committee_file, labels},
+    key_source,
     output::Output,
 };
 

@@ -13,11 +13,10 @@ use weft_core::{
     units::Amount,
 };
 use weft_gateway::device::{Claim, DeviceName};
-use weft_node::key_file::Seed;
+use weft_keys::Seed;
 
 use crate::{
     account::{Account, is_taken},
-    commands::rotate::must_be_unused,
     devices::{
         Applied, Ledger, PAGE, Session, SignerArgs, for_each, names::DeviceNames, parse_expiry,
         view,
@@ -25,6 +24,7 @@ use crate::{
     failure::{Exit, Failure},
     key_source,
     output::Output,
+    session::key_check::must_be_unused,
 };
 
 #[derive(Debug, clap::Args)]

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde_json::json;
 use tokio::time::sleep;
 use weft_client::{
-    host::{ClientError, machine_time},
+    host::{codes, machine_time},
     pairing::{PAIRING_TIME, PairingResponder, PairingTopic},
 };
 use weft_gateway::device::DeviceName;
@@ -52,7 +52,7 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         };
         let answer = device.handle_request(topic, &request, &*key, now);
         match gateway.answer(name, topic, &answer.map_err(Failure::failed)?).await {
-            Err(ClientError::Refused(problem)) if problem.code == "no_request" => continue,
+            Err(error) if error.has_code(codes::NO_REQUEST) => continue,
             answered => answered.map_err(failed)?,
         }
         if device.signed() == Some((topic, &request)) {

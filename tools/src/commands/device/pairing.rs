@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use tokio::time::{Duration, Instant, sleep};
 use weft_client::{
-    host::{Authorities, ClientError, GatewayClient},
+    host::{Authorities, ClientError, GatewayClient, codes},
     pairing::{PairingTopic, decode_answer},
 };
 use weft_core::codec::Decode;
@@ -73,7 +73,7 @@ impl PairingArgs {
                     Some(answer) => return Ok(answer),
                     None => "is not in pairing mode",
                 },
-                Err(ClientError::Refused(problem)) if problem.code == "no_answer" => {
+                Err(ClientError::Refused(problem)) if problem.code == codes::NO_ANSWER => {
                     "does not answer"
                 }
                 Err(error) => return Err(failed(error)),

@@ -6,7 +6,10 @@
 use std::path::Path;
 
 use serde_json::json;
-use weft_client::pairing::{Nonce, PairingTopic, PresenceProof};
+use weft_client::{
+    host::codes,
+    pairing::{Nonce, PairingTopic, PresenceProof},
+};
 use weft_core::{address::Address, digest::KeyId, keys::HostVerifier};
 use weft_gateway::device::DeviceName;
 
@@ -57,7 +60,7 @@ async fn is_current(ledger: &Ledger, account: &Address, key: KeyId) -> Result<bo
     let address = account.text(ledger.kind);
     match ledger.node.device(&address).await {
         Ok(device) => return Ok(device.key == Some(key)),
-        Err(error) if error.problem().is_some_and(|problem| problem.code == "not_found") => {}
+        Err(error) if error.has_code(codes::NOT_FOUND) => {}
         Err(error) => return Err(error.into()),
     }
     let stored = ledger.node.account(&address).await?.ledger;

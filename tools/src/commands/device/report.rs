@@ -26,15 +26,8 @@ use crate::{
     key_source,
     output::Output,
     target::Target,
-    text_file,
     time::date,
 };
-
-const HEADER: &str = "\
-# Streams whose readings go to agreements: `weft device report` changes this file. A running
-# gateway applies a change to the next reading.
-
-";
 
 /// Key files of a gateway beside its registry: the default, and that of `weft dev`.
 const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
@@ -106,7 +99,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     reports.streams.retain(|_, report| report.end >= since);
     let report = Report { agreement: id.to_string(), accounts, since, end, fuel: args.fuel };
     reports.streams.insert(stream.to_owned(), report.clone());
-    store(registry, &reports)?;
+    registrar.store_reports(&reports).map_err(Failure::failed)?;
     let value = json!({ "stream": stream, "agreement": report.agreement, "end": end });
     output.show(&value, || {
         format!("reporting  {stream} to agreement {id} until it ends, at the latest {}", date(end))
@@ -124,21 +117,16 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
 }
 
 fn stop(registry: &Path, stream: &str, output: Output) -> Result<(), Failure> {
-    let _lock = Registrar::open(registry)?;
+    let registrar = Registrar::open(registry)?;
     let mut reports = Reports::load(registry)?;
     let Some(report) = reports.streams.remove(stream) else {
         let file = Reports::path(registry);
         let cause = format!("{} has no report of {stream}", file.display());
         return Err(Failure::usage(cause).next("check the stream, and --devices FILE"));
     };
-    store(registry, &reports)?;
+    registrar.store_reports(&reports).map_err(Failure::failed)?;
     let value = json!({ "stream": stream, "agreement": null });
     output.show(&value, || format!("stopped    {stream} to agreement {}", report.agreement))
-}
-
-fn store(registry: &Path, reports: &Reports) -> Result<(), Failure> {
-    let text = toml::to_string_pretty(reports).map_err(Failure::failed)?;
-    text_file::replace(&Reports::path(registry), &format!("{HEADER}{text}"))
 }
 
 /// The account of the gateway; `None` if its key is not in a usual place.

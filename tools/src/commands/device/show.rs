@@ -12,10 +12,9 @@ use weft_core::{
 };
 
 use crate::{
-    committee_file,
     devices::{Ledger, PAGE, SignerArgs, await_proof, for_each, view},
     failure::{Exit, Failure},
-    labels::labelled,
+    files::{committee_file, labels::labelled},
     output::Output,
     time::span,
 };

@@ -16,7 +16,7 @@ use super::{change, owner::update};
 use crate::{
     devices::{SignerArgs, names::DeviceNames},
     failure::{Exit, Failure},
-    labels,
+    files::labels,
     output::Output,
 };
 

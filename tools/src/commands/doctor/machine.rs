@@ -10,13 +10,14 @@ use std::{
 use sysinfo::Disks;
 use tokio::time::timeout;
 use weft_client::host::NodeClient;
-use weft_core::genesis::Genesis;
-use weft_core::keys::Sign as _;
-use weft_node::{Config, genesis_file, keys};
+use weft_core::{genesis::Genesis, keys::Sign as _};
+use weft_node::{Config, genesis_file};
 
 use super::{Finding, peers, ports, running};
 use crate::{
-    commands::node::environment, failure::Failure, governance::prefix::short, target::local_client,
+    args::{environment, prefix::short},
+    failure::Failure,
+    target::local_client,
 };
 
 /// Minimum free disk space for a node, in bytes.
@@ -55,7 +56,7 @@ pub(super) async fn look(file: &Path) -> Vec<Finding> {
 /// Checks the key; returns the node's id if the key is valid.
 fn key(file: &Path, findings: &mut Vec<Finding>) -> Option<String> {
     let name = file.display();
-    match keys::open(file)
+    match weft_keys::open(file)
         .and_then(|key| Ok(key.check_signing().map(|()| key.public_key().id())?))
     {
         Ok(id) => {

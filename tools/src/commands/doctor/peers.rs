@@ -7,7 +7,7 @@ use weft_client::host::NodeClient;
 use weft_node::config::FixedPeer;
 
 use super::Finding;
-use crate::{failure::Failure, governance::prefix::short};
+use crate::{args::prefix::short, failure::Failure};
 
 /// Checks the configured peers of a stopped node.
 pub(super) async fn named(peers: &[FixedPeer], own: Option<&str>) -> Vec<Finding> {

@@ -6,9 +6,10 @@ use weft_client::host::{Finality, NodeClient};
 
 use super::Finding;
 use crate::{
+    args::prefix::short,
     failure::Failure,
-    governance::{effect::tolerance, obstacles, prefix::short},
-    retention::RetentionStatus,
+    governance::{effect::tolerance, obstacles},
+    print::retention::RetentionStatus,
     time::span,
 };
 

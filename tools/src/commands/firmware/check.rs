@@ -11,9 +11,8 @@ use weft_core::{address::Address, time::Span};
 
 use super::{image::read_parts, manifest};
 use crate::{
-    committee_file,
     failure::{Exit, Failure},
-    labels,
+    files::{committee_file, labels},
     output::Output,
     time::span,
 };

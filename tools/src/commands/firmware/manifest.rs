@@ -15,11 +15,10 @@ use weft_core::{codec::Encode as _, keys::HostVerifier};
 use super::{ManufacturerArgs, image::Image};
 use crate::{
     account::is_taken,
-    committee_file,
     devices::{await_proof, view},
     failure::{Exit, Failure},
+    files::{committee_file, text_file},
     output::Output,
-    text_file,
 };
 
 /// Bytes of a manifest that are read. A handover of 100 validators takes 320 kB.

@@ -17,9 +17,8 @@ use weft_core::{
 };
 
 use self::image::Image;
-use super::grant::revoke;
 use crate::{
-    devices::{Ledger, PAGE, SignerArgs, for_each, parse_expiry, view},
+    devices::{Ledger, PAGE, SignerArgs, for_each, parse_expiry, revoke, view},
     failure::{Exit, Failure},
     output::{Output, hex},
 };

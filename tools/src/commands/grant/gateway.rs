@@ -6,24 +6,25 @@ use std::{
     sync::Arc,
 };
 
-use tokio::net::lookup_host;
 use weft_client::host::{
-    NodeClient,
+    NodeClient, codes,
     market::{BatchProver, BuyerEndpoint, MarketError},
 };
 use weft_core::{address::Address, digest::BodyId, epoch::Trust, message::PeerAddress, tx::Data};
 use weft_gateway::PrivateDevices;
+use weft_keys::Key;
 use weft_market::{
     access::{AccessClient, AccessClientError, Denial, Query, Request},
     drive::LedgerError,
 };
-use weft_node::{config::FixedPeer, keys::Key};
+use weft_node::config::FixedPeer;
 
 use crate::{
     account::open_unlocked,
-    committee_file,
+    args::resolve_endpoint,
     devices::{Ledger, SignerArgs},
     failure::{Exit, Failure},
+    files::committee_file,
 };
 
 /// Arguments that select a gateway, an account, a node and the trusted committee.
@@ -99,29 +100,17 @@ impl RemoteGateway {
             Ok(None) => Ok(false),
             Ok(Some(posted)) if posted == (issuer, expected) => Ok(true),
             Ok(Some(_)) => Err(invalid(format!("body {body} differs from the gateway's answer"))),
-            Err(LedgerError::Refused { code, cause }) if code == "not_proven" => {
+            Err(LedgerError::Refused { code, cause }) if code == codes::NOT_PROVEN => {
                 Err(invalid(cause))
             }
             Err(LedgerError::Refused { code, .. })
-                if matches!(code.as_str(), "unauthorized" | "forbidden") =>
+                if matches!(code.as_str(), codes::UNAUTHORIZED | codes::FORBIDDEN) =>
             {
                 Ok(false)
             }
             Err(error) => Err(MarketError::from(error).into()),
         }
     }
-}
-
-/// Looks up the address of the endpoint in `--gateway`.
-pub(crate) async fn resolve_endpoint(peer: &FixedPeer) -> Result<PeerAddress, Failure> {
-    let found = lookup_host(format!("{}:{}", peer.host, peer.port)).await;
-    // The socket of a reader has an IPv4 address.
-    let address =
-        found.into_iter().flatten().find(|address| address.is_ipv4()).ok_or_else(|| {
-            Failure::new(Exit::Unreachable, format!("found no IPv4 address of {}", peer.host))
-                .next("check the host in --gateway")
-        })?;
-    Ok(PeerAddress { id: peer.id, address })
 }
 
 fn local_endpoint(registry: &Path) -> Result<PeerAddress, Failure> {

@@ -5,18 +5,13 @@ mod give;
 mod read;
 mod receipts;
 
-use std::{collections::BTreeSet, path::Path};
+use std::path::Path;
 
-use weft_core::{
-    digest::BodyId,
-    time::Time,
-    tx::{GrantUpdate, Payload},
-};
+use weft_core::{digest::BodyId, time::Time};
 
-pub(crate) use self::gateway::resolve_endpoint;
 use crate::{
     account::open_unlocked,
-    devices::{PAGE, Session, SignerArgs, for_each, names::RegistryArgs, view},
+    devices::{PAGE, SignerArgs, for_each, names::RegistryArgs, revoke, view},
     failure::Failure,
     output::Output,
 };
@@ -104,17 +99,6 @@ async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<()
     .await?;
     if count == 0 {
         output.note(&format!("no grants or requests from or to {address}"));
-    }
-    Ok(())
-}
-
-/// Revokes any number of Grants, with as few bodies as possible.
-pub(super) async fn revoke(session: &mut Session, grants: BTreeSet<BodyId>) -> Result<(), Failure> {
-    for ids in Vec::from_iter(grants).chunks(GrantUpdate::GRANTS_MAX) {
-        let applied = session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(ids.into()))).await?;
-        for id in ids.iter().map(ToString::to_string) {
-            applied.clone().show("revoked", &id, &[("grant", id.clone())])?;
-        }
     }
     Ok(())
 }

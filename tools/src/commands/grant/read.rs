@@ -24,7 +24,7 @@ use weft_market::access::{
 };
 
 use super::gateway::{GatewayArgs, RemoteGateway};
-use crate::{describe, devices::Ledger, failure::Failure, output::Output};
+use crate::{devices::Ledger, failure::Failure, output::Output, print::describe};
 
 /// Pause before a new connection of `--follow`.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);

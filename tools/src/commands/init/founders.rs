@@ -19,13 +19,12 @@ use weft_node::{Config, config::FixedPeer};
 
 use super::host::Host;
 use crate::{
-    chain_start,
-    commands::send::parse_amount,
+    args::parse_amount,
     failure::Failure,
-    labels,
+    files::{labels, public_key_file},
     network::{Plan, config_in, make_folder, store_config, store_genesis},
     output::Output,
-    public_key_file,
+    service::chain_start,
     target::API_PORT,
 };
 

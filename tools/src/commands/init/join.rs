@@ -13,14 +13,15 @@ use weft_core::{
     genesis::Genesis,
     keys::{Scheme, Sign as _},
 };
-use weft_node::{Config, Setting, config::FixedPeer, genesis_file, key_file::Seed};
+use weft_keys::Seed;
+use weft_node::{Config, Setting, config::FixedPeer, genesis_file};
 
 use crate::{
-    commands::node::parse_setting,
+    args::parse_setting,
     failure::Failure,
+    files::public_key_file,
     network::{make_folder, store_config},
     output::Output,
-    public_key_file,
 };
 
 #[derive(Debug, clap::Args)]

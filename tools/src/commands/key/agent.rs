@@ -8,7 +8,7 @@ use weft_core::{
     keys::{KeyError, Sign as _, Signature},
     tx::Body,
 };
-use weft_node::keys::{
+use weft_keys::{
     Key,
     agent::{MESSAGE_BYTES_MAX, Reason, Request, Response},
 };

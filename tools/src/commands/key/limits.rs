@@ -8,7 +8,7 @@ use weft_core::{
     digest::DIGEST_BYTES,
     tx::{CallInput, Payload},
 };
-use weft_node::keys::agent::Reason;
+use weft_keys::agent::Reason;
 
 use crate::failure::Failure;
 

@@ -19,7 +19,7 @@ use tokio::{
     time::timeout,
 };
 use weft_core::{codec::Encode as _, keys::Sign as _};
-use weft_node::keys::agent::MESSAGE_BYTES_MAX;
+use weft_keys::agent::MESSAGE_BYTES_MAX;
 
 use super::{
     agent::Agent,
@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     account::{address_for, beside, default_key_file},
-    commands::send::parse_amount,
+    args::parse_amount,
     failure::Failure,
     key_source,
     output::Output,

@@ -5,9 +5,9 @@
 
 use std::{collections::BTreeMap, fs::File, io::ErrorKind, path::PathBuf};
 
-use weft_node::keys::agent::Reason;
+use weft_keys::agent::Reason;
 
-use crate::{account::beside, failure::Failure, private_file};
+use crate::{account::beside, failure::Failure, files::private_file};
 
 const HOUR_MS: u64 = 3_600_000;
 

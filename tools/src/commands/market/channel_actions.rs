@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     failure::{Exit, Failure},
-    labels::labelled,
+    files::labels::labelled,
     output::Output,
     time::{date, now_ms},
 };

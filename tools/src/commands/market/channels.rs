@@ -2,7 +2,9 @@
 
 use weft_client::host::{ChannelState, LedgerChannel, NodeClient};
 
-use crate::{account::AccountArgs, failure::Failure, labels::labelled, output::Output, time::date};
+use crate::{
+    account::AccountArgs, failure::Failure, files::labels::labelled, output::Output, time::date,
+};
 
 /// Number of channels per request.
 const PAGE: u16 = 200;

@@ -10,8 +10,8 @@ use weft_client::host::{
     market::{HttpLedger, MarketError},
 };
 use weft_core::{digest::BodyId, keys::Scheme, tx::StreamName};
+use weft_keys::{Key, Seed};
 use weft_market::store::FjallStore;
-use weft_node::{key_file::Seed, keys::Key};
 
 use crate::{
     account::{Account, is_held, is_taken},
@@ -137,7 +137,7 @@ fn file_prefix(id: &str) -> &str {
 }
 
 /// Parses the id of an offer or a channel.
-pub(in crate::commands) fn parse_id(text: &str) -> Result<BodyId, String> {
+pub(super) fn parse_id(text: &str) -> Result<BodyId, String> {
     text.parse().map_err(|_| {
         "expected 64 hexadecimal digits, as shown by `weft market list` or `channels`".to_owned()
     })

@@ -1,6 +1,6 @@
 //! Maps market errors to exit codes, causes and next steps.
 
-use weft_client::host::market::MarketError;
+use weft_client::host::{codes, market::MarketError};
 use weft_market::{
     buyer::EndReason,
     drive::{BuyerSessionError, LedgerError, OpenError, SellerServiceError, TermsRequestError},
@@ -49,7 +49,7 @@ fn from_ledger(error: &LedgerError) -> Failure {
         return Failure::new(Exit::Unreachable, error)
             .next("check that the node is running, and repeat the command to resume");
     };
-    if code == "not_proven" {
+    if code == codes::NOT_PROVEN {
         return Failure::new(Exit::NotProven, error)
             .next("the chunk was not paid; use another node of the network: --node URL");
     }

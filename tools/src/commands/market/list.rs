@@ -5,7 +5,7 @@ use weft_client::host::ListedOffer;
 use super::context::ContextArgs;
 use crate::{
     failure::Failure,
-    labels::{self, labelled},
+    files::labels::{self, labelled},
     output::Output,
     time::date,
 };

@@ -23,11 +23,8 @@ use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
 
 use super::context::ContextArgs;
 use crate::{
-    commands::{
-        dev::sensor::Gauges,
-        post::{guess, parse_content_type, source},
-    },
     failure::Failure,
+    import::{guess, parse_content_type, source, telemetry::Gauges},
     output::Output,
     signals::shutdown_signal,
     time::now_ms,

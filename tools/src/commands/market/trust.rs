@@ -9,7 +9,7 @@ use weft_client::host::NodeClient;
 use weft_core::epoch::Trust;
 use weft_node::genesis_file;
 
-use crate::{committee_file, failure::Failure};
+use crate::{failure::Failure, files::committee_file};
 
 /// Arguments for the trusted committee.
 #[derive(Debug, clap::Args)]

@@ -13,8 +13,8 @@ use weft_core::{
 
 use crate::{
     failure::{Exit, Failure},
+    files::labels,
     governance::progress::UPGRADE_STEP,
-    labels,
 };
 
 #[derive(Debug, clap::Subcommand)]

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     failure::{Exit, Failure},
-    labels::labelled,
+    files::labels::labelled,
     output::{Output, text_or_hex},
     target::Target,
     time::span,

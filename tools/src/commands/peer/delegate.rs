@@ -18,10 +18,9 @@ use super::{DeviceArgs, files::TokenFile, parse_positive_span, uri};
 use crate::{
     devices::{parse_scope, view},
     failure::{Exit, Failure},
-    labels::labelled,
+    files::{labels::labelled, text_file},
     output::Output,
     target::Target,
-    text_file,
 };
 
 #[derive(Debug, clap::Args)]

@@ -22,7 +22,7 @@ use weft_core::{
 use super::{HandshakeArgs, files::CredentialsFile, handler, mdns::Daemon, uri};
 use crate::{
     failure::Failure,
-    labels::labelled,
+    files::labels::labelled,
     output::{Output, text_or_hex},
     signals::shutdown_signal,
 };

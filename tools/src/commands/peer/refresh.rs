@@ -26,12 +26,11 @@ use super::{
 };
 use crate::{
     account::is_taken,
-    committee_file,
     devices::{PAGE, await_proof, for_each, view},
     failure::{Exit, Failure},
+    files::{committee_file, text_file},
     output::Output,
     target::Target,
-    text_file,
     time::span,
 };
 

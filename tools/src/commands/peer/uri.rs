@@ -10,7 +10,7 @@ use weft_core::address::{Address, NetworkKind};
 
 use crate::{
     failure::{Exit, Failure},
-    labels,
+    files::labels,
 };
 
 /// The UDP port of an endpoint without a port.

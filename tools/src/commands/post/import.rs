@@ -14,11 +14,15 @@ use weft_core::{keys::Sign as _, time::Time, units::Sequence};
 
 use super::{
     IN_FLIGHT_MAX,
-    entry::Item,
-    file::ReadingFile,
     journal::{Digest, Import, Journal, Progress, sync_counts},
 };
-use crate::{account::Account, failure::Failure, output::Output, time::now_ms};
+use crate::{
+    account::Account,
+    failure::Failure,
+    import::{entry::Item, file::ReadingFile},
+    output::Output,
+    time::now_ms,
+};
 
 /// Readings per journal entry.
 const GROUP_MAX: u64 = 256;

@@ -1,28 +1,12 @@
 //! `weft post`: posts a reading, the lines of standard input, or the readings of a file.
 //!
-//! ```text
-//! source                 opens the input: an argument, a file, standard input
-//! text                   decodes any encoding to UTF-8
-//! table, lines           splits text into rows or lines; timestamp: their times
-//! file                   validates a whole file before its first reading is posted
-//! import, journal        posts a file and resumes after an interruption
-//! ```
+//! `import` and `journal` post a file, and resume after an interruption.
+//!
 //! Invariant: ids are printed in the order of the readings, each after the node has stored its
 //! reading. The first error ends the command.
 
-mod entry;
-mod file;
-pub(crate) mod fuzz;
 mod import;
 mod journal;
-pub(super) mod key_check;
-mod line_limit;
-mod lines;
-pub(in crate::commands) mod options;
-pub(in crate::commands) mod source;
-mod table;
-pub(crate) mod text;
-mod timestamp;
 
 use std::{fs, path::PathBuf};
 
@@ -39,20 +23,24 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Reading, StreamName},
 };
-use weft_gateway::detect_content_type;
 
+use self::{import::Importer, journal::Import};
 use crate::{
     account::Account,
     failure::{Exit, Failure},
+    import::{
+        entry::Item,
+        file::Form,
+        guess,
+        options::FormatOptions,
+        parse_content_type,
+        source::{self, Source},
+    },
     output::Output,
+    session::key_check,
     target::Target,
     time::clock_correction,
 };
-use entry::Item;
-use import::Importer;
-use journal::Import;
-use options::FormatOptions;
-use source::Source;
 
 /// Readings in flight: the node syncs many of them to disk at once.
 const IN_FLIGHT_MAX: usize = 64;
@@ -108,17 +96,10 @@ enum AttachAt {
     Node,
 }
 
-pub(in crate::commands) fn parse_content_type(text: &str) -> Result<ContentType, String> {
-    let named = ContentType::from_name(text).or_else(|| text.parse().ok().map(ContentType));
-    named.ok_or_else(|| {
-        "expected text, raw, json, cbor, senml-json, senml-cbor or a number below 65536".to_owned()
-    })
-}
-
 pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
-    let source = source::open(&args, |item| check_length(&args, item), output)?;
+    let source = open_source(&args, output)?;
     if matches!(&source, Source::File(file) if file.count == 0) {
         return Ok(());
     }
@@ -149,6 +130,20 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
         Err(failure) if failure.exit() == Exit::Refused => Err(failure),
         _ => Ok(()),
     }
+}
+
+/// Opens the input that the arguments select.
+fn open_source(args: &Args, output: Output) -> Result<Source, Failure> {
+    if let Some(text) = &args.data {
+        return Ok(Source::Stream(source::one("--data", text.clone().into_bytes())));
+    }
+    let (path, form) = match (&args.file, &args.csv, &args.lines) {
+        (Some(path), ..) => return source::whole_file(path).map(Source::Stream),
+        (_, Some(path), _) => (path, Form::Table),
+        (.., Some(path)) => (path, Form::Lines(args.content_type)),
+        _ => return Ok(Source::Stream(source::standard_input())),
+    };
+    source::readings(path, form, &args.options, |item| check_length(args, item), output)
 }
 
 /// Refuses a reading above the maximum length before any reading is posted.
@@ -205,14 +200,6 @@ fn reading(args: &Args, item: Item) -> NewReading {
     NewReading { time: item.time.unwrap_or(Time::from_millis(now)), ..reading }
 }
 
-/// Detects the content type of bytes as a gateway does, but all valid UTF-8 counts as text.
-pub(in crate::commands) fn guess(bytes: &[u8]) -> ContentType {
-    match detect_content_type(bytes) {
-        ContentType::RAW if str::from_utf8(bytes).is_ok() => ContentType::TEXT,
-        found => found,
-    }
-}
-
 fn show(posted: &Posted, stream: &str, output: Output) -> Result<(), Failure> {
     let Posted { id, body, position, sequence } = posted;
     let value = json!({
@@ -220,32 +207,4 @@ fn show(posted: &Posted, stream: &str, output: Output) -> Result<(), Failure> {
         "sequence": sequence.0, "stream": stream,
     });
     output.show(&value, || id.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn detects_content_types_as_documented() {
-        for (bytes, expected) in [
-            (&b"{\"v\":1}"[..], ContentType::JSON),
-            (b" [1, 2]\n", ContentType::JSON),
-            (b"{\"v\":", ContentType::TEXT),
-            (b"21.4", ContentType::TEXT),
-            (b"", ContentType::TEXT),
-            (b"\xff\xfe", ContentType::RAW),
-            (b"a\0", ContentType::TEXT),
-            (b"{\"unit\":\"\xb0F\"}", ContentType::RAW),
-        ] {
-            assert_eq!(guess(bytes), expected, "{bytes:?}");
-        }
-    }
-
-    #[test]
-    fn parses_content_types_by_name_and_number() {
-        assert_eq!(parse_content_type("senml-cbor"), Ok(ContentType::SENML_CBOR));
-        assert_eq!(parse_content_type("40000"), Ok(ContentType(40_000)));
-        assert!(parse_content_type("xml").is_err() && parse_content_type("70000").is_err());
-    }
 }

@@ -14,9 +14,9 @@ use weft_core::{
 
 use crate::{
     account::Account,
-    commands::rotate::must_be_unused,
     devices::{Session, view::minute},
     failure::{Exit, Failure},
+    session::key_check::must_be_unused,
 };
 
 pub(super) async fn approve(

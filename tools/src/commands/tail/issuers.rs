@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weft_client::host::{NodeClient, TimeQuery};
 use weft_core::time::Time;
 
-use crate::{labels::labelled, output::Output};
+use crate::{files::labels::labelled, output::Output};
 
 /// Maximum number of further issuers that get a note.
 const NOTES_MAX: usize = 16;

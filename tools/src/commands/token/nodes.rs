@@ -7,7 +7,7 @@ use std::{
 
 use weft_node::Config;
 
-use crate::{commands::node::environment, failure::Failure};
+use crate::{args::environment, failure::Failure};
 
 const NEXT: &str = "select the folder of `weft dev` or `weft init` with --dir DIR, or one node \
                     with --config FILE or --data-dir DIR";

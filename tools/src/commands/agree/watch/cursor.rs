@@ -5,7 +5,7 @@
 
 use std::{
     fmt,
-    fs::File,
+    fs::TryLockError,
     mem,
     path::PathBuf,
     time::{Duration, Instant},
@@ -13,8 +13,9 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::agreements::StepCursor;
+use weft_job::CursorFile;
 
-use crate::{account::beside, failure::Failure, text_file};
+use crate::failure::Failure;
 
 /// Minimum interval between two syncs while steps arrive.
 const STORE_EVERY: Duration = Duration::from_secs(1);
@@ -29,8 +30,7 @@ pub(super) enum Position {
 
 pub(super) struct Cursor {
     position: Position,
-    /// The file, and the lock that excludes other watchers.
-    file: Option<(PathBuf, File)>,
+    file: Option<CursorFile>,
     is_changed: bool,
     stored_at: Instant,
 }
@@ -50,26 +50,24 @@ impl Cursor {
     pub(super) fn open(file: Option<PathBuf>, start: Position) -> Result<Self, Failure> {
         let mut cursor =
             Self { position: start, file: None, is_changed: false, stored_at: Instant::now() };
-        let Some(file) = file else { return Ok(cursor) };
-        let name = file.display();
-        let lock = File::create(beside(&file, ".lock")).map_err(|error| {
-            Failure::usage(format!("cannot store the cursor in {name}: {error}"))
-                .next("select another file with --cursor")
+        let Some(path) = file else { return Ok(cursor) };
+        let name = path.display();
+        let unusable = |cause| Failure::usage(cause).next("select another file with --cursor");
+        let file = CursorFile::lock(&path).map_err(|error| match error {
+            TryLockError::WouldBlock => Failure::failed(format!("cannot lock {name}: {error}"))
+                .next("stop the other `weft agree watch`, or select another file with --cursor"),
+            TryLockError::Error(error) => {
+                unusable(format!("cannot store the cursor in {name}: {error}"))
+            }
         })?;
-        lock.try_lock().map_err(|error| {
-            Failure::failed(format!("cannot lock {name}: {error}"))
-                .next("stop the other `weft agree watch`, or select another file with --cursor")
-        })?;
-        if file.exists() {
-            let parse = |text: &str| serde_json::from_str::<Position>(text);
-            let stored = text_file::load(&file, "a cursor", parse)?;
+        let invalid = |error| unusable(format!("{name} is not a cursor: {error}"));
+        if let Some(stored) = file.load::<Position>().map_err(invalid)? {
             if stored.to_string() != cursor.position.to_string() {
-                return Err(Failure::usage(format!("{name} is the cursor of {stored}"))
-                    .next("select another file with --cursor"));
+                return Err(unusable(format!("{name} is the cursor of {stored}")));
             }
             cursor.position = stored;
         }
-        Ok(Self { file: Some((file, lock)), ..cursor })
+        Ok(Self { file: Some(file), ..cursor })
     }
 
     pub(super) const fn position(&self) -> &Position {
@@ -85,8 +83,7 @@ impl Cursor {
     pub(super) fn store(&mut self) -> Result<(), Failure> {
         self.stored_at = Instant::now();
         let is_changed = mem::take(&mut self.is_changed);
-        let Some((file, _)) = self.file.as_ref().filter(|_| is_changed) else { return Ok(()) };
-        let text = serde_json::to_string(&self.position).map_err(Failure::failed)?;
-        text_file::replace(file, &format!("{text}\n"))
+        let Some(file) = self.file.as_ref().filter(|_| is_changed) else { return Ok(()) };
+        file.store(&self.position).map_err(Failure::failed)
     }
 }

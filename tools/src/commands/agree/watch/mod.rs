@@ -27,9 +27,9 @@ use self::{
 };
 use super::session::{connect, find};
 use crate::{
+    args::prefix::{parse_prefix, short},
     devices::{Ledger, SignerArgs},
     failure::Failure,
-    governance::prefix::{parse_prefix, short},
     output::Output,
     signals::shutdown_signal,
 };

@@ -10,12 +10,11 @@ use weft_core::{
     digest::{BodyId, ModuleId},
 };
 
-use super::super::{
-    rules::Rules,
-    session::{fetch_proposal, replay},
-    step_text::StepLine,
+use crate::{
+    agreements::{rules::Rules, step_text::StepLine},
+    commands::agree::session::{fetch_proposal, replay},
+    failure::Failure,
 };
-use crate::failure::Failure;
 
 /// Cached agreements and modules. A full cache is emptied.
 const AGREEMENTS_MAX: usize = 16_384;

@@ -6,23 +6,26 @@ use std::{env, path::Path, time::Duration};
 
 use jiff::Timestamp;
 use serde_json::json;
-use tokio::time::sleep;
 use weft_client::host::{
     Authorities,
     agreements::FinalStep,
-    webhook::{WebhookEndpoint, WebhookSecret},
+    webhook::{WebhookEndpoint, WebhookRetry, WebhookSecret},
 };
+use weft_core::time::Backoff;
 
 use crate::{
     failure::{Exit, Failure},
+    files::text_file,
     output::Output,
-    text_file,
     variables::WEBHOOK_SECRET,
 };
 
-/// Pause after the first failure. Each further failure doubles the pause, up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(250);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Only 410 Gone ends the retries.
+const RETRY: WebhookRetry = WebhookRetry {
+    backoff: Backoff::new(Duration::from_millis(250), Duration::from_secs(60)),
+    patience: Duration::MAX,
+    is_refusal: |status| status == 410,
+};
 
 pub(super) struct Webhook {
     endpoint: WebhookEndpoint,
@@ -59,25 +62,13 @@ impl Webhook {
         let time = Timestamp::from_millisecond(time).map_err(Failure::failed)?.to_string();
         let body = json!({ "type": "agreement.step", "timestamp": time, "data": step.json });
         let (id, body) = (format!("step_{}_{}", step.agreement, step.number), body.to_string());
-        let mut pause = PAUSE_MIN;
-        loop {
-            let (cause, requested) = match self.endpoint.post(&id, &body).await {
-                Ok(answer) if (200..300).contains(&answer.status) => return Ok(()),
-                Ok(answer) if answer.status == 410 => return Err(self.gone()),
-                Ok(answer) => (format!("status {}", answer.status), answer.retry_after),
-                Err(error) => (error.to_string(), None),
-            };
-            let (wait, to) =
-                (requested.unwrap_or(pause).clamp(pause, PAUSE_MAX), self.endpoint.origin());
-            let number = step.number;
-            self.output.note(&format!("note: step {number} to {to}: {cause}; retry in {wait:?}"));
-            sleep(wait).await;
-            pause = (pause * 2).min(PAUSE_MAX);
-        }
-    }
-
-    fn gone(&self) -> Failure {
-        let cause = format!("{} answered 410: it wants no more webhooks", self.endpoint.origin());
-        Failure::new(Exit::Refused, cause).next("correct --post; the cursor is before this step")
+        let (number, to) = (step.number, self.endpoint.origin());
+        let note = |cause: &str, pause: Duration| {
+            self.output.note(&format!("note: step {number} to {to}: {cause}; retry in {pause:?}"));
+        };
+        self.endpoint.deliver(&id, &body, RETRY, note).await.map_err(|_| {
+            Failure::new(Exit::Refused, format!("{to} answered 410: it wants no more webhooks"))
+                .next("correct --post; the cursor is before this step")
+        })
     }
 }

@@ -1,0 +1,86 @@
+//! Saved agreements: `weft agree save` downloads the proof, and `weft verify` checks it offline.
+//!
+//! Invariant: a valid file has the committee's certificate, and its module gives each stated answer
+//! with the stated fuel on this machine.
+
+use std::path::Path;
+
+use serde_json::json;
+use weft_core::{
+    agreement::{Agreement, AgreementProof, FUEL_MAX},
+    codec::Decode as _,
+    epoch::Trust,
+    keys::HostVerifier,
+};
+use weft_vm::Entry;
+
+use super::{rules::Rules, view::Overview};
+use crate::{
+    devices::view::minute,
+    failure::{Exit, Failure},
+    output::Output,
+};
+
+/// The first bytes of an [`AgreementProof`].
+const HEADER: &[u8] = b"weft.agr\x01";
+
+/// Whether `bytes` are a saved agreement, even one with a damaged byte in its header.
+pub(crate) fn is_agreement(bytes: &[u8]) -> bool {
+    HEADER.iter().zip(bytes).filter(|(expected, actual)| expected == actual).count() + 1
+        >= HEADER.len()
+}
+
+/// Verifies and prints the saved agreement `bytes` from `file`.
+pub(crate) fn verify(
+    file: &Path,
+    bytes: &[u8],
+    trust: &Trust,
+    output: Output,
+) -> Result<(), Failure> {
+    let invalid = |cause: String| {
+        Failure::new(Exit::NotProven, format!("invalid proof {}: {cause}", file.display())).next(
+            "save the agreement again; the file was changed, or needs the committee that signed it \
+             (`weft committee save`)",
+        )
+    };
+    let proof = AgreementProof::from_bytes(bytes).map_err(|error| invalid(error.to_string()))?;
+    let proven = proof.verify(&trust.config.committee, trust.network(), &HostVerifier);
+    let proven = proven.map_err(|error| invalid(error.to_string()))?;
+    let rules = Rules::load(proven.module)?;
+    for call in &proven.invocations {
+        let run = rules.module.call(Entry::Step, &call.input, FUEL_MAX);
+        if run.output.as_ref() != Ok(&call.answer) || run.fuel_used != call.fuel {
+            let cause = format!("the module gives another answer or fuel in step {}", call.step);
+            return Err(invalid(cause).next("keep the file, and report this error"));
+        }
+    }
+    let (first, further) = proof.steps.split_first().expect("a valid proof has a proposal");
+    let proposal = Agreement::proposed(first).expect("a valid proof has a proposal");
+    let (mut replayed, mut lines) = (proposal.clone(), rules.lines(first, &[], &proposal));
+    for step in further {
+        let effects = replayed.apply(step).expect("the proof has applied the same steps");
+        lines.extend(rules.lines(step, &effects, &replayed));
+    }
+    let (agreement, kind, now) = (proven.agreement, trust.kind, proven.time);
+    let (proposal, devices) = (Some(&proposal), Vec::new());
+    let overview = Overview { rules: &rules, agreement, proposal, devices, kind, now };
+    let (commit, calls, mut value) = (proven.commit, proven.invocations.len(), overview.value());
+    let verdict = json!({
+        "ok": true, "commit": commit.0, "commit_time": now.as_millis(), "invocations": calls,
+        "lines": lines,
+    });
+    if let (Some(all), Some(verdict)) = (value.as_object_mut(), verdict.as_object()) {
+        all.extend(verdict.clone());
+    }
+    output.show(&value, || {
+        format!(
+            "agreement  {}\n{}{}verified   {} steps until commit {commit} of {}; the module gave \
+             the same {calls} answers here",
+            agreement.id,
+            overview.text(),
+            String::from_iter(lines.iter().map(|line| line.dated() + "\n")),
+            agreement.steps,
+            minute(now),
+        )
+    })
+}

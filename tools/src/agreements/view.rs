@@ -1,0 +1,268 @@
+//! Overview of an agreement, as text and as JSON: parties, sources, terms, state and warnings.
+
+use serde_json::{Value, json};
+use weft_core::{
+    address::{Address, NetworkKind},
+    agreement::{Agreement, Member, Source, Spec, Status, Topic},
+    device::Device,
+    time::Time,
+};
+use weft_templates::{Needs, Template};
+
+use super::{
+    rules::{Rules, clean},
+    step_text::grouped,
+};
+use crate::{
+    devices::{Ledger, view::minute},
+    failure::Failure,
+    files::labels::labelled,
+};
+
+/// An agreement with the texts of its module.
+pub(crate) struct Overview<'a> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) agreement: &'a Agreement,
+    /// A state of the agreement that has the terms.
+    pub(crate) proposal: Option<&'a Agreement>,
+    /// The Device of each source's account. Empty without a node.
+    pub(crate) devices: Vec<Option<Device>>,
+    pub(crate) kind: NetworkKind,
+    pub(crate) now: Time,
+}
+
+impl<'a> Overview<'a> {
+    /// Looks up the devices of the sources.
+    pub(crate) async fn fetch(
+        rules: &'a Rules,
+        agreement: &'a Agreement,
+        ledger: &Ledger,
+    ) -> Result<Self, Failure> {
+        let mut devices = Vec::new();
+        for source in &agreement.spec.sources {
+            devices.push(ledger.claimed_device(&source.account).await?);
+        }
+        let proposal = Some(agreement).filter(|agreement| !agreement.has_ended());
+        Ok(Self { rules, agreement, proposal, devices, kind: ledger.kind, now: ledger.time })
+    }
+
+    pub(crate) fn value(&self) -> Value {
+        let (agreement @ Agreement { spec, .. }, rules) = (self.agreement, self.rules);
+        let text = |address: &Address| address.text(self.kind);
+        let parties = (0..).zip(&spec.parties).zip(&agreement.deposits);
+        let parties = parties.map(|((index, party), remaining)| {
+            json!({
+                "role": rules.role(Member::Party(index)), "address": text(&party.address),
+                "accepted": remaining.is_some(), "deposit": party.deposit.to_string(),
+                "remaining": remaining.unwrap_or_default().to_string(),
+            })
+        });
+        let sources = spec.sources.iter().enumerate().map(|(index, source)| {
+            let device = self.devices.get(index).map(Option::as_ref);
+            let origin = device.flatten().and_then(|device| device.origin.as_ref());
+            json!({
+                "account": text(&source.account), "stream": source.stream.as_str(),
+                "key_holder": device.map(|device| text(&key_holder(source, device))),
+                "manufacturer": origin.map(|origin| text(&origin.manufacturer)),
+                "model": origin.map(|origin| origin.model.as_str()),
+            })
+        });
+        let devices = spec.devices.iter();
+        let devices =
+            devices.map(|one| json!({ "address": text(&one.device), "party": one.party }));
+        json!({
+            "agreement": agreement.id.to_string(), "module": spec.module.to_string(),
+            "template": rules.template.map(|template| template.name),
+            "status": status_name(agreement),
+            "result": rules.result_value(agreement),
+            "deadline": spec.deadline.as_millis(), "start": agreement.start.map(Time::as_millis),
+            "end": spec.end.as_millis(), "steps": agreement.steps,
+            "timers": spec.timers, "timers_left": agreement.timers_left,
+            "bond": agreement.bond.to_string(), "parties": Vec::from_iter(parties),
+            "sources": Vec::from_iter(sources), "devices": Vec::from_iter(devices),
+            "arbiters": Vec::from_iter(spec.arbiters.iter().map(text)),
+            "arbiters_required": spec.arbiters_required, "votes": self.voters(),
+            "terms": self.terms(), "module_state": self.state(), "warnings": self.warnings(),
+        })
+    }
+
+    /// All lines below the line with the id.
+    pub(crate) fn text(&self) -> String {
+        let (agreement @ Agreement { spec, .. }, rules) = (self.agreement, self.rules);
+        let name = rules.template.map_or("no template", |template| template.name);
+        let mut lines = vec![("module".to_owned(), format!("{name}, {}", spec.module))];
+        lines.push(("status".to_owned(), self.status()));
+        for ((index, party), remaining) in (0..).zip(&spec.parties).zip(&agreement.deposits) {
+            let mut text = self.named(&party.address);
+            if party.deposit.0 > 0 {
+                text += &format!(", deposit {}", grouped(party.deposit));
+            }
+            match *remaining {
+                None => text += ", not accepted",
+                Some(left) if left == party.deposit || agreement.has_ended() => {}
+                Some(left) => text += &format!(", remaining {}", grouped(left)),
+            }
+            lines.push((rules.role(Member::Party(index)), text));
+        }
+        for (index, arbiter) in (0..).zip(&spec.arbiters) {
+            let (required, count) = (spec.arbiters_required, spec.arbiters.len());
+            let text = format!("{}, {required} of {count} can settle", self.named(arbiter));
+            lines.push((rules.role(Member::Arbiter(index)), text));
+        }
+        for (index, pledge) in spec.devices.iter().enumerate() {
+            let owner = rules.role(Member::Party(pledge.party));
+            let text = format!("{}, pledged by {owner}", self.named(&pledge.device));
+            lines.push((format!("device {index}"), text));
+        }
+        let sources = spec.sources.iter().enumerate();
+        lines.extend(sources.map(|(index, one)| ("source".to_owned(), self.source(index, one))));
+        if rules.template.is_none() && !agreement.has_ended() {
+            let text = format!("{} of {} events left", agreement.timers_left, spec.timers);
+            lines.push(("timers".to_owned(), text));
+        }
+        let bond = format!("{}, returned 30 days after the end", grouped(agreement.bond));
+        lines.push(("bond".to_owned(), bond));
+        lines.extend(self.voters().into_iter().map(|voter| ("vote by".to_owned(), voter)));
+        let line = |(name, text): &(String, String)| format!("{name:<10} {text}\n");
+        let warnings = self.warnings().into_iter().map(|text| format!("warning    {text}\n"));
+        let tables = [table("terms", &self.terms()), table("state", &self.state())];
+        lines.iter().map(line).chain(tables).chain(warnings).collect()
+    }
+
+    fn status(&self) -> String {
+        let Agreement { spec, status, .. } = self.agreement;
+        match (status, self.rules.result(self.agreement)) {
+            (Status::Ended { at, .. }, Some((_, result))) => {
+                format!("ended {}: {result}", minute(*at))
+            }
+            (Status::Proposed, _) => {
+                let (deadline, end) = (minute(spec.deadline), minute(spec.end));
+                format!("proposed, accept by {deadline}; ends by {end}")
+            }
+            _ => format!("active; ends by {}", minute(spec.end)),
+        }
+    }
+
+    /// The ledger cannot detect a false reading, so users must know who controls the key.
+    fn source(&self, index: usize, source: &Source) -> String {
+        let role = self.needs().and_then(|needs| needs.sources.get(index));
+        let role = role.map_or_else(|| index.to_string(), |role| (*role).to_owned());
+        let (stream, account) = (clean(source.stream.as_str()), self.named(&source.account));
+        let text = format!("{role}: {stream} of {account}");
+        let Some(device) = self.devices.get(index).map(Option::as_ref) else { return text };
+        let holder = key_holder(source, device);
+        let holder = match (self.agreement.spec.member(&holder), device) {
+            (Member::Other, None) => "this account, no claimed device".to_owned(),
+            (Member::Other, Some(_)) => self.named(&holder),
+            (member, _) => self.rules.role(member),
+        };
+        let origin = device.and_then(|device| device.origin.as_ref());
+        let manufacturer = origin.map_or("not proved".to_owned(), |origin| {
+            format!("{}, model {}", self.named(&origin.manufacturer), clean(origin.model.as_str()))
+        });
+        format!("{text}\n           key holder: {holder}; manufacturer: {manufacturer}")
+    }
+
+    fn terms(&self) -> Vec<Vec<String>> {
+        let describe = |proposal| self.rules.describe(proposal, self.now, Topic::Terms);
+        self.proposal.map(describe).unwrap_or_default()
+    }
+
+    fn state(&self) -> Vec<Vec<String>> {
+        match self.agreement.status {
+            Status::Active => self.rules.describe(self.agreement, self.now, Topic::State),
+            _ => Vec::new(),
+        }
+    }
+
+    fn voters(&self) -> Vec<String> {
+        self.agreement.voters(self.now).map(|voter| self.rules.role(voter)).collect()
+    }
+
+    fn needs(&self) -> Option<Needs> {
+        let start = self.agreement.start.unwrap_or(self.now);
+        (self.rules.template?.needs)(&self.proposal?.spec.terms, start.as_millis()).ok()
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let Some(template) = self.rules.template else {
+            let text = "the module is no template of this program, and its text can be false; \
+                        check its source code";
+            return vec![text.to_owned()];
+        };
+        let Some(Agreement { spec, .. }) = self.proposal else { return Vec::new() };
+        let start = self.agreement.start.unwrap_or(spec.deadline);
+        let late = (template.needs)(&spec.terms, start.as_millis()).err();
+        let late = late.map(|error| format!("at the deadline for acceptance: {error}"));
+        let misfits = self.needs().map(|needs| misfits(spec, template, &needs));
+        late.into_iter().chain(misfits.into_iter().flatten()).collect()
+    }
+
+    fn named(&self, address: &Address) -> String {
+        labelled(&address.text(self.kind))
+    }
+}
+
+/// `proposed`, `active` or `ended`.
+pub(crate) const fn status_name(agreement: &Agreement) -> &'static str {
+    match agreement.status {
+        Status::Proposed => "proposed",
+        Status::Active => "active",
+        Status::Ended { .. } => "ended",
+    }
+}
+
+/// The owner of a claimed device can replace its key.
+fn key_holder(source: &Source, device: Option<&Device>) -> Address {
+    device.map_or(source.account, |device| device.owner)
+}
+
+/// Differences between a proposal and the needs of its terms. The module sees few of them.
+fn misfits(spec: &Spec, template: &Template, needs: &Needs) -> Vec<String> {
+    let counts = [
+        ("parties", spec.parties.len(), template.roles.len()),
+        ("sources", spec.sources.len(), needs.sources.len()),
+        ("devices", spec.devices.len(), needs.devices.into()),
+    ];
+    let limits = [
+        ("timers", spec.timers.into(), needs.timers.into()),
+        ("bytes of state", spec.state_limit.into(), needs.state_limit.into()),
+    ];
+    let counts = counts.into_iter().filter(|(_, actual, needed)| actual != needed);
+    let limits = limits.into_iter().filter(|(_, actual, needed)| actual < needed);
+    let mut found = Vec::from_iter(counts.chain(limits).map(|(name, actual, needed)| {
+        format!("the proposal has {actual} {name}, and the terms need {needed}")
+    }));
+    for ((index, party), role) in (0..).zip(&spec.parties).zip(template.roles) {
+        let needed = if index == needs.payer { needs.deposit } else { 0 };
+        if party.deposit.0 != needed {
+            found.push(format!("the {role} deposits {}, the terms need {needed}", party.deposit));
+        }
+    }
+    if spec.devices.iter().any(|pledge| pledge.party != needs.device_owner) {
+        found.push("a device is pledged by the wrong party".to_owned());
+    }
+    if spec.end.as_millis() < needs.end {
+        let needed = minute(Time::from_millis(needs.end));
+        found.push(format!("the agreement ends too early: the terms need time until {needed}"));
+    }
+    if spec.arbiters.is_empty() && spec.parties.len() > 1 {
+        found
+            .push("no arbiter: a dispute ends as without a decision, unless all settle".to_owned());
+    }
+    found
+}
+
+/// Aligns the lines of a module below a title. The indentation marks them as the module's.
+pub(crate) fn table(title: &str, rows: &[Vec<String>]) -> String {
+    let first_width = |row: &Vec<String>| match row.as_slice() {
+        [first, _] => first.chars().count(),
+        _ => 0,
+    };
+    let width = rows.iter().map(first_width).max().unwrap_or(0).min(60);
+    let lines = rows.iter().map(|row| match row.as_slice() {
+        [first, second] => format!("  {first:<width$}  {second}\n"),
+        other => format!("  {}\n", other.concat()),
+    });
+    if rows.is_empty() { String::new() } else { format!("{title}\n{}", String::from_iter(lines)) }
+}

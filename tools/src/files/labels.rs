@@ -1,0 +1,125 @@
+//! Address book: local names for addresses, in `labels.toml` beside the default key.
+//!
+//! Invariant: a label never looks like an address, so no label can redirect a payment to a written
+//! address. JSON output contains no labels.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Display,
+    fs::{self, File},
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+    sync::LazyLock,
+};
+
+use weft_core::address::NetworkKind;
+
+use super::private_file;
+use crate::{
+    account::{beside, default_key_file},
+    failure::Failure,
+};
+
+/// Maximum length of a label. Addresses are longer.
+const NAME_BYTES_MAX: usize = 32;
+
+/// The value of `--issuer` that selects all issuers.
+const RESERVED: &str = "all";
+
+/// Addresses by label.
+pub(crate) type Labels = BTreeMap<String, String>;
+
+/// Replaces a label by its address. Other text stays unchanged, and the caller validates it.
+pub(crate) fn resolve(text: &str) -> Result<String, Failure> {
+    let mut labels = if parse_name(text).is_ok() { load()? } else { Labels::new() };
+    if labels.is_empty() {
+        return Ok(text.to_owned());
+    }
+    labels.remove(text).ok_or_else(|| {
+        Failure::usage(format!("{text:?} is neither an address nor a label"))
+            .next("list the labels with `weft label list`")
+    })
+}
+
+/// An address for people: `ann (tweft1..)` if the address has a label.
+pub(crate) fn labelled(address: &str) -> String {
+    // A damaged address book must not hide the result of a command.
+    static LABELS: LazyLock<Labels> = LazyLock::new(|| load().unwrap_or_default());
+    let found = LABELS.iter().find(|(_, known)| *known == address);
+    found.map_or_else(|| address.to_owned(), |(name, _)| format!("{name} ({address})"))
+}
+
+/// Validates the name of a label.
+pub(crate) fn parse_name(text: &str) -> Result<String, String> {
+    let is_plain = text.starts_with(|first: char| first.is_ascii_alphabetic())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    if !is_plain || text.len() > NAME_BYTES_MAX {
+        return Err(format!(
+            "expected at most {NAME_BYTES_MAX} characters: a letter, then letters, digits or ._-"
+        ));
+    }
+    let is_prefix =
+        |kind: NetworkKind| text.to_lowercase().starts_with(&format!("{}1", kind.prefix()));
+    if text == RESERVED || is_prefix(NetworkKind::Test) || is_prefix(NetworkKind::Public) {
+        return Err(format!("{RESERVED:?} and names that begin like an address are reserved"));
+    }
+    Ok(text.to_owned())
+}
+
+/// Reads the address book. A user without a home folder has no labels.
+pub(crate) fn load() -> Result<Labels, Failure> {
+    let Ok(file) = file() else { return Ok(Labels::new()) };
+    let unusable = |error: &dyn Display| {
+        Failure::usage(format!("cannot read the labels in {}: {error}", file.display()))
+            .next("correct or remove the file; each line is NAME = \"ADDRESS\"")
+    };
+    match weft_durable::read_text(&file) {
+        Ok(text) => toml::from_str(&text).map_err(|error| unusable(&error)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Labels::new()),
+        Err(error) => Err(unusable(&error)),
+    }
+}
+
+/// Applies `change` to the address book atomically. Concurrent changes wait for each other.
+pub(crate) fn update<T>(
+    change: impl FnOnce(&mut Labels) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let file = file()?;
+    let failed = |error| Failure::failed(format!("cannot lock {}: {error}", file.display()));
+    let _lock = lock(&file).map_err(failed)?;
+    let mut labels = load()?;
+    let result = change(&mut labels)?;
+    private_file::replace(&file, &toml::to_string(&labels).map_err(Failure::failed)?)?;
+    Ok(result)
+}
+
+fn file() -> Result<PathBuf, Failure> {
+    let key = default_key_file().map_err(|_| {
+        Failure::usage("cannot find the labels: HOME is not set")
+            .next("set HOME or XDG_CONFIG_HOME")
+    })?;
+    Ok(key.with_file_name("labels.toml"))
+}
+
+fn lock(file: &Path) -> io::Result<File> {
+    file.parent().map(fs::create_dir_all).transpose()?;
+    let lock = File::create(beside(file, ".lock"))?;
+    lock.lock()?;
+    Ok(lock)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_cannot_be_mistaken_for_addresses_or_options() {
+        for name in ["ann", "Plant-5.gateway_2", "weft", &"a".repeat(NAME_BYTES_MAX)] {
+            assert_eq!(parse_name(name).as_deref(), Ok(name));
+        }
+        let long = "a".repeat(NAME_BYTES_MAX + 1);
+        for name in ["", "all", "5000", "-x", "a b", "tweft1ann", "WEFT1Q", "\u{430}nn", &long] {
+            assert!(parse_name(name).is_err(), "{name:?}");
+        }
+    }
+}

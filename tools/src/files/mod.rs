@@ -1,0 +1,7 @@
+//! Small files that several commands read or write.
+
+pub(crate) mod committee_file;
+pub(crate) mod labels;
+pub(crate) mod private_file;
+pub(crate) mod public_key_file;
+pub(crate) mod text_file;

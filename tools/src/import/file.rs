@@ -1,0 +1,154 @@
+//! Files of readings: validated as a whole before the first reading is posted, then read again.
+//!
+//! Invariant: memory use does not grow with the file.
+
+use std::{fs::File, io::BufReader};
+
+use weft_core::tx::ContentType;
+
+use super::{
+    entry::{Entry, Item},
+    lines::{self, Shapes},
+    options::FormatOptions,
+    table::{self, Table},
+    text::{Text, TextFile},
+    timestamp::TimestampReader,
+};
+use crate::failure::Failure;
+
+/// The format of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Form {
+    Table,
+    Lines(Option<ContentType>),
+}
+
+/// A validated file.
+#[derive(Debug)]
+pub(crate) struct ReadingFile {
+    file: TextFile,
+    /// `None`: one reading per line.
+    table: Option<Table>,
+    times: Vec<String>,
+    clock: TimestampReader,
+    /// Number of readings.
+    pub(crate) count: u64,
+}
+
+impl ReadingFile {
+    /// Reads and validates a whole regular file. Also returns notes for the user. `check` refuses a
+    /// reading that cannot be posted.
+    pub(crate) fn open(
+        file: File,
+        form: Form,
+        options: &FormatOptions,
+        check: impl Fn(&Item) -> Result<(), Failure>,
+    ) -> Result<(Self, Vec<String>), Failure> {
+        let (file, note) = TextFile::open(file, options.encoding)?;
+        let mut notes = Vec::from_iter(note);
+        let table = match form {
+            Form::Table => Some(Table::open(&file, options)?),
+            Form::Lines(_) => None,
+        };
+        let table = table.map(|(table, more)| {
+            notes.extend(more);
+            table
+        });
+        let clock = TimestampReader::new(options.zone.clone(), options.time_format);
+        let mut opened = Self { file, table, times: options.time.clone(), clock, count: 0 };
+        let mut shapes = Shapes::default();
+        for entry in opened.entries()? {
+            let entry = entry?;
+            if let Form::Lines(declared) = form {
+                shapes.add(entry.line, &entry.bytes, declared)?;
+            }
+            if let Some(stamp) = &entry.stamp {
+                opened.clock.learn(entry.line, stamp)?;
+            }
+            check(&Item::new(entry, None))?;
+            opened.count += 1;
+        }
+        shapes.check()?;
+        opened.check_times()?;
+        Ok((opened, notes))
+    }
+
+    /// Whether each reading has its own timestamp.
+    pub(crate) const fn has_times(&self) -> bool {
+        !self.times.is_empty()
+    }
+
+    /// All readings of the file.
+    pub(crate) fn items(
+        &self,
+    ) -> Result<impl Iterator<Item = Result<Item, Failure>> + Send + use<>, Failure> {
+        let clock = self.clock.clone();
+        Ok(timed(self.entries()?, clock))
+    }
+
+    fn entries(&self) -> Result<Box<dyn Iterator<Item = Result<Entry, Failure>> + Send>, Failure> {
+        Ok(match &self.table {
+            Some(table) => Box::new(table.entries(&self.file)?),
+            None => Box::new(lines::entries(BufReader::new(self.file.text()?), self.times.clone())),
+        })
+    }
+
+    fn check_times(&mut self) -> Result<(), Failure> {
+        if self.times.is_empty() {
+            return Ok(());
+        }
+        for entry in self.entries()? {
+            let Entry { line, stamp, .. } = entry?;
+            self.clock.time(line, &stamp.unwrap_or_default())?;
+        }
+        self.clock.check()
+    }
+}
+
+/// Readings of an input without a known end; each is returned as soon as it arrives.
+pub(crate) fn live(
+    input: impl std::io::Read + Send + 'static,
+    form: Form,
+    options: &FormatOptions,
+) -> Result<Box<dyn Iterator<Item = Result<Item, Failure>> + Send>, Failure> {
+    let mut input = BufReader::new(input);
+    let encoding = match options.encoding {
+        Some(encoding) => encoding,
+        None => {
+            let head = std::io::BufRead::fill_buf(&mut input);
+            let head = head.map_err(|error| Failure::failed(format!("standard input: {error}")))?;
+            encoding_rs::Encoding::for_bom(head).map_or(encoding_rs::UTF_8, |(found, _)| found)
+        }
+    };
+    let text = BufReader::new(Text::new(input, encoding));
+    let clock = TimestampReader::new(options.zone.clone(), options.time_format);
+    match form {
+        Form::Table => Ok(Box::new(timed(table::live(text, options)?, clock))),
+        Form::Lines(declared) => {
+            let mut shapes = Shapes::default();
+            let entries = lines::entries(text, options.time.clone()).map(move |entry| {
+                let entry = entry?;
+                shapes.add(entry.line, &entry.bytes, declared)?;
+                Ok(entry)
+            });
+            Ok(Box::new(timed(entries, clock)))
+        }
+    }
+}
+
+fn timed(
+    entries: impl Iterator<Item = Result<Entry, Failure>>,
+    mut clock: TimestampReader,
+) -> impl Iterator<Item = Result<Item, Failure>> {
+    entries.map(move |entry| {
+        let entry = entry?;
+        let time = match &entry.stamp {
+            Some(stamp) => {
+                clock.learn(entry.line, stamp)?;
+                Some(clock.time(entry.line, stamp)?)
+            }
+            None => None,
+        };
+        Ok(Item::new(entry, time))
+    })
+}

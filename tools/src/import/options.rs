@@ -1,0 +1,52 @@
+//! Options for the format of a file of readings, where detection is not possible.
+
+use encoding_rs::Encoding;
+use jiff::tz::TimeZone;
+
+use super::{
+    table::Decimal,
+    timestamp::{TimeFormat, parse_zone},
+};
+
+/// Format of a file. Options without a value are detected, or the file is refused as ambiguous.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[command(next_help_heading = "Options for --csv and --lines")]
+pub(crate) struct FormatOptions {
+    /// Column or JSON member with the time of each reading [default: the time of posting]. Use it
+    /// twice for a date column and a time column
+    #[arg(long, value_name = "COLUMN", requires = "rows")]
+    pub(crate) time: Vec<String>,
+    /// Time zone of times without one, such as Europe/Berlin, UTC or +01:00
+    #[arg(long, value_name = "ZONE", requires = "time", value_parser = parse_zone)]
+    pub(super) zone: Option<TimeZone>,
+    /// Format of ambiguous times
+    #[arg(long, value_name = "FORMAT", requires = "time")]
+    pub(super) time_format: Option<TimeFormat>,
+    /// Encoding of the text, such as windows-1252
+    #[arg(long, value_name = "NAME", requires = "rows", value_parser = parse_encoding)]
+    pub(super) encoding: Option<&'static Encoding>,
+    /// Column separator: one character, or `tab`
+    #[arg(long, value_name = "CHARACTER", requires = "csv", value_parser = parse_separator)]
+    pub(super) separator: Option<u8>,
+    /// Decimal mark of numbers
+    #[arg(long, value_name = "MARK", requires = "csv")]
+    pub(super) decimal: Option<Decimal>,
+    /// Line number of the column names
+    #[arg(long, value_name = "LINE", requires = "csv")]
+    pub(super) header: Option<u64>,
+}
+
+fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
+    let known = Encoding::for_label(name.as_bytes());
+    known.ok_or_else(|| {
+        "expected utf-8, utf-16le, windows-1252, shift_jis or another known encoding".to_owned()
+    })
+}
+
+fn parse_separator(text: &str) -> Result<u8, String> {
+    match text.as_bytes() {
+        _ if text.eq_ignore_ascii_case("tab") || text == "\\t" => Ok(b'\t'),
+        [byte] if byte.is_ascii() && !byte.is_ascii_alphanumeric() && *byte != b'"' => Ok(*byte),
+        _ => Err("expected one character, such as \";\", or tab".to_owned()),
+    }
+}

@@ -1,0 +1,203 @@
+//! CSV tables of spreadsheets and loggers: converts each row to a JSON object.
+//!
+//! ```text
+//! records   fields of each row, with line numbers
+//! layout    separator, column names, lines above the table
+//! columns   decimal mark, units, totals; rows as JSON
+//! number    number formats
+//! ```
+
+mod columns;
+mod layout;
+mod number;
+mod records;
+
+use std::io::{BufRead, BufReader, Read};
+
+use self::{
+    columns::{Survey, object},
+    layout::{Layout, declared_separator},
+    records::{Record, Records},
+};
+use super::{entry::Entry, options::FormatOptions, text::TextFile};
+use crate::failure::Failure;
+
+pub(super) use number::Decimal;
+
+/// Size of the text that is examined to find the layout.
+const HEAD_BYTES: u64 = 64 * 1024;
+
+/// Parsed properties of a table.
+#[derive(Clone, Debug)]
+pub(super) struct Table {
+    layout: Layout,
+    decimal: Decimal,
+    /// Line with the units, which is not a reading.
+    units: Option<u64>,
+    /// Columns with the time.
+    times: Vec<usize>,
+}
+
+impl Table {
+    /// Examines all rows of a file. Also returns notes for the user.
+    pub(super) fn open(
+        file: &TextFile,
+        options: &FormatOptions,
+    ) -> Result<(Self, Vec<String>), Failure> {
+        let (head, is_cut) = head(file)?;
+        let layout = Layout::find(&head, is_cut, options)?;
+        let times = time_columns(&layout, &options.time)?;
+        let mut survey = Survey::default();
+        for row in rows(BufReader::new(file.text()?), &layout)? {
+            let row = row?;
+            layout.check(&row)?;
+            survey.add(&row, &times);
+        }
+        survey.check_last()?;
+        let decimal = survey.decimal(layout.separator, options.decimal)?;
+        let mut notes = survey.notes(decimal);
+        if layout.has_lines_above(&head) {
+            let line = layout.header;
+            notes.push(format!("the table begins on line {line}; the lines above are not posted"));
+        }
+        let units = survey.units().map(|row| row.line);
+        if let Some(line) = units {
+            notes.push(format!("line {line} holds units and is not posted"));
+        }
+        Ok((Self { layout, decimal, units, times }, notes))
+    }
+
+    /// The readings of the examined file.
+    pub(super) fn entries(
+        &self,
+        file: &TextFile,
+    ) -> Result<impl Iterator<Item = Result<Entry, Failure>> + use<>, Failure> {
+        let table = self.clone();
+        let rows = rows(BufReader::new(file.text()?), &self.layout)?;
+        let is_reading = move |row: &Result<Record, Failure>| {
+            !row.as_ref().is_ok_and(|row| table.units == Some(row.line))
+        };
+        let table = self.clone();
+        let entry = move |row: Result<Record, Failure>| table.entry(&row?);
+        Ok(rows.filter(is_reading).map(entry))
+    }
+
+    fn entry(&self, row: &Record) -> Result<Entry, Failure> {
+        let parts = self.times.iter().filter_map(|column| row.fields.get(*column));
+        Ok(Entry {
+            line: row.line,
+            bytes: object(&self.layout, self.decimal, row)?.into_bytes(),
+            stamp: (!self.times.is_empty()).then(|| parts.collect::<Vec<_>>().join(" ")),
+        })
+    }
+}
+
+/// Rows of a table that is still being written, each as soon as it arrives. Its first line has the
+/// column names, and a row is only checked against the rows before it.
+pub(super) fn live<R: BufRead>(
+    mut text: R,
+    options: &FormatOptions,
+) -> Result<impl Iterator<Item = Result<Entry, Failure>> + use<R>, Failure> {
+    let (mut head, mut lines) = (String::new(), 0);
+    while !has_names(&head, lines, options) {
+        let line = (&mut text).take(HEAD_BYTES).read_line(&mut head);
+        if line.map_err(unreadable)? == 0 {
+            break;
+        }
+        if head.len() as u64 > HEAD_BYTES {
+            return Err(Failure::usage("the first 64 KiB have no complete column names")
+                .next("check the quotes in the first line"));
+        }
+        lines += 1;
+    }
+    let layout = Layout::find(&head, false, options)?;
+    let times = time_columns(&layout, &options.time)?;
+    let declared = options.decimal;
+    let records = Records::new(text, layout.separator, layout.before);
+    let mut survey = Survey::default();
+    let mut table = Table { layout, decimal: Decimal::Point, units: None, times };
+    Ok(records.map(move |row| {
+        let row = row?;
+        table.layout.check(&row)?;
+        survey.add(&row, &table.times);
+        table.decimal = survey.decimal(table.layout.separator, declared)?;
+        table.entry(&row)
+    }))
+}
+
+/// Whether the first lines of a table include all column names.
+fn has_names(head: &str, lines: u64, options: &FormatOptions) -> bool {
+    let names = match declared_separator(head) {
+        Some(_) => head.split_once('\n').map_or("", |(_, names)| names),
+        None => head,
+    };
+    // Names may contain line breaks in quotes.
+    let is_open = head.matches('"').count() % 2 == 1;
+    !names.trim().is_empty() && !is_open && lines >= options.header.unwrap_or(0)
+}
+
+/// The beginning of a file, and whether more text follows.
+fn head(file: &TextFile) -> Result<(String, bool), Failure> {
+    let mut bytes = Vec::new();
+    file.text()?.take(HEAD_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
+    let is_cut = bytes.len() as u64 == HEAD_BYTES;
+    if let (true, Some(end)) = (is_cut, bytes.iter().rposition(|byte| *byte == b'\n')) {
+        bytes.truncate(end + 1);
+    }
+    Ok((String::from_utf8_lossy(&bytes).into_owned(), is_cut))
+}
+
+/// The rows below the column names.
+fn rows<R: BufRead>(mut text: R, layout: &Layout) -> Result<Records<R>, Failure> {
+    for _ in 0..layout.before {
+        text.skip_until(b'\n').map_err(unreadable)?;
+    }
+    Ok(Records::new(text, layout.separator, layout.before))
+}
+
+fn unreadable(error: std::io::Error) -> Failure {
+    Failure::usage(format!("the table cannot be read: {error}"))
+}
+
+/// Finds columns by name: first by exact match, then without regard to letter case.
+fn time_columns(layout: &Layout, names: &[String]) -> Result<Vec<usize>, Failure> {
+    let column = |name: &String| {
+        let is_same = |other: &String| other.eq_ignore_ascii_case(name.trim());
+        let exact = layout.names.iter().position(|other| other == name);
+        exact.or_else(|| layout.names.iter().position(is_same)).ok_or_else(|| {
+            let known = layout.names.join(", ");
+            Failure::usage(format!("the table has no column {name:?}"))
+                .next(format!("columns: {known}; select the time with --time COLUMN"))
+        })
+    };
+    names.iter().map(column).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_rows_of_a_pipe_one_by_one() {
+        let read = |text: &str, header| {
+            let options = FormatOptions { header, ..FormatOptions::default() };
+            let entry = |entry: Result<Entry, Failure>| match entry {
+                Ok(entry) => format!("{} {}", entry.line, String::from_utf8(entry.bytes).unwrap()),
+                Err(failure) => failure.cause().to_owned(),
+            };
+            live(text.as_bytes(), &options).unwrap().map(entry).collect::<Vec<_>>()
+        };
+        for (text, header, expected) in [
+            ("t,v\n1,2\n\n3,4\n", None, &["2 {\"t\":1,\"v\":2}", "4 {\"t\":3,\"v\":4}"][..]),
+            ("sep=;\nt;\"v\n(C)\"\n1;2,5\n", None, &["4 {\"t\":1,\"v\\n(C)\":2.5}"]),
+            ("Report\nt;v\n1;2,5\n", Some(2), &["3 {\"t\":1,\"v\":2.5}"]),
+            (
+                "t;v\n1;2\n1\n",
+                None,
+                &["2 {\"t\":1,\"v\":2}", "line 3 has 1 fields, line 1 has 2 names"],
+            ),
+        ] {
+            assert_eq!(read(text, header), expected, "{text:?}");
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! Text decoding: converts files of any encoding to UTF-8 with `
+//! ` line ends.
+//!
+//! Invariant: bytes that are invalid in the encoding are an error, never a replacement character.
+
+use std::{
+    fs::File,
+    io::{self, BufRead as _, BufReader, ErrorKind, Read, Seek as _, SeekFrom, Take},
+    mem,
+    path::Path,
+};
+
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+
+use super::line_limit::{LimitedLines, LineLength};
+use crate::failure::Failure;
+
+/// Size of a read.
+const CHUNK_BYTES: usize = 64 * 1024;
+
+/// Measurement symbols in Windows-1252: `°±²³µ·¼½¾×`. Other encodings have letters at these codes.
+const SIGNS: &[u8] = b"\xb0\xb1\xb2\xb3\xb5\xb7\xbc\xbd\xbe\xd7";
+
+/// First bytes of common binary files, with their name and the next step.
+const BINARY: [(&[u8], &str, &str); 3] = [
+    (b"PK\x03\x04", "a workbook or a ZIP archive", "save the sheet as CSV"),
+    (b"\xd0\xcf\x11\xe0", "an old Excel workbook", "save the sheet as CSV"),
+    (b"\x1f\x8b", "compressed", "decompress it with `gunzip`"),
+];
+
+/// A regular text file, which can be read more than once.
+#[derive(Debug)]
+pub(crate) struct TextFile {
+    file: File,
+    /// The range that existed when the file was opened: a logger may append to the file.
+    start: u64,
+    length: u64,
+    encoding: &'static Encoding,
+}
+
+impl TextFile {
+    /// Detects the encoding of `file`, which is read from its current position. Also returns a note
+    /// for the user if the encoding is a guess.
+    pub(crate) fn open(
+        mut file: File,
+        declared: Option<&'static Encoding>,
+    ) -> Result<(Self, Option<String>), Failure> {
+        let unreadable = |error: io::Error| Failure::usage(format!("cannot read it: {error}"));
+        let start = file.stream_position().map_err(unreadable)?;
+        let length = file.metadata().map_err(unreadable)?.len().saturating_sub(start);
+        let mut opened = Self { file, start, length, encoding: declared.unwrap_or(UTF_8) };
+        if declared.is_some() {
+            return Ok((opened, None));
+        }
+        let mut head = Vec::new();
+        opened
+            .bytes()
+            .map_err(unreadable)?
+            .take(4096)
+            .read_to_end(&mut head)
+            .map_err(unreadable)?;
+        if let Some(encoding) = marked(&head)? {
+            opened.encoding = encoding;
+        } else if !is_utf8(opened.bytes().map_err(unreadable)?).map_err(unreadable)? {
+            opened.encoding = guess(opened.bytes().map_err(unreadable)?).map_err(unreadable)?;
+            return opened.western();
+        }
+        Ok((opened, None))
+    }
+
+    /// The text, from its beginning.
+    pub(crate) fn text(&self) -> Result<Text<LimitedLines<Take<File>>>, Failure> {
+        let bytes = self.bytes().map_err(|error| Failure::failed(format!("{error}")))?;
+        Ok(Text::new(bytes, self.encoding))
+    }
+
+    fn bytes(&self) -> io::Result<LimitedLines<Take<File>>> {
+        let mut file = self.file.try_clone()?;
+        file.seek(SeekFrom::Start(self.start))?;
+        Ok(LimitedLines(file.take(self.length), LineLength::default()))
+    }
+
+    /// Accepts a guess of Windows-1252 and refuses others: a wrong guess changes names and values.
+    fn western(self) -> Result<(Self, Option<String>), Failure> {
+        if self.encoding == WINDOWS_1252 {
+            let note =
+                "the file is not UTF-8; reading it as Windows-1252 (change it with --encoding)";
+            return Ok((self, Some(note.to_owned())));
+        }
+        let name = self.encoding.name();
+        let cause =
+            format!("the file is not UTF-8, and its encoding is uncertain (perhaps {name})");
+        let next = format!("set the encoding, such as --encoding {name} or windows-1252");
+        Err(Failure::usage(cause).next(next))
+    }
+}
+
+/// The encoding that a byte-order mark declares, or UTF-16 if every second byte is zero.
+fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
+    if let Some((_, what, next)) = BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
+        return Err(Failure::usage(format!("the file is {what}, not text")).next(next));
+    }
+    if let Some((encoding, _)) = Encoding::for_bom(head) {
+        return Ok(Some(encoding));
+    }
+    let (pairs, _) = head.as_chunks::<2>();
+    let zeros = |at: fn(&[u8; 2]) -> u8| pairs.iter().filter(|pair| at(pair) == 0).count();
+    let (first, second) = (zeros(|pair| pair[0]), zeros(|pair| pair[1]));
+    Ok(match (first * 2 > pairs.len(), second * 2 > pairs.len()) {
+        (false, true) if first == 0 => Some(UTF_16LE),
+        (true, false) if second == 0 => Some(UTF_16BE),
+        _ => None,
+    })
+}
+
+fn is_utf8(mut bytes: impl Read) -> io::Result<bool> {
+    let mut kept = Vec::new();
+    loop {
+        let length = (&mut bytes).take(CHUNK_BYTES as u64).read_to_end(&mut kept)?;
+        let valid = match str::from_utf8(&kept) {
+            Ok(text) => text.len(),
+            // A character that continues in the next chunk.
+            Err(error) if error.error_len().is_none() && length > 0 => error.valid_up_to(),
+            Err(_) => return Ok(false),
+        };
+        if length == 0 {
+            return Ok(true);
+        }
+        kept.drain(..valid);
+    }
+}
+
+/// Guesses the encoding of a text that is not UTF-8.
+fn guess(mut bytes: impl Read) -> io::Result<&'static Encoding> {
+    let new = || EncodingDetector::new(Iso2022JpDetection::Deny);
+    let (mut all, mut letters) = (new(), new());
+    let mut is_over = false;
+    while !is_over {
+        let mut chunk = Vec::new();
+        let length = (&mut bytes).take(CHUNK_BYTES as u64).read_to_end(&mut chunk)?;
+        is_over = length < CHUNK_BYTES;
+        all.feed(&chunk, is_over);
+        letters.feed(&without_signs(&chunk), is_over);
+    }
+    let [all, letters] = [all, letters].map(|one| one.guess(None, Utf8Detection::Deny));
+    // Multi-byte encodings contain no single-byte symbols.
+    Ok(if all.is_single_byte() && letters == WINDOWS_1252 { letters } else { all })
+}
+
+/// Replaces measurement symbols beside a word, not inside it: the detector would take the symbols
+/// in `µg/m³` for letters.
+fn without_signs(bytes: &[u8]) -> Vec<u8> {
+    let is_letter = |at: Option<usize>| {
+        let byte = at.and_then(|at| bytes.get(at));
+        byte.is_some_and(|byte| byte.is_ascii_alphabetic() || *byte >= 0xc0)
+    };
+    let replaced = |(at, byte): (usize, &u8)| {
+        let in_word = is_letter(at.checked_sub(1)) && is_letter(at.checked_add(1));
+        if SIGNS.contains(byte) && !in_word { b' ' } else { *byte }
+    };
+    bytes.iter().enumerate().map(replaced).collect()
+}
+
+/// Decodes an input to UTF-8.
+pub(crate) struct Text<R> {
+    input: R,
+    decoder: Decoder,
+    chunk: Vec<u8>,
+    text: String,
+    /// Number of bytes of `text` that are already read.
+    given: usize,
+    /// Whether the last character was `\r`. A `
+    /// ` after it belongs to the same line end.
+    after_return: bool,
+    /// Whether the last line has no line end yet.
+    is_open: bool,
+    is_over: bool,
+    line: LineLength,
+}
+
+impl<R: Read> Text<R> {
+    /// Decodes `input`. Skips a byte-order mark of `encoding`.
+    pub(super) fn new(input: R, encoding: &'static Encoding) -> Self {
+        Self {
+            input,
+            decoder: encoding.new_decoder_with_bom_removal(),
+            chunk: vec![0; CHUNK_BYTES],
+            text: String::new(),
+            given: 0,
+            after_return: false,
+            is_open: false,
+            is_over: false,
+            line: LineLength::default(),
+        }
+    }
+
+    fn fill(&mut self) -> io::Result<()> {
+        let length = loop {
+            match self.input.read(&mut self.chunk) {
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                read => break read?,
+            }
+        };
+        self.is_over = length == 0;
+        self.text.clear();
+        self.given = 0;
+        let room = self.decoder.max_utf8_buffer_length_without_replacement(length);
+        self.text.reserve(room.unwrap_or(4 * CHUNK_BYTES));
+        let bytes = self.chunk.get(..length).unwrap_or_default();
+        let (result, _) =
+            self.decoder.decode_to_string_without_replacement(bytes, &mut self.text, self.is_over);
+        if result != DecoderResult::InputEmpty {
+            let name = self.decoder.encoding().name();
+            let cause = format!(
+                "the text is not valid {name}; select another encoding with --encoding NAME"
+            );
+            return Err(io::Error::new(ErrorKind::InvalidData, cause));
+        }
+        self.unify_line_ends();
+        self.line.add(self.text.as_bytes())
+    }
+
+    fn unify_line_ends(&mut self) {
+        if !self.text.is_empty() {
+            if mem::take(&mut self.after_return) && self.text.starts_with('\n') {
+                self.text.remove(0);
+            }
+            if self.text.contains('\r') {
+                self.after_return = self.text.ends_with('\r');
+                self.text = self.text.replace("\r\n", "\n").replace('\r', "\n");
+            }
+            self.is_open = !self.text.is_empty() && !self.text.ends_with('\n');
+        }
+        if self.is_over && mem::take(&mut self.is_open) {
+            self.text.push('\n');
+        }
+    }
+}
+
+impl<R: Read> Read for Text<R> {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        while self.given == self.text.len() {
+            if self.is_over {
+                return Ok(0);
+            }
+            self.fill()?;
+        }
+        let mut rest = self.text.as_bytes().get(self.given..).unwrap_or_default();
+        let length = rest.read(out)?;
+        self.given += length;
+        Ok(length)
+    }
+}
+
+/// The lines of a text file in any encoding.
+pub(crate) fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, Failure>>, Failure> {
+    let name = file.display();
+    let unreadable = |error| Failure::usage(format!("cannot read {}: {error}", file.display()));
+    let open = |encoding| TextFile::open(File::open(file).map_err(unreadable)?, encoding);
+    // Only ASCII fields are read, so an uncertain encoding of the other fields does not matter.
+    let (text, _) = open(None).or_else(|_| open(Some(WINDOWS_1252)))?;
+    let text = text.text().map_err(|failure| failure.during(name))?;
+    Ok(BufReader::new(text).lines().map(move |line| line.map_err(unreadable)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use encoding_rs::{SHIFT_JIS, WINDOWS_1251};
+
+    use super::*;
+
+    fn opened(bytes: &[u8]) -> Result<(String, Option<String>), Failure> {
+        let mut file = tempfile::tempfile().unwrap();
+        file.write_all(bytes).unwrap();
+        file.seek(SeekFrom::Start(0)).unwrap();
+        let (file, note) = TextFile::open(file, None)?;
+        let mut text = String::new();
+        file.text()?.read_to_string(&mut text).unwrap();
+        Ok((text, note))
+    }
+
+    fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(bytes).collect()
+    }
+
+    #[test]
+    fn decodes_all_common_encodings_to_the_same_text() {
+        let text = "Zeit;Außen °C;µg/m³\n7:00;21,5;3\n";
+        let (latin, ..) = WINDOWS_1252.encode(text);
+        for bytes in [
+            text.as_bytes().to_vec(),
+            [b"\xef\xbb\xbf", text.as_bytes()].concat(),
+            utf16(&format!("\u{feff}{text}"), u16::to_le_bytes),
+            utf16(&format!("\u{feff}{text}"), u16::to_be_bytes),
+            utf16(text, u16::to_le_bytes),
+            utf16(text, u16::to_be_bytes),
+        ] {
+            assert_eq!(opened(&bytes).unwrap(), (text.to_owned(), None));
+        }
+        let (read, note) = opened(&latin).unwrap();
+        assert_eq!(read, text);
+        assert!(note.unwrap().contains("Windows-1252"));
+    }
+
+    #[test]
+    fn refuses_an_uncertain_encoding_and_names_it() {
+        for (encoding, text) in
+            [(WINDOWS_1251, "время;температура\n1;кухня\n"), (SHIFT_JIS, "時刻,温度\n1,台所\n")]
+        {
+            let failure = opened(&encoding.encode(text).0).unwrap_err();
+            assert!(failure.next_step().unwrap().contains(encoding.name()), "{failure:?}");
+        }
+        let workbook = opened(b"PK\x03\x04\x14\0").unwrap_err();
+        assert!(workbook.next_step().unwrap().contains("as CSV"));
+    }
+
+    #[test]
+    fn unifies_line_ends_across_reads() {
+        /// Returns one byte at a time.
+        struct Slow<'a>(&'a [u8]);
+        impl Read for Slow<'_> {
+            fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+                let length = out.len().min(1);
+                self.0.read(out.get_mut(..length).unwrap())
+            }
+        }
+        for bytes in ["a\r\n\r\nb°\r\n", "a\r\rb°", "a\n\nb°\n", "a\r\n\nb°\r"] {
+            let mut text = String::new();
+            Text::new(Slow(bytes.as_bytes()), UTF_8).read_to_string(&mut text).unwrap();
+            assert_eq!(text, "a\n\nb°\n", "{bytes:?}");
+        }
+        let mut text = String::new();
+        assert!(Text::new(&b"a\xff"[..], UTF_8).read_to_string(&mut text).is_err());
+    }
+}

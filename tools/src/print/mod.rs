@@ -1,0 +1,4 @@
+//! Texts that several commands print.
+
+pub(crate) mod describe;
+pub(crate) mod retention;

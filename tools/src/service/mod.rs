@@ -1,0 +1,6 @@
+//! Start and end of the nodes and gateways that run in this process.
+
+pub(crate) mod chain_start;
+pub(crate) mod gateway;
+pub(crate) mod logs;
+pub(crate) mod node;

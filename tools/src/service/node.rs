@@ -1,0 +1,45 @@
+//! Exit codes and next steps for a node that does not start, or stops.
+
+use weft_core::epoch::PROTOCOL_NEWEST;
+use weft_keys::BackendError;
+use weft_node::{StartError, StopCause};
+
+use crate::failure::Failure;
+
+/// Maps a start error to an exit code: invalid settings, or a failure of this machine.
+pub(crate) fn not_started(error: &StartError) -> Failure {
+    if let StartError::Key(error) = error
+        && let Some(error) = BackendError::within(error)
+    {
+        return error.clone().into();
+    }
+    match error {
+        StartError::Config(_)
+        | StartError::Key(_)
+        | StartError::Scheme { .. }
+        | StartError::Identity(_)
+        | StartError::Genesis(_) => Failure::usage(error).next(
+            "find the problem with `weft doctor --config FILE`; `weft init` creates a network",
+        ),
+        StartError::Api { .. } => Failure::failed(error)
+            .next("stop the program that uses it, or select another address with --api"),
+        StartError::Store(_)
+        | StartError::Net(_)
+        | StartError::System { .. }
+        | StartError::Panic { .. } => {
+            Failure::failed(error).next("find the problem with `weft doctor --config FILE`")
+        }
+    }
+}
+
+/// Maps the end of a node to an exit code. A restart does not help a node that is too old.
+pub(crate) fn gone(cause: &StopCause) -> Failure {
+    if let StopCause::Unsupported { protocol, .. } = cause {
+        return Failure::usage(cause).next(if *protocol > PROTOCOL_NEWEST {
+            "install a newer weft and start the node again".to_owned()
+        } else {
+            format!("set machine.protocol_max to {protocol} and start the node again")
+        });
+    }
+    Failure::failed(format!("the node stopped: {cause}"))
+}

@@ -1,0 +1,79 @@
+//! Changes of the ledger: posts a body, stores the next sequence, and waits for the outcome.
+//!
+//! Invariant: the sequence is stored even if the post fails, because the node may have the body.
+
+pub(crate) mod key_check;
+pub(crate) mod payment;
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use weft_client::host::{FinalOutcome, NodeClient, Posted, Poster};
+use weft_core::{time::Span, tx::CommitRef};
+
+use crate::{
+    account::Account,
+    failure::{Exit, Failure},
+};
+
+/// How long to wait for the outcome.
+const FINAL_TIME: Duration = Duration::from_secs(60);
+
+/// Time for which a payment or another change can take effect. A body that the ledger refused
+/// without using its sequence must not take effect much later.
+pub(crate) const LIFETIME: Span = Span::from_secs(600);
+
+/// A posted transaction whose outcome is not known yet.
+pub(crate) struct Pending<'a> {
+    poster: &'a Poster,
+    pub(crate) posted: Posted,
+    /// Ids and status, for the output as JSON.
+    pub(crate) value: Value,
+}
+
+impl<'a> Pending<'a> {
+    /// Awaits `post`, a request of `poster`, and stores the next sequence of `account`.
+    pub(crate) async fn post(
+        account: &mut Account,
+        poster: &'a Poster,
+        post: impl Future<Output = Result<Posted, impl Into<Failure>>>,
+    ) -> Result<Self, Failure> {
+        let posted: Result<_, Failure> = post.await.map_err(Into::into);
+        account.remember(poster).await?;
+        let posted @ Posted { id, body, sequence, .. } = posted?;
+        let value =
+            json!({ "id": id.to_string(), "body": body.to_string(), "sequence": sequence.0 });
+        Ok(Self { poster, posted, value })
+    }
+
+    /// Adds the fields of the object `more` to the output.
+    pub(crate) fn describe(&mut self, more: Value) {
+        if let (Some(fields), Value::Object(more)) = (self.value.as_object_mut(), more) {
+            fields.extend(more);
+        }
+    }
+
+    /// Waits until the transaction took effect, and returns the index of its commit.
+    pub(crate) async fn settle(&mut self) -> Result<u64, Failure> {
+        let refused = |why: &str| {
+            let cause = format!("transaction {} had no effect: {why}", self.posted.id);
+            Failure::new(Exit::Refused, cause).next("check `weft balance` and `weft history`")
+        };
+        let status = match self.poster.finish(self.posted.body, FINAL_TIME).await? {
+            FinalOutcome::Outcome(status) => status,
+            FinalOutcome::Expired => return Err(refused("it expired")),
+        };
+        if let Some(outcome) = status.outcome.as_ref().filter(|outcome| !outcome.is_applied()) {
+            return Err(refused(&outcome.detail));
+        }
+        self.describe(json!(status));
+        Ok(status.commit.unwrap_or_default())
+    }
+}
+
+/// The last commit, as the field `beacon` of a body refers to it; none before the first commit.
+pub(crate) async fn last_commit(node: &NodeClient) -> CommitRef {
+    let commit = node.commit(None).await.ok();
+    let reference = commit.and_then(|commit| commit.beacon());
+    reference.unwrap_or(CommitRef::NONE)
+}

@@ -1,0 +1,76 @@
+//! Payments of `weft send` and `weft faucet`.
+
+use serde_json::{Value, json};
+use weft_client::host::{Attach, NodeClient, Poster};
+use weft_core::{address::Address, keys::Sign as _, time::Time, tx::Output as Paid, units::Amount};
+
+use super::{LIFETIME, Pending, key_check::require_in_force, last_commit};
+use crate::{
+    account::Account,
+    failure::{Exit, Failure},
+    files::labels::labelled,
+    time::now_ms,
+};
+
+/// A transfer to one address.
+pub(crate) struct Payment<'a> {
+    pub(crate) to: &'a str,
+    pub(crate) amount: u64,
+    pub(crate) reference: &'a str,
+}
+
+impl Payment<'_> {
+    /// Posts the transfer and waits for its outcome if `waits` is set. Returns JSON and text to
+    /// print.
+    pub(crate) async fn pay(
+        &self,
+        account: &mut Account,
+        node: NodeClient,
+        waits: bool,
+    ) -> Result<(Value, String), Failure> {
+        let kind = node.tips().await?.kind;
+        let to = Address::parse(self.to, kind).map_err(Failure::usage)?;
+        // Refers to the last commit, so the proof of the transfer has a lower bound for its time.
+        let beacon = last_commit(&node).await;
+        let poster = account.poster(node.clone(), Attach::Here).await?;
+        self.check_supply(&node, &poster).await?;
+        require_in_force(&node, &poster.address(), account.key().public_key().id()).await?;
+        let ledger_time = node.commit(None).await.map_or(0, |commit| commit.time);
+        let expires = Time::from_millis(now_ms().max(ledger_time)) + LIFETIME;
+        let posted = poster.post_draft(|builder, sequence| {
+            let outputs = vec![Paid { to, amount: Amount(self.amount) }];
+            let draft = builder.transfer(sequence, outputs, self.reference)?;
+            Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon).expires(expires))
+        });
+        let mut pending = Pending::post(account, &poster, posted).await?;
+        pending.describe(json!({
+            "from": poster.address(), "to": self.to, "amount": self.amount.to_string(),
+            "state": "attached",
+        }));
+        if !waits {
+            return Ok((pending.value, pending.posted.id.to_string()));
+        }
+        let commit = pending.settle().await?;
+        let (id, amount, to) = (pending.posted.id, self.amount, labelled(self.to));
+        Ok((pending.value, format!("{id}\nsent {amount} to {to}, final in commit {commit}")))
+    }
+
+    /// Refuses an amount above the total supply before it consumes a sequence number. A balance
+    /// that is too low is no reason to refuse: value may be in flight to the account.
+    async fn check_supply(&self, node: &NodeClient, poster: &Poster) -> Result<(), Failure> {
+        let balance = node.account(&poster.address()).await?.ledger.balance;
+        if balance.parse().is_ok_and(|balance: u64| self.amount <= balance) {
+            return Ok(());
+        }
+        match node.genesis().await?.supply() {
+            Some(Amount(supply)) if self.amount > supply => {
+                let amount = self.amount;
+                let cause =
+                    format!("amount {amount} exceeds the total supply of {supply} base units");
+                Err(Failure::new(Exit::Refused, cause)
+                    .next("check your balance with `weft balance`"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
