@@ -1,4 +1,4 @@
-//! Dependencies inside of `core`: a module uses its own layer and those below.
+//! Dependencies inside of `core` and `tools`: a module uses its own layer and those below.
 
 use std::collections::BTreeMap;
 
@@ -47,6 +47,30 @@ pub(super) fn machine(repo: &Repo) -> Vec<Finding> {
         {
             let text = format!("add `{name}` to LAYERS in xtask/src/tidy/layers.rs");
             findings.push(Finding { path: path.clone(), line: 1, text });
+        }
+    }
+    findings
+}
+
+/// Finds imports of a command of `weft` by another command or by a shared module.
+pub(super) fn commands(repo: &Repo) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (path, source) in &repo.sources {
+        let here = path.strip_prefix("tools/src/").map(module).unwrap_or_default();
+        // The root and `cli` list all commands.
+        if matches!(here.as_slice(), [] | ["cli"]) {
+            continue;
+        }
+        let tests = [here.as_slice(), &["tests"]].concat();
+        // A single segment is a visibility, such as `pub(super)`.
+        for used in paths(&tokens(&source.code)).iter().filter(|used| used.segments.len() > 1) {
+            let from = if used.line > source.lines_before_tests { &tests } else { &here };
+            let target = resolve(from, &used.segments);
+            if target.first() == Some(&"commands") && !target.iter().take(2).eq(here.iter().take(2))
+            {
+                let text = format!("move `{}` to a shared module", target.join("::"));
+                findings.push(Finding { path: path.clone(), line: used.line, text });
+            }
         }
     }
     findings
@@ -179,5 +203,23 @@ mod tests {
     fn a_module_without_a_layer_is_found() {
         let says = ["core/src/machine/new.rs:1: add `new` to LAYERS in xtask/src/tidy/layers.rs"];
         assert_eq!(found("core/src/machine/new.rs", ""), says);
+    }
+
+    #[test]
+    fn only_the_command_line_imports_a_command() {
+        let found = |file, text| Repo::of(&[(&format!("tools/src/{file}"), text)]).shown(commands);
+        let says = "tools/src/commands/get.rs:1: move `commands::send::pay` to a shared module";
+        assert_eq!(found("commands/get.rs", "use super::send::pay;"), [says]);
+        for (file, text, count) in [
+            ("commands/key/serve.rs", "fn f() { crate::commands::send::pay() }", 1),
+            ("devices/mod.rs", "use crate::{args, commands::send};", 1),
+            ("devices/mod.rs", "use crate::commands;", 1),
+            ("commands/key/serve.rs", "use super::agent;\nuse crate::args;", 0),
+            ("commands/get.rs", "pub(super) fn f() {}", 0),
+            ("commands/get.rs", "#[cfg(test)]\nmod tests {\n    use super::*;\n}\n", 0),
+            ("cli.rs", "use crate::commands::send;", 0),
+        ] {
+            assert_eq!(found(file, text).len(), count, "{file}: {text}");
+        }
     }
 }

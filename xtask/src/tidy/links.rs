@@ -13,7 +13,7 @@ pub(super) fn dead(repo: &Repo) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in repo.texts.iter().filter(|(path, _)| path.ends_with(".md")) {
         for (line, text) in prose(text) {
-            for link in targets(&text) {
+            for link in targets(&text.split('`').step_by(2).collect::<String>()) {
                 if let Some(text) = breach(repo, &places, path, link) {
                     findings.push(Finding { path: path.clone(), line, text });
                 }
@@ -24,24 +24,25 @@ pub(super) fn dead(repo: &Repo) -> Vec<Finding> {
 }
 
 /// All files and all folders that hold one.
-fn places(repo: &Repo) -> BTreeSet<&str> {
-    let mut places: BTreeSet<&str> = repo.texts.keys().map(String::as_str).collect();
-    for path in repo.texts.keys() {
+pub(super) fn places(repo: &Repo) -> BTreeSet<&str> {
+    let mut places = BTreeSet::new();
+    for path in repo.texts.keys().chain(&repo.binaries) {
+        places.insert(path.as_str());
         places.extend(path.match_indices('/').filter_map(|(at, _)| path.get(..at)));
     }
     places.insert("");
     places
 }
 
-/// Lines outside of fenced blocks, without inline code.
-fn prose(text: &str) -> Vec<(usize, String)> {
+/// Lines outside of fenced blocks.
+pub(super) fn prose(text: &str) -> Vec<(usize, &str)> {
     let mut fenced = false;
     let mut lines = Vec::new();
     for (line, text) in numbered(text) {
         if text.trim_start().starts_with("```") {
             fenced = !fenced;
         } else if !fenced {
-            lines.push((line, text.split('`').step_by(2).collect()));
+            lines.push((line, text));
         }
     }
     lines

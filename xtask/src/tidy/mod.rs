@@ -20,6 +20,7 @@ mod limits;
 mod links;
 mod modules;
 mod packages;
+mod paths;
 mod sizes;
 pub(crate) mod source;
 pub(crate) mod tokens;
@@ -38,10 +39,12 @@ const RULES: &[Rule] = &[
     words::owners,
     words::machine_paths,
     layers::machine,
+    layers::commands,
     packages::directions,
     modules::dead_files,
     modules::docs_first,
     links::dead,
+    paths::missing,
     language::openings,
     language::phrases,
     language::names,
@@ -50,6 +53,8 @@ const RULES: &[Rule] = &[
 /// The texts of a repository, by path from its top folder.
 pub(crate) struct Repo {
     texts: BTreeMap<String, String>,
+    /// Paths of the files that are no text.
+    binaries: Vec<String>,
     sources: BTreeMap<String, Source>,
 }
 
@@ -105,7 +110,7 @@ impl Repo {
     fn new(texts: BTreeMap<String, String>) -> Self {
         let rust = texts.iter().filter(|(path, _)| path.ends_with(".rs"));
         let sources = rust.map(|(path, text)| (path.clone(), Source::new(text))).collect();
-        Self { texts, sources }
+        Self { texts, binaries: Vec::new(), sources }
     }
 
     fn load(shell: &Shell) -> Result<Self> {
@@ -116,7 +121,10 @@ impl Repo {
             bail!("{list}: {said}");
         }
         let texts = said.lines().filter_map(|path| Some((path.to_owned(), text(shell, path)?)));
-        Ok(Self::new(texts.collect()))
+        let repo = Self::new(texts.collect());
+        let is_binary =
+            |path: &&str| !repo.texts.contains_key(*path) && shell.root().join(path).exists();
+        Ok(Self { binaries: said.lines().filter(is_binary).map(str::to_owned).collect(), ..repo })
     }
 }
 
