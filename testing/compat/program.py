@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Self
 
 # Longest time for one command or one answer, in seconds.
@@ -50,7 +51,8 @@ class Ended:
 class Weft:
     """The program under test, in a folder with a home of its own."""
 
-    def __init__(self, program: Path, folder: Path) -> None:
+    def __init__(self, program: Path, folder: Path, patience: float = PATIENCE) -> None:
+        self.patience = patience
         self.program = program.resolve()
         self.folder = folder
         self.environment = {"HOME": str(folder / "home"), "PATH": os.environ.get("PATH", "")}
@@ -69,11 +71,11 @@ class Weft:
                 capture_output=True,
                 cwd=self.folder,
                 env=self.environment,
-                timeout=PATIENCE,
+                timeout=self.patience,
                 check=False,
             )
         except subprocess.TimeoutExpired as error:
-            raise StepError(f"{command}: still runs after {PATIENCE} s") from error
+            raise StepError(f"{command}: still runs after {self.patience} s") from error
         return Ended(command, ended.returncode, ended.stdout, ended.stderr.decode())
 
     def value(self, *args: str) -> Any:
@@ -192,6 +194,16 @@ def ask(
         raise StepError(f"{method} {path}: {error}") from error
     finally:
         connection.close()
+
+
+def poll(subject: str, condition: Callable[[], Any], patience: float = PATIENCE) -> Any:
+    """Polls until `condition` returns a true value, and returns that value."""
+    end = time.monotonic() + patience
+    while not (result := condition()):
+        if time.monotonic() > end:
+            raise StepError(f"waited {patience} s for {subject}")
+        time.sleep(0.02)
+    return result
 
 
 def wait(url: str, place: str, authorization: dict[str, str], state: str) -> Any:

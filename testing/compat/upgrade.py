@@ -7,18 +7,14 @@ A release with agreements begins with protocol 6 and an active agreement.
 from __future__ import annotations
 
 import json
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from itertools import cycle
 from threading import Event
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import later
-from program import PATIENCE, Server, StepError, Weft, ask
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from program import Server, StepError, Weft, ask, poll
 
 VALIDATORS = range(4)
 FOLLOWER = 4
@@ -54,7 +50,7 @@ class Network:
     def post(self, number: int) -> str:
         """Posts a reading to a node once the node is ready, and waits for the certificate."""
         url = self.url(number)
-        wait(f"node {number} to be ready", lambda: ask(url, "GET", "/readyz").status == 200)
+        poll(f"node {number} to be ready", lambda: ask(url, "GET", "/readyz").status == 200)
         value = str(len(self.posted))
         self.posted.append(self.old.value("post", "t", "--data", value, "--node", url)["id"])
         self.wait_for_readings(number)
@@ -63,7 +59,7 @@ class Network:
     def wait_for_readings(self, number: int) -> None:
         """Waits until a node can prove all readings."""
         url, paths = self.url(number), [f"/v1/proofs/{posted}" for posted in self.posted]
-        wait(
+        poll(
             f"all readings on node {number}",
             lambda: all(ask(url, "GET", path).status == 200 for path in paths),
         )
@@ -78,15 +74,6 @@ class Network:
         self.post(1 if number == 0 else 0)
         self.start(self.new, number)
         self.post(number)
-
-
-def wait(subject: str, is_done: Callable[[], bool]) -> None:
-    """Polls until a condition holds."""
-    until = time.monotonic() + PATIENCE
-    while not is_done():
-        if time.monotonic() > until:
-            raise StepError(f"waited {PATIENCE} s for {subject}")
-        time.sleep(0.1)
 
 
 def start_released(net: Network) -> None:
@@ -129,7 +116,7 @@ def upgrade_under_load(net: Network) -> None:
     def is_applied(body: str) -> bool:
         return b'"applied"' in ask(net.url(0), "GET", f"/v1/bodies/{body}").body
 
-    wait("the load", lambda: bool(bodies.result()) and all(map(is_applied, bodies.result())))
+    poll("the load", lambda: bool(bodies.result()) and all(map(is_applied, bodies.result())))
     print(f"ok  all {len(bodies.result())} readings of the load are applied")
 
 
@@ -182,7 +169,7 @@ def upgrade_validators(net: Network) -> None:
     net.post(3)
     print("ok  three new validators run with a released one")
     net.upgrade(3)
-    wait("support of protocol 2", lambda: bool(net.get(0, "/v1/network")["accepts_proposals"]))
+    poll("support of protocol 2", lambda: bool(net.get(0, "/v1/network")["accepts_proposals"]))
     epoch = net.new.run("--json", "network", "upgrade", *APPROVE).ok().lines()[-1]["epoch"]
     print(f"ok  epoch {epoch} has protocol {net.get(0, '/v1/network')['config']['protocol']}")
 

@@ -20,6 +20,9 @@ import urllib.request
 from collections import Counter
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "compat"))
+from program import Server, Weft
+
 HERE = Path(__file__).resolve().parent
 PATIENCE_S = 300.0
 CLIENTS = ("paho", "aiomqtt", "mosquitto", "bridge", "mqttjs")
@@ -32,15 +35,6 @@ def fetch(url: str) -> str:
             return str(response.read().decode())
     except (urllib.error.URLError, OSError):
         return ""
-
-
-def wait_for(url: str) -> None:
-    """Wait until `url` answers."""
-    end = time.monotonic() + PATIENCE_S
-    while not fetch(url):
-        if time.monotonic() > end:
-            raise TimeoutError(url)
-        time.sleep(0.05)
 
 
 def metric(text: str, name: str) -> int:
@@ -56,39 +50,26 @@ class World:
 
     def __init__(self, weft: Path, mqttjs: Path, folder: Path, port: int) -> None:
         """Start the node; the ports used are `port` and the 60 above it."""
-        self.weft, self.mqttjs, self.folder, self.port = weft, mqttjs, folder, port
+        self.weft = Weft(weft, folder)
+        self.mqttjs, self.folder, self.port = mqttjs, folder, port
         self.log = (folder / "log").open("ab")
         self.node_url = f"http://127.0.0.1:{port}"
         few = ("--nodes", "1", "--work-bits", "4")
-        self.run("init", *few, "--out", "net", "--base-port", str(port))
-        self.node = self.start("node", "--config", "net/node0.toml")
-        wait_for(f"{self.node_url}/v1/status")
-        self.gateway: subprocess.Popen[bytes] | None = None
-
-    def run(self, *args: str) -> str:
-        """Run a command of weft to its end and return what it prints."""
-        command = [str(self.weft), *args]
-        done = subprocess.run(command, cwd=self.folder, check=True, stdout=subprocess.PIPE)
-        return done.stdout.decode()
-
-    def start(self, *args: str) -> subprocess.Popen[bytes]:
-        """Start a command of weft that goes on."""
-        command = [str(self.weft), *args]
-        return subprocess.Popen(command, cwd=self.folder, stdout=self.log, stderr=self.log)
+        self.weft.run("init", *few, "--out", "net", "--base-port", str(port)).ok()
+        self.node = self.weft.serve("ready", "node", "--config", "net/node0.toml")
+        self.gateway: Server | None = None
 
     def device(self, name: str) -> str:
         """Add a device and return its token."""
         work = ("--work", str(1 << 40))
-        made = json.loads(self.run("--json", "device", "new", name, *work))
-        return str(made["token"])
+        return str(self.weft.value("device", "new", name, *work)["token"])
 
     def start_gateway(self) -> None:
         """Start the gateway and wait until it listens."""
         listen = {"mqtt": 50, "http": 51, "coap": 52}
         sets = [f"{key}.listen=127.0.0.1:{self.port + at}" for key, at in listen.items()]
         options = [option for value in sets for option in ("--set", value)]
-        self.gateway = self.start("gateway", "--node", self.node_url, *options)
-        wait_for(f"http://127.0.0.1:{self.port + 51}/metrics")
+        self.gateway = self.weft.serve("ready", "gateway", "--node", self.node_url, *options)
 
     def metrics(self) -> str:
         """Return the metrics of the gateway."""
@@ -98,7 +79,7 @@ class World:
         """End the gateway by SIGKILL."""
         if self.gateway is not None:
             self.gateway.kill()
-            self.gateway.wait()
+            self.gateway = None
 
     def readings(self, device: str, after: int) -> tuple[list[str], int]:
         """Return the texts of a device behind a cursor, and the next cursor."""
@@ -109,10 +90,8 @@ class World:
 
     def end(self) -> None:
         """End everything that was started."""
-        for process in (self.gateway, self.node):
-            if process is not None and process.poll() is None:
-                process.terminate()
-                process.wait()
+        self.kill_gateway()
+        self.node.kill()
         self.log.close()
 
 

@@ -1,17 +1,14 @@
-//! Local network of node processes, with samples of their CPU time, memory and metrics.
+//! Node processes of a local network, with samples of their CPU time, memory and metrics.
 
 use std::path::Path;
 
 use clap::value_parser;
+use weft_cli::{failure::Failure, network::Network};
 use weft_client::host::NodeClient;
 use weft_core::{epoch::PROTOCOL_NEWEST, message::PeerAddress};
+use weft_testing::ChildProcess;
 
-use crate::{
-    process::{ChildProcess, spawn},
-    usage::{Usage, memory_bytes},
-    workload::ReadingSize,
-};
-use weft_cli::{failure::Failure, network::Network};
+use crate::{process::spawn, usage::Usage, workload::ReadingSize};
 
 /// Proof of work for a small transaction. Low, because benchmarks do not measure it.
 pub(super) const WORK_BITS: u8 = 4;
@@ -48,12 +45,6 @@ pub(super) struct ClusterArgs {
     /// Pause of a round under load, from protocol 3 on [default: by the number of nodes]
     #[arg(long, value_name = "MS", value_parser = value_parser!(u8).range(5..=50))]
     pub(super) round_ms: Option<u8>,
-}
-
-/// Nodes that run as child processes. Killed when dropped.
-pub(super) struct Cluster {
-    pub(super) network: Network,
-    pub(super) nodes: Vec<ClusterNode>,
 }
 
 /// A running node.
@@ -93,45 +84,9 @@ impl ClusterNode {
     }
 }
 
-impl Cluster {
-    /// Takes a sample of each node.
-    pub(super) async fn read(&self) -> Result<Vec<NodeSample>, Failure> {
-        let mut readings = Vec::new();
-        for node in &self.nodes {
-            let (usage, metrics) =
-                (Usage::of(node.process.id())?, Metrics(node.client.metrics().await?));
-            readings.push(NodeSample { usage, wire_bytes: self.wire_bytes(node).await?, metrics });
-        }
-        Ok(readings)
-    }
-
-    async fn wire_bytes(&self, node: &ClusterNode) -> Result<u64, Failure> {
-        let is_cluster_node =
-            |id: &str| self.nodes.iter().any(|node| node.address.id.to_string() == id);
-        let peers = node.client.peers().await?.into_iter().filter(|peer| is_cluster_node(&peer.id));
-        let sent = peers.filter_map(|peer| peer.more.get("udp_sent_bytes")?.as_u64());
-        Ok(sent.sum())
-    }
-
-    /// Resident memory of each node, in bytes.
-    pub(super) fn memory_bytes(&self) -> Result<Vec<u64>, Failure> {
-        self.nodes.iter().map(|node| memory_bytes(node.process.id())).collect()
-    }
-
-    /// Number of transactions that are ordered on every node.
-    pub(super) async fn finals(&self) -> Result<u64, Failure> {
-        let mut minimum = u64::MAX;
-        for node in &self.nodes {
-            let status = node.client.status().await?;
-            minimum = minimum.min(status.position.0.saturating_sub(status.finality.unordered));
-        }
-        Ok(minimum)
-    }
-}
-
 /// Metrics of a node in the Prometheus text format.
 #[derive(Clone, Debug)]
-pub(super) struct Metrics(String);
+pub(super) struct Metrics(pub(super) String);
 
 impl Metrics {
     /// Sum of the metric `name` over all labels.

@@ -22,6 +22,7 @@ use tokio::{
     time::{Duration, Instant, sleep, sleep_until, timeout},
 };
 use weft_benches::lock;
+use weft_cli::failure::Failure;
 use weft_client::host::{
     ClientError, Committed, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent, Tips,
 };
@@ -30,12 +31,8 @@ use weft_core::{
 };
 
 use crate::{
-    attach::Attacher,
-    cluster::{Cluster, ClusterNode},
-    peer::GossipPeer,
-    stats::Latencies,
+    attach::Attacher, cluster::ClusterNode, peer::GossipPeer, stats::Latencies, testnet::Testnet,
 };
-use weft_cli::failure::Failure;
 
 /// How long to wait for commits after the last body.
 const DRAIN_TIME: Duration = Duration::from_secs(20);
@@ -148,7 +145,7 @@ impl LoadResult {
 /// Sends `bodies` through `injectors` in turn and waits until all are committed, or no more commits
 /// arrive. Injector N belongs to node N of `cluster`.
 pub(super) async fn send_load(
-    cluster: &Cluster,
+    cluster: &Testnet,
     injectors: &mut [Injector],
     bodies: Vec<SealedBody>,
     mode: LoadMode,
@@ -204,14 +201,14 @@ struct Window {
 }
 
 impl Window {
-    async fn new(cluster: &Cluster) -> Result<Self, Failure> {
+    async fn new(cluster: &Testnet) -> Result<Self, Failure> {
         Ok(Self { before: cluster.finals().await?, finals: 0 })
     }
 
     /// Waits until fewer than `width` of the `sent` bodies are in flight.
     async fn until_fewer(
         &mut self,
-        cluster: &Cluster,
+        cluster: &Testnet,
         sent: u64,
         width: u64,
     ) -> Result<(), Failure> {

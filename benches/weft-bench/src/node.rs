@@ -12,18 +12,15 @@ use std::{
 use bytes::Bytes;
 use serde_json::Value;
 use tokio::time::sleep;
+use weft_cli::{failure::Failure, network::Network};
 use weft_client::host::NodeClient;
 use weft_core::message::Message;
 
 use crate::{
     cluster::{ClusterNode, WORK_BITS},
     peer::GossipPeer,
-    process::free_ports,
+    testnet::create_network,
     usage::Usage,
-};
-use weft_cli::{
-    failure::Failure,
-    network::{Network, Plan},
 };
 
 /// Ingest limit of the node in bytes per second: effectively none.
@@ -47,14 +44,7 @@ const IN_FLIGHT_MAX: u64 = 4_096;
 
 /// Creates a network in `dir` with one validator and `followers` other nodes, on free ports.
 pub(super) fn network(dir: &Path, followers: u16) -> Result<Network, Failure> {
-    let ports = free_ports(1 + followers)?;
-    let plan = Plan { label: "bench", work_bits: WORK_BITS };
-    let (validator, _) = ports.split_at(1);
-    Network::open_or_make(dir, &plan, validator)?;
-    // Validators are the nodes that exist when the genesis is created. Followers are added later.
-    let network = Network::open_or_make(dir, &plan, &ports)?;
-    (0..ports.len()).try_for_each(|index| network.write_config(index))?;
-    Ok(network)
+    create_network(dir, 1, followers, WORK_BITS)
 }
 
 /// A running node. Killed when dropped.
@@ -151,7 +141,7 @@ impl Node {
     /// Sends a shutdown signal and waits until the node has stopped.
     pub(super) async fn stop(mut self) -> Result<(), Failure> {
         let began = Instant::now();
-        self.member.process.terminate()?;
+        self.member.process.terminate().map_err(Failure::failed)?;
         loop {
             match self.member.process.ended().map_err(Failure::failed)? {
                 Some(status) if status.success() => return Ok(()),

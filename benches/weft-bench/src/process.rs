@@ -1,21 +1,20 @@
 //! Child processes of the program `weft`, and folders for their files.
 
 use std::{
-    fs::{self, File},
-    io::{self, BufRead as _, BufReader},
+    fs,
+    io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Command, Stdio},
 };
 
-use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, Signal, System};
 use tokio::task::spawn_blocking;
-
 use weft_cli::{
     failure::Failure,
     ports::{Ports, free_run},
     program,
     time::now_ms,
 };
+use weft_testing::ChildProcess;
 
 /// Argument for the folder of a benchmark.
 #[derive(Debug, clap::Args)]
@@ -80,51 +79,9 @@ pub(super) fn free_ports(count: u16) -> Result<Vec<Ports>, Failure> {
     free_run(first, count).ok_or_else(none)
 }
 
-/// A child process. Killed when dropped.
-pub(super) struct ChildProcess(Child);
-
-impl ChildProcess {
-    /// Starts `weft` with `args`, without a wait. `log` gets its standard error.
-    pub(super) fn start(args: &[String], log: &Path) -> Result<Self, Failure> {
-        let failed =
-            |error| Failure::failed(format!("cannot run `weft {}`: {error}", args.join(" ")));
-        let mut command = command(args, log).map_err(failed)?;
-        command.stdout(Stdio::null()).spawn().map(Self).map_err(failed)
-    }
-
-    pub(super) fn id(&self) -> u32 {
-        self.0.id()
-    }
-
-    /// Kills the process if it is running.
-    pub(super) fn end(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-
-    /// Sends a shutdown signal.
-    pub(super) fn terminate(&self) -> Result<(), Failure> {
-        let pid = Pid::from_u32(self.id());
-        let mut system = System::new().map_err(Failure::failed)?;
-        let nothing = ProcessRefreshKind::nothing();
-        system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, nothing);
-        let asked = system.process(pid).and_then(|process| process.kill_with(Signal::Term));
-        match asked {
-            Some(true) => Ok(()),
-            _ => Err(Failure::failed("cannot stop a process: it has already ended")),
-        }
-    }
-
-    /// Exit status of the process, if it has ended.
-    pub(super) fn ended(&mut self) -> io::Result<Option<ExitStatus>> {
-        self.0.try_wait()
-    }
-}
-
-impl Drop for ChildProcess {
-    fn drop(&mut self) {
-        self.end();
-    }
+/// Starts `weft` with `args`, without a wait. `log` gets its standard error.
+pub(super) fn start_weft(args: &[String], log: &Path) -> Result<ChildProcess, Failure> {
+    start_with(Stdio::null(), args, log)
 }
 
 /// Starts `weft` with `args` and waits for its first line of output, which reports that it accepts
@@ -134,14 +91,8 @@ pub(super) async fn spawn(
     args: &[String],
     log: &Path,
 ) -> Result<ChildProcess, Failure> {
-    let failed = |action: &str, error: &dyn std::fmt::Display| {
-        Failure::failed(format!("cannot {action} the {what}: {error}"))
-    };
-    let mut command = command(args, log).map_err(|error| failed("write a log of", &error))?;
-    let child = command.stdout(Stdio::piped()).spawn();
-    let mut child = child.map_err(|error| failed("start", &error))?;
-    let output = child.stdout.take();
-    let child = ChildProcess(child);
+    let mut child = start_with(Stdio::piped(), args, log)?;
+    let (_, output) = child.take_pipes();
     let line = spawn_blocking(move || {
         let mut line = String::new();
         let read = output.map(|output| BufReader::new(output).read_line(&mut line));
@@ -150,16 +101,14 @@ pub(super) async fn spawn(
     if line.await.unwrap_or(false) {
         return Ok(child);
     }
-    let log_text = fs::read_to_string(log).unwrap_or_default();
+    let log_text = child.errors();
     let last = log_text.lines().last().unwrap_or("no message").to_owned();
     Err(Failure::failed(format!("the {what} did not start: {last}"))
         .next(format!("check {}", log.display())))
 }
 
-/// The command `weft` with `args`, which appends its standard error to `log`.
-fn command(args: &[String], log: &Path) -> io::Result<Command> {
-    let file = File::options().create(true).append(true).open(log)?;
+fn start_with(output: Stdio, args: &[String], log: &Path) -> Result<ChildProcess, Failure> {
     let mut command = Command::new(program::find("weft"));
-    command.args(args).stdin(Stdio::null()).stderr(file);
-    Ok(command)
+    ChildProcess::spawn(command.args(args).stdin(Stdio::null()).stdout(output), log)
+        .map_err(|error| Failure::failed(format!("cannot run `weft {}`: {error}", args.join(" "))))
 }

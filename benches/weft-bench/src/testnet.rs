@@ -19,8 +19,9 @@ use weft_client::host::NodeClient;
 use weft_core::epoch::PROTOCOL_GENESIS;
 
 use crate::{
-    cluster::{Cluster, ClusterArgs, ClusterNode, WORK_BITS},
+    cluster::{ClusterArgs, ClusterNode, Metrics, NodeSample, WORK_BITS},
     process::free_ports,
+    usage::{Usage, memory_bytes},
 };
 
 /// Longest wait for one step. An idle validator without signing memory needs 70 s.
@@ -57,19 +58,15 @@ impl Testnet {
         settings: &[&str],
         work_bits: u8,
     ) -> Result<Self, Failure> {
-        let ports = free_ports(validators + followers)?;
-        let plan = Plan { label: "bench", work_bits };
-        // Validators are the nodes that exist when the genesis is created.
-        Network::open_or_make(dir, &plan, ports.split_at(validators.into()).0)?;
-        let network = Network::open_or_make(dir, &plan, &ports)?;
+        let network = create_network(dir, validators, followers, work_bits)?;
+        let count = network.members.len();
         let validators = (0..validators.into()).collect();
         let settings = settings.iter().map(|setting| (*setting).to_owned()).collect();
         let mut net = Self { network, nodes: Vec::new(), validators, settings };
-        for index in 0..ports.len() {
-            net.network.write_config(index)?;
+        for index in 0..count {
             net.nodes.push(net.spawn(index).await?);
         }
-        for index in 0..ports.len() {
+        for index in 0..count {
             net.wait_until_ready(index).await?;
         }
         Ok(net)
@@ -81,7 +78,7 @@ impl Testnet {
         dir: &Path,
         args: &ClusterArgs,
         settings: &[String],
-    ) -> Result<Cluster, Failure> {
+    ) -> Result<Self, Failure> {
         let protocol = format!("machine.protocol_max={}", args.protocol);
         let settings = Vec::from_iter(settings.iter().chain([&protocol]).map(String::as_str));
         let net = Self::start(dir, args.nodes, 0, &settings).await?;
@@ -95,11 +92,7 @@ impl Testnet {
         if let Some(millis) = args.round_ms {
             net.change(&["network", "set", "round_ms", &millis.to_string()]).await?;
         }
-        Ok(net.into_cluster())
-    }
-
-    pub(super) fn into_cluster(self) -> Cluster {
-        Cluster { network: self.network, nodes: self.nodes }
+        Ok(net)
     }
 
     /// Raises the protocol to the newest one that the nodes support, and kills the nodes.
@@ -254,4 +247,54 @@ impl Testnet {
     pub(super) fn failure(&self, cause: &str) -> Failure {
         Failure::failed(cause).next(format!("check the logs in {}", self.network.dir().display()))
     }
+
+    /// Takes a sample of each node.
+    pub(super) async fn read(&self) -> Result<Vec<NodeSample>, Failure> {
+        let mut readings = Vec::new();
+        for node in &self.nodes {
+            let (usage, metrics) =
+                (Usage::of(node.process.id())?, Metrics(node.client.metrics().await?));
+            readings.push(NodeSample { usage, wire_bytes: self.wire_bytes(node).await?, metrics });
+        }
+        Ok(readings)
+    }
+
+    async fn wire_bytes(&self, node: &ClusterNode) -> Result<u64, Failure> {
+        let is_cluster_node =
+            |id: &str| self.nodes.iter().any(|node| node.address.id.to_string() == id);
+        let peers = node.client.peers().await?.into_iter().filter(|peer| is_cluster_node(&peer.id));
+        let sent = peers.filter_map(|peer| peer.more.get("udp_sent_bytes")?.as_u64());
+        Ok(sent.sum())
+    }
+
+    /// Resident memory of each node, in bytes.
+    pub(super) fn memory_bytes(&self) -> Result<Vec<u64>, Failure> {
+        self.nodes.iter().map(|node| memory_bytes(node.process.id())).collect()
+    }
+
+    /// Number of transactions that are ordered on every node.
+    pub(super) async fn finals(&self) -> Result<u64, Failure> {
+        let mut minimum = u64::MAX;
+        for node in &self.nodes {
+            let status = node.client.status().await?;
+            minimum = minimum.min(status.position.0.saturating_sub(status.finality.unordered));
+        }
+        Ok(minimum)
+    }
+}
+
+/// Creates the files of a network in `dir`, on free ports.
+pub(super) fn create_network(
+    dir: &Path,
+    validators: u16,
+    followers: u16,
+    work_bits: u8,
+) -> Result<Network, Failure> {
+    let ports = free_ports(validators + followers)?;
+    let plan = Plan { label: "bench", work_bits };
+    // Validators are the nodes that exist when the genesis is created.
+    Network::open_or_make(dir, &plan, ports.split_at(validators.into()).0)?;
+    let network = Network::open_or_make(dir, &plan, &ports)?;
+    (0..ports.len()).try_for_each(|index| network.write_config(index))?;
+    Ok(network)
 }

@@ -10,13 +10,16 @@ import random
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
-import time
 import unittest
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "compat"))
+from program import Weft, poll
 
 ROOT = Path(__file__).resolve().parents[3]
 WEFT = Path(os.environ.get("WEFT", ROOT / "target/debug/weft")).resolve()
@@ -42,12 +45,7 @@ def free_port() -> int:
 
 def until(what: str, condition: Callable[[], Any]) -> Any:
     """Poll until `condition` returns a true value."""
-    end = time.monotonic() + DEADLINE_S
-    while not (result := condition()):
-        if time.monotonic() > end:
-            raise AssertionError(f"timeout: {what}")
-        time.sleep(0.02)
-    return result
+    return poll(what, condition, DEADLINE_S)
 
 
 def until_above(what: str, count: Callable[[], int], limit: int) -> None:
@@ -146,18 +144,11 @@ class NetworkTest(unittest.TestCase):
     @classmethod
     def weft(cls, words: str, *more: str, code: int = 0, **env: Any) -> str:
         """Run `weft`. Return its output, or its errors if `code` is not 0."""
-        command = ["weft", *words.split(), *more]
-        ended = subprocess.run(
-            command,
-            cwd=cls.folder,
-            env=cls.env | env,
-            capture_output=True,
-            timeout=DEADLINE_S,
-            stdin=subprocess.DEVNULL,
-            check=False,
-        )
-        assert ended.returncode == code, f"{command}: {ended.returncode} {ended.stderr.decode()}"
-        return (ended.stderr if code else ended.stdout).decode()
+        weft = Weft(cls.folder / "bin/weft", cls.folder, DEADLINE_S)
+        weft.environment = cls.env | env
+        ended = weft.run(*words.split(), *more)
+        assert ended.code == code, f"{ended.command}: {ended.code} {ended.err}"
+        return ended.err if code else ended.out.decode()
 
     @classmethod
     def post(cls, stream: str, lines: list[str], flags: str = "") -> None:

@@ -11,7 +11,6 @@ use std::{
 
 use serde_json::Value;
 use tempfile::TempDir;
-use weft_core::epoch::PROTOCOL_NEWEST;
 
 use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, http, json, run};
 

@@ -21,9 +21,10 @@ use weft_core::{
 use weft_gateway::PrivateDevices;
 use weft_market::access::{AccessClient, AccessClientError, ChunkQuery, Query, Request};
 use weft_node::key_file::Seed;
+use weft_testing::ChildProcess;
 
 use crate::{
-    process::{ChildProcess, free_ports, spawn},
+    process::{free_ports, spawn},
     testnet::Testnet,
 };
 

@@ -17,8 +17,9 @@ use tokio::{
 use weft_benches::lock;
 use weft_cli::{failure::Failure, ports::loopback};
 use weft_core::{address::Address, digest::BodyId};
+use weft_testing::ChildProcess;
 
-use crate::{process::ChildProcess, stats::Latencies, testnet::Testnet};
+use crate::{process::start_weft, stats::Latencies, testnet::Testnet};
 
 /// Longest wait for the next step.
 const STALL_MAX: Duration = Duration::from_secs(60);
@@ -89,13 +90,13 @@ impl Webhooks {
             format!("--cursor={}", net.path("watch.cursor")),
         ];
         let log = PathBuf::from(net.path("watch.log"));
-        let watcher = ChildProcess::start(&args, &log)?;
+        let watcher = start_weft(&args, &log)?;
         Ok(Self { inbox, watcher, args, log, _server: server })
     }
 
     pub(super) fn kill_and_restart(&mut self) -> Result<(), Failure> {
         self.watcher.end();
-        self.watcher = ChildProcess::start(&self.args, &self.log)?;
+        self.watcher = start_weft(&self.args, &self.log)?;
         Ok(())
     }
 

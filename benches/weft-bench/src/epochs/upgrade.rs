@@ -25,7 +25,7 @@ pub(super) async fn run(
         sleep(STEADY_TIME).await;
         output.note(&format!("upgrading node {node}"));
         load.expect_failures_at(Some(node));
-        net.node(node).process.terminate()?;
+        net.node(node).process.terminate().map_err(Failure::failed)?;
         wait_for_exit(net, node, 0).await?;
         net.restart(node).await?;
         net.wait_until_ready(node).await?;

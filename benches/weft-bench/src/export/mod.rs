@@ -24,7 +24,7 @@ use weft_client::host::time_text::{self, TimeZone};
 use self::load::{STREAMS, Sender, Sensors};
 use crate::{
     node::{self, Node},
-    process::{ChildProcess, FolderArgs},
+    process::{FolderArgs, start_weft},
     stats::{hundredths, tenths},
     usage::Usage,
 };
@@ -123,7 +123,7 @@ async fn send_all(
 
 /// Runs two exporters, and kills them in turn.
 async fn kill_exporters(command: &[String], log: &Path, every: Duration) -> Result<(), Failure> {
-    let mut exporters = [ChildProcess::start(command, log)?, ChildProcess::start(command, log)?];
+    let mut exporters = [start_weft(command, log)?, start_weft(command, log)?];
     for _ in 0..KILLS {
         for exporter in &mut exporters {
             sleep(every / 2).await;
@@ -131,7 +131,7 @@ async fn kill_exporters(command: &[String], log: &Path, every: Duration) -> Resu
                 return Err(export_failure(log));
             }
             exporter.end();
-            *exporter = ChildProcess::start(command, log)?;
+            *exporter = start_weft(command, log)?;
         }
     }
     Ok(())
@@ -139,8 +139,7 @@ async fn kill_exporters(command: &[String], log: &Path, every: Duration) -> Resu
 
 /// Runs an exporter to its end. Returns its CPU time and the peak of its memory in bytes.
 async fn export_once(command: &[String], log: &Path) -> Result<(Duration, u64), Failure> {
-    let (mut exporter, mut cpu, mut peak) =
-        (ChildProcess::start(command, log)?, SAMPLE_INTERVAL, 0);
+    let (mut exporter, mut cpu, mut peak) = (start_weft(command, log)?, SAMPLE_INTERVAL, 0);
     loop {
         if let Ok(usage) = Usage::of(exporter.id()) {
             (cpu, peak) = (cpu.max(usage.cpu), peak.max(usage.memory_bytes));

@@ -32,7 +32,7 @@ use super::{
     register,
 };
 use crate::{
-    cluster::{Cluster, ClusterArgs},
+    cluster::ClusterArgs,
     generator::{LoadMode, scheduled_within, send_load},
     issuers::Issuers,
     network::{WINDOW, open_injectors},
@@ -85,7 +85,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let folder = args.folder.create("devices")?;
     let cluster = Testnet::cluster(&folder.path().join("net"), &args.cluster, &[]).await?;
     let [(funded, _), ..] = ACCOUNTS;
-    let key = Arc::new(Seed::load(&cluster.network.dir().join(funded))?.key()?);
+    let key = Arc::new(Seed::load(&cluster.network().dir().join(funded))?.key()?);
     let first = cluster.nodes.first().ok_or_else(|| Failure::failed("no node"))?;
     let owner = Poster::open(first.client.clone(), key, Attach::Here).await?;
     output.note(&format!("claiming {} devices", args.sessions));
@@ -141,12 +141,12 @@ impl Args {
     /// Measures the saturation throughput, and starts a flood of `factor` times that rate.
     async fn flood(
         &self,
-        cluster: &Cluster,
+        cluster: &Testnet,
         factor: u32,
         dir: &Path,
         output: Output,
     ) -> Result<Overload, Failure> {
-        let mut issuers = Issuers::generate(&cluster.network.genesis, ISSUERS)?;
+        let mut issuers = Issuers::generate(&cluster.network().genesis, ISSUERS)?;
         let (mut injectors, mode) = (open_injectors(cluster, 0).await?, LoadMode::Window(WINDOW));
         send_load(cluster, &mut injectors, issuers.register()?, mode).await?;
         let bytes = self.cluster.size.bytes();

@@ -37,7 +37,6 @@ use super::{
     register,
 };
 use crate::{
-    cluster::Cluster,
     generator::{Injector, LoadMode, scheduled_within, send_load},
     issuers::Issuers,
     process::free_ports,
@@ -65,7 +64,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: &super::Args, output: Output) -> Result<(), Failure> {
     let files = Files::make(args.dir.as_deref(), now_ms())?;
-    let cluster = Testnet::start(&files.dir().join("net"), 4, 0, &[]).await?.into_cluster();
+    let cluster = Testnet::start(&files.dir().join("net"), 4, 0, &[]).await?;
     let node = &cluster.nodes.first().expect("the network has four nodes").client;
     let (tokens, endpoint) = (register(&files, args.devices, true)?, write_endpoint(&files)?);
     let settings = [&["queue.seal=fleet".to_owned()], &args.set[..]].concat();
@@ -183,8 +182,8 @@ async fn check_ledger(node: &NodeClient, chunks: &[BodyId]) -> Result<(usize, us
 
 /// Sends transactions of the size of sealed batches at `rate`. Returns the CPU time of all
 /// validators, in percent of one core.
-async fn validator_cpu(cluster: &Cluster, rate: f64, time: Duration) -> Result<f64, Failure> {
-    let (genesis, mut injectors) = (&cluster.network.genesis, Vec::new());
+async fn validator_cpu(cluster: &Testnet, rate: f64, time: Duration) -> Result<f64, Failure> {
+    let (genesis, mut injectors) = (&cluster.network().genesis, Vec::new());
     for (name, node) in (0..).zip(&cluster.nodes) {
         injectors.push(Injector::open(genesis, node, [0, name]).await?);
     }

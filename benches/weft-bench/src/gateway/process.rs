@@ -9,13 +9,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{
-    process::{ChildProcess, Folder, spawn},
-    usage::Usage,
-};
 use weft_cli::{
     failure::Failure,
     ports::{is_tcp_free, is_udp_free, loopback},
+};
+use weft_testing::ChildProcess;
+
+use crate::{
+    process::{Folder, spawn},
+    usage::Usage,
 };
 
 /// Range for the ports of the gateway.

@@ -15,20 +15,21 @@ use std::time::Duration;
 
 use clap::value_parser;
 use tokio::time::sleep;
+use weft_benches::cpu::process_time;
+use weft_cli::{failure::Failure, output::Output};
 
-pub(crate) use self::report::text;
 use self::report::{Step, Summary};
 use crate::{
     bound,
-    cluster::{Cluster, ClusterArgs},
+    cluster::ClusterArgs,
     generator::{Injector, LoadMode, scheduled_within, send_load},
     issuers::Issuers,
     process::FolderArgs,
     testnet::Testnet,
     workload::{ISSUERS, Workload},
 };
-use weft_benches::cpu::process_time;
-use weft_cli::{failure::Failure, output::Output};
+
+pub(crate) use self::report::text;
 
 /// Transactions in flight during the saturation step: several times the size of a commit.
 pub(super) const WINDOW: u64 = 2_048;
@@ -71,7 +72,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let folder = args.folder.create("network")?;
     let bytes = args.cluster.size.bytes();
     let cluster = Testnet::cluster(&folder.path().join("net"), &args.cluster, &[]).await?;
-    let genesis = &cluster.network.genesis;
+    let genesis = &cluster.network().genesis;
     output.note(&format!("measuring bare libraries on {BOUND_READINGS} readings"));
     let bound = {
         let mut workload = Workload::new(genesis, bytes)?;
@@ -113,16 +114,16 @@ fn step_rates(chosen: &[u32], knee: f64) -> Vec<(Option<u32>, f64)> {
 }
 
 /// Opens an injector for each node of `cluster`. `kind` makes their names unique.
-pub(super) async fn open_injectors(cluster: &Cluster, kind: u8) -> Result<Vec<Injector>, Failure> {
+pub(super) async fn open_injectors(cluster: &Testnet, kind: u8) -> Result<Vec<Injector>, Failure> {
     let mut injectors = Vec::new();
     for (name, node) in (0..).zip(&cluster.nodes) {
-        injectors.push(Injector::open(&cluster.network.genesis, node, [kind, name]).await?);
+        injectors.push(Injector::open(&cluster.network().genesis, node, [kind, name]).await?);
     }
     Ok(injectors)
 }
 
 struct Bench {
-    cluster: Cluster,
+    cluster: Testnet,
     injectors: Vec<Injector>,
     issuers: Issuers,
     bytes: usize,

@@ -28,9 +28,9 @@ use weft_core::{
 use super::{ALONE, Args, FLOOD, flood::Flood, readings};
 use crate::{
     agree::{Account, Delivered, Delivery, Shipments},
-    cluster::Cluster,
     network::open_injectors,
     stats::{hundredths, latency_table},
+    testnet::Testnet,
     usage::cores,
 };
 
@@ -61,7 +61,7 @@ struct Honest {
 
 /// Measures the honest load without and with the attack. `file` stores the bodies of the attacker.
 pub(super) async fn run(
-    cluster: Cluster,
+    cluster: Testnet,
     file: PathBuf,
     args: &Args,
     output: Output,
@@ -69,7 +69,7 @@ pub(super) async fn run(
     let ends = cluster.nodes.first().zip(cluster.nodes.last());
     let (entry, observed) = ends.ok_or_else(|| Failure::failed("no node"))?;
     let start = async || Delivery::start(&entry.client, &observed.client).await;
-    let (network, setup) = (&cluster.network, start().await?);
+    let (network, setup) = (cluster.network(), start().await?);
     let shipments = Shipments::start(network, SHIPMENTS, &setup).await?;
     let [.., (sensor, _)] = ACCOUNTS;
     let mut plain = Account::load(network, sensor)?;

@@ -24,18 +24,18 @@ use tokio::{
     task::spawn_blocking,
     time::{Duration, Instant, sleep},
 };
+use weft_cli::{failure::Failure, network::ACCOUNTS, output::Output};
 use weft_client::host::NodeClient;
 use weft_core::tx::SealedBody;
 use weft_node::key_file::Seed;
 
-pub(crate) use self::report::text;
 use self::{
     attacks::{ForgeryResult, forge, reattach, work_speed},
     flood::{Flood, ReplayResult},
     report::{SampledLoad, Summary},
 };
 use crate::{
-    cluster::{Cluster, ClusterArgs},
+    cluster::ClusterArgs,
     generator::{Injector, LoadMode, scheduled_within, send_load},
     issuers::Issuers,
     network::{WINDOW, open_injectors},
@@ -43,7 +43,8 @@ use crate::{
     testnet::Testnet,
     workload::ISSUERS,
 };
-use weft_cli::{failure::Failure, network::ACCOUNTS, output::Output};
+
+pub(crate) use self::report::text;
 
 /// Kinds of injectors. Each kind has its own peer at each node.
 const LOAD: u8 = 0;
@@ -143,7 +144,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 struct Bench {
-    cluster: Cluster,
+    cluster: Testnet,
     injectors: Vec<Injector>,
     /// Accounts that the genesis funds.
     honest: Issuers,
@@ -154,9 +155,9 @@ struct Bench {
 }
 
 impl Bench {
-    async fn new(cluster: Cluster, bytes: usize, output: Output) -> Result<Self, Failure> {
-        let genesis = &cluster.network.genesis;
-        let key = |(name, _)| Ok(Seed::load(&cluster.network.dir().join(name))?.key()?);
+    async fn new(cluster: Testnet, bytes: usize, output: Output) -> Result<Self, Failure> {
+        let genesis = &cluster.network().genesis;
+        let key = |(name, _)| Ok(Seed::load(&cluster.network().dir().join(name))?.key()?);
         let keys = ACCOUNTS.map(key).into_iter().collect::<Result<_, Failure>>()?;
         let mut honest = Issuers::new(genesis.network(), keys);
         let mut unfunded = Issuers::generate(genesis, ISSUERS)?;
@@ -207,7 +208,7 @@ impl Bench {
         let rate = knee * FLOOD_KNEES;
         let count = readings(rate, seconds);
         self.output.note(&format!("signing {count} readings for the flood"));
-        let mut spammers = Issuers::generate(&self.cluster.network.genesis, ISSUERS)?;
+        let mut spammers = Issuers::generate(&self.cluster.network().genesis, ISSUERS)?;
         let first = spammers.register()?;
         send_load(&self.cluster, &mut self.injectors, first, LoadMode::Window(WINDOW)).await?;
         let flood = Flood::sign(file, &mut spammers, count, self.bytes)?;
@@ -256,7 +257,7 @@ impl Bench {
     /// Connects an injector to the first node. Also returns a client for that node.
     async fn injector(&self, kind: u8) -> Result<(Injector, NodeClient), Failure> {
         let first = self.cluster.nodes.first().ok_or_else(|| Failure::failed("no node"))?;
-        let injector = Injector::open(&self.cluster.network.genesis, first, [kind, 0]).await?;
+        let injector = Injector::open(&self.cluster.network().genesis, first, [kind, 0]).await?;
         Ok((injector, first.client.clone()))
     }
 
@@ -289,7 +290,7 @@ fn readings(rate: f64, seconds: u32) -> usize {
 }
 
 /// Records the peak memory of each node. Returns only on an error.
-async fn watch_memory(cluster: &Cluster, peaks: &mut Vec<u64>) -> Failure {
+async fn watch_memory(cluster: &Testnet, peaks: &mut Vec<u64>) -> Failure {
     loop {
         match cluster.memory_bytes() {
             Ok(now) => {

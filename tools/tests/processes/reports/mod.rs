@@ -4,8 +4,6 @@
 mod gateway;
 mod webhooks;
 
-use std::fs;
-
 use serde_json::Value;
 
 use crate::support::{Ended, Nodes, Process, ended, json, weft};

@@ -1,23 +1,23 @@
 //! A `weft` process that runs beside the test.
 
 use std::{
-    fs::{self, File},
     io::{BufRead as _, BufReader, Write as _},
-    path::{Path, PathBuf},
-    process::{Child, ChildStdin, Command, ExitStatus, Stdio},
+    path::Path,
+    process::{ChildStdin, Command, ExitStatus, Stdio},
     sync::mpsc::{Receiver, RecvTimeoutError, sync_channel},
     thread,
     time::Instant,
 };
 
+use weft_testing::ChildProcess;
+
 use super::{DEADLINE, json, weft};
 
 /// A running `weft`. Killed when dropped; prints its standard error if the test failed.
 pub(crate) struct Process {
-    child: Child,
+    child: ChildProcess,
     input: Option<ChildStdin>,
     lines: Receiver<String>,
-    log: PathBuf,
 }
 
 impl Process {
@@ -29,10 +29,10 @@ impl Process {
     /// Starts a prepared command.
     pub(crate) fn spawn(dir: &Path, name: &str, mut command: Command) -> Self {
         let log = dir.join(format!("{name}.log"));
-        let file = File::options().create(true).append(true).open(&log).unwrap();
-        let command = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(file);
-        let mut child = command.spawn().unwrap();
-        let output = BufReader::new(child.stdout.take().unwrap());
+        let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = ChildProcess::spawn(command, &log).unwrap();
+        let (input, output) = child.take_pipes();
+        let output = BufReader::new(output.unwrap());
         let (sender, lines) = sync_channel(4_096);
         thread::spawn(move || {
             for line in output.lines().map_while(Result::ok) {
@@ -41,8 +41,7 @@ impl Process {
                 }
             }
         });
-        let input = child.stdin.take();
-        Self { child, input, lines, log }
+        Self { child, input, lines }
     }
 
     /// The next line of standard output.
@@ -85,8 +84,7 @@ impl Process {
     /// Kills the process. Like a crash of the machine, except for the page cache. Returns unread
     /// lines of its output.
     pub(crate) fn kill(mut self) -> Vec<String> {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.child.end();
         self.lines.iter().collect()
     }
 
@@ -97,9 +95,7 @@ impl Process {
     }
 
     pub(crate) fn send_sigterm(&self) {
-        let id = self.child.id().to_string();
-        let asked = Command::new("kill").args(["-TERM", &id]).status().unwrap();
-        assert!(asked.success());
+        self.child.terminate().unwrap();
     }
 
     /// Waits until the process ends by itself.
@@ -115,17 +111,6 @@ impl Process {
 
     /// Its standard error so far.
     pub(crate) fn errors(&self) -> String {
-        fs::read_to_string(&self.log).unwrap_or_default()
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // The process may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-        if thread::panicking() {
-            eprintln!("{}:\n{}", self.log.display(), self.errors());
-        }
+        self.child.errors()
     }
 }

@@ -18,7 +18,7 @@ use weft_core::{
 };
 use weft_node::key_file::Seed;
 
-use crate::cluster::Cluster;
+use crate::testnet::Testnet;
 
 /// Longest wait for one step.
 const STEP_TIME_MAX: Duration = Duration::from_secs(120);
@@ -27,7 +27,7 @@ const STEP_TIME_MAX: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(super) struct ClaimedDevice<'a> {
-    cluster: &'a Cluster,
+    cluster: &'a Testnet,
     owner: &'a Poster,
     key: HostKey,
     address: Address,
@@ -43,7 +43,7 @@ pub(super) struct Sample {
 
 impl<'a> ClaimedDevice<'a> {
     /// Creates a key, and waits until `owner` has claimed its account.
-    pub(super) async fn claim(cluster: &'a Cluster, owner: &'a Poster) -> Result<Self, Failure> {
+    pub(super) async fn claim(cluster: &'a Testnet, owner: &'a Poster) -> Result<Self, Failure> {
         let key = Seed::generate(Scheme::MlDsa44)?.key()?;
         let address = Address::of(key.public_key().id());
         let posted = owner.post_draft(|builder, next| {
@@ -57,7 +57,7 @@ impl<'a> ClaimedDevice<'a> {
 
     /// Returns the address as text.
     pub(super) fn text(&self) -> String {
-        self.address.text(self.cluster.network.genesis.kind)
+        self.address.text(self.cluster.network().genesis.kind)
     }
 
     /// Opens a session at the gateway with the MQTT port `port`.
