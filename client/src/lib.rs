@@ -49,7 +49,7 @@
 //! # }
 //! ```
 
-#![cfg_attr(not(any(test, feature = "host")), no_std)]
+#![cfg_attr(not(any(test, feature = "views")), no_std)]
 #![forbid(unsafe_code)]
 
 #[cfg(feature = "alloc")]
@@ -69,6 +69,8 @@ pub mod pairing;
 #[cfg(feature = "peer")]
 pub mod peer;
 pub mod tiny;
+#[cfg(feature = "views")]
+pub mod views;
 
 #[cfg(feature = "alloc")]
 pub use attach::Attacher;

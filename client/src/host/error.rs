@@ -101,6 +101,11 @@ impl ClientError {
         }
     }
 
+    /// Whether this error is a refusal with `code`, such as one of [`codes`](super::codes).
+    pub fn has_code(&self, code: &str) -> bool {
+        self.problem().is_some_and(|problem| problem.code == code)
+    }
+
     /// Next step, where the message of the error does not contain one.
     pub fn next_step(&self) -> Option<&'static str> {
         match self {

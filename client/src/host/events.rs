@@ -19,6 +19,7 @@ use futures_util::{Stream, stream};
 use reqwest::Response;
 use serde::Deserialize;
 use tokio::time::{sleep, timeout};
+use weft_core::time::Backoff;
 
 use self::{connect::unreachable, handover::Handover};
 use super::{
@@ -157,7 +158,7 @@ impl NodeClient {
             handover: self.can_fail_over().then(Handover::default),
             state: FollowerState::Begin,
             ready: VecDeque::new(),
-            backoff: BACKOFF_MIN,
+            backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
         };
         stream::unfold(state, |mut follower| async move {
             let next = follower.next().await?;
@@ -183,14 +184,14 @@ struct Follower {
     state: FollowerState,
     /// Received events that were not returned yet.
     ready: VecDeque<ServerEvent>,
-    backoff: Duration,
+    backoff: Backoff,
 }
 
 enum FollowerState {
     /// Before the first connection.
     Begin,
     /// Before a reconnect.
-    Paused,
+    Paused(Duration),
     Open(Box<Response>, Parser),
     Ended,
 }
@@ -209,9 +210,8 @@ impl Follower {
             let step = match &mut self.state {
                 FollowerState::Ended => return None,
                 FollowerState::Begin => self.begin().await,
-                FollowerState::Paused => {
-                    sleep(self.backoff).await;
-                    self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
+                FollowerState::Paused(pause) => {
+                    sleep(*pause).await;
                     match self.reconnect().await {
                         Ok(Some(moved)) => return Some(Ok(moved)),
                         result => result.map(drop),
@@ -220,7 +220,7 @@ impl Follower {
                 FollowerState::Open(response, parser) => {
                     let read = read(&self.node, response, parser, &mut self.ready).await;
                     if read.is_ok() {
-                        self.backoff = BACKOFF_MIN;
+                        self.backoff.reset();
                     }
                     read
                 }
@@ -284,8 +284,9 @@ impl Follower {
     }
 
     fn paused(&mut self, reason: String) -> NodeEvent {
-        self.state = FollowerState::Paused;
-        NodeEvent::Cut { reason, resume: self.last.clone(), pause: self.backoff }
+        let pause = self.backoff.next_pause();
+        self.state = FollowerState::Paused(pause);
+        NodeEvent::Cut { reason, resume: self.last.clone(), pause }
     }
 
     fn not_a_node(&self, reason: String) -> ClientError {

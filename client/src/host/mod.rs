@@ -39,6 +39,7 @@ mod answers;
 mod body_view;
 mod certificate;
 mod clock;
+pub mod codes;
 pub mod devices;
 mod error;
 mod events;

@@ -29,12 +29,14 @@ use weft_core::{
     codec::Encode as _,
     digest::{BodyId, GenesisId, TxId},
     keys::{KeyError, Sign},
-    time::Time,
+    time::{Backoff, Time},
     tx::{ContentType, NetworkId, SealedBody},
     units::Sequence,
 };
 
-use super::{ClientError, Cursor, NodeClient, Submitted, Tips, attach_on_all_cores, machine_time};
+use super::{
+    ClientError, Cursor, NodeClient, Submitted, Tips, attach_on_all_cores, codes, machine_time,
+};
 use crate::{Builder, Draft, DraftError};
 
 pub use finish::FinalOutcome;
@@ -283,7 +285,7 @@ impl Poster {
     pub async fn send(&self, sealed: &SealedBody) -> Result<Posted, ClientError> {
         let start = Instant::now();
         let mut attached = None;
-        let mut pause = Duration::from_millis(50);
+        let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
         let mut tries = 0;
         loop {
             tries += 1;
@@ -297,28 +299,27 @@ impl Poster {
             let code = error.problem().map_or("", |problem| problem.code.as_str());
             match code {
                 // The body is stored, with the maximum number of attachments.
-                "enough_attachments" => {
+                codes::ENOUGH_ATTACHMENTS => {
                     let known = self.node.body(sealed.body.id()).await?;
                     let (id, body, position) = (known.id, known.body, known.position);
                     return Ok(posted(Submitted { id, body, position }, sealed));
                 }
                 // The node lacks the parent, or after a failover the epoch of the anchor. The body
                 // needs another attachment.
-                "unknown_parent" | "anchor" => {
+                codes::UNKNOWN_PARENT | codes::ANCHOR => {
                     attached = None;
                     self.forget_tips();
                 }
-                "unknown_key" if start.elapsed() < KEY_PATIENCE => {}
+                codes::UNKNOWN_KEY if start.elapsed() < KEY_PATIENCE => {}
                 _ if error.is_transient() => {}
                 _ => return Err(error),
             }
             let asked = error.problem().and_then(|problem| problem.retry_after);
-            let wait = asked.unwrap_or(pause);
+            let wait = asked.unwrap_or(backoff.next_pause());
             if tries >= self.retry.tries || start.elapsed() + wait > self.retry.patience {
                 return Err(error);
             }
             sleep(wait).await;
-            pause = (pause * 2).min(Duration::from_secs(2));
         }
     }
 

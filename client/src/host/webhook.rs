@@ -10,6 +10,8 @@ use reqwest::{
     Method, Url,
     header::{CONTENT_TYPE, RETRY_AFTER},
 };
+use tokio::time::{Instant, sleep};
+use weft_core::time::Backoff;
 
 use super::{Authorities, ClientError, machine_time, transport::Transport};
 
@@ -18,6 +20,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Bytes of a response that are read, so that the connection can be used again.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
+
+/// Longest pause that a receiver can request.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 
 /// Minimum length of a secret in the standard, in bytes.
 const SECRET_BYTES_MIN: usize = 24;
@@ -49,6 +54,28 @@ pub struct WebhookAnswer {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct WebhookError(String);
+
+/// Retry policy of [`WebhookEndpoint::deliver`]. A request without a response is always repeated.
+#[derive(Clone, Copy, Debug)]
+pub struct WebhookRetry {
+    /// Pauses between attempts. A receiver can request a longer pause, of up to 60 s.
+    pub backoff: Backoff,
+    /// Time after which a failed attempt is the last one.
+    pub patience: Duration,
+    /// Whether a status other than 2xx ends the delivery.
+    pub is_refusal: fn(u16) -> bool,
+}
+
+/// Error of a delivery that has ended without success.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DeliveryError {
+    /// The receiver refused the message with this status.
+    #[error("HTTP {0}")]
+    Refused(u16),
+    /// All attempts failed, the last one with this cause.
+    #[error("{0}")]
+    Unavailable(String),
+}
 
 impl FromStr for WebhookSecret {
     type Err = WebhookError;
@@ -83,6 +110,34 @@ impl WebhookEndpoint {
     /// Scheme, host and port of the URL.
     pub fn origin(&self) -> String {
         self.url.origin().ascii_serialization()
+    }
+
+    /// Posts `json` until the receiver accepts it. `on_retry` gets each cause and the next pause.
+    pub async fn deliver(
+        &self,
+        id: &str,
+        json: &str,
+        mut retry: WebhookRetry,
+        mut on_retry: impl FnMut(&str, Duration),
+    ) -> Result<(), DeliveryError> {
+        let began = Instant::now();
+        loop {
+            let (cause, requested) = match self.post(id, json).await {
+                Ok(answer) if (200..300).contains(&answer.status) => return Ok(()),
+                Ok(answer) if (retry.is_refusal)(answer.status) => {
+                    return Err(DeliveryError::Refused(answer.status));
+                }
+                Ok(answer) => (format!("HTTP {}", answer.status), answer.retry_after),
+                Err(error) => (error.0, None),
+            };
+            if began.elapsed() > retry.patience {
+                return Err(DeliveryError::Unavailable(cause));
+            }
+            let requested = requested.unwrap_or_default().min(RETRY_AFTER_MAX);
+            let pause = retry.backoff.next_pause().max(requested);
+            on_retry(&cause, pause);
+            sleep(pause).await;
+        }
     }
 
     /// Posts `json` once. `id` is equal for all attempts of a message, and contains no dot.

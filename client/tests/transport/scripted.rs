@@ -71,6 +71,7 @@ impl ScriptedNode {
         let (script, log) = (Arc::new(script), Arc::clone(&requests));
         tokio::spawn(async move {
             loop {
+                #[expect(clippy::disallowed_methods, reason = "a mock needs no limits")]
                 let (socket, _) = listener.accept().await.unwrap();
                 let (script, log) = (Arc::clone(&script), Arc::clone(&log));
                 tokio::spawn(async move { serve(socket, &*script, &log).await });

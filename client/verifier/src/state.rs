@@ -3,11 +3,15 @@
 //! Fields have the names of the node's API.
 
 use serde::Serialize;
-use weft_client::offline::{AccessRequest, Freshness, OfflineError, VerifiedState};
+use serde_json::{Map, Value};
+use weft_client::{
+    offline::{AccessRequest, Freshness, OfflineError, VerifiedState},
+    views::DeviceView,
+};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode as _, Reader},
-    device::{Actions, Device, DeviceState, Grant},
+    device::{Actions, Grant},
     epoch::{Handover, Trust},
     keys::DeviceVerifier,
     object::Object,
@@ -31,37 +35,8 @@ struct StateView {
     members: Option<String>,
     commit: u64,
     time: u64,
-    devices: Vec<DeviceView>,
+    devices: Vec<Map<String, Value>>,
     memberships: Vec<MembershipView>,
-}
-
-#[derive(Serialize)]
-struct DeviceView {
-    address: String,
-    owner: String,
-    generation: u32,
-    since: u64,
-    enabled: bool,
-    reason: Option<String>,
-    key: Option<String>,
-    origin: Option<OriginView>,
-    sale: Option<SaleView>,
-    /// The agreement that prevents sale and retirement.
-    lock: Option<String>,
-}
-
-#[derive(Serialize)]
-struct OriginView {
-    manufacturer: String,
-    model: String,
-    made: u64,
-}
-
-#[derive(Serialize)]
-struct SaleView {
-    buyer: Option<String>,
-    price: String,
-    expiry: u64,
 }
 
 /// A Grant `member` that is in force at the time of the state.
@@ -138,7 +113,9 @@ impl StateView {
         for object in state.objects() {
             match object {
                 Object::Device(device) => {
-                    devices.push(DeviceView::of(device, state.time, trust.kind));
+                    let mut fields = DeviceView::brief(device, trust.kind, state.time);
+                    fields.remove("bond");
+                    devices.push(fields);
                 }
                 Object::Grant(grant) => {
                     memberships.extend(MembershipView::of(grant, state, trust.kind));
@@ -155,34 +132,6 @@ impl StateView {
             time: state.time.as_millis(),
             devices,
             memberships,
-        }
-    }
-}
-
-impl DeviceView {
-    fn of(device: &Device, now: Time, kind: NetworkKind) -> Self {
-        Self {
-            address: device.id.text(kind),
-            owner: device.owner.text(kind),
-            generation: device.generation,
-            since: device.since.as_millis(),
-            enabled: device.state == DeviceState::Enabled,
-            reason: match device.state {
-                DeviceState::Enabled => None,
-                DeviceState::Disabled(reason) => Some(reason.to_string()),
-            },
-            key: device.key.map(|key| key.to_string()),
-            origin: device.origin.as_ref().map(|origin| OriginView {
-                manufacturer: origin.manufacturer.text(kind),
-                model: origin.model.to_string(),
-                made: origin.made.as_millis(),
-            }),
-            sale: device.open_sale(now).map(|sale| SaleView {
-                buyer: sale.buyer.map(|buyer| buyer.text(kind)),
-                price: sale.price.to_string(),
-                expiry: sale.expiry.as_millis(),
-            }),
-            lock: device.lock.map(|agreement| agreement.to_string()),
         }
     }
 }

@@ -18,6 +18,7 @@ use super::{ANSWER_TIMEOUT, NodeClient, market};
 use crate::host::{
     ClientError,
     agreements::{Base64, FinalStep, StepCursor, StepEvent},
+    codes,
 };
 
 /// Longest wait of a long poll. Nodes end it after this time by default.
@@ -171,7 +172,7 @@ impl NodeClient {
     async fn object<T: Decode>(&self, path: &[&str]) -> Result<Option<T>, ClientError> {
         match self.json::<ObjectAnswer<T>>(path, &[]).await {
             Ok(answer) => Ok(Some(answer.into_object())),
-            Err(ClientError::Refused(problem)) if problem.code == "not_found" => Ok(None),
+            Err(ClientError::Refused(problem)) if problem.code == codes::NOT_FOUND => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -184,7 +185,7 @@ async fn until_proven<T, F: Future<Output = Result<T, ClientError>>>(
     loop {
         match request().await {
             Err(ClientError::Refused(problem))
-                if problem.code == "not_proven" && Instant::now() < until =>
+                if problem.code == codes::NOT_PROVEN && Instant::now() < until =>
             {
                 sleep(problem.retry_after.unwrap_or(Duration::MAX).min(Duration::from_secs(1)))
                     .await;

@@ -5,7 +5,7 @@ use weft_core::codec::Decode as _;
 use weft_formats::history::{HistoryPage, HistoryPosition};
 
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT};
-use crate::host::{ClientError, Problem};
+use crate::host::{ClientError, Problem, codes};
 
 impl NodeClient {
     /// Returns the part of the ledger after a position, or from the oldest stored commit on. Waits
@@ -22,7 +22,7 @@ impl NodeClient {
             node.get(&["v1", "history"], &query).header(ACCEPT, OCTETS).timeout(SUBMIT_TIMEOUT)
         });
         let bytes = answer.await.map_err(|error| match error.problem() {
-            Some(problem) if problem.code == "not_found" => self.without_feed(),
+            Some(problem) if problem.code == codes::NOT_FOUND => self.without_feed(),
             _ => error,
         })?;
         HistoryPage::from_shared(&bytes).map_err(|error| self.invalid(format!("history: {error}")))

@@ -5,7 +5,7 @@ use weft_core::time::Time;
 
 use super::NodeClient;
 use crate::host::{
-    ClientError, Problem, StreamPage, StreamPattern, TimePage, TimeQuery,
+    ClientError, Problem, StreamPage, StreamPattern, TimePage, TimeQuery, codes,
     time_text::{self, TimeZone},
 };
 
@@ -56,7 +56,7 @@ impl NodeClient {
     }
 
     fn explain_404(&self, error: ClientError) -> ClientError {
-        let is_unknown_path = error.problem().is_some_and(|problem| problem.code == "not_found");
+        let is_unknown_path = error.has_code(codes::NOT_FOUND);
         if is_unknown_path { self.without_index() } else { error }
     }
 

@@ -12,7 +12,7 @@ use weft_market::{
 };
 
 use super::ledger::{found_or_none, ledger_error, refused};
-use crate::host::NodeClient;
+use crate::host::{NodeClient, codes};
 
 /// Reads the state that decides `request` from a node of a network of this `kind`.
 pub async fn ledger_view(
@@ -56,7 +56,7 @@ async fn generation(
     account: Address,
 ) -> Result<Option<u32>, LedgerError> {
     match node.device(&account.text(kind)).await {
-        Err(error) if error.problem().is_some_and(|problem| problem.code == "retired") => Ok(None),
+        Err(error) if error.has_code(codes::RETIRED) => Ok(None),
         found => Ok(Some(found_or_none(found)?.map_or(0, |device| device.generation))),
     }
 }

@@ -24,7 +24,7 @@ use weft_core::{
 use weft_market::drive::LedgerError;
 
 use super::ledger::{ledger_error, refused};
-use crate::host::{ClientError, NodeClient};
+use crate::host::{ClientError, NodeClient, codes};
 
 /// Interval and time limit of polls for the proof of an uncertified commit. The caller decides on
 /// further tries.
@@ -58,7 +58,7 @@ impl BatchProver {
                 Err(error) => error,
             };
             match error.problem().map(|problem| (problem.status, problem.code.as_str())) {
-                Some((404, "not_final")) if Instant::now() < until => sleep(POLL).await,
+                Some((404, codes::NOT_FINAL)) if Instant::now() < until => sleep(POLL).await,
                 Some((404 | 410, _)) => return Ok(None),
                 _ => return Err(ledger_error(error)),
             }
@@ -93,5 +93,5 @@ impl BatchProver {
 }
 
 fn not_proven(body: BodyId, cause: impl std::fmt::Display) -> LedgerError {
-    refused("not_proven", &format!("the node's proof of batch {body} does not hold: {cause}"))
+    refused(codes::NOT_PROVEN, &format!("the node's proof of batch {body} does not hold: {cause}"))
 }

@@ -10,7 +10,7 @@ use weft_core::{
 };
 
 use super::Poster;
-use crate::host::{ClientError, TxStatus};
+use crate::host::{ClientError, TxStatus, codes};
 
 /// Time after which an unordered body is attached again: many times the usual commit latency.
 const ORDER_PATIENCE: Duration = Duration::from_secs(10);
@@ -89,7 +89,7 @@ impl Poster {
         let is_missing = self.node.can_fail_over() && status(&error) == Some(404);
         let Some(sealed) = self.sent.find(body).filter(|_| is_missing) else { return Err(error) };
         // A pruned body may have taken effect; sent again, it would get the outcome `seq_used`.
-        if error.problem().is_some_and(|problem| problem.code == "pruned")
+        if error.has_code(codes::PRUNED)
             && self.node.account(&self.address()).await?.ledger.consumed > sealed.body.sequence.0
         {
             return Err(error);

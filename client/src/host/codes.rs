@@ -1,0 +1,32 @@
+//! Problem codes on which programs act; see [`has_code`](super::ClientError::has_code).
+
+/// The node lacks the anchor of the attachment, or its epoch.
+pub const ANCHOR: &str = "anchor";
+/// The body is stored, with the maximum number of attachments.
+pub const ENOUGH_ATTACHMENTS: &str = "enough_attachments";
+/// The credentials do not allow the request.
+pub const FORBIDDEN: &str = "forbidden";
+/// The node is still building its index.
+pub const INDEXING: &str = "indexing";
+/// The device did not answer a control request in time.
+pub const NO_ANSWER: &str = "no_answer";
+/// No control request waits for the device.
+pub const NO_REQUEST: &str = "no_request";
+/// The transaction is not final yet.
+pub const NOT_FINAL: &str = "not_final";
+/// The object or the route does not exist.
+pub const NOT_FOUND: &str = "not_found";
+/// The requested state is not certified yet.
+pub const NOT_PROVEN: &str = "not_proven";
+/// A parameter of the request is invalid.
+pub const PARAMETER: &str = "parameter";
+/// The node has removed the requested data.
+pub const PRUNED: &str = "pruned";
+/// The device is retired.
+pub const RETIRED: &str = "retired";
+/// The request lacks valid credentials.
+pub const UNAUTHORIZED: &str = "unauthorized";
+/// The node lacks the key of the issuer.
+pub const UNKNOWN_KEY: &str = "unknown_key";
+/// The node lacks a parent of the attachment.
+pub const UNKNOWN_PARENT: &str = "unknown_parent";
