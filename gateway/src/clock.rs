@@ -20,7 +20,6 @@ use weft_client::host::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time};
 use weft_core::time::Time;
 
 use crate::lock::lock;
-use crate::queue::Backlog;
 
 /// 2001-01-01. Clocks that were never set start in 1970, 1980 or 2000.
 const SET_SINCE: Time = Time::from_millis(978_307_200_000);
@@ -94,18 +93,16 @@ impl Clock {
         time < SET_SINCE || (now != Time::ZERO && ahead > CLOCK_DIFFERENCE_MAX.as_millis())
     }
 
-    /// Detects a step of the system clock, and corrects the timestamps of `backlog`. Returns
-    /// whether there was one since the last call.
-    pub(crate) fn follow(&self, backlog: &mut Backlog) -> bool {
+    /// Detects a step of the system clock, and corrects the offset. Returns the step since the
+    /// last call, in milliseconds.
+    pub(crate) fn take_step(&self) -> Option<i64> {
         let step_ms = self.step();
         if step_ms != 0 {
             let mut offset = self.offset();
             *offset = offset.map(|offset| offset.saturating_sub(step_ms));
-            drop(offset);
-            backlog.shift(step_ms, self.now());
             tracing::info!(step_ms, "system clock was set");
         }
-        step_ms != 0
+        (step_ms != 0).then_some(step_ms)
     }
 
     /// Returns the step of the system clock since the last call, in milliseconds. Small corrections

@@ -6,6 +6,8 @@
 //!                            receipts <- follow <- node <- seal <- batch
 //! ```
 //!
+//! `device` holds the devices and their files. `admission` blocks devices and logs them in.
+//!
 //! Each step has a module of its own. The steps before the queue answer a device within
 //! milliseconds and need no node. The steps after the queue may take hours, and lose no message.
 //!
@@ -17,8 +19,8 @@
 
 #![forbid(unsafe_code)]
 
+mod admission;
 mod agreements;
-mod batch;
 mod clock;
 pub mod config;
 mod control;
@@ -26,22 +28,19 @@ mod decode;
 pub mod device;
 mod front;
 mod ingest;
-mod ledger;
 mod lock;
-mod login;
 mod metrics;
-mod network;
 mod private;
 mod queue;
 mod receipt;
-mod recovery;
 mod run;
 mod send;
+mod supervise;
 mod upload;
 
 pub use clock::Clock;
 pub use config::Config;
 pub use decode::detect_content_type;
-pub use private::PrivateDevices;
+pub use device::private::PrivateDevices;
 pub use run::{Addresses, Gateway, StartError};
 pub use upload::MessageId;

@@ -19,30 +19,35 @@ use tokio::{
 };
 use weft_client::host::{Attach, Authorities, ClientError, NodeClient};
 use weft_core::{address::Address, keys::Sign};
+use weft_tls::{ConnectionLimits, ConnectionSlots, listen};
 
 use crate::{
+    admission::{
+        ledger::{self, Blocks},
+        login::LoginService,
+    },
     agreements::{self, ReportedStreams},
     clock::Clock,
     config::{Config, GatewayConfig, QueueConfig, SealMode},
     control::Control,
-    device::{Claims, OperatorToken, RegistryError},
+    device::{DeviceDirectory, OperatorToken, RegistryError},
     front::{
         coap,
         http::{Http, HttpHandler},
-        listen::{ConnectionSlots, Limits as ConnectionLimits, listen},
         mqtt::{Connections, Mqtt, Readers},
     },
     ingest::Ingest,
-    ledger::{self, Blocks},
-    login::LoginService,
     metrics::Metrics,
-    private::{ChunkStore, PrivacyFilter, PrivateService},
+    private::{ChunkStore, PrivateService},
     queue::{Backlog, CurrentStore, Incoming, Limits, StoreError},
-    recovery::{QueueSupervisor, monitor_disk_and_clock},
+    supervise::{QueueSupervisor, monitor_disk_and_clock},
 };
 
 /// Maximum messages between the listeners and the writer: 16 KiB each, 64 MiB in total.
 const INGEST_QUEUE_MAX: usize = 4_096;
+
+/// Time for connections to end at shutdown.
+const DRAIN_TIME: Duration = Duration::from_secs(3);
 
 /// Timeout for closing the queue.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(40);
@@ -150,14 +155,12 @@ impl Gateway {
     async fn start(config: Config, key: Arc<dyn Sign>, clock: Clock) -> Result<Self, StartError> {
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
-        let registry = config.gateway.devices_file.clone();
-        let claims = Claims::load(&registry)?;
-        let reported = ReportedStreams::open(&registry, Address::of(key.public_key().id()));
-        let reported = Arc::new(reported?);
+        let account = Address::of(key.public_key().id());
+        let reported = Arc::new(ReportedStreams::open(&config.gateway.devices_file, account)?);
         let shared = Shared::open(&config, (&key, &node), &reported, clock)?;
-        let blocks = Blocks::restore(shared.ingest.clone(), shared.current.clone(), &claims);
+        let (devices, claims) = (shared.ingest.devices.clone(), shared.ingest.devices.claims());
+        let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
         let blocks = blocks.map_err(|error| not_opened(&config, &error))?;
-        shared.control.set_claims(&claims);
         bind_network(&config, &shared.current, &node).await?;
         let (stop, stopping) = watch::channel(false);
         let (stuck, is_stuck) = watch::channel(None);
@@ -184,18 +187,20 @@ impl Gateway {
         let mut listeners = JoinSet::new();
         let addresses = shared.open_listeners(&config, tls, &stopping, &mut listeners).await?;
         let downlink = shared.connections.clone();
-        let Shared { ingest, control, logins, current, backlog, clock, incoming, .. } = shared;
-        let keep = config.queue.fleet_keep.span();
-        listeners.spawn(PrivateService::new(&engine, ingest.clone(), keep).run(stopping));
+        let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
+        let (keep, chunks) = (config.queue.fleet_keep.span(), engine.chunks.clone());
+        let issuer = (account, node.clone());
+        let private = PrivateService::new(issuer, ingest, chunks, metrics, clock.clone(), keep);
+        listeners.spawn(private.run(stopping));
         let thread = thread::Builder::new().name("gateway-queue".to_owned());
         let runtime = Handle::current();
         let engine = thread.spawn(move || engine.run(incoming, &runtime));
         let engine = engine.map_err(StartError::Thread)?;
         let watcher = tokio::spawn(async move {
             tokio::join!(
-                agreements::follow(&node, &reported, &control, &*downlink),
-                ingest.watch(),
-                ledger::follow(&blocks, (&control, &logins), &node, &registry, claims),
+                agreements::follow(&node, &reported, &devices, &*downlink),
+                devices.watch(),
+                ledger::follow(&blocks, &logins, &node, claims),
                 logins.expire(),
                 monitor_disk_and_clock(current, backlog, clock, stuck),
             );
@@ -263,21 +268,20 @@ impl Shared {
         let metrics = Arc::new(Metrics::new());
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
-        let devices = &config.gateway.devices_file;
+        let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
         let (waiting, counted) = (backlog.clone(), metrics.clone());
         let fleet = (config.queue.seal == SealMode::Fleet).then(|| reported.clone());
-        let privacy = PrivacyFilter::open(devices, fleet)?;
-        let ingest = Ingest::open(devices, privacy, queue, waiting, counted, clock.clone());
-        let ingest = Arc::new(ingest?);
+        let ingest = Ingest::new(devices.clone(), fleet, queue, waiting, counted, clock.clone());
+        let ingest = Arc::new(ingest);
         let current = CurrentStore::open(config.gateway.data_dir.clone());
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections);
         let readers = Readers::new(node.clone(), config.mqtt.anonymous_readers, metrics.clone());
-        let control = Arc::new(Control::new(ingest.clone(), clock.clone()));
+        let control = Arc::new(Control::new(devices.clone(), metrics.clone(), clock.clone()));
         let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers);
         let mqtt = Arc::new(mqtt);
-        let (account, devices) = ((key.clone(), node.clone()), (ingest.clone(), control.clone()));
+        let (account, devices) = ((key.clone(), node.clone()), (devices, metrics.clone()));
         let logins =
             LoginService::open(&config.devices, account, devices, current.clone(), clock.clone());
         let logins = Arc::new(logins.map_err(|error| not_opened(config, &error))?);
@@ -317,11 +321,9 @@ impl Shared {
             clock: self.clock.clone(),
             stop: stop.clone(),
         }));
-        let for_mqtt = ConnectionLimits { slots: mqtt_slots, per_client: usize::MAX };
-        let for_http = ConnectionLimits {
-            slots: ConnectionSlots::new(config.http.connections_max),
-            per_client: config.http.connections_per_client,
-        };
+        let for_mqtt = ConnectionLimits::new(mqtt_slots, usize::MAX, DRAIN_TIME);
+        let slots = ConnectionSlots::new(config.http.connections_max);
+        let for_http = ConnectionLimits::new(slots, config.http.connections_per_client, DRAIN_TIME);
         let (mqtt, listener) = bind("MQTT", config.mqtt.listen).await?;
         let handler = self.mqtt.clone();
         listeners.spawn(listen(listener, None, handler, for_mqtt.clone(), stop.clone()));

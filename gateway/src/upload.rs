@@ -8,10 +8,12 @@ use aws_lc_rs::digest::{Context, SHA256};
 use weft_core::time::Time;
 
 use crate::{
-    control::ControlError,
     decode::{Declared, FormatError},
     device::DeviceName,
 };
+
+/// Maximum length of a control message, in bytes. A longer one is refused.
+pub(crate) const CONTROL_BYTES_MAX: usize = 32 * 1024;
 
 /// Message of an authenticated device.
 #[derive(Clone, Debug)]
@@ -130,6 +132,40 @@ pub(crate) enum Refusal {
     /// A control message cannot be routed.
     #[error(transparent)]
     Control(#[from] ControlError),
+}
+
+/// Refusal of a control message.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ControlError {
+    #[error("unknown control topic: use claim, presence or peer, and send to peer/ADDRESS")]
+    Topic,
+    #[error("control message too long: the limit is {CONTROL_BYTES_MAX} bytes")]
+    TooLong,
+    #[error("{0} has no address at this gateway; claim the device with `weft device claim`")]
+    NoAddress(DeviceName),
+    #[error("device {0} is unknown or disabled at this gateway")]
+    NoDevice(String),
+    #[error("no request waits for this answer; answer the next request")]
+    NoRequest,
+    #[error("too many control messages wait; retry in a few seconds")]
+    Full,
+    #[error("timeout: the device did not answer; check that the device is connected")]
+    NoAnswer,
+}
+
+impl ControlError {
+    /// Returns the machine-readable code.
+    pub(crate) const fn code(&self) -> &'static str {
+        match self {
+            Self::Topic => "topic",
+            Self::TooLong => "format",
+            Self::NoAddress(_) => "no_address",
+            Self::NoDevice(_) => "no_device",
+            Self::NoRequest => "no_request",
+            Self::Full => "mailbox_full",
+            Self::NoAnswer => "no_answer",
+        }
+    }
 }
 
 impl Refusal {

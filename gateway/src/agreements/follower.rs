@@ -27,7 +27,10 @@ use weft_core::{
 };
 
 use super::ReportedStreams;
-use crate::{control::Control, device::DeviceName, receipt::Downlink};
+use crate::{
+    device::{DeviceDirectory, DeviceName},
+    receipt::Downlink,
+};
 
 /// Pause after a refused request, and between checks whether the network has agreements.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -42,10 +45,10 @@ const CACHED_MAX: usize = 16_384;
 pub(crate) async fn follow(
     node: &NodeClient,
     reported: &ReportedStreams,
-    control: &Control,
+    devices: &DeviceDirectory,
     downlink: &dyn Downlink,
 ) {
-    let follower = StepFollower { node, reported, control, downlink };
+    let follower = StepFollower { node, reported, devices, downlink };
     let (mut cursor, mut audiences) = (None, HashMap::new());
     loop {
         let mut pause = PAUSE;
@@ -65,7 +68,7 @@ pub(crate) async fn follow(
 struct StepFollower<'a> {
     node: &'a NodeClient,
     reported: &'a ReportedStreams,
-    control: &'a Control,
+    devices: &'a DeviceDirectory,
     downlink: &'a dyn Downlink,
 }
 
@@ -125,7 +128,7 @@ impl StepFollower<'_> {
                 stored.map(|stored| self.audience(&stored.spec)).unwrap_or_default()
             }
         };
-        let claimed = audience.accounts.iter().filter_map(|address| self.control.name_of(address));
+        let claimed = audience.accounts.iter().filter_map(|address| self.devices.name_of(address));
         let mut devices = BTreeSet::from_iter(claimed.chain(audience.by_stream.iter().cloned()));
         devices.retain(|device| self.downlink.has_subscriber(device));
         if let Some(fields) = json.as_object_mut().filter(|_| !devices.is_empty()) {

@@ -4,7 +4,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard},
-    time::SystemTime,
 };
 
 use weft_core::{
@@ -16,8 +15,7 @@ use weft_core::{
 };
 
 use crate::{
-    device::{RegistryError, Reports, parse_address},
-    ingest::stamp,
+    device::{FileWatch, RegistryError, Reports, parse_address},
     lock::lock,
     queue::{Content, Entry},
 };
@@ -35,10 +33,8 @@ pub(crate) struct ReportedStreams {
     state: Mutex<State>,
 }
 
-#[derive(Default)]
 struct State {
-    /// Stamp of the file that was read last.
-    seen: Option<(SystemTime, u64)>,
+    file: FileWatch,
     streams: BTreeMap<String, ActiveReport>,
     /// Agreements of `streams` that have ended.
     ended: BTreeSet<BodyId>,
@@ -57,8 +53,8 @@ pub(crate) struct ActiveReport {
 impl ReportedStreams {
     /// Reads the file beside `registry`, for the gateway with `account`.
     pub(crate) fn open(registry: &Path, account: Address) -> Result<Self, RegistryError> {
-        let seen = stamp(&Reports::path(registry));
-        let state = State { seen, streams: load(registry, account)?, ended: BTreeSet::new() };
+        let file = FileWatch::new(Reports::path(registry));
+        let state = State { file, streams: load(registry, account)?, ended: BTreeSet::new() };
         Ok(Self { registry: registry.to_owned(), account, state: Mutex::new(state) })
     }
 
@@ -92,11 +88,10 @@ impl ReportedStreams {
 
     /// Locks the state, and reads a changed file. So a change applies to the next reading.
     fn current(&self) -> MutexGuard<'_, State> {
-        let (mut state, found) = (lock(&self.state), stamp(&Reports::path(&self.registry)));
-        if state.seen == found {
+        let mut state = lock(&self.state);
+        if !state.file.has_changed() {
             return state;
         }
-        state.seen = found;
         match load(&self.registry, self.account) {
             Ok(streams) => {
                 let named = BTreeSet::from_iter(streams.values().map(|report| report.agreement));

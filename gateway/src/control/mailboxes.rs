@@ -8,8 +8,8 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use weft_core::time::{Span, Time};
 
-use super::{ControlError, ControlKind};
-use crate::device::DeviceName;
+use super::ControlKind;
+use crate::{device::DeviceName, upload::ControlError};
 
 /// Maximum waiting messages of one kind per receiver, and of all kinds per connection.
 pub(super) const MAILBOX_MAX: usize = 16;

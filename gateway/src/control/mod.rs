@@ -14,7 +14,7 @@
 mod mailboxes;
 
 use std::{
-    collections::{BTreeMap, HashMap, hash_map::Entry},
+    collections::{HashMap, hash_map::Entry},
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -24,20 +24,17 @@ use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
 };
-use weft_core::{address::Address, codec::Encode as _, device::Device};
+use weft_core::codec::Encode as _;
 
 pub(crate) use self::mailboxes::ControlMessage;
 use self::mailboxes::{MAILBOX_MAX, Mailboxes};
 use crate::{
     clock::Clock,
-    device::{Claims, DeviceName, parse_address},
-    ingest::Ingest,
+    device::{DeviceDirectory, DeviceName, parse_address},
     lock::lock,
-    upload::Refusal,
+    metrics::Metrics,
+    upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
-
-/// Maximum length of a control message, in bytes. A longer one is refused.
-pub(crate) const CONTROL_BYTES_MAX: usize = 32 * 1024;
 
 /// Time for which a request of the operator waits for its answer.
 const ANSWER_TIME: Duration = Duration::from_secs(10);
@@ -50,44 +47,17 @@ pub(crate) enum ControlKind {
     Peer,
 }
 
-/// Refusal of a control message.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ControlError {
-    #[error("unknown control topic: use claim, presence or peer, and send to peer/ADDRESS")]
-    Topic,
-    #[error("control message too long: the limit is {CONTROL_BYTES_MAX} bytes")]
-    TooLong,
-    #[error("{0} has no address at this gateway; claim the device with `weft device claim`")]
-    NoAddress(DeviceName),
-    #[error("device {0} is unknown or disabled at this gateway")]
-    NoDevice(String),
-    #[error("no request waits for this answer; answer the next request")]
-    NoRequest,
-    #[error("too many control messages wait; retry in a few seconds")]
-    Full,
-    #[error("timeout: the device did not answer; check that the device is connected")]
-    NoAnswer,
-}
-
 /// Router of control messages.
 pub(crate) struct Control {
-    ingest: Arc<Ingest>,
+    devices: Arc<DeviceDirectory>,
+    metrics: Arc<Metrics>,
     clock: Clock,
     mailboxes: Mutex<Mailboxes>,
     /// Requests of the operator that wait for an answer, at most one per device and kind.
     requests: Mutex<HashMap<RequestKey, Option<oneshot::Sender<Bytes>>>>,
-    addresses: Mutex<AddressBook>,
 }
 
 type RequestKey = (DeviceName, ControlKind);
-
-/// Addresses of the claimed devices.
-#[derive(Default)]
-struct AddressBook {
-    by_name: BTreeMap<DeviceName, Address>,
-    /// The name from the newest owner, with its generation.
-    by_address: BTreeMap<Address, (DeviceName, u32)>,
-}
 
 /// Subscription of one MQTT connection, which ends when dropped.
 pub(crate) struct Inbox<'a> {
@@ -124,43 +94,10 @@ impl ControlKind {
     }
 }
 
-impl ControlError {
-    /// Returns the machine-readable code.
-    pub(crate) const fn code(&self) -> &'static str {
-        match self {
-            Self::Topic => "topic",
-            Self::TooLong => "format",
-            Self::NoAddress(_) => "no_address",
-            Self::NoDevice(_) => "no_device",
-            Self::NoRequest => "no_request",
-            Self::Full => "mailbox_full",
-            Self::NoAnswer => "no_answer",
-        }
-    }
-}
-
 impl Control {
-    pub(crate) fn new(ingest: Arc<Ingest>, clock: Clock) -> Self {
-        let (mailboxes, requests, addresses) = Default::default();
-        Self { ingest, clock, mailboxes, requests, addresses }
-    }
-
-    /// Replaces the addresses of the claimed devices.
-    pub(crate) fn set_claims(&self, claims: &Claims) {
-        let (mut book, mut claims) = (AddressBook::default(), Vec::from_iter(&claims.devices));
-        claims.sort_by_key(|(_, claim)| claim.generation);
-        for (name, claim) in claims {
-            let Ok(address) = parse_address(&claim.address) else { continue };
-            book.by_name.insert(name.clone(), address);
-            book.by_address.insert(address, (name.clone(), claim.generation));
-        }
-        *lock(&self.addresses) = book;
-    }
-
-    /// Returns the name that the current owner of `device` gave to it in `claimed.toml`.
-    pub(crate) fn claimed_name(&self, device: &Device) -> Option<DeviceName> {
-        let (name, generation) = lock(&self.addresses).by_address.get(&device.id).cloned()?;
-        (generation == device.generation).then_some(name)
+    pub(crate) fn new(devices: Arc<DeviceDirectory>, metrics: Arc<Metrics>, clock: Clock) -> Self {
+        let (mailboxes, requests) = Default::default();
+        Self { devices, metrics, clock, mailboxes, requests }
     }
 
     /// Routes a message of `device`. `target` is its topic after `ctl/DEVICE/`.
@@ -171,19 +108,21 @@ impl Control {
         payload: Bytes,
     ) -> Result<(), Refusal> {
         let routed = match target.split_once('/') {
-            _ if !self.is_enabled(device) => Err(Refusal::Login),
+            _ if !self.devices.is_enabled(device) => Err(Refusal::Login),
             _ if payload.len() > CONTROL_BYTES_MAX => Err(ControlError::TooLong.into()),
             Some(("peer", to)) => self.relay(device, to, &payload).map_err(Refusal::from),
             _ => self.answer(device, target, payload).map_err(Refusal::from),
         };
-        routed.inspect_err(|refusal| self.ingest.refused(refusal))
+        routed.inspect_err(|refusal| self.metrics.refused(refusal))
     }
 
     fn relay(&self, device: &DeviceName, to: &str, frame: &[u8]) -> Result<(), ControlError> {
-        let from =
-            self.address_of(device).ok_or_else(|| ControlError::NoAddress(device.clone()))?;
+        let from = self
+            .devices
+            .address_of(device)
+            .ok_or_else(|| ControlError::NoAddress(device.clone()))?;
         let address = parse_address(to).map_err(|_| ControlError::Topic)?;
-        let receiver = self.name_of(&address).filter(|name| self.is_enabled(name));
+        let receiver = self.devices.name_of(&address).filter(|name| self.devices.is_enabled(name));
         let receiver = receiver.ok_or_else(|| ControlError::NoDevice(to.to_owned()))?;
         let payload = [&from.to_bytes(), frame].concat().into();
         let route = (Some(device), &receiver);
@@ -203,7 +142,7 @@ impl Control {
         kind: &str,
         request: Bytes,
     ) -> Result<Bytes, ControlError> {
-        let device = name.parse().ok().filter(|device| self.is_enabled(device));
+        let device = name.parse().ok().filter(|device| self.devices.is_enabled(device));
         let device = device.ok_or_else(|| ControlError::NoDevice(name.to_owned()))?;
         let (kind, (operator, answer)) = (request_kind(kind)?, oneshot::channel());
         let key = (device.clone(), kind);
@@ -238,23 +177,6 @@ impl Control {
     pub(crate) fn inbox(&self, device: DeviceName) -> Inbox<'_> {
         let (sender, messages) = mpsc::channel(MAILBOX_MAX);
         Inbox { control: self, device, sender, messages }
-    }
-
-    fn address_of(&self, name: &DeviceName) -> Option<Address> {
-        let claimed = lock(&self.addresses).by_name.get(name).copied();
-        claimed.or_else(|| self.ingest.logins().named(name).map(|(address, _)| *address))
-    }
-
-    /// Returns the name of the claimed device at `address`.
-    pub(crate) fn name_of(&self, address: &Address) -> Option<DeviceName> {
-        let login = self.ingest.logins().get(address).map(|login| login.name.clone());
-        let name = login.or_else(|| Some(lock(&self.addresses).by_address.get(address)?.0.clone()));
-        // `claimed.toml` may have given the name of a login to another device.
-        name.filter(|name| self.address_of(name) == Some(*address))
-    }
-
-    fn is_enabled(&self, device: &DeviceName) -> bool {
-        self.ingest.device(device).is_some_and(|device| device.enabled)
     }
 }
 

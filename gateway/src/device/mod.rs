@@ -4,14 +4,19 @@
 //! contains no character with a meaning in either.
 
 mod claims;
+mod directory;
+mod file_watch;
 mod logins;
 mod operator;
+pub(crate) mod private;
 mod registry;
 mod reports;
 mod token;
 
 pub(crate) use claims::parse_address;
 pub use claims::{Claim, Claims};
+pub(crate) use directory::{DeviceDirectory, REGISTRY_POLL_PERIOD};
+pub(crate) use file_watch::FileWatch;
 pub(crate) use logins::{Login, Logins};
 pub use operator::OperatorToken;
 pub use registry::{Registrar, Registry, RegistryError};

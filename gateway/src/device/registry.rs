@@ -11,8 +11,9 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use weft_durable::{replace_file, replace_private_file};
 
-use super::{Device, DeviceName};
+use super::{Claims, Device, DeviceName, Reports, private::PrivateDevices};
 
 /// Maximum devices per gateway.
 const DEVICES_MAX: usize = 100_000;
@@ -20,6 +21,18 @@ const DEVICES_MAX: usize = 100_000;
 const HEADER: &str = "\
 # The devices of a gateway: `weft device` changes this file, and so may you; a running gateway
 # sees it within two seconds.
+
+";
+
+const REPORTS_HEADER: &str = "\
+# Streams whose readings go to agreements: `weft device report` changes this file. A running
+# gateway applies a change to the next reading.
+
+";
+
+const PRIVATE_HEADER: &str = "\
+# Devices whose readings stay at the gateway. The seed is the secret key of the endpoint for
+# readers; a running gateway sees changes within two seconds.
 
 ";
 
@@ -68,17 +81,39 @@ impl Registrar {
 
     /// Replaces the stored registry durably by the changed one.
     pub fn store(self) -> Result<(), RegistryError> {
-        let failed = |cause| RegistryError::Unwritable { path: self.path.clone(), cause };
         let actual = self.registry.devices.len();
         if actual > DEVICES_MAX {
             return Err(RegistryError::TooMany { actual });
         }
-        let text = toml::to_string_pretty(&self.registry).map_err(|error| {
-            RegistryError::Syntax { path: self.path.clone(), cause: error.to_string() }
-        })?;
-        weft_durable::replace_private_file(&self.path, format!("{HEADER}{text}").as_bytes())
-            .map_err(failed)
+        write(&self.path, HEADER, &self.registry, replace_private_file)
     }
+
+    /// Replaces `claimed.toml` durably.
+    pub fn store_claims(&self, claims: &Claims) -> Result<(), RegistryError> {
+        write(&Claims::path(&self.path), "", claims, replace_file)
+    }
+
+    /// Replaces `reports.toml` durably.
+    pub fn store_reports(&self, reports: &Reports) -> Result<(), RegistryError> {
+        write(&Reports::path(&self.path), REPORTS_HEADER, reports, replace_file)
+    }
+
+    /// Replaces `private.toml` durably. Only its owner may read the file.
+    pub fn store_private(&self, private: &PrivateDevices) -> Result<(), RegistryError> {
+        write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, replace_private_file)
+    }
+}
+
+fn write(
+    path: &Path,
+    header: &str,
+    content: &impl Serialize,
+    replace: fn(&Path, &[u8]) -> io::Result<()>,
+) -> Result<(), RegistryError> {
+    let text = toml::to_string_pretty(content)
+        .map_err(|error| RegistryError::Syntax { path: path.into(), cause: error.to_string() })?;
+    replace(path, format!("{header}{text}").as_bytes())
+        .map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })
 }
 
 /// Reads a TOML file. A missing file has the default content.

@@ -27,12 +27,12 @@ use tokio::{
     net::UdpSocket,
     sync::{Semaphore, watch},
 };
+use weft_tls::wait_until_set;
 
 use self::{
     blocks::{BlockError, BlockRequest, Bodies, Progress},
     options::AnswerFormat,
 };
-use super::listen::wait_until_set;
 use crate::{
     control::Control,
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},

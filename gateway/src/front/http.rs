@@ -50,18 +50,16 @@ use tokio::{
     sync::{Mutex as AsyncMutex, watch},
     time::{sleep, timeout},
 };
+use weft_tls::{Client, ConnectionHandler, ConnectionSlots, wait_until_set};
 
-use super::{
-    listen::{ConnectionHandler, ConnectionSlots, wait_until_set},
-    mqtt::Mqtt,
-};
+use super::mqtt::Mqtt;
 use crate::{
+    admission::login::LoginService,
     clock::Clock,
     control::Control,
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
     device::{DeviceName, OperatorToken},
     ingest::Ingest,
-    login::LoginService,
     metrics::Metrics,
     queue::{Backlog, CurrentStore},
     receipt::{Receipt, Stage},
@@ -124,7 +122,7 @@ impl HttpHandler {
 }
 
 impl ConnectionHandler for HttpHandler {
-    async fn handle_connection<Io>(&self, io: Io, _: bool, mut stop: watch::Receiver<bool>)
+    async fn handle_connection<Io>(&self, io: Io, _: Client, mut stop: watch::Receiver<bool>)
     where
         Io: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {

@@ -4,8 +4,6 @@
 //! Invariant: it acknowledges a message (PUBACK, 201, 2.04) only after the ingest accepted it, and
 //! has a separate code for each refusal.
 
-mod clients;
 pub(crate) mod coap;
 pub(crate) mod http;
-pub(crate) mod listen;
 pub(crate) mod mqtt;

@@ -27,8 +27,7 @@ use weft_market::{
 };
 
 use crate::{
-    batch::{BodyContent, NextBody, next_body},
-    queue::{Content, Entry, Store, StoreError},
+    queue::{BodyContent, Content, Entry, NextBody, Store, StoreError, next_body},
     upload::MessageId,
 };
 

@@ -1,7 +1,7 @@
 //! Private streams: the ledger gets sealed batches only, and the gateway serves the readings.
 //!
 //! ```text
-//! ingest -> filter -> queue -> chunks (one sync) -> sealed batch -> node
+//! device -> ingest -> queue -> chunks (one sync) -> sealed batch -> node
 //!                                 |
 //!                  reader <- service -> receipts -> root -> queue
 //! ```
@@ -11,12 +11,8 @@
 //! publishes it. Subscribers over MQTT get their readings from the node.
 
 mod chunks;
-mod devices;
-mod filter;
 mod service;
 mod upkeep;
 
 pub(crate) use chunks::ChunkStore;
-pub use devices::PrivateDevices;
-pub(crate) use filter::PrivacyFilter;
 pub(crate) use service::PrivateService;

@@ -22,14 +22,14 @@ use weft_market::{
     access::{AccessHost, AccessService, LedgerView, Request},
     drive::{LedgerError, LedgerFuture},
 };
+use weft_tls::wait_until_set;
 
-use super::{ChunkStore, devices::EndpointSeed, upkeep::Upkeep};
+use super::{ChunkStore, upkeep::Upkeep};
 use crate::{
     clock::Clock,
-    front::listen::wait_until_set,
-    ingest::{Ingest, REGISTRY_POLL_PERIOD},
+    device::{REGISTRY_POLL_PERIOD, private::EndpointSeed},
+    ingest::Ingest,
     metrics::Metrics,
-    recovery::QueueSupervisor,
 };
 
 /// Pause after a failure to open the store or the endpoint.
@@ -53,29 +53,23 @@ pub(super) struct NodeHost {
 }
 
 impl PrivateService {
-    pub(crate) fn new(supervisor: &QueueSupervisor, ingest: Arc<Ingest>, fleet_keep: Span) -> Self {
-        let (node, clock) = (supervisor.node.clone(), supervisor.clock.clone());
+    pub(crate) fn new(
+        (account, node): (Address, NodeClient),
+        ingest: Arc<Ingest>,
+        chunks: Arc<ChunkStore>,
+        metrics: Arc<Metrics>,
+        clock: Clock,
+        fleet_keep: Span,
+    ) -> Self {
         let host = Arc::new(NodeHost { node, clock, kind: OnceCell::new() });
-        let account = Address::of(supervisor.key.public_key().id());
-        let (chunks, metrics) = (supervisor.chunks.clone(), supervisor.metrics.clone());
         Self { ingest, chunks, host, account, metrics, fleet_keep }
     }
 
     /// Runs until `stop` is set.
     pub(crate) async fn run(self, mut stop: watch::Receiver<bool>) {
         tokio::select! {
-            never = self.reload() => match never {},
             never = self.serve() => match never {},
             () = wait_until_set(&mut stop) => {}
-        }
-    }
-
-    async fn reload(&self) -> Infallible {
-        loop {
-            sleep(REGISTRY_POLL_PERIOD).await;
-            if let Err(error) = self.ingest.privacy.reload() {
-                tracing::warn!(%error, "cannot reload the private devices; keeping the old ones");
-            }
         }
     }
 
@@ -118,7 +112,7 @@ impl PrivateService {
         known: Option<(SocketAddr, EndpointSeed)>,
     ) -> (SocketAddr, EndpointSeed) {
         loop {
-            match self.ingest.privacy.endpoint() {
+            match self.ingest.devices.endpoint() {
                 Some(endpoint) if Some(endpoint) != known => return endpoint,
                 _ => sleep(REGISTRY_POLL_PERIOD).await,
             }

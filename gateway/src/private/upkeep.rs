@@ -8,6 +8,7 @@ use tokio::{
     sync::oneshot,
     time::{sleep, timeout},
 };
+use weft_client::host::codes;
 use weft_core::{
     codec::Encode as _,
     time::{Span, Time},
@@ -54,7 +55,7 @@ impl Upkeep<'_> {
 
     /// Erases the streams of sold and retired devices, after each period or change of a device.
     pub(super) async fn erase_streams(&self) -> Infallible {
-        let mut changes = self.ingest.changes();
+        let mut changes = self.ingest.devices.changes();
         loop {
             if let Err(error) = self.erase_once().await {
                 tracing::error!(cause = self.chunks.report(&error), "cannot erase chunks");
@@ -116,8 +117,8 @@ impl Upkeep<'_> {
     fn is_in_use(&self, stream: &PrivateStream) -> bool {
         let name = stream.name.as_str().split('/').next();
         name.and_then(|name| name.parse::<DeviceName>().ok()).is_some_and(|name| {
-            self.ingest.device(&name).is_some_and(|device| device.enabled)
-                && self.ingest.privacy.claim(&name) == Some(stream.device)
+            self.ingest.devices.is_enabled(&name)
+                && self.ingest.devices.claim(&name) == Some(stream.device)
         })
     }
 
@@ -125,7 +126,7 @@ impl Upkeep<'_> {
         let Ok(kind) = self.host.kind().await else { return false };
         match self.host.node.device(&stream.device.address.text(kind)).await {
             Ok(device) => device.generation > stream.device.generation,
-            Err(error) => error.problem().is_some_and(|problem| problem.code == "retired"),
+            Err(error) => error.has_code(codes::RETIRED),
         }
     }
 }

@@ -22,7 +22,7 @@ use weft_core::time::{Span, Time};
 use weft_market::access::FLEET_READINGS_MAX;
 
 use super::{Content, Entry};
-use crate::{device::DeviceName, upload::MessageId};
+use crate::{clock::Clock, device::DeviceName, upload::MessageId};
 
 /// Maximum age of the oldest message of a live device, in milliseconds.
 const LIVE_BELOW_MS: u64 = 30_000;
@@ -146,9 +146,14 @@ impl Backlog {
         self.disk_allowance = bytes;
     }
 
+    /// Corrects the timestamps after a step of the system clock. Returns whether there was one.
+    pub(crate) fn follow_clock(&mut self, clock: &Clock) -> bool {
+        clock.take_step().inspect(|&step_ms| self.shift(step_ms, clock.now())).is_some()
+    }
+
     /// Corrects times of arrival after the clock was set by `step_ms`. The clock now shows `now`,
     /// so messages of the last two seconds arrived after the step.
-    pub(crate) fn shift(&mut self, step_ms: i64, now: Time) {
+    fn shift(&mut self, step_ms: i64, now: Time) {
         let after = now.before(Span::from_secs(2))..=now;
         for waiting in self.queues.values_mut().flat_map(|queue| &mut queue.waiting) {
             if !after.contains(&waiting.received) {

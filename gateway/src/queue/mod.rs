@@ -11,6 +11,7 @@
 //! anything is reported or sent. So a crash loses no message, and the same body is sent again.
 
 mod backlog;
+mod batch;
 mod blocked;
 mod current;
 mod dedup;
@@ -21,6 +22,7 @@ mod group_commit;
 mod held;
 mod logins;
 mod migrate;
+mod network;
 mod receipts;
 mod sessions;
 mod store;
@@ -33,11 +35,13 @@ mod write_batch;
 mod writer;
 
 pub(crate) use backlog::{Backlog, Limits, QueueStats, ScheduledBatch};
+pub(crate) use batch::{BodyContent, NextBody, next_body};
 pub(crate) use current::CurrentStore;
 pub(crate) use dedup::ConfirmedAcks;
 pub(crate) use entry::{Content, Entry, Outgoing};
 pub(crate) use free_space::FreeSpace;
 pub(crate) use held::HeldRecord;
+pub(crate) use network::NetworkBinding;
 pub(crate) use sessions::MqttSession;
 pub(crate) use store::{Store, StoreError};
 pub(crate) use write_batch::WriteBatch;

@@ -34,7 +34,7 @@ use weft_core::{
 use weft_durable::Database;
 
 use super::{
-    Entry, FreeSpace, Outgoing, WriteBatch,
+    Entry, FreeSpace, NetworkBinding, Outgoing, WriteBatch,
     deliveries::{DeliveryIndex, DeliveryRecord, KnownDelivery},
     entry::{FLEET, InFlightRecord},
     free_space::memtable_bytes,
@@ -44,7 +44,6 @@ use super::{
 use crate::{
     device::DeviceName,
     lock::lock,
-    network::NetworkBinding,
     receipt::{Receipt, Stage},
     upload::MessageId,
 };

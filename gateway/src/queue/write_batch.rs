@@ -4,13 +4,13 @@ use fjall::OwnedWriteBatch;
 use weft_core::{codec::Encode as _, digest::BodyId, units::Sequence};
 
 use super::{
-    Entry, Outgoing, Store, StoreError,
+    Entry, NetworkBinding, Outgoing, Store, StoreError,
     deliveries::{DeliveryRecord, KnownDelivery},
     entry::InFlightRecord,
     receipts::{self, RECEIPTS_MAX},
     store::{GENESIS, NEXT_DELIVERY, NEXT_ID, NEXT_SEQUENCE, NODE, Usage, key, waiting},
 };
-use crate::{device::DeviceName, network::NetworkBinding, receipt::Receipt};
+use crate::{device::DeviceName, receipt::Receipt};
 
 /// Changes that become durable together.
 pub(crate) struct WriteBatch<'a> {

@@ -48,7 +48,7 @@ impl Sender {
     }
 
     fn follow_clock(&self) -> bool {
-        self.clock.follow(&mut lock(&self.backlog))
+        lock(&self.backlog).follow_clock(&self.clock)
     }
 
     /// Sets the time of each message; `taken` contains the times of arrival.

@@ -23,9 +23,10 @@ use tokio::{
 };
 use weft_client::host::{Filter, Followed, Kinds, NodeClient};
 use weft_core::digest::BodyId;
+use weft_tls::wait_until_set;
 
 use super::PAUSE_MAX;
-use crate::{front::listen::wait_until_set, lock::lock};
+use crate::lock::lock;
 
 /// Subscribers by body, as many as there are bodies in flight.
 #[derive(Debug, Default)]

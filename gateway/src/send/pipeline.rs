@@ -30,7 +30,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
     digest::BodyId,
-    time::{Span, Time},
+    time::{Backoff, Span, Time},
     tx::SealedBody,
 };
 
@@ -215,7 +215,7 @@ impl DeliveryPipeline {
             let Ok(submitting) = self.submitting.clone().try_acquire_owned() else { return };
             let is_idle = self.submitting.available_permits() >= LIVE_RESERVE;
             let mut backlog = self.backlog();
-            self.sender.clock.follow(&mut backlog);
+            backlog.follow_clock(&self.sender.clock);
             let batch = backlog.next_batch(self.now(), is_idle);
             drop(backlog);
             let Some(batch) = batch else { return };
@@ -308,7 +308,7 @@ impl DeliveryPipeline {
     /// Submits a body until the node has stored it durably. `None` if the node refuses it
     /// permanently.
     async fn submit(self: &Arc<Self>, body: &InFlightBody) -> Option<Posted> {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
             let error = match self.poster.send(&body.sealed).await {
                 Ok(posted) => {
@@ -325,8 +325,7 @@ impl DeliveryPipeline {
                 return None;
             }
             tracing::debug!(%error, "the node is not available; retrying");
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            sleep(backoff.next_pause()).await;
         }
     }
 

@@ -14,11 +14,11 @@ use coap_lite::{CoapOption, MessageClass, Packet, RequestType, ResponseType};
 
 use super::{Reply, RequestError, Server, blocks::Block, exchange_key, options, reply_to_block};
 use crate::{
-    control::{CONTROL_BYTES_MAX, ControlError, ControlKind, ControlMessage},
+    control::{ControlKind, ControlMessage},
     decode::Declared,
     device::DeviceName,
     lock::lock,
-    upload::Refusal,
+    upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
 
 /// Block2 option of a request without one: the first block of 1,024 bytes.

@@ -18,8 +18,8 @@ use bytes::Bytes;
 
 use super::{Http, device, login, problem, problem_text, read_body};
 use crate::{
-    control::{CONTROL_BYTES_MAX, ControlError, ControlKind},
-    upload::Refusal,
+    control::ControlKind,
+    upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
 
 pub(super) async fn send(

@@ -15,7 +15,7 @@ use axum::{
 };
 
 use super::{Http, problem_text, read_body};
-use crate::{control::CONTROL_BYTES_MAX, login::LoginError};
+use crate::{admission::login::LoginError, upload::CONTROL_BYTES_MAX};
 
 /// Retry delay for clients while the gateway accepts no login.
 const BUSY_PAUSE: Duration = Duration::from_secs(2);

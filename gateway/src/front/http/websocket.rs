@@ -2,7 +2,7 @@
 //!
 //! Invariant: a WebSocket connection occupies an MQTT connection slot until it ends.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use axum::{
     body::Bytes,
@@ -12,9 +12,9 @@ use axum::{
 };
 use futures_util::{SinkExt as _, StreamExt as _, future::ready};
 use tokio_util::io::{CopyToBytes, SinkWriter, StreamReader};
+use weft_tls::{Client, ConnectionHandler as _};
 
 use super::{Http, problem_text};
-use crate::front::listen::ConnectionHandler as _;
 
 /// Maximum length of a WebSocket message, in bytes.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
@@ -45,8 +45,10 @@ pub(super) async fn upgrade(State(http): State<Arc<Http>>, upgrade: WebSocketUpg
         let reader = StreamReader::new(Box::pin(stream));
         let writer = SinkWriter::new(CopyToBytes::new(Box::pin(sink)));
         // Reverse proxies, and any web page in a browser on this machine, have a loopback address.
-        let (io, is_local) = (tokio::io::join(reader, writer), false);
-        http.mqtt.handle_connection(io, is_local, http.stop.clone()).await;
+        let remote = Client::of(Ipv4Addr::UNSPECIFIED.into());
+        http.mqtt
+            .handle_connection(tokio::io::join(reader, writer), remote, http.stop.clone())
+            .await;
         drop(slot);
     })
 }

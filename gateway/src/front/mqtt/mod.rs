@@ -40,9 +40,9 @@ use tokio::{
     sync::{mpsc, watch},
 };
 use weft_core::time::Time;
+use weft_tls::{Client, ConnectionHandler};
 
 pub(crate) use self::readers::Readers;
-use super::listen::ConnectionHandler;
 use crate::{
     clock::Clock, control::Control, device::DeviceName, ingest::Ingest, lock::lock,
     metrics::Metrics, queue::CurrentStore, receipt::Downlink, upload::delivery_key,
@@ -214,11 +214,11 @@ fn subscribers<'a>(
 }
 
 impl ConnectionHandler for Mqtt {
-    async fn handle_connection<Io>(&self, io: Io, is_local: bool, stop: watch::Receiver<bool>)
+    async fn handle_connection<Io>(&self, io: Io, client: Client, stop: watch::Receiver<bool>)
     where
         Io: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        if let Err(reason) = session::run(self, io, is_local, stop).await {
+        if let Err(reason) = session::run(self, io, client.is_this_machine(), stop).await {
             tracing::debug!(reason, "connection closed");
         }
     }

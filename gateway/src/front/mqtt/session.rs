@@ -14,6 +14,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 use weft_core::time::Time;
+use weft_tls::wait_until_set;
 
 use super::{
     Connections, DownlinkMessage, Mqtt, Registration,
@@ -27,7 +28,6 @@ use super::{
 use crate::{
     control::{Control, ControlMessage, Inbox},
     device::{DeviceName, TokenHash},
-    front::listen::wait_until_set,
     ingest::Ingest,
 };
 
@@ -67,13 +67,13 @@ where
 {
     let opened = timeout(CONNECT_TIME, Link::open(io)).await;
     let (mut link, connect) = opened.map_err(|_| "CONNECT timeout")??;
-    if !mqtt.ingest.is_registered(&connect.user)
+    if !mqtt.ingest.devices.is_registered(&connect.user)
         && let Some(credential) = mqtt.readers.credential(&connect, is_local)
     {
         // Boxed, so that the connections of devices do not pay for its state.
         return Box::pin(readers::session::run(mqtt, link, connect, credential, stop)).await;
     }
-    let changes = mqtt.ingest.changes();
+    let changes = mqtt.ingest.devices.changes();
     let device = match mqtt.ingest.authenticate(&connect.user, &connect.password) {
         Ok(device) => device,
         Err(refusal) => {
@@ -81,7 +81,7 @@ where
             return Err("authentication failed");
         }
     };
-    let token = mqtt.ingest.privacy.token_hash(device.as_str(), &connect.password);
+    let token = mqtt.ingest.devices.token_hash(device.as_str(), &connect.password);
     let Connect { client, keep_alive, will, is_clean, expiry_s, .. } = connect;
     // MQTT-3.1.3-6: a client without an identifier gets a unique one.
     let assigned = client.is_empty().then(|| mqtt.connections.new_client_id());
@@ -165,7 +165,7 @@ impl Session<'_> {
                     continue;
                 }
                 changed = changes.changed() => {
-                    if changed.is_ok() && self.ingest.accepts(&self.device, &self.token) {
+                    if changed.is_ok() && self.ingest.devices.accepts(&self.device, &self.token) {
                         continue;
                     }
                     DisconnectReason::NotAuthorized

@@ -22,9 +22,8 @@ use super::{
     readers::ReadingMessage,
 };
 use crate::{
-    control::ControlError,
     decode::{Declared, FormatError},
-    upload::Refusal,
+    upload::{ControlError, Refusal},
 };
 
 pub(super) fn connect(first: ConnectPacket) -> Connect {

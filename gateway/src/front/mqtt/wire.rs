@@ -23,7 +23,7 @@ use tokio_util::codec::{Decoder, Encoder};
 /// Maximum length of a buffered packet, in bytes: the longest control message with its topic and
 /// properties.
 const PACKET_BYTES_MAX: u32 = 34 * 1024;
-const _: () = assert!(PACKET_BYTES_MAX as usize > crate::control::CONTROL_BYTES_MAX);
+const _: () = assert!(PACKET_BYTES_MAX as usize > crate::upload::CONTROL_BYTES_MAX);
 
 /// Maximum length of CONNECT, in bytes: a will with the maximum payload of a reading.
 const CONNECT_BYTES_MAX: usize = 18 * 1024;

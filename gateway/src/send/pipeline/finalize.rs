@@ -104,7 +104,8 @@ impl DeliveryPipeline {
         }
         self.sender.metrics.requeued();
         let Some(device) = body.outgoing.flow() else { return };
-        let is_batched = self.sender.ingest.device(device).is_some_and(|device| device.batch);
+        let is_batched =
+            self.sender.ingest.devices.device(device).is_some_and(|device| device.batch);
         let mut backlog = self.backlog();
         for entry in &body.outgoing.entries {
             backlog.add(entry, is_batched);

@@ -20,7 +20,7 @@ use tokio::{
     sync::Notify,
     time::{sleep, timeout},
 };
-use weft_client::host::{Attach, ClientError, Poster, TxOutcome};
+use weft_client::host::{Attach, ClientError, Poster, TxOutcome, codes};
 use weft_core::{
     address::Address,
     codec::Decode as _,
@@ -195,10 +195,10 @@ impl DeliveryPipeline {
     async fn device(&self, issuer: Address) -> Result<Result<Device, &'static str>, ClientError> {
         match self.sender.node.device(&issuer.text(self.kind)).await {
             Ok(device) => Ok(Ok(device)),
-            Err(ClientError::Refused(problem)) if problem.code == "retired" => {
+            Err(ClientError::Refused(problem)) if problem.code == codes::RETIRED => {
                 Ok(Err("the device is retired"))
             }
-            Err(ClientError::Refused(problem)) if problem.code == "not_found" => {
+            Err(ClientError::Refused(problem)) if problem.code == codes::NOT_FOUND => {
                 Ok(Err("the account has another key"))
             }
             Err(error) => Err(error),

@@ -16,9 +16,8 @@ use weft_core::{
 use super::{DAY_MS, DeliveryPipeline, InFlightBody};
 use crate::{
     agreements::ActiveReport,
-    batch::NextBody,
     device::DeviceName,
-    queue::{Entry, Outgoing, ScheduledBatch, StoreError, WriteBatch},
+    queue::{Entry, NextBody, Outgoing, ScheduledBatch, StoreError, WriteBatch},
 };
 
 /// Error of a batch that was not sealed. Its messages stay queued.

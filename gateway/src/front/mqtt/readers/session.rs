@@ -12,6 +12,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 use weft_client::host::StreamPattern;
+use weft_tls::wait_until_set;
 
 use super::{
     Credential, ReadingMessage,
@@ -19,16 +20,13 @@ use super::{
     message,
     subscriber::{QueuedMessage, Subscriber},
 };
-use crate::front::{
-    listen::wait_until_set,
-    mqtt::{
-        Mqtt,
-        link::{CloseReason, Link, keep_alive_expired},
-        packets::{
-            Connect, DisconnectReason, Inbound, Outbound, Publish, PublishOptions, Subscription,
-        },
-        topics,
+use crate::front::mqtt::{
+    Mqtt,
+    link::{CloseReason, Link, keep_alive_expired},
+    packets::{
+        Connect, DisconnectReason, Inbound, Outbound, Publish, PublishOptions, Subscription,
     },
+    topics,
 };
 
 /// Timeout for DISCONNECT. Short, because the reader may have stopped reading.

@@ -9,7 +9,6 @@ use tokio::{
 
 use super::Session;
 use crate::{
-    control::ControlError,
     decode::FormatError,
     front::mqtt::{
         link::{CloseReason, Link},
@@ -19,7 +18,7 @@ use crate::{
     },
     ingest::Submission,
     receipt::Downlink as _,
-    upload::{Delivery, PacketDelivery, Refusal, Upload, delivery_key},
+    upload::{ControlError, Delivery, PacketDelivery, Refusal, Upload, delivery_key},
 };
 
 /// Maximum logged refusals per connection. All are counted in the metrics.

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use weft_client::host::market::{MarketError, SellerEndpoint};
 use weft_core::message::PeerAddress;
 
-use crate::device::{DeviceName, RegistryError, Token, TokenHash};
+use super::{DeviceName, RegistryError, Token, TokenHash};
 
 /// Text before the token of a private device.
 pub(super) const TOKEN_PREFIX: &[u8] = b"private:";
@@ -38,7 +38,7 @@ pub struct PrivateDevices {
 /// Seed of the key by which readers recognise the gateway.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(super) struct EndpointSeed(pub(super) [u8; 32]);
+pub(crate) struct EndpointSeed(pub(crate) [u8; 32]);
 
 impl PrivateDevices {
     /// Creates settings without devices, with a new key and the address `127.0.0.1:4884`. `None` if

@@ -19,12 +19,12 @@ use tokio::{
     sync::{Notify, mpsc, watch},
 };
 use weft_client::host::{Attach, NodeClient};
-use weft_core::keys::Sign;
+use weft_core::{keys::Sign, time::Backoff};
+use weft_tls::wait_until_set;
 
 use crate::{
     agreements::ReportedStreams,
     clock::Clock,
-    front::listen::wait_until_set,
     ingest::Ingest,
     lock::lock,
     metrics::Metrics,
@@ -77,7 +77,7 @@ pub(crate) struct QueueSupervisor {
 impl QueueSupervisor {
     /// Runs until all listeners have closed. All messages that they submitted are then stored.
     pub(crate) fn run(self, mut incoming: mpsc::Receiver<Incoming>, runtime: &Handle) {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         while let Ok(store) = self.current.store() {
             let opened = Instant::now();
             let Some(sender) = self.sender(store.clone()) else { return };
@@ -118,9 +118,9 @@ impl QueueSupervisor {
                 return;
             }
             if opened.elapsed() > PAUSE_MAX {
-                pause = PAUSE_MIN;
+                backoff.reset();
             }
-            self.reopen(&mut incoming, &mut pause);
+            self.reopen(&mut incoming, &mut backoff);
         }
     }
 
@@ -162,15 +162,15 @@ impl QueueSupervisor {
     }
 
     /// Reopens the queue, and refuses messages meanwhile. Returns early at shutdown.
-    fn reopen(&self, incoming: &mut mpsc::Receiver<Incoming>, pause: &mut Duration) {
+    fn reopen(&self, incoming: &mut mpsc::Receiver<Incoming>, backoff: &mut Backoff) {
         while !incoming.is_closed() {
             let is_short = || self.current.shortage(0).is_some();
             let (start, was_short) = (Instant::now(), is_short());
-            while start.elapsed() < *pause && (!was_short || is_short()) {
+            let pause = backoff.next_pause();
+            while start.elapsed() < pause && (!was_short || is_short()) {
                 refuse(incoming);
                 sleep(LOOK_PERIOD);
             }
-            *pause = (*pause * 2).min(PAUSE_MAX);
             let opened = self.current.reopen().and_then(|store| self.load(&store));
             match opened {
                 Ok(()) => return tracing::info!("queue reopened"),
@@ -188,11 +188,11 @@ impl QueueSupervisor {
         let ingest = self.ingest.upgrade();
         for entry in store.waiting()? {
             let entry = entry?;
-            let device = ingest.as_ref().and_then(|ingest| ingest.device(&entry.device));
+            let device = ingest.as_ref().and_then(|ingest| ingest.devices.device(&entry.device));
             backlog.add(&entry, device.is_some_and(|device| device.batch));
         }
         // From now on, clock steps are detected.
-        self.clock.follow(&mut backlog);
+        backlog.follow_clock(&self.clock);
         backlog.set_disk_allowance(self.current.allowance(backlog.stats().bytes));
         *self.backlog() = backlog;
         Ok(())
@@ -243,7 +243,7 @@ pub(crate) async fn monitor_disk_and_clock(
         {
             let mut backlog = lock(&backlog);
             backlog.set_disk_allowance(allowance);
-            clock.follow(&mut backlog);
+            backlog.follow_clock(&clock);
         }
         match shortage {
             Some(room) if !was_short => tracing::warn!("messages are refused: {room}"),

@@ -9,7 +9,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
-    path::Path,
     pin::pin,
     sync::Arc,
     time::Duration,
@@ -17,14 +16,12 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::{ClientError, NodeClient};
+use weft_client::host::{ClientError, NodeClient, codes};
 use weft_core::device::DeviceState;
 
+use super::login::LoginService;
 use crate::{
-    control::Control,
-    device::{Claims, DeviceName, parse_address},
-    ingest::{Ingest, REGISTRY_POLL_PERIOD, stamp},
-    login::LoginService,
+    device::{Claims, DeviceDirectory, DeviceName, parse_address},
     queue::{CurrentStore, StoreError},
 };
 
@@ -33,30 +30,30 @@ const PAUSE: Duration = Duration::from_secs(2);
 
 /// Blocks of claimed devices, in memory and on disk.
 pub(crate) struct Blocks {
-    ingest: Arc<Ingest>,
+    devices: Arc<DeviceDirectory>,
     current: Arc<CurrentStore>,
 }
 
 impl Blocks {
     /// Applies the stored blocks of the names in `claims`, and removes the others.
     pub(crate) fn restore(
-        ingest: Arc<Ingest>,
+        devices: Arc<DeviceDirectory>,
         current: Arc<CurrentStore>,
         claims: &Claims,
     ) -> Result<Self, StoreError> {
         let store = current.store()?;
         for name in store.blocked()? {
             if claims.devices.contains_key(&name) {
-                ingest.set_blocked(&name, true);
+                devices.set_blocked(&name, true);
             } else {
                 store.set_blocked(&name, false)?;
             }
         }
-        Ok(Self { ingest, current })
+        Ok(Self { devices, current })
     }
 
     async fn set(&self, name: &DeviceName, is_blocked: bool) {
-        self.ingest.set_blocked(name, is_blocked);
+        self.devices.set_blocked(name, is_blocked);
         let (current, name) = (self.current.clone(), name.clone());
         let written = spawn_blocking(move || current.store()?.set_blocked(&name, is_blocked));
         if let Ok(Err(error)) = written.await {
@@ -68,38 +65,20 @@ impl Blocks {
 /// Follows the devices of `claims`, and of later versions of their file, until dropped.
 pub(crate) async fn follow(
     blocks: &Blocks,
-    (control, logins): (&Control, &LoginService),
+    logins: &LoginService,
     node: &NodeClient,
-    registry: &Path,
+
     mut claims: Claims,
 ) {
     loop {
         let next = tokio::select! {
             never = LedgerFollower::new(blocks, logins, node, &claims).run() => match never {},
-            next = changed(registry, &claims) => next,
+            next = blocks.devices.claims_other_than(&claims) => next,
         };
         for name in claims.devices.keys().filter(|name| !next.devices.contains_key(name)) {
             blocks.set(name, false).await;
         }
-        control.set_claims(&next);
         claims = next;
-    }
-}
-
-/// Returns the content of the file as soon as it differs from `known`.
-async fn changed(registry: &Path, known: &Claims) -> Claims {
-    let (path, mut seen) = (Claims::path(registry), None);
-    loop {
-        sleep(REGISTRY_POLL_PERIOD).await;
-        let found = Some(stamp(&path));
-        if found == seen {
-            continue;
-        }
-        match Claims::load(registry) {
-            Ok(claims) if claims != *known => return claims,
-            Ok(_) => seen = found,
-            Err(error) => tracing::warn!(%error, "cannot reload the claimed devices"),
-        }
     }
 }
 
@@ -143,7 +122,7 @@ impl<'a> LedgerFollower<'a> {
     async fn follow_once(&mut self) -> Result<(), ClientError> {
         let commit = self.node.network().await?.last_commit.index;
         let mut addresses = BTreeSet::from_iter(self.names.keys().map(|&text| text.to_owned()));
-        addresses.extend(self.blocks.ingest.logins().iter().map(|(_, one)| one.address.clone()));
+        addresses.extend(self.blocks.devices.logins().iter().map(|(_, one)| one.address.clone()));
         for address in addresses {
             self.refresh(&address).await;
         }
@@ -160,7 +139,7 @@ impl<'a> LedgerFollower<'a> {
     async fn refresh(&self, address: &str) {
         let names = self.names.get(address).map_or(&[][..], Vec::as_slice);
         let login = parse_address(address).ok();
-        let login = login.filter(|address| self.blocks.ingest.logins().get(address).is_some());
+        let login = login.filter(|address| self.blocks.devices.logins().get(address).is_some());
         if names.is_empty() && login.is_none() {
             return;
         }
@@ -168,7 +147,7 @@ impl<'a> LedgerFollower<'a> {
             match self.node.device(address).await {
                 Ok(device) => break Some(device),
                 Err(error) if error.is_transient() => sleep(PAUSE).await,
-                Err(error) if error.problem().is_some_and(|one| one.code == "retired") => {
+                Err(error) if error.has_code(codes::RETIRED) => {
                     break None;
                 }
                 Err(error) => {

@@ -37,10 +37,9 @@ use weft_core::{
 use crate::{
     clock::Clock,
     config::DevicesConfig,
-    control::Control,
-    device::{DeviceName, Login, Logins, Token},
-    ingest::Ingest,
+    device::{DeviceDirectory, DeviceName, Login, Logins, Token},
     lock::lock,
+    metrics::Metrics,
     queue::{CurrentStore, StoreError},
     upload,
 };
@@ -75,8 +74,8 @@ pub(crate) struct LoginService {
     owners: Vec<Address>,
     key: Arc<dyn Sign>,
     node: NodeClient,
-    ingest: Arc<Ingest>,
-    control: Arc<Control>,
+    devices: Arc<DeviceDirectory>,
+    metrics: Arc<Metrics>,
     current: Arc<CurrentStore>,
     clock: Clock,
     /// The network, once a node has answered.
@@ -112,7 +111,7 @@ impl LoginService {
     pub(crate) fn open(
         config: &DevicesConfig,
         (key, node): (Arc<dyn Sign>, NodeClient),
-        (ingest, control): (Arc<Ingest>, Arc<Control>),
+        (devices, metrics): (Arc<DeviceDirectory>, Arc<Metrics>),
         current: Arc<CurrentStore>,
         clock: Clock,
     ) -> Result<Self, StoreError> {
@@ -122,13 +121,13 @@ impl LoginService {
         stored.sort_by_key(|(_, login)| login.expiry);
         for (address, login) in stored {
             if owners.contains(&login.owner) && now < login.expiry {
-                ingest.set_login(address, Some(login));
+                devices.set_login(address, Some(login));
             } else {
                 store.set_login(&address, None)?;
             }
         }
         let (trust, handshakes, writing) = Default::default();
-        Ok(Self { owners, key, node, ingest, control, current, clock, trust, handshakes, writing })
+        Ok(Self { owners, key, node, devices, metrics, current, clock, trust, handshakes, writing })
     }
 
     /// Whether any owner is admitted.
@@ -184,7 +183,7 @@ impl LoginService {
             }
             Err(Refused { refusal, frame }) => {
                 tracing::debug!(address, %refusal, "login refused");
-                self.ingest.refused(&upload::Refusal::Login);
+                self.metrics.refused(&upload::Refusal::Login);
                 encode_blob(&frame, &mut frames);
             }
         }
@@ -194,7 +193,7 @@ impl LoginService {
     /// Ends the token of a device whose state on the ledger is `device`, unless that is unchanged.
     pub(crate) async fn handle_device(&self, address: Address, device: Option<&Device>) {
         let is_void = |login: &Login| !device.is_some_and(|device| login.is_current(device));
-        if self.ingest.logins().get(&address).is_some_and(is_void) {
+        if self.devices.logins().get(&address).is_some_and(is_void) {
             self.set(address, None).await;
         }
     }
@@ -205,10 +204,10 @@ impl LoginService {
             sleep(EXPIRY_PERIOD).await;
             let now = self.clock.now();
             let is_over = |address: &Address| {
-                self.ingest.logins().get(address).is_some_and(|login| login.expiry <= now)
+                self.devices.logins().get(address).is_some_and(|login| login.expiry <= now)
             };
             let due = Vec::from_iter(
-                self.ingest
+                self.devices
                     .logins()
                     .iter()
                     .filter_map(|(address, login)| (login.expiry <= now).then_some(*address)),
@@ -285,18 +284,18 @@ impl LoginService {
         address: &str,
     ) -> Result<(DeviceName, Token), Refusal> {
         let short = || address.get(..NAME_CHARACTERS)?.parse().ok();
-        let name = self.control.claimed_name(device).or_else(short).ok_or(Refusal::Declined)?;
-        if self.ingest.registry().devices.get(&name).is_some_and(|entry| !entry.enabled) {
+        let name = self.devices.claimed_name(device).or_else(short).ok_or(Refusal::Declined)?;
+        if self.devices.registry().devices.get(&name).is_some_and(|entry| !entry.enabled) {
             return Err(Refusal::Declined);
         }
         let has_room =
             |logins: &Logins| logins.iter().len() < LOGINS_MAX || logins.get(&device.id).is_some();
-        let has_room = has_room(&self.ingest.logins());
+        let has_room = has_room(&self.devices.logins());
         let token = Token::generate().filter(|_| has_room).ok_or(Refusal::Unavailable)?;
         let login = Login {
             address: address.to_owned(),
             name: name.clone(),
-            token: self.ingest.privacy.token_hash(name.as_str(), token.as_str().as_bytes()),
+            token: self.devices.token_hash(name.as_str(), token.as_str().as_bytes()),
             expiry: self.clock.now() + TOKEN_TIME,
             owner: device.owner,
             generation: device.generation,
@@ -313,9 +312,9 @@ impl LoginService {
 
     /// Replaces or removes a login, in memory and then on disk. Returns whether that is durable.
     async fn set(&self, address: Address, login: Option<Login>) -> bool {
-        self.ingest.set_login(address, login);
+        self.devices.set_login(address, login);
         let _writing = self.writing.lock().await;
-        let (current, login) = (self.current.clone(), self.ingest.logins().get(&address).cloned());
+        let (current, login) = (self.current.clone(), self.devices.logins().get(&address).cloned());
         let written = spawn_blocking(move || current.store()?.set_login(&address, login.as_ref()));
         let written = written.await.unwrap_or(Err(StoreError::Stopped));
         written.inspect_err(|error| tracing::warn!(%error, "cannot store a login")).is_ok()

@@ -14,7 +14,7 @@ use weft_core::{
     tx::ContentType,
 };
 
-use crate::queue::{Content, Entry};
+use super::{Content, Entry};
 
 /// Bytes of a payload for stream name, content type and number of readings.
 const HEAD_BYTES: usize = 128;

@@ -4,39 +4,36 @@
 //! Invariant: only authenticated devices can submit messages, and a message is acknowledged only
 //! once it is stored durably.
 
+mod privacy;
+
 use std::{
-    collections::BTreeSet,
     future::poll_fn,
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard},
+    sync::{Arc, Mutex, OnceLock},
     task::{Context, Poll, ready},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use futures_util::FutureExt as _;
 use tokio::{
-    sync::{Mutex as AsyncMutex, mpsc, oneshot, watch},
+    sync::{Mutex as AsyncMutex, mpsc, oneshot},
     time::{sleep, timeout},
 };
 use weft_core::{
-    address::Address,
     time::Time,
     tx::{NetworkId, StreamName},
 };
 
+use self::privacy::PrivacyFilter;
 use crate::{
+    agreements::ReportedStreams,
     clock::Clock,
     decode::{Decoded, FormatError, decode, is_identity},
-    device::{Device, DeviceName, Login, Logins, Registry, RegistryError, TokenHash},
+    device::{DeviceDirectory, DeviceName},
     lock::lock,
     metrics::Metrics,
-    private::PrivacyFilter,
     queue::{Backlog, ConfirmedAcks, Content, Incoming},
     upload::{Accepted, Delivery, Refusal, Upload, delivery_key},
 };
-
-/// Interval of checks for a changed registry.
-pub(crate) const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
 
 /// Maximum wait for the writer. Sufficient for all devices reconnecting at once; a slower disk has
 /// failed.
@@ -50,14 +47,8 @@ const ROOM_PERIOD: Duration = Duration::from_millis(100);
 
 /// Entry point for messages of all protocols.
 pub(crate) struct Ingest {
-    registry: RwLock<Arc<Registry>>,
-    path: PathBuf,
-    /// Devices that count as disabled because of their state on the ledger.
-    blocked: RwLock<BTreeSet<DeviceName>>,
-    logins: RwLock<Logins>,
-    pub(crate) privacy: PrivacyFilter,
-    /// Incremented when the registry, `blocked` or `logins` changes.
-    changes: watch::Sender<u64>,
+    pub(crate) devices: Arc<DeviceDirectory>,
+    privacy: PrivacyFilter,
     pub(crate) queue: mpsc::Sender<Incoming>,
     backlog: Arc<Mutex<Backlog>>,
     /// Held by the one sender that waits for space in the queue. The others wait for this lock, in
@@ -108,23 +99,18 @@ impl Reservation<'_> {
 }
 
 impl Ingest {
-    pub(crate) fn open(
-        path: &Path,
-        privacy: PrivacyFilter,
+    /// `fleet_except` is that of [`PrivacyFilter`].
+    pub(crate) fn new(
+        devices: Arc<DeviceDirectory>,
+        fleet_except: Option<Arc<ReportedStreams>>,
         queue: mpsc::Sender<Incoming>,
         backlog: Arc<Mutex<Backlog>>,
         metrics: Arc<Metrics>,
         clock: Clock,
-    ) -> Result<Self, RegistryError> {
-        let registry = RwLock::new(Arc::new(Registry::load(path)?));
-        let (changes, _) = watch::channel(0);
-        Ok(Self {
-            registry,
-            path: path.into(),
-            blocked: RwLock::default(),
-            logins: RwLock::default(),
-            privacy,
-            changes,
+    ) -> Self {
+        Self {
+            privacy: PrivacyFilter { devices: devices.clone(), fleet_except },
+            devices,
             queue,
             backlog,
             next_waiter: AsyncMutex::new(()),
@@ -132,7 +118,7 @@ impl Ingest {
             network: OnceLock::new(),
             metrics,
             clock,
-        })
+        }
     }
 
     /// Sets the network of the ledger, once it is known.
@@ -141,78 +127,13 @@ impl Ingest {
         let _ = self.network.set(network);
     }
 
-    /// Returns the current registry.
-    pub(crate) fn registry(&self) -> Arc<Registry> {
-        self.registry.read().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
     /// Returns the device `name` if `token` is valid and the device is enabled.
     pub(crate) fn authenticate(&self, name: &str, token: &[u8]) -> Result<DeviceName, Refusal> {
-        let token = self.privacy.token_hash(name, token);
-        name.parse().ok().filter(|name| self.accepts(name, &token)).ok_or_else(|| {
+        let token = self.devices.token_hash(name, token);
+        name.parse().ok().filter(|name| self.devices.accepts(name, &token)).ok_or_else(|| {
             self.metrics.refused(&Refusal::Login);
             Refusal::Login
         })
-    }
-
-    /// Whether the device is enabled, and `token` is the hash in its entry or of its login.
-    pub(crate) fn accepts(&self, name: &DeviceName, token: &TokenHash) -> bool {
-        // An unknown device takes the same time as a known one.
-        let entry = self.registry().devices.get(name).map_or(TokenHash::UNKNOWN, |one| one.token);
-        let is_right =
-            entry.equals(token) | self.login_token(name).is_some_and(|login| login.equals(token));
-        is_right && self.device(name).is_some_and(|device| device.enabled)
-    }
-
-    /// Returns the registry entry of a device, or the defaults after a login; disabled if the
-    /// device is blocked.
-    pub(crate) fn device(&self, name: &DeviceName) -> Option<Device> {
-        let entry = self.registry().devices.get(name).cloned();
-        let device = entry.or_else(|| self.login_token(name).map(Device::new))?;
-        Some(Device { enabled: device.enabled && !self.is_blocked(name), ..device })
-    }
-
-    fn login_token(&self, name: &DeviceName) -> Option<TokenHash> {
-        let logins = self.logins();
-        let (_, login) = logins.named(name)?;
-        (self.clock.now() < login.expiry).then_some(login.token)
-    }
-
-    /// Returns the logins, which are locked meanwhile.
-    pub(crate) fn logins(&self) -> RwLockReadGuard<'_, Logins> {
-        self.logins.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Replaces or removes the login of a device, and ends the sessions of its earlier token.
-    pub(crate) fn set_login(&self, address: Address, login: Option<Login>) {
-        self.logins.write().unwrap_or_else(PoisonError::into_inner).set(address, login);
-        self.changes.send_modify(|count| *count += 1);
-    }
-
-    fn is_blocked(&self, name: &DeviceName) -> bool {
-        self.blocked.read().unwrap_or_else(PoisonError::into_inner).contains(name)
-    }
-
-    /// Blocks a device and ends its sessions, or admits the device again.
-    pub(crate) fn set_blocked(&self, name: &DeviceName, is_blocked: bool) {
-        let mut blocked = self.blocked.write().unwrap_or_else(PoisonError::into_inner);
-        let is_change =
-            if is_blocked { blocked.insert(name.clone()) } else { blocked.remove(name) };
-        drop(blocked);
-        if is_change {
-            self.changes.send_modify(|count| *count += 1);
-            tracing::info!(device = %name, is_blocked, "state of a claimed device changed");
-        }
-    }
-
-    /// Whether the registry contains a device with this name.
-    pub(crate) fn is_registered(&self, name: &str) -> bool {
-        name.parse().is_ok_and(|name| self.device(&name).is_some())
-    }
-
-    /// Notifies of changes of the registry.
-    pub(crate) fn changes(&self) -> watch::Receiver<u64> {
-        self.changes.subscribe()
     }
 
     /// Counts a refusal by a protocol front end.
@@ -268,7 +189,7 @@ impl Ingest {
     fn try_decode(&self, upload: Upload) -> Result<Submission, Refusal> {
         let Upload { device, stream, payload, declared, delivery } = upload;
         // The device may have been disabled since it logged in.
-        let settings = self.device(&device).filter(|device| device.enabled);
+        let settings = self.devices.device(&device).filter(|device| device.enabled);
         let settings = Arc::new(settings.ok_or(Refusal::Login)?);
         let stream = format!("{device}/{stream}");
         StreamName::parse(&stream).map_err(|error| FormatError::Stream {
@@ -318,36 +239,4 @@ impl Ingest {
         }
         Poll::Ready(result)
     }
-
-    /// Reloads the registry whenever its file changes.
-    pub(crate) async fn watch(&self) {
-        let mut seen = stamp(&self.path);
-        loop {
-            sleep(REGISTRY_POLL_PERIOD).await;
-            let found = stamp(&self.path);
-            if found == seen {
-                continue;
-            }
-            match Registry::load(&self.path) {
-                Ok(registry) => {
-                    let devices = registry.devices.len();
-                    *self.registry.write().unwrap_or_else(PoisonError::into_inner) =
-                        Arc::new(registry);
-                    seen = found;
-                    self.changes.send_modify(|count| *count += 1);
-                    tracing::info!(devices, "device registry reloaded");
-                }
-                // Retried, because the file may be half edited.
-                Err(error) => {
-                    tracing::warn!(%error, "cannot reload the device registry; keeping the old one")
-                }
-            }
-        }
-    }
-}
-
-/// Returns time and length of a file, which change when it is replaced.
-pub(crate) fn stamp(path: &Path) -> Option<(SystemTime, u64)> {
-    let found = std::fs::metadata(path).ok()?;
-    Some((found.modified().ok()?, found.len()))
 }

@@ -27,7 +27,9 @@ use tokio::{
     time::sleep,
 };
 use weft_client::host::{Attach, ClientError, NewReading, NodeClient, Poster, Retry, Tips};
-use weft_core::{keys::Sign, tx::ContentType};
+use weft_core::{keys::Sign, time::Backoff, tx::ContentType};
+
+use pipeline::DeliveryPipeline;
 
 use crate::{
     agreements::ReportedStreams,
@@ -35,12 +37,10 @@ use crate::{
     device::DeviceName,
     ingest::Ingest,
     metrics::Metrics,
-    network::NetworkBinding,
     private::ChunkStore,
-    queue::{Backlog, Store},
+    queue::{Backlog, NetworkBinding, Store},
     receipt::Downlink,
 };
-use pipeline::DeliveryPipeline;
 
 /// Stream of the gateway's first own reading, which registers its account.
 const OWN_STREAM: &str = "weft-gateway";
@@ -95,7 +95,7 @@ impl Sender {
 
     /// Waits for the node, and reads the state of the gateway's account.
     async fn open(self) -> DeliveryPipeline {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
             match self.try_open().await {
                 Ok((poster, tips)) => return DeliveryPipeline::new(self, poster, &tips).await,
@@ -106,8 +106,7 @@ impl Sender {
             {
                 self.stuck.send_replace(Some(cause));
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            sleep(backoff.next_pause()).await;
         }
     }
 

@@ -1,0 +1,248 @@
+//! Device directory: registry, claims, private devices, blocks and logins of a running gateway.
+//!
+//! Invariant: a name that was private stays private until the process ends, because a device keeps
+//! its connection when its name is removed from the file.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard},
+    time::Duration,
+};
+
+use tokio::{sync::watch, time::sleep};
+use weft_core::{
+    address::Address,
+    device::{AccountRef, Device as LedgerDevice},
+};
+
+use super::{
+    Claims, Device, DeviceName, FileWatch, Login, Logins, Registry, RegistryError, TokenHash,
+    parse_address,
+    private::{EndpointSeed, PrivateDevices, TOKEN_PREFIX},
+};
+use crate::{clock::Clock, lock::lock};
+
+/// Interval of checks for changed device files.
+pub(crate) const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
+
+/// The devices of a gateway.
+pub(crate) struct DeviceDirectory {
+    /// Path of the registry. The other files are beside the registry.
+    path: PathBuf,
+    registry_file: Mutex<FileWatch>,
+    claims_file: Mutex<FileWatch>,
+    private_file: Mutex<FileWatch>,
+    registry: RwLock<Arc<Registry>>,
+    claims: watch::Sender<Claims>,
+    addresses: Mutex<AddressBook>,
+    private_names: Mutex<BTreeSet<String>>,
+    endpoint: Mutex<Option<(SocketAddr, EndpointSeed)>>,
+    /// Devices that count as disabled because of their state on the ledger.
+    blocked: RwLock<BTreeSet<DeviceName>>,
+    logins: RwLock<Logins>,
+    /// Incremented when the registry, `blocked` or `logins` changes.
+    changes: watch::Sender<u64>,
+    clock: Clock,
+}
+
+/// Addresses of the claimed devices.
+#[derive(Default)]
+struct AddressBook {
+    by_name: BTreeMap<DeviceName, AccountRef>,
+    /// The name from the newest owner, with its generation.
+    by_address: BTreeMap<Address, (DeviceName, u32)>,
+}
+
+impl DeviceDirectory {
+    /// Reads the registry at `path`, `claimed.toml` and `private.toml`.
+    pub(crate) fn open(path: &Path, clock: Clock) -> Result<Self, RegistryError> {
+        let directory = Self {
+            path: path.into(),
+            registry_file: FileWatch::new(path.into()).into(),
+            claims_file: FileWatch::new(Claims::path(path)).into(),
+            private_file: FileWatch::new(PrivateDevices::path(path)).into(),
+            registry: RwLock::new(Arc::new(Registry::load(path)?)),
+            claims: watch::Sender::default(),
+            addresses: Mutex::default(),
+            private_names: Mutex::default(),
+            endpoint: Mutex::default(),
+            blocked: RwLock::default(),
+            logins: RwLock::default(),
+            changes: watch::Sender::new(0),
+            clock,
+        };
+        directory.load_claims()?;
+        directory.load_private()?;
+        Ok(directory)
+    }
+
+    /// Reloads each changed file, until the future is dropped.
+    pub(crate) async fn watch(&self) {
+        loop {
+            sleep(REGISTRY_POLL_PERIOD).await;
+            if let Err(error) = lock(&self.private_file).reload(|| self.load_private()) {
+                tracing::warn!(%error, "cannot reload the private devices; keeping the old ones");
+            }
+            if let Err(error) = lock(&self.claims_file).reload(|| self.load_claims()) {
+                tracing::warn!(%error, "cannot reload the claimed devices");
+            }
+            if let Err(error) = lock(&self.registry_file).reload(|| self.load_registry()) {
+                tracing::warn!(%error, "cannot reload the device registry; keeping the old one");
+            }
+        }
+    }
+
+    fn load_registry(&self) -> Result<(), RegistryError> {
+        let registry = Registry::load(&self.path)?;
+        let devices = registry.devices.len();
+        *self.registry.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(registry);
+        self.changes.send_modify(|count| *count += 1);
+        tracing::info!(devices, "device registry reloaded");
+        Ok(())
+    }
+
+    fn load_claims(&self) -> Result<(), RegistryError> {
+        let claims = Claims::load(&self.path)?;
+        let (mut book, mut sorted) = (AddressBook::default(), Vec::from_iter(&claims.devices));
+        sorted.sort_by_key(|(_, claim)| claim.generation);
+        for (name, claim) in sorted {
+            let Ok(address) = parse_address(&claim.address) else { continue };
+            book.by_name.insert(name.clone(), AccountRef { address, generation: claim.generation });
+            book.by_address.insert(address, (name.clone(), claim.generation));
+        }
+        *lock(&self.addresses) = book;
+        self.claims.send_replace(claims);
+        Ok(())
+    }
+
+    fn load_private(&self) -> Result<(), RegistryError> {
+        if let Some(PrivateDevices { listen, seed, devices }) = PrivateDevices::load(&self.path)? {
+            lock(&self.private_names).extend(devices.into_iter().map(String::from));
+            *lock(&self.endpoint) = Some((listen, seed));
+        }
+        Ok(())
+    }
+
+    /// Returns the current registry.
+    pub(crate) fn registry(&self) -> Arc<Registry> {
+        self.registry.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the hash under which the gateway stores `token` of the device `name`.
+    pub(crate) fn token_hash(&self, name: &str, token: &[u8]) -> TokenHash {
+        let prefix = if self.is_private(name) { TOKEN_PREFIX } else { &[] };
+        TokenHash::of(&[prefix, token].concat())
+    }
+
+    /// Whether the device is enabled, and `token` is the hash in its entry or of its login.
+    pub(crate) fn accepts(&self, name: &DeviceName, token: &TokenHash) -> bool {
+        // An unknown device takes the same time as a known one.
+        let entry = self.registry().devices.get(name).map_or(TokenHash::UNKNOWN, |one| one.token);
+        let is_right =
+            entry.equals(token) | self.login_token(name).is_some_and(|login| login.equals(token));
+        is_right && self.is_enabled(name)
+    }
+
+    /// Returns the registry entry of a device, or the defaults after a login; disabled if the
+    /// device is blocked.
+    pub(crate) fn device(&self, name: &DeviceName) -> Option<Device> {
+        let entry = self.registry().devices.get(name).cloned();
+        let device = entry.or_else(|| self.login_token(name).map(Device::new))?;
+        Some(Device { enabled: device.enabled && !self.is_blocked(name), ..device })
+    }
+
+    fn login_token(&self, name: &DeviceName) -> Option<TokenHash> {
+        let logins = self.logins();
+        let (_, login) = logins.named(name)?;
+        (self.clock.now() < login.expiry).then_some(login.token)
+    }
+
+    /// Returns the logins, which are locked meanwhile.
+    pub(crate) fn logins(&self) -> RwLockReadGuard<'_, Logins> {
+        self.logins.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces or removes the login of a device, and ends the sessions of its earlier token.
+    pub(crate) fn set_login(&self, address: Address, login: Option<Login>) {
+        self.logins.write().unwrap_or_else(PoisonError::into_inner).set(address, login);
+        self.changes.send_modify(|count| *count += 1);
+    }
+
+    fn is_blocked(&self, name: &DeviceName) -> bool {
+        self.blocked.read().unwrap_or_else(PoisonError::into_inner).contains(name)
+    }
+
+    /// Blocks a device and ends its sessions, or admits the device again.
+    pub(crate) fn set_blocked(&self, name: &DeviceName, is_blocked: bool) {
+        let mut blocked = self.blocked.write().unwrap_or_else(PoisonError::into_inner);
+        let is_change =
+            if is_blocked { blocked.insert(name.clone()) } else { blocked.remove(name) };
+        drop(blocked);
+        if is_change {
+            self.changes.send_modify(|count| *count += 1);
+            tracing::info!(device = %name, is_blocked, "state of a claimed device changed");
+        }
+    }
+
+    /// Whether the registry contains a device with this name.
+    pub(crate) fn is_registered(&self, name: &str) -> bool {
+        name.parse().is_ok_and(|name| self.device(&name).is_some())
+    }
+
+    /// Notifies of changes of the registry.
+    pub(crate) fn changes(&self) -> watch::Receiver<u64> {
+        self.changes.subscribe()
+    }
+
+    /// Returns the name that the current owner of `device` gave to it in `claimed.toml`.
+    pub(crate) fn claimed_name(&self, device: &LedgerDevice) -> Option<DeviceName> {
+        let (name, generation) = lock(&self.addresses).by_address.get(&device.id).cloned()?;
+        (generation == device.generation).then_some(name)
+    }
+
+    pub(crate) fn address_of(&self, name: &DeviceName) -> Option<Address> {
+        let claimed = lock(&self.addresses).by_name.get(name).map(|claim| claim.address);
+        claimed.or_else(|| self.logins().named(name).map(|(address, _)| *address))
+    }
+
+    /// Returns the name of the claimed device at `address`.
+    pub(crate) fn name_of(&self, address: &Address) -> Option<DeviceName> {
+        let login = self.logins().get(address).map(|login| login.name.clone());
+        let name = login.or_else(|| Some(lock(&self.addresses).by_address.get(address)?.0.clone()));
+        // `claimed.toml` may have given the name of a login to another device.
+        name.filter(|name| self.address_of(name) == Some(*address))
+    }
+
+    pub(crate) fn is_enabled(&self, device: &DeviceName) -> bool {
+        self.device(device).is_some_and(|device| device.enabled)
+    }
+
+    /// Returns the Device that `name` stands for. Checks the file at each call: a reading of a new
+    /// owner with the generation of the seller would be deleted.
+    pub(crate) fn claim(&self, name: &DeviceName) -> Option<AccountRef> {
+        lock(&self.claims_file).reload(|| self.load_claims()).ok()?;
+        lock(&self.addresses).by_name.get(name).copied()
+    }
+
+    /// Returns the content of `claimed.toml`.
+    pub(crate) fn claims(&self) -> Claims {
+        self.claims.borrow().clone()
+    }
+
+    /// Returns the content of `claimed.toml` as soon as that differs from `known`.
+    pub(crate) async fn claims_other_than(&self, known: &Claims) -> Claims {
+        let mut versions = self.claims.subscribe();
+        versions.wait_for(|claims| claims != known).await.expect("the sender is borrowed").clone()
+    }
+
+    pub(crate) fn is_private(&self, name: &str) -> bool {
+        lock(&self.private_names).contains(name)
+    }
+
+    /// Returns address and seed of the endpoint for readers; `None` without `private.toml`.
+    pub(crate) fn endpoint(&self) -> Option<(SocketAddr, EndpointSeed)> {
+        *lock(&self.endpoint)
+    }
+}

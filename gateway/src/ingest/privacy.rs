@@ -1,0 +1,58 @@
+//! Privacy filter: marks private readings and fleet readings before they reach the queue.
+
+use std::sync::Arc;
+
+use weft_core::{market::batch::Reading, time::Time, tx::StreamName};
+use weft_market::access::FleetReading;
+
+use crate::{
+    agreements::ReportedStreams,
+    decode::FormatError,
+    device::{DeviceDirectory, DeviceName},
+    queue::Content,
+};
+
+/// Selects the readings that stay off the ledger.
+pub(super) struct PrivacyFilter {
+    pub(super) devices: Arc<DeviceDirectory>,
+    /// With `queue.seal = "fleet"`: the streams that stay public, because an agreement reads them.
+    pub(super) fleet_except: Option<Arc<ReportedStreams>>,
+}
+
+impl PrivacyFilter {
+    /// Returns the content to queue for a message of the device `name`.
+    pub(super) fn protect(
+        &self,
+        name: &DeviceName,
+        content: Content,
+        now: Time,
+    ) -> Result<Content, FormatError> {
+        if !self.devices.is_private(name.as_str()) {
+            return Ok(self.mark_for_fleet(name, content, now));
+        }
+        let refuse = |cause| FormatError::Private { cause };
+        let Content::Reading { stream, content_type, time, bytes } = content else {
+            return Err(refuse(
+                "every node could read a signed transaction; send the bare reading",
+            ));
+        };
+        let device = self.devices.claim(name).ok_or(refuse(
+            "the device has no owner in claimed.toml; run `weft device claim` with --name",
+        ))?;
+        let stream = StreamName::parse(&stream).expect("the ingest has checked the name");
+        Ok(Content::Private { device, stream, reading: Reading { time, content_type, bytes } })
+    }
+
+    fn mark_for_fleet(&self, name: &DeviceName, content: Content, now: Time) -> Content {
+        match (content, &self.fleet_except) {
+            (Content::Reading { stream, content_type, time, bytes }, Some(reported))
+                if !reported.contains(&stream, now) =>
+            {
+                let stream = StreamName::parse(&stream).expect("the ingest has checked the name");
+                let reading = Reading { time, content_type, bytes };
+                Content::Fleet(FleetReading { device: self.devices.claim(name), stream, reading })
+            }
+            (content, _) => content,
+        }
+    }
+}
