@@ -1,7 +1,7 @@
 """Builds the wheel: the Python files and the C library as a shared one (PEP 517).
 
 Needs cargo and cc, and nothing from the network but what cargo needs. An in-tree backend, because
-what is to do is one build and one zip file (docs/decisions/0016-tiny-client.md).
+what is to do is one build and one zip file (docs/decisions/devices.md).
 """
 
 import base64

@@ -4,7 +4,7 @@
 //! Invariant: `decode(bytes)` succeeds only if `encode` of the result returns `bytes`. Left-over
 //! bytes, unknown tags, lengths over their limit and non-canonical forms are rejected.
 //!
-//! Left out on purpose: serde. Its codecs are not canonical (`docs/decisions/0004-codec.md`).
+//! Left out on purpose: serde. Its codecs are not canonical (`docs/decisions/network.md`).
 
 #[cfg(feature = "alloc")]
 mod encode;

@@ -8,7 +8,7 @@
 //! Invariant: a nonce that [`Search::step`] returns yields an id that ends in enough zero bits.
 //!
 //! Left out on purpose: threads and time. The caller chooses the number of tries per step, and one
-//! search with its own start per core. Also left out: SIMD; `docs/decisions/0003-hash-and-work.md`
+//! search with its own start per core. Also left out: SIMD; `docs/decisions/cryptography.md`
 //! has the measurements.
 
 use crate::{

@@ -5,7 +5,7 @@
 use std::process::ExitCode;
 
 /// mimalloc: a node runs for months and allocates blocks of all sizes
-/// (docs/decisions/0017-allocator.md).
+/// (docs/decisions/storage.md).
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

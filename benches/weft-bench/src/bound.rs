@@ -125,7 +125,7 @@ impl Bare {
     }
 
     fn try_open(dir: &Path) -> fjall::Result<Self> {
-        // One worker thread, as in a node (docs/decisions/0005-store.md).
+        // One worker thread, as in a node (docs/decisions/storage.md).
         let database = Database::builder(dir).worker_threads(1).open()?;
         let separated = || {
             let separation =

@@ -1,7 +1,7 @@
 //! Scheme 3, implemented by `pqcrypto-dilithium` 0.5, C code of PQClean.
 //!
 //! The library is unmaintained. It serves devices that shipped with it, and only this file uses it;
-//! `docs/decisions/0002-signatures.md` describes its removal.
+//! `docs/decisions/cryptography.md` describes its removal.
 //!
 //! **Only the portable code is built** (no feature `avx2` or `neon`). The AVX2 code does not check
 //! that z is short, and rounds `UseHint` (FIPS 204 Algorithm 40) up instead of down at r0 = 0. With

@@ -4,7 +4,7 @@
 //! journal -> memory, 22 to 24 MiB -> table -> 8 tables -> merged into the next level
 //! ```
 //! Each arrow is background work on the cores and the disk of the node. Compaction therefore runs
-//! in small portions and at low priority (`docs/decisions/0005-store.md`).
+//! in small portions and at low priority (`docs/decisions/storage.md`).
 
 use std::{
     error::Error,

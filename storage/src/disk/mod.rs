@@ -3,7 +3,7 @@
 //! **One keyspace keeps batches atomic.** Keyspaces are flushed at different times, so a truncated
 //! journal would leave a batch in some of them and not in others. With a single one, any damage to
 //! the journal leaves whole batches, no idle keyspace keeps old journals alive, and a restart
-//! replays less (`docs/decisions/0005-store.md` has the figures).
+//! replays less (`docs/decisions/storage.md` has the figures).
 //!
 //! **Group commit**: the caller collects inputs and pays for one sync per batch.
 //!

@@ -2,7 +2,7 @@
 //!
 //! Pruning only writes tombstones. Bodies lie in blob files, and fjall deletes such a file once
 //! compactions have met the tombstones of all its bodies. Their keys are random, so only a major
-//! compaction does that within a known time (`docs/decisions/0005-store.md`).
+//! compaction does that within a known time (`docs/decisions/storage.md`).
 //!
 //! Invariant: a compaction changes no record. A crash during it loses nothing.
 

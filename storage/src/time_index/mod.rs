@@ -2,7 +2,7 @@
 //!
 //! A *series* is the readings of one issuer in one stream. The index is a separate database in the
 //! directory of the store, with one writer and any number of readers
-//! (`docs/decisions/0025-time-index.md`).
+//! (`docs/decisions/storage.md`).
 //!
 //! Invariant: the index is derived from commits alone. Each write contains its [`Progress`], so the
 //! index needs no sync: after a crash the writer continues from the surviving prefix. An index that

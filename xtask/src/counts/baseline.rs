@@ -11,7 +11,7 @@ use crate::shell::Shell;
 pub(super) const FILE: &str = "benches/counts.toml";
 
 const HEAD: &str = "\
-# Instructions that the hot paths take: docs/decisions/0019-instruction-counts.md.
+# Instructions that the hot paths take: docs/decisions/testing.md.
 # `cargo xtask counts` compares, `cargo xtask counts --bless` writes.
 
 ";

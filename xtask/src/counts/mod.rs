@@ -26,7 +26,7 @@ const PROGRAM: &str = "target/release/counts";
 const BLESS: &str = "cargo xtask counts --bless";
 
 /// How much more a path may take. Counts repeat to half a percent, see
-/// `docs/decisions/0019-instruction-counts.md`.
+/// `docs/decisions/testing.md`.
 const MORE_MAX_PERCENT: u64 = 3;
 
 /// Instructions by path.

@@ -1,4 +1,4 @@
-//! Mutants of nodes. Those of consensus have the numbers of decision 9.
+//! Mutants of nodes. Those of consensus have the numbers of docs/spec/consensus.md.
 
 use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};

@@ -46,7 +46,7 @@ use crate::steps::Passed;
 struct Mutant {
     /// Name for the command line.
     name: &'static str,
-    /// The broken rule (docs/decisions/0009-finality.md lists those of consensus).
+    /// The broken rule (docs/spec/consensus.md lists those of consensus).
     invariant: &'static str,
     /// Folder of the package.
     package: &'static str,

@@ -1,4 +1,4 @@
-//! Mutants of the counters and limits of modules (docs/decisions/0034-module-engine.md).
+//! Mutants of the counters and limits of modules (docs/decisions/agreements.md).
 
 use super::Mutant;
 use super::change::Change::{Body, Swap, Without};

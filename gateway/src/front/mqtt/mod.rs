@@ -3,7 +3,7 @@
 //! A device publishes below `up/{device}/` and `ctl/{device}/`, and subscribes below
 //! `dn/{device}/`. `rmqtt-codec` encodes and decodes packets; the behaviour is implemented here. No
 //! embeddable broker acknowledges after the disk write of another component, accepts our TLS and
-//! satisfies our rules for dependencies (`docs/decisions/0013-mqtt.md`).
+//! satisfies our rules for dependencies (`docs/decisions/gateway.md`).
 //!
 //! Invariants: PUBACK (or PUBREC) is sent after the message is stored durably, in the order of the
 //! PUBLISH packets (MQTT-4.6.0-2). A refused message never blocks later ones. A message that is
