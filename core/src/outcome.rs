@@ -223,8 +223,7 @@ impl fmt::Display for Outcome {
             Self::BadClaim => "the claim does not belong to this channel's pay chain",
             Self::SmallDeposit => "the deposit is below the minimum balance of an account",
             Self::NotMember | Self::NotMemberFinal => {
-                "the account is not a member of this network; ask the organisation for `weft org \
-                 add`"
+                "the account is not a member of this network; ask for `weft org add`"
             }
             Self::NoDevice => {
                 "the device is not claimed, is retired or has a new owner; see `weft device show`"

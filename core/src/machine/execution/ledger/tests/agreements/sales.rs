@@ -4,6 +4,9 @@ use super::*;
 use crate::{
     agreement::RESULT_SETTLED,
     outcome::Outcome::{Applied, NoDevice, NotYours},
+    recovery::RecoveryTerms,
+    time::Span,
+    tx::{RecoveryApproval, RecoveryPolicyUpdate, RecoveryStep},
 };
 
 #[test]
@@ -56,4 +59,22 @@ fn vote_of_a_party_ends_with_its_sale() {
         net.result(id)
     });
     assert_eq!(results, [Some(RESULT_SETTLED), None]);
+}
+
+#[test]
+fn claimed_guardian_withdraws_its_approval() {
+    let approve = |key| {
+        Payload::RecoveryApproval(
+            RecoveryApproval { account: address(BUYER), step: RecoveryStep::Approve(key) }.into(),
+        )
+    };
+    let outcomes = Network::under_both(|net| {
+        let terms =
+            RecoveryTerms::new(vec![address(LAB)], 1, Span::from_millis(DAY), true).unwrap();
+        net.run(BUYER, Payload::RecoveryPolicyUpdate(RecoveryPolicyUpdate::Set(terms))).unwrap();
+        net.run(LAB, approve(Some(address(9).first_key()))).unwrap();
+        net.run(AUTHOR, claim(LAB, None)).unwrap();
+        net.outcome(LAB, approve(None))
+    });
+    assert_eq!(outcomes, [Outcome::RecoveryRefused, Applied]);
 }
