@@ -4,7 +4,7 @@
 
 use weft_core::{
     codec::{Decode as _, Encode as _, NoRoom, Sink as _, SliceSink},
-    digest::TxId,
+    digest::{KeyId, TxId},
     keys::{DeviceKey, SeedKey, Sign as _},
     tx::{Attachment, SealedBody},
 };
@@ -129,4 +129,19 @@ fn a_failed_or_stuck_random_source_returns_no_seed() {
     drawn[31] = 0xfe;
     assert_eq!(FixedRandom(drawn, true).seed(), Some(drawn));
     assert_eq!(FixedRandom(drawn, false).seed(), None);
+}
+
+#[test]
+fn replaced_key_signs_for_the_account_and_does_not_register() {
+    let (mut device, account) = (device(Scheme::MlDsa44), Address::of(KeyId([9; 32])));
+    let (key, reading, mut out) = (device.address().first_key(), text(b"21.4"), [0; 6_000]);
+    device.sign_for(account, Sequence(5_000));
+    assert_eq!(device.register(&mut out), Err(SealError::OtherKey));
+    let length = sealed_bytes(Scheme::MlDsa44, reading.content_bytes(), false) + 32;
+    assert!(device.seal(&reading, &mut out[..length - 1]).is_err());
+    device.seal(&reading, &mut out[..length]).unwrap();
+    let body = SealedBody::from_bytes(&out[..length]).unwrap().body;
+    assert_eq!((body.issuer, body.signer, body.sequence), (account, Some(key), Sequence(5_000)));
+    device.sign_for(account, Sequence::ZERO);
+    assert_eq!(device.seal(&reading, &mut out).unwrap().sequence, Sequence(5_001));
 }
