@@ -251,7 +251,7 @@ pub struct MachineConfig {
     /// Default 256.
     pub group_max: usize,
     /// Newest protocol version that this node signals and executes. The node stops when the network
-    /// switches to a newer one. Default 2, the newest released version.
+    /// switches to a newer one. Default 7, the newest released version.
     pub protocol_max: u16,
     /// Time without a commit before which this validator refuses `weft committee recover`: a number
     /// with the unit s, m, h or d. Default `1m`, far above the longest leader timeout.
