@@ -33,7 +33,8 @@ fn get_finds_a_transaction_by_both_ids() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_and_doctor_report_the_state_of_a_node() {
-    let mut nodes = Nodes::start_all(2);
+    // For 10 s after an epoch change, a missing quorum is no problem.
+    let mut nodes = Nodes::init_old(2).started();
     let url = nodes.url(0);
     nodes.has_peers(0, 1).await;
     nodes.has_peers(1, 1).await;
