@@ -47,7 +47,7 @@ fn ambush_on_the_last_leader_does_not_stop_the_change() {
 #[test]
 fn nodes_with_different_views_choose_one_last_leader() {
     for seed in [34, 41, 62] {
-        Plan { patience: secs(10), ..Plan::draw(CampaignKind::Epochs, seed) }.run().unwrap();
+        Plan::draw(CampaignKind::Epochs, seed).run().unwrap();
     }
 }
 
