@@ -42,6 +42,7 @@ pub(crate) const DATA: Inputs = &[
     "gateway",
     "tools",
     "testing/history",
+    "testing/compat/program.py",
     "deny.toml",
     "clippy.toml",
 ];

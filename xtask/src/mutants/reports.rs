@@ -26,8 +26,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "webhook-redirect-accepted",
         invariant: "a step is delivered until its receiver accepts it",
-        package: "tools",
-        function: "Webhook::deliver",
+        package: "client",
+        function: "WebhookEndpoint::deliver",
         change: Swap("200..300", "200..308"),
         tests: REPORTS,
     },
