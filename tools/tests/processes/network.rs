@@ -48,9 +48,13 @@ async fn slow_all_nodes_store_the_same_thousand_transactions() {
     let posted = post(&posters, 1_000).await;
     let (bodies, ids) = (bodies(&posted), ids(&posted));
     assert_eq!((bodies.len(), ids.len()), (1_000, 1_000));
+    // Each validator has posted at most a proposal and an approval for the first upgrade.
+    nodes.shows(0, &bodies).await;
+    let log = nodes.log(0).await;
+    assert!(log.is_superset(&ids) && log.len() <= ids.len() + 8);
     for index in 0..4 {
         nodes.shows(index, &bodies).await;
-        assert!(nodes.log(index).await == ids, "node {index} has another set");
+        assert!(nodes.log(index).await == log, "node {index} has another set");
     }
 }
 
