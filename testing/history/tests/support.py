@@ -144,8 +144,11 @@ class NetworkTest(unittest.TestCase):
     @classmethod
     def weft(cls, words: str, *more: str, code: int = 0, **env: Any) -> str:
         """Run `weft`. Return its output, or its errors if `code` is not 0."""
-        weft = Weft(cls.folder / "bin/weft", cls.folder, DEADLINE_S)
-        weft.environment = cls.env | env
+        environment = cls.env | env
+        program = shutil.which("weft", path=environment["PATH"])
+        assert program, "weft is not in PATH"
+        weft = Weft(Path(program), cls.folder, DEADLINE_S)
+        weft.environment = environment
         ended = weft.run(*words.split(), *more)
         assert ended.code == code, f"{ended.command}: {ended.code} {ended.err}"
         return ended.err if code else ended.out.decode()
