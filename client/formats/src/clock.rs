@@ -12,7 +12,7 @@ use weft_core::time::{Span, Time};
 pub const CLOCK_AHEAD_MAX: Span = Span::from_secs(3_600);
 
 /// Start of the year 2000. An earlier time comes from a clock that was never set.
-const TIME_MIN: Time = Time::from_millis(946_684_800_000);
+pub(crate) const TIME_MIN: Time = Time::from_millis(946_684_800_000);
 
 /// Ledger times of the commit of a reading.
 #[derive(Clone, Copy)]

@@ -16,6 +16,7 @@
 //! ```
 
 mod cbor;
+pub mod check;
 mod clock;
 mod decimal;
 mod decoded;

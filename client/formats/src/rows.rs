@@ -66,7 +66,7 @@ pub(crate) fn split<T>(
 }
 
 /// Plain JSON counts as SenML only if no member would be lost.
-fn parse_pack(content_type: ContentType, bytes: &[u8], now: Time) -> Option<Pack> {
+pub(crate) fn parse_pack(content_type: ContentType, bytes: &[u8], now: Time) -> Option<Pack> {
     let text = || str::from_utf8(bytes).ok();
     match content_type {
         ContentType::SENML_CBOR => Pack::from_cbor(bytes, now).ok(),

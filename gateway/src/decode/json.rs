@@ -6,19 +6,16 @@
 use encoding_rs::Encoding;
 use serde::de::IgnoredAny;
 use weft_core::tx::ContentType;
+use weft_formats::check::check_json;
 
 use super::{Decoded, FormatError, charset::to_utf8};
-
-/// Names of non-finite numbers, which JSON lacks, as printed by C, C++ and JavaScript.
-const NO_NUMBERS: [&str; 6] = ["nan", "inf", "infinity", "ind", "qnan", "snan"];
 
 pub(super) fn decode(
     payload: &[u8],
     charset: Option<&'static Encoding>,
 ) -> Result<Decoded, FormatError> {
     let text = to_utf8(payload, charset)?;
-    // Validation limits the nesting depth.
-    serde_json::from_str::<IgnoredAny>(&text).map_err(|error| refuse(&text, &error))?;
+    check_json(&text)?;
     Ok(reading(&text))
 }
 
@@ -31,30 +28,6 @@ pub(super) fn decode_structure(text: &str) -> Option<Decoded> {
 pub(super) fn is_structure(text: &str) -> bool {
     text.trim_ascii_start().starts_with(['{', '['])
         && serde_json::from_str::<IgnoredAny>(text).is_ok()
-}
-
-/// Creates an error with the position, and a hint for common mistakes of devices.
-pub(super) fn refuse(text: &str, error: &serde_json::Error) -> FormatError {
-    let hint = if NO_NUMBERS.contains(&word_at(text, error.line(), error.column()).as_str()) {
-        "; JSON has no such number: send null, or omit the member"
-    } else if text.contains('\0') {
-        "; it contains zero bytes: send only the text, without the rest of its buffer"
-    } else {
-        ""
-    };
-    FormatError::Json { cause: format!("{error}{hint}") }
-}
-
-/// Returns the word at a position, in lower case and without its sign.
-fn word_at(text: &str, line: usize, column: usize) -> String {
-    let line = text.split('\n').nth(line.saturating_sub(1)).unwrap_or_default().as_bytes();
-    let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-.#".contains(byte);
-    let (before, after) = line.split_at(column.saturating_sub(1).min(line.len()));
-    let begin = before.iter().rev().take_while(|byte| is_part(byte)).count();
-    let end = after.iter().take_while(|byte| is_part(byte)).count();
-    let word = line.get(before.len() - begin..before.len() + end).unwrap_or_default();
-    let word = String::from_utf8_lossy(word).to_ascii_lowercase();
-    word.trim_start_matches(|letter: char| !letter.is_ascii_alphabetic()).to_owned()
 }
 
 /// Creates a reading from valid JSON.

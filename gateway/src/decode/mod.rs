@@ -17,7 +17,6 @@
 //!
 //! Left out on purpose: units and plausibility checks. The ledger stores the values of the device.
 
-mod cbor;
 mod charset;
 mod declared;
 mod detect;
@@ -34,6 +33,7 @@ use weft_core::{
     time::Time,
     tx::{ContentType, NetworkId, SealedBody},
 };
+use weft_formats::check::{ContentError, check_cbor};
 
 pub(crate) use declared::Declared;
 pub use detect::detect_content_type;
@@ -88,7 +88,10 @@ pub(crate) fn decode(
         ContentType::JSON => json::decode(payload, charset),
         ContentType::SENML_JSON => senml::decode_json(&charset::to_utf8(payload, charset)?, now),
         ContentType::SENML_CBOR => senml::decode_cbor(payload, now),
-        ContentType::CBOR => cbor::decode(payload),
+        ContentType::CBOR => {
+            check_cbor(payload)?;
+            Ok(Decoded::untimed(content_type, payload))
+        }
         _ => Ok(Decoded::untimed(content_type, payload)),
     }
 }
@@ -150,33 +153,9 @@ pub(crate) enum FormatError {
         /// Position and cause.
         cause: String,
     },
-    /// The payload is not JSON.
-    #[error("invalid JSON: {cause}")]
-    Json {
-        /// Position and cause.
-        cause: String,
-    },
-    /// The payload is not CBOR.
-    #[error("invalid CBOR: {cause}")]
-    Cbor {
-        /// Position and cause.
-        cause: String,
-    },
-    /// The payload is not SenML.
-    #[error("invalid SenML (RFC 8428): {rule}")]
-    Senml {
-        /// Violated rule.
-        rule: &'static str,
-    },
-    /// SenML does not allow the name.
-    #[error(
-        "invalid SenML (RFC 8428): the name {actual:?} must begin with a letter, a digit \
-        or a slash, and contain only those and - : . _"
-    )]
-    SenmlName {
-        /// Name, including its base name.
-        actual: String,
-    },
+    /// The payload does not have its declared type.
+    #[error(transparent)]
+    Content(#[from] ContentError),
     /// The payload is not a valid sealed body.
     #[error("invalid signed transaction: {cause}")]
     Sealed {

@@ -1,19 +1,19 @@
 //! SenML decoder (RFC 8428): stores a pack resolved, as deterministic CBOR.
 
 use weft_core::{time::Time, tx::ContentType};
-use weft_formats::senml::{Pack, SenmlError};
+use weft_formats::{check::ContentError, senml::Pack};
 
-use super::{Decoded, FormatError, json};
+use super::{Decoded, FormatError};
 
 /// Maximum length of a resolved pack, in bytes: the pack fits into a body with its stream name.
 const RESOLVED_BYTES_MAX: usize = 20 * 1024;
 
 pub(super) fn decode_json(text: &str, now: Time) -> Result<Decoded, FormatError> {
-    encode(&Pack::from_json(text, now).map_err(|error| refuse(text, error))?)
+    encode(&Pack::from_json(text, now).map_err(|error| ContentError::from_senml(text, error))?)
 }
 
 pub(super) fn decode_cbor(payload: &[u8], now: Time) -> Result<Decoded, FormatError> {
-    encode(&Pack::from_cbor(payload, now).map_err(|error| refuse("", error))?)
+    encode(&Pack::from_cbor(payload, now).map_err(|error| ContentError::from_senml("", error))?)
 }
 
 /// Decodes text that may be a pack. Formats no error, which would cost more than storing a reading.
@@ -33,19 +33,9 @@ fn encode(pack: &Pack) -> Result<Decoded, FormatError> {
     let (bytes, time) = (pack.to_cbor(), pack.absolute_time());
     if bytes.len() > RESOLVED_BYTES_MAX {
         let rule = "the resolved pack exceeds 20 KiB; send fewer records";
-        return Err(FormatError::Senml { rule });
+        return Err(ContentError::Senml(rule).into());
     }
     Ok(Decoded::Reading { content_type: ContentType::SENML_CBOR, bytes, time })
-}
-
-/// `text` is the payload if the payload is JSON.
-fn refuse(text: &str, error: SenmlError) -> FormatError {
-    match error {
-        SenmlError::Json(error) => json::refuse(text, &error),
-        SenmlError::Cbor(error) => FormatError::Cbor { cause: error.to_string() },
-        SenmlError::Invalid(rule) => FormatError::Senml { rule },
-        SenmlError::Name(actual) => FormatError::SenmlName { actual },
-    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,10 @@ use weft_core::time::Time;
 
 pub use self::cbor::transcode;
 pub(crate) use self::{encode::to_json, json::has_known_fields_only};
-use crate::decimal::Decimal;
+use crate::{
+    check::{TimeError, TimeUnit},
+    decimal::Decimal,
+};
 
 /// Maximum records per pack.
 const RECORDS_MAX: usize = 1_024;
@@ -74,6 +77,8 @@ pub struct Pack {
     pub(crate) records: Vec<Resolved>,
     /// Whether all records were sent with absolute times.
     is_absolute: bool,
+    /// Lowest and highest time that was not sent as a relative time, in whole seconds.
+    stated: Option<(i128, i128)>,
 }
 
 impl Pack {
@@ -97,12 +102,22 @@ impl Pack {
         self.records.last().filter(|_| self.is_absolute).map(Resolved::time)
     }
 
+    /// Checks that the absolute times of the pack are plausible at `now`.
+    pub fn check_times(&self, now: Time) -> Result<(), TimeError> {
+        let Some((lowest, highest)) = self.stated else { return Ok(()) };
+        TimeUnit::Seconds.check(highest, now)?;
+        TimeUnit::Seconds.check(lowest, now).map(drop)
+    }
+
     fn new(records: Vec<Record>, now: Time) -> Result<Self, SenmlError> {
         let now = Decimal::new(i128::from(now.as_millis()), -3).unwrap_or(Decimal::ZERO);
         let mut records = resolve(records)?;
         let is_absolute = records.iter().all(|record| is_absolute(record.time));
+        let seconds = records.iter().filter_map(|record| record.time.scaled(0));
+        let seconds = seconds.filter(|seconds| *seconds >= RELATIVE_BELOW);
+        let stated = seconds.clone().min().zip(seconds.max());
         date(&mut records, now)?;
-        Ok(Self { records, is_absolute })
+        Ok(Self { records, is_absolute, stated })
     }
 }
 
