@@ -54,6 +54,7 @@ pub mod peer;
 mod poster;
 mod sse;
 mod stream_answers;
+mod stream_filter;
 mod stream_pattern;
 mod text;
 pub mod time_text;
@@ -83,6 +84,7 @@ pub use poster::{Attach, FinalOutcome, NewReading, PostError, Posted, Poster, Re
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
 };
+pub use stream_filter::StreamFilter;
 pub use stream_pattern::{StreamPattern, StreamPatternError};
 pub use transport::{Authorities, AuthoritiesError};
 pub use weft_formats as content;

@@ -9,7 +9,7 @@ use super::text;
 
 /// Pattern of stream names, such as `hall/*`. A pattern without `*` matches one name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct StreamPattern(String);
+pub struct StreamPattern(pub(super) String);
 
 /// Text that is not a stream pattern.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
