@@ -3,8 +3,14 @@
 //! Byte strings become hexadecimal text, like all binary data in Weft. Decimal fractions become
 //! numbers, and other tags are omitted. A float is written with the shortest digits of its width.
 
+use std::collections::BTreeSet;
+
 use data_encoding::HEXLOWER;
-use minicbor::{Decoder, data::Type, decode::Error};
+use minicbor::{
+    Decoder,
+    data::{Token, Type},
+    decode::Error,
+};
 
 use crate::{DEPTH_MAX, decimal::Decimal, json::quote};
 
@@ -18,6 +24,20 @@ const NEGATIVE_BIGNUM: u64 = 3;
 pub(crate) fn to_json(bytes: &[u8]) -> Option<String> {
     let mut decoder = Decoder::new(bytes);
     convert(&mut decoder, 0).ok().filter(|_| decoder.position() == bytes.len())
+}
+
+/// The byte strings of an item as [`to_json`] writes them. Their digits are not numbers.
+pub(crate) fn byte_strings(bytes: &[u8]) -> BTreeSet<String> {
+    let (mut found, mut chunks) = (BTreeSet::new(), None);
+    for token in Decoder::new(bytes).tokens().map_while(Result::ok) {
+        match (token, &mut chunks) {
+            (Token::BeginBytes, _) => chunks = Some(String::new()),
+            (Token::Bytes(chunk), Some(text)) => HEXLOWER.encode_append(chunk, text),
+            (Token::Bytes(bytes), None) => found.extend([HEXLOWER.encode(bytes)]),
+            _ => found.extend(chunks.take()),
+        }
+    }
+    found
 }
 
 /// Whether another element follows, in an array or map with `count` elements or of indefinite

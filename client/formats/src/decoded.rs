@@ -1,11 +1,13 @@
 //! Decoded reading: content as text, and the named values of the content.
 
+use std::collections::BTreeSet;
+
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_core::tx::ContentType;
 
 use crate::{
-    NamedValue, RowKey, VALUES_MAX, cbor, json,
+    NamedValue, RowKey, Rules, VALUES_MAX, added, cbor, json,
     rows::{Row, RowContent},
     senml::{self, FieldValue, Resolved},
 };
@@ -18,7 +20,7 @@ pub struct Decoded {
     pub time: u64,
     /// Number of the reading in its batch; 0 without a batch.
     pub item: u16,
-    /// Number of the first value in its SenML pack; 0 for other formats.
+    /// Number of the first value in its SenML pack or line protocol; 0 for other formats.
     pub part: u16,
     /// Content type with which the reading is stored.
     pub content_type: u16,
@@ -28,31 +30,35 @@ pub struct Decoded {
     /// Binary content, in hexadecimal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<String>,
-    /// Values in the order in which they were sent. Binary content has no values.
+    /// Values in the order in which they were sent. An array, a form or a point is one text, and
+    /// its parts follow after all other values. Binary content has no values.
     pub values: Vec<NamedValue>,
 }
 
 impl Decoded {
-    pub(crate) fn new(stream: &str, row: &Row<'_>) -> Self {
+    pub(crate) fn new(rules: Rules, stream: &str, row: &Row<'_>) -> Self {
         let (RowKey { time, item, part }, content_type) = (row.key, row.content_type.0);
         let empty = Self { time: time.as_millis(), item, part, content_type, ..Self::default() };
         let bare_name = stream.rsplit('/').find(|part| !part.is_empty()).unwrap_or(stream);
         let (text, values) = match row.content {
             RowContent::Records(records) => {
-                let values: Vec<_> = records.iter().flat_map(record_values).collect();
-                (senml::to_json(records), (values.len() <= VALUES_MAX).then_some(values))
+                let text = senml::to_json(records);
+                let mut values: Vec<_> =
+                    records.iter().flat_map(|record| record_values(rules, record)).collect();
+                if rules == Rules::V1 && values.len() > VALUES_MAX {
+                    values = vec![NamedValue::text(bare_name, &text)];
+                }
+                (text, values)
             }
+            RowContent::Point(point) => (point.line.to_owned(), added::to_point(point, bare_name)),
             RowContent::Bytes(bytes) => {
                 let Some(text) = to_text(row.content_type, bytes) else {
                     return Self { data: Some(HEXLOWER.encode(bytes)), ..empty };
                 };
-                let json = text.trim_start_matches('\u{feff}').trim_ascii();
-                let is_json = row.content_type != ContentType::TEXT || json.starts_with('{');
-                let values = is_json.then(|| json::flatten(json, bare_name)).flatten();
+                let values = text_values(rules, row.content_type, bytes, &text, bare_name);
                 (text, values)
             }
         };
-        let values = values.unwrap_or_else(|| vec![NamedValue::number_or_text(bare_name, &text)]);
         Self { text: Some(text), values, ..empty }
     }
 
@@ -78,12 +84,36 @@ fn to_text(content_type: ContentType, bytes: &[u8]) -> Option<String> {
     }
 }
 
+/// Returns the values of `text`, which [`to_text`] made of `bytes`.
+fn text_values(
+    rules: Rules,
+    content_type: ContentType,
+    bytes: &[u8],
+    text: &str,
+    bare_name: &str,
+) -> Vec<NamedValue> {
+    let trimmed = text.trim_start_matches('\u{feff}').trim_ascii();
+    let is_json = content_type != ContentType::TEXT || trimmed.starts_with('{');
+    let members = is_json.then(|| json::flatten(trimmed, bare_name)).flatten();
+    let whole = || NamedValue::number_or_text(bare_name, text);
+    if rules == Rules::V1 {
+        return members.unwrap_or_else(|| vec![whole()]);
+    }
+    let is_cbor = matches!(content_type, ContentType::CBOR | ContentType::SENML_CBOR);
+    let binary = if is_cbor { cbor::byte_strings(bytes) } else { BTreeSet::new() };
+    match members {
+        Some(members) => added::to_members(members, trimmed, bare_name, &binary),
+        None => added::to_whole(whole(), trimmed, &binary),
+    }
+}
+
 /// Returns the value of a record, then its sum under the name `NAME.sum`.
-fn record_values(record: &Resolved) -> impl Iterator<Item = NamedValue> {
+fn record_values(rules: Rules, record: &Resolved) -> impl Iterator<Item = NamedValue> {
     let Resolved { name, unit, value, sum, .. } = record;
     let value = value.as_ref().map(|value| match value {
         FieldValue::Number(number) => NamedValue::number_or_text(name, &number.to_string()),
-        FieldValue::Text(text) => NamedValue::text(name, text),
+        FieldValue::Text(text) if rules == Rules::V1 => NamedValue::text(name, text),
+        FieldValue::Text(text) => NamedValue::quoted(name, text),
         FieldValue::Bool(value) => NamedValue::boolean(name, *value),
         FieldValue::Data(data) => NamedValue::text(name, &HEXLOWER.encode(data)),
     });

@@ -8,7 +8,7 @@ use serde::{
 };
 use serde_json::value::RawValue;
 
-use crate::{DEPTH_MAX, NamedValue, VALUES_MAX};
+use crate::{DEPTH_MAX, NamedValue, VALUES_MAX, added::AddedValues};
 
 /// Maximum length of a joined name, in bytes. An object with a longer name is one value.
 const NAME_BYTES_MAX: usize = 128;
@@ -23,23 +23,96 @@ pub(crate) fn flatten(text: &str, bare_name: &str) -> Option<Vec<NamedValue>> {
 }
 
 fn collect(json: &str, name: &str, depth: usize, values: &mut Vec<NamedValue>) -> Option<()> {
-    let value = match json.as_bytes().first()? {
-        b'{' if depth < DEPTH_MAX && name.len() <= NAME_BYTES_MAX => {
-            for (member, json) in serde_json::from_str::<Members<'_>>(json).ok()?.0 {
-                let name = if depth == 0 { member } else { format!("{name}.{member}").into() };
-                collect(json.get(), &name, depth + 1, values)?;
-            }
-            return Some(());
+    if json.starts_with('{') && is_opened(name, depth) {
+        return for_each_child(json, name, depth, |json, name| {
+            collect(json, name, depth + 1, values)
+        });
+    }
+    values.push(single(json, name)?);
+    (values.len() <= VALUES_MAX).then_some(())
+}
+
+/// Adds each scalar of a document that [`flatten`] did not read. `None` if `text` is not JSON.
+pub(crate) fn expand_document(text: &str, bare_name: &str, added: &mut AddedValues) -> Option<()> {
+    let text = without_nan(text);
+    expand(serde_json::from_str::<&RawValue>(&text).ok()?.get(), bare_name, 0, added)
+}
+
+/// Adds each scalar of the arrays that [`flatten`] returns as texts.
+pub(crate) fn expand_arrays(
+    json: &str,
+    name: &str,
+    depth: usize,
+    added: &mut AddedValues,
+) -> Option<()> {
+    match json.as_bytes().first()? {
+        b'{' if is_opened(name, depth) && json.contains('[') => {
+            for_each_child(json, name, depth, |json, name| {
+                expand_arrays(json, name, depth + 1, added)
+            })
         }
+        b'[' if is_opened(name, depth) => expand(json, name, depth, added),
+        _ => Some(()),
+    }
+}
+
+fn expand(json: &str, name: &str, depth: usize, added: &mut AddedValues) -> Option<()> {
+    if json.starts_with(['{', '[']) && is_opened(name, depth) {
+        return for_each_child(json, name, depth, |json, name| {
+            expand(json, name, depth + 1, added)
+        });
+    }
+    added.push(single(json, name)?)
+}
+
+const fn is_opened(name: &str, depth: usize) -> bool {
+    depth < DEPTH_MAX && name.len() <= NAME_BYTES_MAX
+}
+
+/// Calls `visit` with the JSON and the path of each member or element.
+fn for_each_child(
+    json: &str,
+    name: &str,
+    depth: usize,
+    mut visit: impl FnMut(&str, &str) -> Option<()>,
+) -> Option<()> {
+    if json.starts_with('[') {
+        let mut elements =
+            serde_json::from_str::<Vec<&RawValue>>(json).ok()?.into_iter().enumerate();
+        return elements
+            .try_for_each(|(index, json)| visit(json.get(), &format!("{name}.{index}")));
+    }
+    serde_json::from_str::<Members<'_>>(json).ok()?.0.into_iter().try_for_each(|(member, json)| {
+        let name = if depth == 0 { member } else { format!("{name}.{member}").into() };
+        visit(json.get(), &name)
+    })
+}
+
+/// Converts JSON to one value. An object or array is a text.
+fn single(json: &str, name: &str) -> Option<NamedValue> {
+    Some(match json.as_bytes().first()? {
         b'{' | b'[' => NamedValue::text(name, json),
         b'"' => NamedValue::text(name, &serde_json::from_str::<String>(json).ok()?),
         b't' => NamedValue::boolean(name, true),
         b'f' => NamedValue::boolean(name, false),
         b'n' => NamedValue::null(name),
         _ => NamedValue::number_or_text(name, json),
-    };
-    values.push(value);
-    (values.len() <= VALUES_MAX).then_some(())
+    })
+}
+
+/// Writes `null` for `nan` and `inf`, which C and Python print for a failed measurement.
+fn without_nan(text: &str) -> String {
+    const ENDS: [char; 7] = ['"', '\\', ':', ',', '[', ']', '}'];
+    let (mut json, mut is_quoted, mut is_escaped) = (String::new(), false, false);
+    for piece in text.split_inclusive(ENDS) {
+        let (word, end) = piece.split_at(piece.trim_end_matches(ENDS).len());
+        let is_nan = !is_quoted && word.trim().parse().is_ok_and(|number: f64| !number.is_finite());
+        json.extend([if is_nan { "null" } else { word }, end]);
+        let is_literal = is_escaped && word.is_empty();
+        is_quoted ^= end == "\"" && !is_literal;
+        is_escaped = end == "\\" && !is_literal;
+    }
+    json
 }
 
 /// Encodes a JSON string.

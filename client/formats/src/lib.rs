@@ -1,4 +1,4 @@
-//! Content formats: decodes text, JSON, CBOR, SenML and batches to named values.
+//! Content formats: decodes text, JSON, CBOR, SenML, forms and line protocol to named values.
 //!
 //! Node, gateway and command line use this package, so all show the same values and times
 //! (docs/reference/payloads.md).
@@ -15,16 +15,23 @@
 //! assert_eq!((value.name.as_str(), value.value), ("engine.rpm", Some(900.0)));
 //! ```
 
+mod added;
+mod c_string;
 mod cbor;
 pub mod check;
 mod clock;
 mod decimal;
 mod decoded;
 pub mod foreign;
+pub mod form;
 pub mod history;
 mod json;
+pub mod line_protocol;
+mod lookup;
 mod rows;
+mod rules;
 pub mod senml;
+pub mod unit;
 mod value;
 
 use weft_core::{
@@ -32,39 +39,38 @@ use weft_core::{
     tx::{ContentType, Data},
 };
 
-use self::rows::split;
 pub use self::{
+    added::ADDED_VALUES_MAX,
+    c_string::without_final_nul,
     clock::{CLOCK_AHEAD_MAX, CommitClock},
     decoded::Decoded,
     rows::RowKey,
-    value::NamedValue,
+    rules::Rules,
+    value::{NamedValue, plain_number},
 };
 
-/// Maximum number of values of one reading. A reading with more values is one text.
+/// Maximum number of values of one reading under [`Rules::V1`]. A reading with more values is one
+/// text, to which later rules add at most [`ADDED_VALUES_MAX`] values.
 pub const VALUES_MAX: usize = 256;
 
-/// Maximum nesting depth. Deeper JSON objects are texts, and deeper CBOR stays binary.
+/// Maximum nesting depth. Deeper JSON is text, and deeper CBOR stays binary.
 const DEPTH_MAX: usize = 16;
 
 /// Decodes the content of a body with the times that the device stated. Returns one result per
-/// member of a batch and per time of a SenML pack.
+/// member of a batch, per time of a SenML pack and per point of line protocol.
 pub fn decode(stream: &str, content_type: ContentType, bytes: &[u8], time_ms: u64) -> Vec<Decoded> {
-    let time = Time::from_millis(time_ms);
-    split(content_type, bytes, time, |time| time, |row| Decoded::new(stream, &row))
+    Rules::LATEST.decode(stream, content_type, bytes, time_ms)
 }
 
 /// Decodes the content of a final body, and replaces implausible times by the time of the commit.
 /// `None` if the result depends on a confirmation time that does not exist yet.
 pub fn decode_final(data: &Data, time: Time, clock: CommitClock<'_>) -> Option<Vec<Decoded>> {
-    let Data { stream, content_type, bytes } = data;
-    clock.apply(|correct| {
-        split(*content_type, bytes, time, correct, |row| Decoded::new(stream.as_str(), &row))
-    })
+    Rules::LATEST.decode_final(data, time, clock)
 }
 
 /// Returns the keys of the results of [`decode_final`], without the cost of their values.
 pub fn final_keys(data: &Data, time: Time, clock: CommitClock<'_>) -> Option<Vec<RowKey>> {
-    clock.apply(|correct| split(data.content_type, &data.bytes, time, correct, |row| row.key))
+    Rules::LATEST.final_keys(data, time, clock)
 }
 
 #[cfg(test)]

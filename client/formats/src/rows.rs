@@ -1,11 +1,15 @@
 //! Rows: splits the content of a body into parts that have one time each.
 //!
 //! The time index of a node stores the keys of these rows. A change of the rules in this module, in
-//! `clock` or in `senml` needs a new version of that index.
+//! `clock`, `senml` or `line_protocol` needs a new version of [`Rules`] and of that index.
 
 use weft_core::{codec::Decode as _, market::batch::Chunk, time::Time, tx::ContentType};
 
-use crate::senml::{Pack, Resolved, has_known_fields_only};
+use crate::{
+    Rules,
+    line_protocol::{self, Point},
+    senml::{Pack, Resolved, has_known_fields_only},
+};
 
 /// Time and position of a row in its body. `item` and `part` are unique together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,11 +18,11 @@ pub struct RowKey {
     pub time: Time,
     /// Number of the reading in its batch; 0 without a batch.
     pub item: u16,
-    /// Number of the first value in its SenML pack; 0 for other formats.
+    /// Number of the first value in its SenML pack or line protocol; 0 for other formats.
     pub part: u16,
 }
 
-/// A reading, or the records of a SenML pack that have the same time.
+/// A reading, a point, or the records of a SenML pack that have the same time.
 pub(crate) struct Row<'a> {
     pub(crate) key: RowKey,
     pub(crate) content_type: ContentType,
@@ -28,10 +32,12 @@ pub(crate) struct Row<'a> {
 pub(crate) enum RowContent<'a> {
     Bytes(&'a [u8]),
     Records(&'a [Resolved]),
+    Point(&'a Point<'a>),
 }
 
 /// Converts each row of a content, in the order of `item` and `part`. `correct` maps device times.
 pub(crate) fn split<T>(
+    rules: Rules,
     content_type: ContentType,
     bytes: &[u8],
     time: Time,
@@ -41,17 +47,25 @@ pub(crate) fn split<T>(
     let mut rows = Vec::new();
     let mut add_reading = |item, content_type, bytes: &[u8], time| {
         let mut key = RowKey { time: correct(time), item, part: 0 };
-        let Some(pack) = parse_pack(content_type, bytes, key.time) else {
-            return rows.push(convert(Row {
-                key,
-                content_type,
-                content: RowContent::Bytes(bytes),
-            }));
+        let arrival = key.time;
+        let bytes = if rules == Rules::V1 { bytes } else { trim_nul(content_type, bytes) };
+        let mut add_row = |time: Option<Time>, values: usize, content: RowContent<'_>| {
+            key.time = time.map_or(arrival, &correct);
+            rows.push(convert(Row { key, content_type, content }));
+            key.part = key.part.saturating_add(values.try_into().unwrap_or(u16::MAX));
         };
-        for records in pack.records.chunk_by(|one, next| one.time() == next.time()) {
-            key.time = records.first().map_or(key.time, |record| correct(record.time()));
-            rows.push(convert(Row { key, content_type, content: RowContent::Records(records) }));
-            key.part += records.iter().map(count_values).sum::<u16>();
+        if let Some(pack) = parse_pack(content_type, bytes, arrival) {
+            for records in pack.records.chunk_by(|one, next| one.time() == next.time()) {
+                let values = records.iter().map(count_values).sum();
+                add_row(records.first().map(Resolved::time), values, RowContent::Records(records));
+            }
+        } else if let Some(points) = parse_points(rules, content_type, bytes) {
+            for point in &points {
+                let values = 1 + point.tags.len() + point.fields.len();
+                add_row(point.time(), values, RowContent::Point(point));
+            }
+        } else {
+            add_row(None, 1, RowContent::Bytes(bytes));
         }
     };
     match (content_type == ContentType::BATCH).then(|| Chunk::from_bytes(bytes)) {
@@ -76,6 +90,19 @@ pub(crate) fn parse_pack(content_type: ContentType, bytes: &[u8], now: Time) -> 
     }
 }
 
-fn count_values(record: &Resolved) -> u16 {
-    u16::from(record.value.is_some()) + u16::from(record.sum.is_some())
+fn parse_points(rules: Rules, content_type: ContentType, bytes: &[u8]) -> Option<Vec<Point<'_>>> {
+    if rules == Rules::V1 || content_type != ContentType::TEXT {
+        return None;
+    }
+    line_protocol::detect(str::from_utf8(bytes).ok()?)
+}
+
+fn trim_nul(content_type: ContentType, bytes: &[u8]) -> &[u8] {
+    let is_text =
+        matches!(content_type, ContentType::TEXT | ContentType::JSON | ContentType::SENML_JSON);
+    bytes.strip_suffix(&[0]).filter(|text| is_text && str::from_utf8(text).is_ok()).unwrap_or(bytes)
+}
+
+fn count_values(record: &Resolved) -> usize {
+    usize::from(record.value.is_some()) + usize::from(record.sum.is_some())
 }

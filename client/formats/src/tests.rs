@@ -14,7 +14,7 @@ const NOW: u64 = 1_760_000_000_000;
 const CLOCK: CommitClock<'_> =
     CommitClock { committed: Time::from_millis(NOW), confirmed: &|| Some(Time::from_millis(NOW)) };
 
-/// One line per row: ms after `NOW`, item, part, values. Texts are quoted.
+/// One line per row under rules 1: ms after `NOW`, item, part, values. Texts are quoted.
 fn lines(content_type: ContentType, bytes: &[u8]) -> Vec<String> {
     let value = |value: &NamedValue| {
         let quote = if value.value.is_some() { "" } else { "'" };
@@ -25,7 +25,7 @@ fn lines(content_type: ContentType, bytes: &[u8]) -> Vec<String> {
         let data = row.data.map_or_else(String::new, |data| format!(" 0x{data}"));
         format!("{} {}.{}{values}{data}", row.time - NOW, row.item, row.part)
     };
-    decode("hall/temp", content_type, bytes, NOW).into_iter().map(line).collect()
+    Rules::V1.decode("hall/temp", content_type, bytes, NOW).into_iter().map(line).collect()
 }
 
 fn data(content_type: ContentType, bytes: &[u8]) -> Data {
@@ -133,7 +133,7 @@ fn large_and_deep_content_gives_at_most_one_value() {
     let deep = format!("{}1{}", "{\"a\":".repeat(4_000), "}".repeat(4_000));
     let named = format!("[{{\"bn\":\"{}\"}}{}]", "n".repeat(9_000), ",{\"v\":1}".repeat(200));
     for json in [wide, deep, named] {
-        let decoded = decode("s", ContentType::JSON, json.as_bytes(), NOW);
+        let decoded = Rules::V1.decode("s", ContentType::JSON, json.as_bytes(), NOW);
         assert_eq!((decoded.len(), decoded[0].values.len()), (1, 1));
         assert!(decoded[0].memory_bytes() < 3 * json.len());
     }

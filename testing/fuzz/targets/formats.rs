@@ -3,7 +3,7 @@
 #![no_main]
 
 use weft_core::{codec::Decode as _, tx::ContentType};
-use weft_formats::{VALUES_MAX, decode, history::HistoryPage};
+use weft_formats::{ADDED_VALUES_MAX, VALUES_MAX, decode, history::HistoryPage};
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| check(data));
 
@@ -17,7 +17,7 @@ fn check(data: &[u8]) {
         ContentType::BATCH,
     ] {
         for row in decode("hall/temp", content_type, data, 1_700_000_000_000) {
-            assert!(row.values.len() <= VALUES_MAX);
+            assert!(row.values.len() <= VALUES_MAX + ADDED_VALUES_MAX);
             assert!(row.values.iter().filter_map(|it| it.value).all(f64::is_finite));
         }
     }

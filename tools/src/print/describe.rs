@@ -28,7 +28,7 @@ pub(crate) fn summary(content: &ReadingView, time_ms: u64) -> String {
 
 /// Describes the content of a reading, such as `hum=48  temp=21.4 Cel`.
 pub(crate) fn values(decoded: &Decoded) -> String {
-    let named = |value: &NamedValue| match &value.unit {
+    let named = |value: &NamedValue| match decoded.separate_unit(value) {
         Some(unit) => format!("{}={value} {unit}", value.name),
         None => format!("{}={value}", value.name),
     };
@@ -40,7 +40,7 @@ pub(crate) fn values(decoded: &Decoded) -> String {
         (Some(data), _) => format!("0x{data}"),
         (None, []) => text.to_owned(),
         (None, [bare]) if bare.to_string().trim() == text => text.to_owned(),
-        (None, values) => values.iter().map(named).collect::<Vec<_>>().join("  "),
+        (None, _) => decoded.leaves().map(named).collect::<Vec<_>>().join("  "),
     })
     .into()
 }

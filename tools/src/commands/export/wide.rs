@@ -10,7 +10,7 @@ use std::{
 };
 
 use csv::{ByteRecord, ReaderBuilder, Writer, WriterBuilder};
-use weft_client::host::content::NamedValue;
+use weft_client::host::content::{Decoded, NamedValue};
 use weft_job::ExportedReading;
 
 use super::{
@@ -67,7 +67,8 @@ impl Encoder for WideCsv {
         let (decoded, format) = (&reading.decoded, &self.format);
         let fixed =
             [format.time(decoded.time), format.text(&reading.stream), reading.issuer.clone()];
-        let values = decoded.values.iter().map(|value| (column_name(value), format.value(value)));
+        let values =
+            decoded.values.iter().map(|value| (column_name(decoded, value), format.value(value)));
         let mut values: Vec<_> = values.collect();
         values.extend(decoded.data.clone().map(|data| (BINARY.to_owned(), data)));
         values.retain(|(name, _)| self.selected.is_empty() || self.selected.contains(name));
@@ -118,10 +119,7 @@ impl Encoder for WideCsv {
 }
 
 /// The unit is part of the name, so that no column mixes units.
-fn column_name(NamedValue { name, unit, .. }: &NamedValue) -> String {
-    match unit {
-        Some(unit) => format!("{name} ({unit})"),
-        None if FIXED.contains(&name.as_str()) => format!("{name} (field)"),
-        None => name.clone(),
-    }
+fn column_name(decoded: &Decoded, value: &NamedValue) -> String {
+    let label = decoded.label(value);
+    if FIXED.contains(&label.as_str()) { format!("{label} (field)") } else { label }
 }

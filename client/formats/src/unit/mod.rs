@@ -1,0 +1,126 @@
+//! Units: finds the unit of a number in its name or beside the number, and converts between units.
+//!
+//! Invariant: decoding never converts. A consumer that needs a unit calls [`convert`].
+
+mod siblings;
+mod table;
+
+pub(crate) use self::siblings::assign;
+use self::table::Quantity;
+
+/// Maximum length of a unit outside of SenML, in bytes. Longer text is a remark.
+const UNIT_BYTES_MAX: usize = 32;
+
+/// Units that can end a name such as `energy_kwh`. The `a` of `voltage_a` is a phase.
+const SUFFIXES: [&str; 20] = [
+    "degC",
+    "degF",
+    "celsius",
+    "fahrenheit",
+    "kelvin",
+    "Wh",
+    "kWh",
+    "kW",
+    "watts",
+    "volts",
+    "hPa",
+    "kPa",
+    "mbar",
+    "psi",
+    "ppm",
+    "m3",
+    "kg",
+    "mph",
+    "Hz",
+    "dBm",
+];
+
+/// Two units that have no conversion.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("cannot convert the unit {from:?} to {to:?}")]
+pub struct UnitError {
+    from: String,
+    to: String,
+}
+
+/// Whether `text` is a spelling of a known unit.
+pub fn is_known(text: &str) -> bool {
+    table::find(text).is_some()
+}
+
+/// Converts a number. The result is rounded, so that 46.4 °F is exactly 8 °C.
+pub fn convert(value: f64, from: &str, to: &str) -> Result<f64, UnitError> {
+    if from == to {
+        return Ok(value);
+    }
+    let converted = || {
+        let (from, to) = (table::find(from)?, table::find(to)?);
+        let result = (value - from.zero) * from.size / to.size + to.zero;
+        let rounded = match from.quantity {
+            quantity if quantity != to.quantity || quantity == Quantity::Other => return None,
+            Quantity::Temperature => format!("{result:.10}"),
+            _ => format!("{result:.14e}"),
+        };
+        rounded.parse().ok().filter(|result: &f64| result.is_finite())
+    };
+    converted().ok_or_else(|| UnitError { from: from.to_owned(), to: to.to_owned() })
+}
+
+/// The unit that a column or field name states: `Temp (°C)`, `Temp, °F (probe 1)`, `Energy in kWh`,
+/// `temp_f`. An unknown unit counts only at the end, in square brackets after a space.
+pub fn of_name(name: &str) -> Option<&str> {
+    let declared = name.strip_suffix(']').and_then(|rest| Some(rest.rsplit_once(" [")?.1));
+    let declared = declared.filter(|unit| is_plausible(unit));
+    let parts = || name.split(['(', ')', '[', ']', ',']).map(str::trim);
+    // `min` is a minimum more often than a minute.
+    let is_unit = |part: &&str| !part.eq_ignore_ascii_case("min") && is_known(part);
+    declared
+        .filter(is_unit)
+        .or_else(|| parts().skip(1).filter(is_unit).max_by_key(|part| part.len() > 1))
+        .or_else(|| parts().find_map(last_word))
+        .or(declared)
+}
+
+/// Returns a name from which [`of_name`] reads `unit`.
+pub fn join(name: &str, unit: &str) -> String {
+    let names = [name.to_owned(), format!("{name} ({unit})")];
+    let found = names.into_iter().find(|name| unit.is_empty() || of_name(name) == Some(unit));
+    found.unwrap_or_else(|| format!("{name} [{unit}]"))
+}
+
+fn is_plausible(unit: &str) -> bool {
+    unit.len() <= UNIT_BYTES_MAX
+        && unit.contains(|one: char| !one.is_ascii_digit() && !" .-".contains(one))
+}
+
+/// The unit at the end of a name without brackets.
+fn last_word(name: &str) -> Option<&str> {
+    let signed = name.find(['°', 'º', '℃', '℉', '%']).map(|at| name.split_at(at).1);
+    let spaced = name.rsplit_once(' ').filter(|(start, word)| {
+        start.ends_with(" in")
+            || start.ends_with('/')
+            || word.len() > 1 && !word.eq_ignore_ascii_case("min")
+    });
+    let stated = signed.into_iter().chain(spaced.map(|(_, word)| word)).find(|unit| is_known(unit));
+    stated.or_else(|| suffix(name)).or_else(|| temperature_suffix(name))
+}
+
+fn suffix(name: &str) -> Option<&'static str> {
+    let (start, word) = name.rsplit_once(['_', '-'])?;
+    // In `price_per_kwh` and `pm10_ug_m3`, the word is a denominator.
+    let before = start.rsplit(['_', '-', '.']).next()?;
+    let is_rate = ["per", "price", "cost", "eur", "usd", "ct", "g", "mg", "ug", "kg"]
+        .iter()
+        .any(|one| one.eq_ignore_ascii_case(before));
+    SUFFIXES.into_iter().find(|unit| !is_rate && unit.eq_ignore_ascii_case(word))
+}
+
+/// Reads the last letter of `tempf`, `temp2f`, `Temperature_C` and `temperature.tF`.
+fn temperature_suffix(name: &str) -> Option<&'static str> {
+    let unit = if name.ends_with(['c', 'C']) { "°C" } else { "°F" };
+    let stem = name.strip_suffix(['c', 'C', 'f', 'F'])?.to_ascii_lowercase();
+    let stem = stem.trim_end_matches(['_', ' ', '-']).trim_end_matches(char::is_numeric);
+    let words = ["temp", "tempin", "temperature", "dewpt", "dewpoint", "windchill"];
+    let is_short = matches!(name.rsplit('.').next(), Some("tC" | "tF"));
+    (is_short || words.iter().any(|word| stem.ends_with(word))).then_some(unit)
+}
