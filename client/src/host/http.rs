@@ -16,6 +16,7 @@ mod gateway;
 mod history;
 mod history_feed;
 mod keys;
+mod locks;
 mod market;
 mod network;
 mod streams;

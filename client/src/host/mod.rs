@@ -45,6 +45,7 @@ mod error;
 mod events;
 mod final_answers;
 mod http;
+pub mod locks;
 #[cfg(feature = "market")]
 pub mod market;
 mod market_answers;

@@ -68,6 +68,7 @@ impl RouteClass {
             | "/v1/market/offers/{id}" => Self::Public,
             _ if route.starts_with("/explorer/") => Self::Public,
             "/v1/market/streams/{id}/live" => Self::Paid,
+            "/v1/accounts/{address}/locks" => Self::Redacted,
             "/v1/bodies/{id}" | "/v1/transactions/{id}" | "/v1/commits/latest" | "/v1/network" => {
                 Self::Redacted
             }

@@ -12,6 +12,7 @@ mod genesis;
 pub(crate) mod history_feed;
 mod keys;
 mod ledger;
+mod locks;
 mod market;
 mod network;
 mod paid_streams;
@@ -30,6 +31,7 @@ pub(super) fn all() -> table::Routes {
         .merge(transactions::routes())
         .merge(readings::routes())
         .merge(ledger::routes())
+        .merge(locks::routes())
         .merge(proofs::routes())
         .merge(network::routes())
         .merge(account_history::routes())

@@ -1,0 +1,165 @@
+//! Locks of an account: its bonds and deposits, with their ends.
+//!
+//! Invariant: each amount is listed under the account to which the ledger returns it.
+
+use std::collections::BTreeSet;
+
+use axum::{Extension, Json, extract::State};
+use weft_client::host::locks::{AccountLocks, Lock, LockKind};
+use weft_core::{
+    address::Address,
+    agreement::{Member, RESULT_LIFETIME},
+    device::GrantState,
+    digest::ModuleId,
+    machine::{Reads, Table},
+    object::ObjectKey,
+};
+
+#[cfg(test)]
+use crate::api::http::problem::Problem;
+use crate::api::{
+    context::{SharedApi, ledger_state::LedgerState},
+    http::{params::Segment, problem::ApiResult},
+    routes::table::{Routes, routes},
+    services::reader::Reader,
+};
+
+/// Objects that one request reads from each index. With more, the answer is not `complete`.
+const OBJECTS_MAX: usize = 1_000;
+
+/// Entries of the index of due objects that one request searches, with the same consequence.
+const DUE_MAX: usize = 10_000;
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/accounts/{address}/locks" => locks,
+    }
+}
+
+/// Lists the bonds and deposits of an account. Agreements need a token for all content.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/accounts/{address}/locks", tag = "ledger", params(("address" = String,)),
+    responses((status = 200, body = AccountLocks), (status = 400, body = Problem))
+))]
+async fn locks(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    Segment(address): Segment<String>,
+) -> ApiResult<Json<AccountLocks>> {
+    let account = api.address(&address)?;
+    let (modules, is_complete) = api.read(|store| due_modules(store)).await?;
+    let found = api.read_ledger(move |ledger| {
+        let mut search = LockSearch { ledger, account, modules, locks: Vec::new(), is_complete };
+        search.add_devices();
+        search.add_grants();
+        search.add_market();
+        if reader.reads_all() {
+            search.add_agreements();
+        } else {
+            search.is_complete = false;
+        }
+        search.add_modules();
+        AccountLocks::new(
+            account.text(ledger.kind),
+            ledger.commit,
+            search.locks,
+            search.is_complete,
+        )
+    });
+    Ok(Json(found.await?))
+}
+
+/// The modules of all holders, and whether the search was complete. Only the index of due objects
+/// lists modules: its keys end with the id, and its values are the keys of the objects.
+fn due_modules(reads: &dyn Reads) -> (BTreeSet<ModuleId>, bool) {
+    let due = reads.records(Table::Due, &[], DUE_MAX);
+    let modules = due.iter().filter_map(|(place, key)| {
+        let id = ModuleId(*place.last_chunk()?);
+        (ObjectKey::module(&id).0 == **key).then_some(id)
+    });
+    let modules = BTreeSet::from_iter(modules.take(OBJECTS_MAX));
+    let is_complete = due.len() < DUE_MAX && modules.len() < OBJECTS_MAX;
+    (modules, is_complete)
+}
+
+struct LockSearch<'a> {
+    ledger: LedgerState<'a>,
+    account: Address,
+    /// Modules that the account may hold.
+    modules: BTreeSet<ModuleId>,
+    locks: Vec<Lock>,
+    is_complete: bool,
+}
+
+impl LockSearch<'_> {
+    /// Reads the beginning of an index. `page` takes the limit.
+    fn read_index<T>(&mut self, page: impl FnOnce(usize) -> Vec<T>) -> Vec<T> {
+        let ids = page(OBJECTS_MAX);
+        self.is_complete &= ids.len() < OBJECTS_MAX;
+        ids
+    }
+
+    fn add_devices(&mut self) {
+        let (LedgerState { archive, kind, time, .. }, account) = (self.ledger, self.account);
+        let owned = self.read_index(|limit| archive.devices_of(&account, None, limit));
+        for device in owned.iter().filter_map(|address| archive.device(address)) {
+            self.locks.push(Lock::new(LockKind::Device, &device.id.text(kind), device.bond, None));
+        }
+        self.locks.extend(archive.recovery_policy(&account, time).map(|policy| {
+            Lock::new(LockKind::Recovery, &account.text(kind), policy.bond, policy.due())
+        }));
+    }
+
+    /// The giver pays for a Grant, unless the receiver has requested the Grant.
+    fn add_grants(&mut self) {
+        let (archive, account) = (self.ledger.archive, self.account);
+        let given = self.read_index(|limit| archive.grants_by(&account, None, limit));
+        let received = self.read_index(|limit| archive.grants_to(&account, None, limit));
+        for (ids, is_giver) in [(given, true), (received, false)] {
+            let grants = ids.iter().filter_map(|id| archive.grant(id));
+            for grant in grants.filter(|grant| (grant.state == GrantState::Given) == is_giver) {
+                self.locks.push(Lock::new(LockKind::Grant, &grant.id, grant.bond, grant.due()));
+            }
+        }
+    }
+
+    fn add_market(&mut self) {
+        let (archive, account) = (self.ledger.archive, self.account);
+        let offers = self.read_index(|limit| archive.offers(None, limit));
+        let listings = offers.iter().filter_map(|(_, id)| archive.listing(id));
+        for one in listings.filter(|listing| listing.seller == account) {
+            let lock = Lock::new(LockKind::Offer, &one.id, one.bond, Some(one.offer.expiry));
+            self.locks.push(lock.named(Some(one.offer.stream.to_string())));
+        }
+        let ids = self.read_index(|limit| archive.channels(&account, None, limit));
+        let channels = ids.iter().filter_map(|id| archive.channel(id));
+        for one in channels.filter(|channel| channel.payer == account) {
+            self.locks.push(Lock::new(LockKind::Channel, &one.id, one.rest(), Some(one.due())));
+        }
+    }
+
+    fn add_agreements(&mut self) {
+        let (archive, account) = (self.ledger.archive, self.account);
+        let ids = self.read_index(|limit| archive.agreements_of(&account, None, limit));
+        for one in ids.iter().filter_map(|id| archive.agreement(id)) {
+            let Member::Party(party) = one.spec.member(&account) else { continue };
+            let (id, end) = (&one.id, one.spec.end);
+            if let Some(Some(deposit)) = one.deposits.get(usize::from(party)) {
+                self.locks.push(Lock::new(LockKind::AgreementDeposit, id, *deposit, Some(end)));
+            }
+            if party == 0 {
+                let until =
+                    if one.has_ended() { one.status_until() } else { end + RESULT_LIFETIME };
+                self.locks.push(Lock::new(LockKind::AgreementBond, id, one.bond, Some(until)));
+                self.modules.insert(one.spec.module);
+            }
+        }
+    }
+
+    fn add_modules(&mut self) {
+        let modules = self.modules.iter().filter_map(|id| self.ledger.archive.module(id));
+        for one in modules.filter(|module| module.holder == self.account) {
+            self.locks.push(Lock::new(LockKind::Module, &one.id, one.bond, Some(one.expiry)));
+        }
+    }
+}
