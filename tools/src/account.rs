@@ -47,6 +47,14 @@ pub(crate) struct AccountArgs {
 }
 
 impl AccountArgs {
+    /// Creates the default key file if the arguments select it and it is missing.
+    pub(crate) fn create_default_key(&self, output: Output) -> Result<(), Failure> {
+        if self.address.is_none() {
+            named_or_default_key(self.key.as_deref(), output)?;
+        }
+        Ok(())
+    }
+
     /// The address in the form of the network of `node`.
     pub(crate) async fn address(&self, node: &NodeClient) -> Result<String, Failure> {
         match &self.address {

@@ -8,10 +8,10 @@ use weft_core::{
     agreement::{Action, Agreement, Effect, Event, Level, Member, Origin, Step},
     market::batch::Reading,
     time::Time,
-    units::Amount,
 };
 
 use super::rules::{Rules, clean};
+pub(crate) use crate::print::money::grouped;
 use crate::{devices::view::minute, print::describe::values, time::date};
 
 /// Maximum length of a statement or a reading in a line, in characters.
@@ -138,14 +138,6 @@ impl Rules {
 
     fn party(&self, index: u8) -> String {
         self.role(Member::Party(index))
-    }
-}
-
-/// An amount as modules write it: `120,000`.
-pub(crate) fn grouped(amount: Amount) -> String {
-    match amount.0 {
-        small @ ..1_000 => small.to_string(),
-        large => format!("{},{:03}", grouped(Amount(large / 1_000)), large % 1_000),
     }
 }
 

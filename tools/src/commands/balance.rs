@@ -1,9 +1,20 @@
-//! `weft balance`: prints the balance of an account as of the last commit.
+//! `weft balance`: prints the balance and the locks of an account as of the last commit.
 
-use weft_client::host::Account;
+use serde::Serialize;
+use weft_client::host::{
+    Account, codes,
+    locks::{AccountLocks, Lock, LockKind},
+};
+use weft_core::{time::Time, units::Amount};
 
 use crate::{
-    account::AccountArgs, failure::Failure, files::labels::labelled, output::Output, target::Target,
+    account::AccountArgs,
+    devices::view::minute,
+    failure::Failure,
+    files::labels::labelled,
+    output::Output,
+    print::money::{grouped, lock_text},
+    target::Target,
 };
 
 #[derive(Debug, clap::Args)]
@@ -17,7 +28,44 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let account = node.account(&args.account.address(&node).await?).await?;
-    output.show(&account, || text(&account))
+    let locked = match node.locks(&account.address).await {
+        // An older node lacks the route.
+        Err(error) if error.has_code(codes::NOT_FOUND) => None,
+        locks => Some(locks?),
+    };
+    let text = text(&account) + &locked.as_ref().map(locks_text).unwrap_or_default();
+    output.show(&Balance { account, locked }, || text)
+}
+
+#[derive(Serialize)]
+struct Balance {
+    #[serde(flatten)]
+    account: Account,
+    locked: Option<AccountLocks>,
+}
+
+fn locks_text(locked: &AccountLocks) -> String {
+    if locked.locks.is_empty() && locked.complete {
+        return String::new();
+    }
+    let total = grouped(Amount(locked.total));
+    let mut text = format!("\nlocked   {total} beside the balance");
+    if !locked.complete {
+        text += ", or more: the node cut the list, or needs a reader token for agreements";
+    }
+    for Lock { kind, id, amount, until, name, .. } in &locked.locks {
+        let ((purpose, event), amount) = (lock_text(*kind), grouped(Amount(*amount)));
+        let end = until.map_or_else(|| event.to_owned(), |end| minute(Time::from_millis(end)));
+        let object = match (kind, name) {
+            (LockKind::Recovery, _) => String::new(),
+            (LockKind::Device, None) => format!(" {}", labelled(id)),
+            (LockKind::Device, Some(name)) => format!(" {name}"),
+            (_, Some(name)) => format!(" {name} ({id:.8})"),
+            (_, None) => format!(" {id:.8}"),
+        };
+        text += &format!("\n         {amount:>0$}  {purpose}{object}, until {end}", total.len());
+    }
+    text
 }
 
 fn text(account: &Account) -> String {

@@ -18,6 +18,9 @@ use crate::{
     time::now_ms,
 };
 
+/// Key of the faucet, as seen from the folder in which `weft dev` runs.
+const DEV_FAUCET: &str = "weft-dev/faucet.key";
+
 /// Minimum time between two payments to an address, in ms.
 const PAUSE_MS: u64 = 60_000;
 
@@ -36,14 +39,21 @@ pub(crate) struct Args {
     amount: u64,
     /// Key file of the faucet: `faucet.key` in the folder of the network, which `weft dev` or `weft
     /// init` created
-    #[arg(long, value_name = "FILE", env = "WEFT_FAUCET_KEY")]
+    #[arg(long, value_name = "FILE", env = "WEFT_FAUCET_KEY", default_value = DEV_FAUCET)]
     faucet_key: PathBuf,
     #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    if args.faucet_key == Path::new(DEV_FAUCET) && !args.faucet_key.exists() {
+        return Err(Failure::usage(format!(
+            "no faucet is selected, and {DEV_FAUCET} does not exist"
+        ))
+        .next("run this command where `weft dev` runs, or pass --faucet-key FILE"));
+    }
     let node = args.target.client()?;
+    args.account.create_default_key(output)?;
     let address = args.account.address(&node).await?;
     // The lock of the account also protects the file of payments.
     let mut account = Account::open(Some(&args.faucet_key), output)?;

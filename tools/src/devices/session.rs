@@ -25,7 +25,7 @@ use crate::{
     files::labels,
     governance::progress::{UPGRADE_STEP, fetch_started},
     output::Output,
-    session::{LIFETIME, Pending},
+    session::{LIFETIME, Pending, funds::Funds},
     target::Target,
 };
 
@@ -56,6 +56,7 @@ pub(crate) struct Session {
     pub(crate) ledger: Ledger,
     pub(crate) account: Account,
     pub(crate) poster: Poster,
+    funds: Funds,
 }
 
 /// A change that took effect.
@@ -122,7 +123,8 @@ impl SignerArgs {
     pub(crate) async fn sign_at(&self, ledger: Ledger) -> Result<Session, Failure> {
         let mut account = Account::open(self.key.as_deref(), ledger.output)?;
         let poster = account.poster(ledger.node.clone(), Attach::Here).await?;
-        Ok(Session { ledger, account, poster })
+        let funds = Funds::new(&ledger.node, account.address(), ledger.output);
+        Ok(Session { ledger, account, poster, funds })
     }
 }
 
@@ -193,17 +195,24 @@ impl Session {
         self.apply(Payload::Transfer(transfer)).await.map(drop)
     }
 
+    /// States and checks the costs of a command with several payloads, or with a question.
+    pub(crate) async fn announce(&self, payloads: &[Payload]) -> Result<(), Failure> {
+        self.funds.announce(payloads).await
+    }
+
     /// Posts a payload and waits until it took effect.
     pub(crate) async fn apply(&mut self, payload: Payload) -> Result<Applied, Failure> {
         let sealed = self.seal(|_| Ok(payload.clone())).await?;
         self.send(&sealed).await
     }
 
-    /// Signs the payload that `payload` creates for the next sequence.
+    /// Signs the payload that `payload` creates for the next sequence, after a check of its costs.
     pub(crate) async fn seal(
         &self,
         payload: impl Fn(Sequence) -> Result<Payload, KeyError>,
     ) -> Result<SealedBody, Failure> {
+        let planned = payload(self.poster.next_sequence().await).map_err(Failure::failed)?;
+        self.funds.check(&planned).await?;
         let now = machine_time();
         let expires = now.max(self.ledger.time) + LIFETIME;
         let sealed = self.poster.seal_draft(|builder, sequence| {

@@ -2,6 +2,8 @@
 //!
 //! Invariant: the sequence is stored even if the post fails, because the node may have the body.
 
+mod costs;
+pub(crate) mod funds;
 pub(crate) mod key_check;
 pub(crate) mod payment;
 

@@ -51,9 +51,11 @@ pub(super) async fn publish(
     expiry: Time,
     session: &mut Session,
 ) -> Result<Applied, Failure> {
+    let publication =
+        Payload::ModulePublication(ModulePublication { expiry, code: code.into() }.into());
+    session.announce(std::slice::from_ref(&publication)).await?;
     session.register().await?;
-    let publication = ModulePublication { expiry, code: code.into() };
-    let applied = session.apply(Payload::ModulePublication(publication.into())).await;
+    let applied = session.apply(publication).await;
     applied.map_err(|failure| failure.during("publication of the module"))
 }
 

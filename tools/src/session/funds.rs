@@ -1,0 +1,88 @@
+//! Check of funds: states the costs of payloads, and compares them with the balance.
+//!
+//! Invariant: each cost is stated once, before its payload is signed.
+
+use std::time::Duration;
+
+use tokio::{sync::Mutex, time::sleep};
+use weft_client::host::{NodeClient, locks::LockKind};
+use weft_core::{
+    address::{Address, NetworkKind},
+    tx::Payload,
+    units::Amount,
+};
+
+use super::costs::{Cost, Payer};
+use crate::{
+    failure::{Exit, Failure},
+    output::Output,
+    print::money::grouped,
+};
+
+/// Time in which a node executes a payment that another node has reported.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The funds of the account of a command.
+pub(crate) struct Funds {
+    payer: Payer,
+    /// Costs of [`Self::announce`] whose payloads are not signed yet.
+    announced: Mutex<Vec<Cost>>,
+    output: Output,
+}
+
+impl Funds {
+    pub(crate) fn new(node: &NodeClient, account: Address, output: Output) -> Self {
+        Self { payer: Payer { node: node.clone(), account }, announced: Mutex::default(), output }
+    }
+
+    /// States and checks the costs of all `payloads`, so that a command does not stop halfway.
+    pub(crate) async fn announce(&self, payloads: &[Payload]) -> Result<(), Failure> {
+        let mut costs = Vec::new();
+        for payload in payloads {
+            costs.extend(self.payer.costs(payload).await?);
+        }
+        // A publication and the proposal after it need the same bond.
+        costs.dedup_by(|one, other| one == other && one.lock == Some(LockKind::Module));
+        self.require(costs.clone()).await?;
+        self.announced.lock().await.extend(costs);
+        Ok(())
+    }
+
+    /// States and checks those costs of `payload` that were not announced.
+    pub(crate) async fn check(&self, payload: &Payload) -> Result<(), Failure> {
+        self.require(self.payer.costs(payload).await?).await
+    }
+
+    async fn require(&self, mut costs: Vec<Cost>) -> Result<(), Failure> {
+        self.announced.lock().await.retain(|announced| {
+            let index = costs.iter().position(|cost| cost == announced);
+            index.map(|index| costs.remove(index)).is_none()
+        });
+        let total = Amount(costs.iter().map(|cost| cost.amount.0).fold(0, u64::saturating_add));
+        if total == Amount::ZERO {
+            return Ok(());
+        }
+        costs.iter().for_each(|cost| self.output.note(&cost.to_string()));
+        let Payer { node, account } = &self.payer;
+        let mut balance = self.payer.balance_of(account).await?;
+        if balance < total {
+            sleep(PATIENCE).await;
+            balance = self.payer.balance_of(account).await?;
+        }
+        let (needs, has) = (grouped(total), grouped(balance));
+        if balance >= total {
+            if costs.len() > 1 {
+                self.output.note(&format!("in total   {needs} of your balance of {has}"));
+            }
+            return Ok(());
+        }
+        let kind = node.tips().await?.kind;
+        let (address, missing) = (account.text(kind), total.0 - balance.0);
+        let next = match kind {
+            NetworkKind::Test => format!("get test money with `weft faucet {address}`"),
+            NetworkKind::Public => format!("fund the account with `weft send {address} {missing}`"),
+        };
+        let cause = format!("insufficient balance: the account needs {needs}, has {has}");
+        Err(Failure::new(Exit::Refused, cause).next(next))
+    }
+}
