@@ -18,6 +18,12 @@ use weft_core::{
 pub struct DeviceView {
     /// Address of the device.
     address: String,
+    /// Name that the owner has published. Other owners can use the same name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+    /// With `name`: address of the account that signs the streams `NAME/*`, as the owner states.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signer: Option<String>,
     /// Address of the owner.
     owner: String,
     /// Ownership generation: 1 at the claim, plus 1 for each sale.
@@ -70,6 +76,12 @@ struct SaleView {
 }
 
 impl DeviceView {
+    /// Adds the published name, and the address that signs the readings.
+    #[must_use]
+    pub fn named(self, name: String, signer: String) -> Self {
+        Self { name: Some(name), signer: Some(signer), ..self }
+    }
+
     /// The form of commands: the fields without `bytes` and `commit`.
     pub fn brief(device: &Device, kind: NetworkKind, time: Time) -> Map<String, Value> {
         without(Self::new(device, kind, time, 0), &["bytes", "commit"])
@@ -79,6 +91,8 @@ impl DeviceView {
     pub fn new(device: &Device, kind: NetworkKind, time: Time, commit: u64) -> Self {
         Self {
             address: device.id.text(kind),
+            name: None,
+            signer: None,
             owner: device.owner.text(kind),
             generation: device.generation,
             since: device.since.as_millis(),

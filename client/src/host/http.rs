@@ -18,6 +18,7 @@ mod history_feed;
 mod keys;
 mod locks;
 mod market;
+mod names;
 mod network;
 mod streams;
 

@@ -49,6 +49,7 @@ pub mod locks;
 #[cfg(feature = "market")]
 pub mod market;
 mod market_answers;
+pub mod names;
 pub mod network;
 #[cfg(feature = "peer-quic")]
 pub mod peer;

@@ -26,10 +26,11 @@ pub use token::{Token, TokenHash};
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
+use weft_client::host::names;
 
 /// Maximum length of a device name, in bytes. A UUID has 36. The stream name uses the rest of the
 /// 64 bytes that the ledger allows for both.
-pub const NAME_BYTES_MAX: usize = 48;
+pub const NAME_BYTES_MAX: usize = names::NAME_BYTES_MAX;
 
 /// Device name: 1 to 48 characters of `A-Z a-z 0-9 . _ - : @`, which allows serial numbers, MAC
 /// addresses, UUIDs and mail addresses.
@@ -48,8 +49,7 @@ impl FromStr for DeviceName {
     type Err = DeviceNameError;
 
     fn from_str(text: &str) -> Result<Self, DeviceNameError> {
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-:@".contains(&byte);
-        if (1..=NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(is_plain) {
+        if names::is_device_name(text) {
             return Ok(Self(text.to_owned()));
         }
         Err(DeviceNameError)

@@ -156,7 +156,7 @@ impl NodeClient {
         self.submit(&["v1", "access", "tokens"], request).await
     }
 
-    async fn grants(
+    pub(super) async fn grants(
         &self,
         party: (&'static str, String),
         after: Option<&str>,

@@ -2,7 +2,10 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
-use weft_client::{host::codes, views::DeviceView};
+use weft_client::{
+    host::{codes, names::PublishedName},
+    views::DeviceView,
+};
 use weft_core::{address::Address, device::Device, digest::KeyId, machine::Archive};
 
 use super::{DeviceEvent, LedgerState};
@@ -19,6 +22,9 @@ use crate::api::{
     views::hex,
 };
 
+/// Grants to a device that are searched for its name. With more Grants, a view may lack the name.
+const NAME_GRANTS_MAX: usize = 256;
+
 pub(super) fn routes() -> Routes {
     routes! {
         get "/v1/devices/{address}" => device,
@@ -29,7 +35,13 @@ pub(super) fn routes() -> Routes {
 
 impl LedgerState<'_> {
     fn device_view(&self, device: &Device) -> DeviceView {
-        DeviceView::new(device, self.kind, self.time, self.commit.0)
+        let view = DeviceView::new(device, self.kind, self.time, self.commit.0);
+        let grants = self.archive.grants_to(&device.id, None, NAME_GRANTS_MAX);
+        let mut names = grants.iter().filter_map(|id| PublishedName::of(&self.grant(id).ok()?));
+        match names.find(|name| name.device == device.reference()) {
+            Some(PublishedName { name, signer, .. }) => view.named(name, signer.text(self.kind)),
+            None => view,
+        }
     }
 
     /// Returns a device, or the reason why the account is none.

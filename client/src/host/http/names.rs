@@ -1,0 +1,67 @@
+//! Short forms for people: published names of devices, and prefixes of ids.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+
+use super::NodeClient;
+use crate::host::{ClientError, MarketPage, names::PublishedName};
+
+/// Grants per request.
+const PAGE: u16 = 1_000;
+
+impl NodeClient {
+    /// Returns the published names of the devices that `owner` has now.
+    pub async fn names_by(&self, owner: &str) -> Result<Vec<PublishedName>, ClientError> {
+        self.names("giver", owner).await
+    }
+
+    /// Returns the name that the current owner has published for the device at `address`.
+    pub async fn name_of(&self, address: &str) -> Result<Option<PublishedName>, ClientError> {
+        Ok(self.names("receiver", address).await?.into_iter().next())
+    }
+
+    /// Returns ids that begin with the hexadecimal digits `prefix`: none, the only one, or at least
+    /// two. `kind` is `agreement`, `grant`, `offer`, `channel` or `transaction`.
+    pub async fn ids(&self, kind: &str, prefix: &str) -> Result<BTreeSet<String>, ClientError> {
+        #[derive(Deserialize)]
+        struct Found {
+            id: String,
+        }
+        #[derive(Deserialize)]
+        struct Answer {
+            ids: Vec<Found>,
+            next: String,
+            more: bool,
+        }
+        let (mut found, mut after) = (BTreeSet::new(), None);
+        loop {
+            let mut query = vec![("kind", kind.to_owned()), ("prefix", prefix.to_owned())];
+            query.extend(after.map(|after| ("after", after)));
+            let Answer { ids, next, more } = self.json(&["v1", "ids"], &query).await?;
+            found.extend(ids.into_iter().map(|one| one.id));
+            if !more || found.len() > 1 {
+                return Ok(found);
+            }
+            after = Some(next);
+        }
+    }
+
+    async fn names(
+        &self,
+        role: &'static str,
+        account: &str,
+    ) -> Result<Vec<PublishedName>, ClientError> {
+        let (mut names, mut after) = (Vec::new(), None);
+        loop {
+            let party = (role, account.to_owned());
+            let MarketPage { items, next } = self.grants(party, after.as_deref(), PAGE).await?;
+            let valid = items.iter().filter(|info| !info.void);
+            names.extend(valid.filter_map(|info| PublishedName::of(info.decoded())));
+            if next == after.as_deref().unwrap_or("0") {
+                return Ok(names);
+            }
+            after = Some(next);
+        }
+    }
+}
