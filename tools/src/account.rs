@@ -31,7 +31,7 @@ use weft_core::{
 };
 use weft_keys::{Key, Location, Seed};
 
-use crate::{failure::Failure, files::labels, key_source, output::Output};
+use crate::{devices::resolver, failure::Failure, key_source, output::Output};
 
 /// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
 const NETWORKS_MAX: usize = 64;
@@ -39,7 +39,7 @@ const NETWORKS_MAX: usize = 64;
 /// Arguments that select an account.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AccountArgs {
-    /// Address or label of the account [default: the account of the key]
+    /// Address, label or device name of the account [default: the account of the key]
     address: Option<String>,
     /// Key file of the account [default: ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
@@ -58,7 +58,7 @@ impl AccountArgs {
     /// The address in the form of the network of `node`.
     pub(crate) async fn address(&self, node: &NodeClient) -> Result<String, Failure> {
         match &self.address {
-            Some(address) => labels::resolve(address),
+            Some(address) => resolver::account(node, address, self.key.as_deref()).await,
             None => Ok(address_of(self.key.as_deref())?.text(node.tips().await?.kind)),
         }
     }
@@ -130,6 +130,11 @@ pub struct Account {
     /// `KEYFILE.next`, locked as long as this value exists. `None` if the folder is not writable.
     counts: Option<File>,
     output: Output,
+}
+
+/// The key that the user has selected for all commands.
+pub(crate) fn default_key() -> Option<PathBuf> {
+    env::var_os("WEFT_KEY").filter(|uri| !uri.is_empty()).map(PathBuf::from)
 }
 
 /// The key file for commands without `--key`.

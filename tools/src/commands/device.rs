@@ -24,15 +24,12 @@ use weft_gateway::device::{Device, DeviceName, Quota, Registrar};
 
 use crate::{
     devices::{
-        names::RegistryArgs,
+        names::{DEV_REGISTRY, RegistryArgs},
         private::{self, Credential},
     },
     failure::Failure,
     output::Output,
 };
-
-/// Registry of `weft dev` in its default folder.
-const DEV_REGISTRY: &str = "weft-dev/devices.toml";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

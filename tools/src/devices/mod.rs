@@ -4,11 +4,14 @@ pub(crate) mod address_list;
 pub(crate) mod names;
 pub(crate) mod private;
 mod proofs;
+#[expect(dead_code, reason = "the commands adopt this one by one")]
+pub(crate) mod resolver;
 mod session;
 pub(crate) mod view;
 
 pub(crate) use self::{
     proofs::await_proof,
+    resolver::Resolver,
     session::{Applied, Ledger, Session, SignerArgs},
 };
 

@@ -1,10 +1,49 @@
 //! Names of claimed devices: reads and changes `claimed.toml` beside the registry of a gateway.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    env,
+    path::{Path, PathBuf},
+};
 
+use weft_core::{address::Address, keys::Sign as _};
 use weft_gateway::device::{Claim, Claims, DeviceName, Registrar};
 
-use crate::failure::Failure;
+use crate::{failure::Failure, key_source};
+
+/// Registry in the current folder.
+const REGISTRY: &str = "devices.toml";
+
+/// Registry of `weft dev` in its default folder.
+pub(crate) const DEV_REGISTRY: &str = "weft-dev/devices.toml";
+
+/// File beside a registry with the id of the account of the gateway that started last.
+pub(crate) const GATEWAY_FILE: &str = "gateway.id";
+
+/// Key files of a gateway beside its registry: the default, and that of `weft dev`.
+const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
+
+/// The registry of commands without `--devices`.
+pub(crate) fn default_registry() -> PathBuf {
+    let named = env::var_os("WEFT_DEVICES").filter(|path| !path.is_empty());
+    named.map_or_else(|| nearby_registry().into(), PathBuf::from)
+}
+
+/// The registry of `weft dev`, unless the current folder has devices or a gateway of its own.
+pub(crate) fn nearby_registry() -> &'static Path {
+    let exists = |file| Path::new(file).exists();
+    let has_own = [REGISTRY, "claimed.toml", GATEWAY_FILE].into_iter().any(exists);
+    Path::new(if !has_own && exists(DEV_REGISTRY) { DEV_REGISTRY } else { REGISTRY })
+}
+
+/// The account of the gateway that reads `registry`; `None` before its first start.
+pub(crate) fn gateway_account(registry: &Path) -> Option<Address> {
+    let stated = weft_durable::read_text(registry.with_file_name(GATEWAY_FILE)).ok();
+    let of_key =
+        |file| Some(key_source::open(&registry.with_file_name(file)).ok()?.public_key().id());
+    let id = stated.and_then(|text| text.trim().parse().ok());
+    id.or_else(|| KEY_FILES.into_iter().find_map(of_key)).map(Address::of)
+}
 
 /// Argument that selects the registry, and with it the names.
 #[derive(Debug, clap::Args)]
@@ -14,7 +53,7 @@ pub(crate) struct RegistryArgs {
         long,
         value_name = "FILE",
         env = "WEFT_DEVICES",
-        default_value = "devices.toml",
+        default_value = REGISTRY,
         global = true
     )]
     pub(crate) devices: PathBuf,
@@ -35,6 +74,10 @@ impl DeviceNames {
 
     pub(crate) fn address(&self, name: &str) -> Option<&str> {
         self.0.devices.get(&name.parse().ok()?).map(|claim| claim.address.as_str())
+    }
+
+    pub(crate) const fn claims(&self) -> &BTreeMap<DeviceName, Claim> {
+        &self.0.devices
     }
 
     /// The name from the newest owner.

@@ -18,7 +18,7 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 
-use super::names::DeviceNames;
+use super::{Resolver, names::DeviceNames};
 use crate::{
     account::{Account, address_of},
     failure::{Exit, Failure},
@@ -44,6 +44,7 @@ pub(crate) struct Ledger {
     pub(crate) node: NodeClient,
     pub(crate) kind: NetworkKind,
     pub(crate) names: DeviceNames,
+    resolver: Resolver,
     /// The protocol version in force.
     protocol: u16,
     /// Ledger time at the start of the command.
@@ -107,7 +108,8 @@ impl SignerArgs {
         let protocol = network.config.protocol;
         require_protocol(features, needed, protocol)?;
         let (kind, time) = (node.tips().await?.kind, Time::from_millis(network.last_commit.time));
-        Ok(Ledger { node, kind, names, protocol, time, output })
+        let resolver = Resolver::new(&node, kind, registry, self.key.as_deref());
+        Ok(Ledger { node, kind, names, resolver, protocol, time, output })
     }
 
     /// Connects to the node, and opens the account.
@@ -143,6 +145,15 @@ impl Ledger {
         })
     }
 
+    pub(crate) fn resolver(&self) -> Resolver {
+        self.resolver.clone()
+    }
+
+    /// Like [`Self::address`], and also resolves published names.
+    pub(crate) async fn account(&self, text: &str) -> Result<Address, Failure> {
+        self.resolver().account(self.names.address(text).unwrap_or(text)).await
+    }
+
     /// An address for people, with its name or label.
     pub(crate) fn named(&self, address: &Address) -> String {
         let text = address.text(self.kind);
@@ -152,12 +163,12 @@ impl Ledger {
     }
 
     pub(crate) async fn device(&self, text: &str) -> Result<Device, Failure> {
-        Ok(self.node.device(&self.address(text)?.text(self.kind)).await?)
+        Ok(self.node.device(&self.account(text).await?.text(self.kind)).await?)
     }
 
     /// An account in its current generation.
     pub(crate) async fn account_ref(&self, text: &str) -> Result<AccountRef, Failure> {
-        let address = self.address(text)?;
+        let address = self.account(text).await?;
         let device = self.claimed_device(&address).await?;
         Ok(device.map_or(AccountRef { address, generation: 0 }, |device| device.reference()))
     }

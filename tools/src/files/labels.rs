@@ -41,6 +41,21 @@ pub(crate) fn resolve(text: &str) -> Result<String, Failure> {
     })
 }
 
+/// Whether `text` begins like an address of any network.
+fn is_like_address(text: &str) -> bool {
+    let begins =
+        |kind: NetworkKind| text.to_lowercase().starts_with(&format!("{}1", kind.prefix()));
+    begins(NetworkKind::Test) || begins(NetworkKind::Public)
+}
+
+/// The address that `text` is, or that it stands for as a label. The caller validates the address.
+pub(crate) fn find(text: &str) -> Result<Option<String>, Failure> {
+    if is_like_address(text) && text.len() > NAME_BYTES_MAX && !text.contains('/') {
+        return Ok(Some(text.to_owned()));
+    }
+    Ok(if parse_name(text).is_ok() { load()?.remove(text) } else { None })
+}
+
 /// An address for people: `ann (tweft1..)` if the address has a label.
 pub(crate) fn labelled(address: &str) -> String {
     // A damaged address book must not hide the result of a command.
@@ -58,9 +73,7 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
             "expected at most {NAME_BYTES_MAX} characters: a letter, then letters, digits or ._-"
         ));
     }
-    let is_prefix =
-        |kind: NetworkKind| text.to_lowercase().starts_with(&format!("{}1", kind.prefix()));
-    if text == RESERVED || is_prefix(NetworkKind::Test) || is_prefix(NetworkKind::Public) {
+    if text == RESERVED || is_like_address(text) {
         return Err(format!("{RESERVED:?} and names that begin like an address are reserved"));
     }
     Ok(text.to_owned())

@@ -6,10 +6,11 @@ use std::sync::{
 };
 
 use serde_json::json;
+use weft_core::keys::Sign as _;
 use weft_gateway::{Addresses, Config, Gateway, StartError};
 use weft_keys::RetryingKey;
 
-use crate::{failure::Failure, key_source, output::Output};
+use crate::{devices::names::GATEWAY_FILE, failure::Failure, key_source, output::Output};
 
 /// Opens a gateway and creates its key file if it is missing. The gateway waits for an agent or a
 /// token that does not sign, until `is_stopping` is set.
@@ -24,7 +25,13 @@ pub(crate) async fn open(
     }
     let key =
         RetryingKey::new(key_source::open(file)?, move || is_stopping.load(Ordering::Relaxed));
-    Gateway::open(config, Arc::new(key)).await.map_err(|error| not_started(&error))
+    let id = format!("{}\n", key.public_key().id());
+    let id_file = config.gateway.devices_file.with_file_name(GATEWAY_FILE);
+    let gateway =
+        Gateway::open(config, Arc::new(key)).await.map_err(|error| not_started(&error))?;
+    // The folder may be read-only. Commands then ask for the account of the gateway.
+    let _ = weft_durable::replace_file(&id_file, id.as_bytes());
+    Ok(gateway)
 }
 
 fn not_started(error: &StartError) -> Failure {

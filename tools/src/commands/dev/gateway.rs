@@ -15,6 +15,7 @@ use weft_gateway::{
 };
 
 use crate::{
+    devices::names::GATEWAY_FILE,
     failure::Failure,
     files::private_file,
     network::Network,
@@ -25,9 +26,10 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 9] = [
+pub(super) const NAMES: [&str; 10] = [
     "gateway",
     "gateway.key",
+    GATEWAY_FILE,
     "devices.toml",
     "devices.toml.lock",
     "devices.toml.new",

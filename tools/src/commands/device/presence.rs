@@ -35,7 +35,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
     let ledger = args.signer.read(Some(registry), output).await?;
-    let device = ledger.address(&args.device)?;
+    let device = ledger.account(&args.device).await?;
     let address = device.text(ledger.kind);
     let name = args.name.as_ref().or_else(|| ledger.names.name(&address)).ok_or_else(|| {
         Failure::usage(format!("{address} has no name in claimed.toml"))

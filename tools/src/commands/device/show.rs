@@ -42,7 +42,9 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let ledger = args.signer.read(Some(registry), output).await?;
     match (&args.device, &args.committee) {
         (None, _) => list(&ledger, &args.signer.address()?.text(ledger.kind)).await,
-        (Some(device), Some(file)) => show_proven(&ledger, ledger.address(device)?, file).await,
+        (Some(device), Some(file)) => {
+            show_proven(&ledger, ledger.account(device).await?, file).await
+        }
         (Some(device), None) => {
             let device = ledger.device(device).await?;
             let value = ledger.device_value(&device, ledger.time);
@@ -97,7 +99,8 @@ pub(super) async fn history(
     output: Output,
 ) -> Result<(), Failure> {
     let ledger = args.signer.read(Some(registry), output).await?;
-    let (address, mut after) = (ledger.address(&args.device)?.text(ledger.kind), Cursor::START);
+    let (address, mut after) =
+        (ledger.account(&args.device).await?.text(ledger.kind), Cursor::START);
     loop {
         let page = ledger.node.device_history(&address, after, PAGE).await?;
         for event in &page.items {
