@@ -41,7 +41,7 @@ use crate::{
         http::serve::Listeners,
         services::{
             authenticator::Authenticator, body_locks::BodyLocks, operator::OperatorAuth,
-            proof_of_work::WorkPool, purchases::Purchases, quota::Quota,
+            proof_of_work::WorkPool, purchases::Purchases, quota::Quota, seller_probe::SellerProbe,
         },
     },
     clock::Clock,
@@ -307,6 +307,7 @@ impl Components {
             authenticator: self.authenticator.clone(),
             operator: OperatorAuth::new(self.key.public_key().clone(), secret()?),
             purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
+            sellers: SellerProbe::new(self.config.p2p.listen),
             stopping: stopping.clone(),
             cause: cause.subscribe(),
             config,

@@ -1,6 +1,7 @@
 //! State of the node that all handlers share, and the reads that several of them need.
 
 mod grants;
+pub(super) mod index_scan;
 pub(super) mod ledger_state;
 pub(super) mod retention;
 pub(super) mod wait;
@@ -28,6 +29,7 @@ use crate::{
         services::{
             authenticator::Authenticator, authenticity::ListFilter, body_locks::BodyLocks,
             operator::OperatorAuth, proof_of_work::WorkPool, purchases::Purchases, quota::Quota,
+            seller_probe::SellerProbe,
         },
         views::tx_status::AsOf,
     },
@@ -82,6 +84,7 @@ pub(crate) struct Api {
     pub(crate) history: Option<HistoryUrl>,
     /// Purchases of streams for local applications.
     pub(crate) purchases: Arc<Purchases>,
+    pub(crate) sellers: SellerProbe,
     /// Set when the node accepts no more requests.
     pub(crate) stopping: StopSignal,
     /// Cause of the end of the node, once it has stopped.

@@ -143,13 +143,13 @@ fn restrict(path: &str, parameter: &mut Parameter) {
             "^((attached|committed|certified)(,(attached|committed|certified)){0,2}|devices|\
              agreements)$",
         ),
-        ("after", "/v1/market/offers") => text("^(0|[0-9a-f]{128})$"),
+        ("prefix", _) => text("^[0-9a-fA-F]{4,64}$"),
+        ("after", "/v1/ids") => text("^(0|([0-9a-f]{2}){0,65})$"),
+        ("after", "/v1/devices") => text("^(0|[0-9a-f]{64}|[0-9a-f]{128})$"),
+        ("after", "/v1/market/offers" | "/v1/agreements") => text("^(0|[0-9a-f]{128})$"),
         (
             "after",
-            "/v1/accounts/{address}/channels"
-            | "/v1/accounts/{address}/agreements"
-            | "/v1/devices"
-            | "/v1/grants",
+            "/v1/accounts/{address}/channels" | "/v1/accounts/{address}/agreements" | "/v1/grants",
         ) => text("^(0|[0-9a-f]{64})$"),
         ("after", "/v1/events") => {
             text(r"^(@[0-9]{1,19}|[0-9]{1,19}(\.[0-9]{1,19}(\.[0-9]{1,9})?)?)$")

@@ -270,8 +270,16 @@ async fn only_a_token_for_all_content_opens_agreements() {
     let reading = trade.report(id, proceed(None, &[], Vec::new())).await;
     let scope = Scope { read: vec!["other/*".parse().unwrap()], ..Scope::default() };
     let token = add_token(&trade.world, "other", &scope);
+    let listed = trade.get("/v1/agreements").await;
+    let listed = listed["agreements"].as_array().unwrap().iter().map(|one| one["id"].clone());
+    assert_eq!(Vec::from_iter(listed), [id.to_string()], "once for all its accounts");
+    let search = format!("/v1/ids?prefix={:.11}", id.to_string().to_uppercase());
+    let found = json!([{ "kind": "agreement", "id": id.to_string() }]);
+    assert_eq!(trade.get(&search).await["ids"], found);
+    assert_eq!(trade.api.get_with_token(&search, &token).await.json["ids"], json!([]));
     for path in [
         format!("/v1/agreements/{id}"),
+        "/v1/agreements".to_owned(),
         format!("/v1/agreements/{id}/steps"),
         format!("/v1/accounts/{}/agreements", trade.ann.address_text()),
         format!("/v1/proofs/objects/agreement/{id}"),

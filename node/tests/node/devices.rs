@@ -164,6 +164,12 @@ async fn a_sale_shows_in_objects_history_and_events() {
         operator.devices(&bob.address_text(), Some(&owned.next), 1).await.unwrap().items,
         []
     );
+    let all = api.get("/v1/devices?limit=1").await.expect(200);
+    assert_eq!(all.json["devices"][0]["owner"], bob.address_text());
+    let rest = api.get(&format!("/v1/devices?after={}", all.text("next"))).await;
+    assert_eq!(rest.json, json!({ "devices": [], "next": all.text("next") }));
+    let found = api.get(&format!("/v1/ids?prefix={:.9}", grant.to_string())).await;
+    assert_eq!(found.json["ids"], json!([{ "kind": "grant", "id": grant.to_string() }]));
     let given = operator.grants_by(&ann.address_text(), None, 9).await.unwrap().items;
     assert_eq!(given, operator.grants_to(&bob.address_text(), None, 9).await.unwrap().items);
     assert_eq!((given.len(), given[0].decoded().id, given[0].void), (1, grant, true));
@@ -183,7 +189,7 @@ async fn a_sale_shows_in_objects_history_and_events() {
         (format!("/v1/devices/{}", ann.address_text()), (404, "not_found")),
         (format!("{path}/history"), (401, "unauthorized")),
         ("/v1/devices/nobody".to_owned(), (400, "parameter")),
-        ("/v1/devices".to_owned(), (400, "parameter")),
+        ("/v1/devices?after=1".to_owned(), (400, "parameter")),
         ("/v1/grants".to_owned(), (400, "parameter")),
     ] {
         assert_eq!(api.get(&path).await.code(), expected, "{path}");

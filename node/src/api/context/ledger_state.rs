@@ -11,6 +11,7 @@ use weft_core::{
     address::NetworkKind, codec::Encode, machine::Archive, object::ObjectKey, time::Time,
     units::CommitIndex,
 };
+use weft_storage::Store;
 
 use super::Api;
 use crate::api::http::problem::{ApiResult, Problem};
@@ -22,6 +23,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 #[derive(Clone, Copy)]
 pub(crate) struct LedgerState<'a> {
     pub(crate) archive: Archive<'a>,
+    pub(crate) store: &'a dyn Store,
     pub(crate) kind: NetworkKind,
     pub(crate) commit: CommitIndex,
     /// Ledger time of the commit.
@@ -37,7 +39,7 @@ impl Api {
         let (kind, status) = (self.genesis.kind, self.status.borrow().clone());
         let (commit, (_, time)) = (status.anchor.index, status.committed);
         self.read(move |store| {
-            read(LedgerState { archive: Archive::new(store), kind, commit, time })
+            read(LedgerState { archive: Archive::new(store), store, kind, commit, time })
         })
         .await
     }

@@ -68,7 +68,7 @@ impl RouteClass {
             | "/v1/market/offers/{id}" => Self::Public,
             _ if route.starts_with("/explorer/") => Self::Public,
             "/v1/market/streams/{id}/live" => Self::Paid,
-            "/v1/accounts/{address}/locks" => Self::Redacted,
+            "/v1/accounts/{address}/locks" | "/v1/ids" => Self::Redacted,
             "/v1/bodies/{id}" | "/v1/transactions/{id}" | "/v1/commits/latest" | "/v1/network" => {
                 Self::Redacted
             }
@@ -85,6 +85,8 @@ impl RouteClass {
             | "/v1/proofs/objects/grant/{id}"
             | "/v1/proofs/objects/agreement/{id}"
             | "/v1/proofs/reading/{id}"
+            | "/v1/market/offers/{id}/seller"
+            | "/v1/agreements"
             | "/v1/agreements/{id}"
             | "/v1/agreements/{id}/steps"
             | "/v1/accounts/{address}/agreements"

@@ -10,6 +10,7 @@ mod evidence;
 pub(super) mod explorer;
 mod genesis;
 pub(crate) mod history_feed;
+mod ids;
 mod keys;
 mod ledger;
 mod locks;
@@ -37,6 +38,7 @@ pub(super) fn all() -> table::Routes {
         .merge(account_history::routes())
         .merge(history_feed::routes())
         .merge(keys::routes())
+        .merge(ids::routes())
         .merge(market::routes())
         .merge(devices::routes())
         .merge(agreements::routes())

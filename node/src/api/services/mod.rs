@@ -10,3 +10,4 @@ pub(crate) mod pruned;
 pub(crate) mod purchases;
 pub(crate) mod quota;
 pub(crate) mod reader;
+pub(crate) mod seller_probe;

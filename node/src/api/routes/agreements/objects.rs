@@ -1,4 +1,4 @@
-//! Agreements and modules: one by its id, and the agreements of an account.
+//! Agreements and modules: one by its id, all agreements, and those of an account.
 
 use axum::{Json, extract::State};
 use data_encoding::HEXLOWER;
@@ -7,13 +7,14 @@ use weft_core::{
     address::NetworkKind,
     agreement::{Agreement, Party, Pledge, Source, Status},
     digest::{BodyId, ModuleId},
+    machine::Table,
     time::Time,
     units::Amount,
 };
 
 use super::{base64, no_agreement};
 use crate::api::{
-    context::{SharedApi, ledger_state::LedgerState},
+    context::{SharedApi, index_scan::IndexKey, ledger_state::LedgerState},
     http::{
         params::{Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
@@ -23,6 +24,7 @@ use crate::api::{
 
 pub(super) fn routes() -> Routes {
     routes! {
+        get "/v1/agreements" => all_agreements,
         get "/v1/agreements/{id}" => agreement,
         get "/v1/accounts/{address}/agreements" => agreements,
         get "/v1/modules/{id}" => module,
@@ -196,7 +198,7 @@ async fn agreement(
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct AgreementPage {
-    /// Agreements in ascending order of their ids.
+    /// Agreements in ascending order of their ids; the list of all is grouped by proposer.
     agreements: Vec<AgreementView>,
     /// Cursor of the next page. The list ends where the cursor no longer changes.
     next: String,
@@ -221,6 +223,31 @@ async fn agreements(
         let show = |id: &BodyId| Some(AgreementView::of(&ledger.archive.agreement(id)?, ledger));
         let (agreements, next) = page(&ids, after, |last| Some(*last), show);
         AgreementPage { agreements, next: next.map_or("0".to_owned(), |last| last.to_string()) }
+    });
+    Ok(Json(found.await?))
+}
+
+/// Lists all agreements. A page can have fewer items than `limit`, or none.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/agreements", tag = "agreements", params(Paging),
+    responses((status = 200, body = AgreementPage), (status = 400, body = Problem))
+))]
+async fn all_agreements(
+    State(api): State<SharedApi>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<AgreementPage>> {
+    let (after, limit) = paging.read_ids::<{ IndexKey::BYTES }>()?;
+    let after = after.and_then(IndexKey::from_bytes);
+    let found = api.read_ledger(move |ledger| {
+        let keys = ledger.scan(Table::Agreements, after, limit);
+        // The index has an agreement once for each of its accounts.
+        let show = |key: &IndexKey| {
+            let agreement = ledger.archive.agreement(&BodyId(key.id))?;
+            let is_proposer = agreement.spec.party(0)?.first_key().0 == key.group;
+            is_proposer.then(|| AgreementView::of(&agreement, ledger))
+        };
+        let (agreements, next) = page(&keys, after, |last| Some(*last), show);
+        AgreementPage { agreements, next: IndexKey::cursor(next) }
     });
     Ok(Json(found.await?))
 }

@@ -1,4 +1,4 @@
-//! Devices: one by its address, those of an owner, and the history of one.
+//! Devices: one by its address, all or those of an owner, and the history of one.
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
@@ -6,11 +6,16 @@ use weft_client::{
     host::{codes, names::PublishedName},
     views::DeviceView,
 };
-use weft_core::{address::Address, device::Device, digest::KeyId, machine::Archive};
+use weft_core::{
+    address::Address,
+    device::Device,
+    digest::KeyId,
+    machine::{Archive, Table},
+};
 
 use super::{DeviceEvent, LedgerState};
 use crate::api::{
-    context::SharedApi,
+    context::{SharedApi, index_scan::IndexKey},
     http::{
         params::{Cursor, Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
@@ -79,21 +84,21 @@ async fn device(
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct OwnerParam {
-    /// Address of the owner.
-    owner: String,
+    /// Address of the owner. Default: all owners.
+    owner: Option<String>,
 }
 
 /// Page of devices.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct DevicePage {
-    /// Devices in ascending order of the bytes of their addresses.
+    /// Devices in ascending order of the bytes of owner and address.
     devices: Vec<DeviceView>,
     /// Cursor of the next page. The list ends where the cursor no longer changes.
     next: String,
 }
 
-/// Lists the devices of an owner.
+/// Lists all devices, or those of an owner.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/devices", tag = "devices", params(OwnerParam, Paging),
     responses((status = 200, body = DevicePage), (status = 400, body = Problem))
@@ -103,6 +108,7 @@ async fn devices(
     Params(OwnerParam { owner }): Params<OwnerParam>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<DevicePage>> {
+    let Some(owner) = owner else { return all_devices(&api, &paging).await.map(Json) };
     let (owner, (after, limit)) = (api.address(&owner)?, paging.read_ids::<32>()?);
     let after = after.map(|id| Address::of(KeyId(id)));
     let found = api.read_ledger(move |ledger| {
@@ -114,6 +120,22 @@ async fn devices(
         DevicePage { devices, next: next.map_or("0".to_owned(), |last| hex(&last)) }
     });
     Ok(Json(found.await?))
+}
+
+async fn all_devices(api: &SharedApi, paging: &Paging) -> ApiResult<DevicePage> {
+    let (after, limit) = paging.read_ids::<{ IndexKey::BYTES }>()?;
+    let after = after.and_then(IndexKey::from_bytes);
+    api.read_ledger(move |ledger| {
+        let keys = ledger.scan(Table::Devices, after, limit);
+        let (devices, next) = page(
+            &keys,
+            after,
+            |last| Some(*last),
+            |key| Some(ledger.device_view(&ledger.archive.device(&Address::of(KeyId(key.id)))?)),
+        );
+        DevicePage { devices, next: IndexKey::cursor(next) }
+    })
+    .await
 }
 
 /// Page of the history of a device.

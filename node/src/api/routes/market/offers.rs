@@ -23,9 +23,10 @@ use crate::api::{
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/market/offers" => offers,
-        get "/v1/market/offers/{id}" => offer,
-    }
+            get "/v1/market/offers" => offers,
+            get "/v1/market/offers/{id}" => offer,
+    get "/v1/market/offers/{id}/seller" => seller,
+        }
 }
 
 /// Listed offer.
@@ -146,15 +147,46 @@ async fn offer(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
 ) -> ApiResult<Json<ListedOffer>> {
+    let (listing, now) = listed(&api, id).await?;
+    Ok(Json(ListedOffer::of(&listing, api.genesis.kind, now)))
+}
+
+/// State of the seller of an offer.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct SellerState {
+    /// Whether the seller answered this node within the last 15 s. Null if the node tests none of
+    /// the addresses, or tests too many offers.
+    reachable: Option<bool>,
+}
+
+/// Tests by a handshake whether the seller of an offer runs. A failed test takes 3 s.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/market/offers/{id}/seller", tag = "market", params(("id" = String,)),
+    responses(
+        (status = 200, body = SellerState),
+        (status = 400, body = Problem),
+        (status = 404, body = Problem),
+    )
+))]
+async fn seller(
+    State(api): State<SharedApi>,
+    Segment(id): Segment<BodyId>,
+) -> ApiResult<Json<SellerState>> {
+    let (listing, _) = listed(&api, id).await?;
+    Ok(Json(SellerState { reachable: api.sellers.reaches(&listing).await }))
+}
+
+async fn listed(api: &SharedApi, id: BodyId) -> ApiResult<(Listing, Now)> {
     api.whole_ledger()?;
-    let (kind, commit) = (api.genesis.kind, api.committed());
+    let commit = api.committed();
     let found = api.read(move |store| {
         let archive = Archive::new(store);
         let now = Now::of(commit, archive);
         let listing = archive.listing(&id).filter(|listing| !listing.is_over(now.time))?;
-        Some(ListedOffer::of(&listing, kind, now))
+        Some((listing, now))
     });
-    found.await?.map(Json).ok_or_else(|| {
+    found.await?.ok_or_else(|| {
         Problem::not_found(format!(
             "offer {id} is not listed: it ended, expired, or is not final yet; see GET \
              /v1/bodies/{id} for its status, and GET /v1/market/offers for all offers"

@@ -3,6 +3,7 @@
 use axum::{Extension, Json, extract::State};
 use serde::{Deserialize, Serialize};
 use weft_client::host::StreamPattern;
+use weft_core::address::Address;
 use weft_storage::time_index::{Row, RowOrder};
 
 use super::indexed::{FinalReading, IndexedStore, IssuerList};
@@ -31,6 +32,8 @@ struct StreamsParams {
     /// Stream name in which `*` stands for any characters, such as `hall/*`. Default: all streams.
     #[cfg_attr(test, param(value_type = Option<String>))]
     pattern: Option<StreamPattern>,
+    /// Address of an account: lists only its streams, with its figures.
+    issuer: Option<String>,
 }
 
 /// Page of streams.
@@ -48,13 +51,13 @@ struct StreamPage {
     pruned_before: Option<u64>,
 }
 
-/// Stream with the figures of its default issuer.
+/// Stream with the figures of one issuer.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct StreamSummary {
     /// Stream name.
     name: String,
-    /// Default issuer: the account that posted to the stream first.
+    /// The requested issuer, or else the account that posted to the stream first.
     issuer: String,
     /// Number of stored readings.
     readings: u64,
@@ -74,10 +77,11 @@ struct StreamSummary {
 async fn streams(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
-    Params(StreamsParams { pattern }): Params<StreamsParams>,
+    Params(StreamsParams { pattern, issuer }): Params<StreamsParams>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<StreamPage>> {
     reader.require_no_grant()?;
+    let issuer = issuer.map(|text| api.address(&text)).transpose()?;
     let (after, limit) = paging.read_text()?;
     let after = after.filter(|name| !name.is_empty()).map(stream_name).transpose()?;
     if after.is_none() {
@@ -98,7 +102,7 @@ async fn streams(
             if more {
                 break;
             }
-            streams.extend(summarize(store, &name)?);
+            streams.extend(summarize(store, &name, issuer)?);
             next = name;
         }
         Ok(StreamPage { streams, next, more, pruned_before: store.pruned_before() })
@@ -106,9 +110,17 @@ async fn streams(
     Ok(Json(page.await?))
 }
 
-/// `None` if the node pruned the stream meanwhile.
-fn summarize(store: &mut IndexedStore<'_>, name: &str) -> ApiResult<Option<StreamSummary>> {
-    let Some(series) = store.index.issuers(name, 1)?.pop() else { return Ok(None) };
+/// `None` if `issuer` has no readings there, or if the node pruned the stream meanwhile.
+fn summarize(
+    store: &mut IndexedStore<'_>,
+    name: &str,
+    issuer: Option<Address>,
+) -> ApiResult<Option<StreamSummary>> {
+    let series = match issuer {
+        Some(issuer) => store.index.series(name, &issuer)?,
+        None => store.index.issuers(name, 1)?.pop(),
+    };
+    let Some(series) = series else { return Ok(None) };
     let rows = store.rows(&[series], &(RowOrder::default()..RowOrder::END), true);
     let rows: Vec<Row> = rows.take(RATE_SAMPLE).collect::<Result<_, _>>()?;
     let (Some(newest), Some(oldest)) = (rows.first(), rows.last()) else { return Ok(None) };

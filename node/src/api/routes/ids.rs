@@ -1,0 +1,151 @@
+//! Search by short id: the objects and transactions whose ids begin with some digits.
+//!
+//! The state trie has objects under digests of their ids, so the search scans the indexes.
+//!
+//! Invariant: a page reads at most [`SCANNED_MAX`] keys of each kind.
+
+use std::collections::BTreeSet;
+
+use axum::{Extension, Json, extract::State};
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use serde::{Deserialize, Serialize};
+use weft_core::{digest::DIGEST_BYTES, machine::Table};
+
+use super::table::{Routes, routes};
+use crate::api::{
+    context::{SharedApi, index_scan::IndexKey},
+    http::{
+        params::{LIMIT_DEFAULT, Paging, Params},
+        problem::{ApiResult, Problem},
+    },
+    services::reader::Reader,
+};
+
+/// Keys of one index after which a page ends.
+const SCANNED_MAX: usize = 4_096;
+const DIGITS_MIN: usize = 4;
+const DIGITS_MAX: usize = 2 * DIGEST_BYTES;
+
+pub(super) fn routes() -> Routes {
+    routes! { get "/v1/ids" => ids }
+}
+
+/// Kind of the item that an id names.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+enum IdKind {
+    Agreement,
+    Grant,
+    Offer,
+    Channel,
+    Transaction,
+}
+
+/// Each kind with a table whose keys end with its ids, in the order of the search.
+const INDEXES: [(IdKind, Table); 5] = [
+    (IdKind::Agreement, Table::Agreements),
+    (IdKind::Grant, Table::GrantsBy),
+    (IdKind::Offer, Table::Offers),
+    (IdKind::Channel, Table::Channels),
+    (IdKind::Transaction, Table::Ordered),
+];
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+struct IdParams {
+    /// The first 4 to 64 hexadecimal digits of an id.
+    prefix: String,
+    /// Kind of the items. Default: all kinds.
+    #[cfg_attr(test, param(inline))]
+    kind: Option<IdKind>,
+}
+
+/// Id that begins with the prefix.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct FoundId {
+    /// Kind of the item.
+    #[cfg_attr(test, schema(inline))]
+    kind: IdKind,
+    /// The whole id.
+    id: String,
+}
+
+/// Page of a search by short id.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct IdPage {
+    /// Found ids. An agreement or a channel can be on several pages.
+    ids: BTreeSet<FoundId>,
+    /// Cursor of the next page, if `more` is true.
+    next: String,
+    /// Whether the search continues, also after an empty page.
+    more: bool,
+}
+
+/// Finds ledger objects and final transactions by the first digits of their ids. Only a client that
+/// may read all content finds agreements and transactions.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/ids", tag = "query", params(IdParams, Paging),
+    responses((status = 200, body = IdPage), (status = 400, body = Problem))
+))]
+async fn ids(
+    State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    Params(IdParams { prefix, kind: only }): Params<IdParams>,
+    Params(paging): Params<Paging>,
+) -> ApiResult<Json<IdPage>> {
+    let (lowest, highest) = (pad(&prefix, "0")?, pad(&prefix, "f")?);
+    let (after, limit) = paging.read_text()?;
+    let (after, limit) = (parse_cursor(after)?, limit.unwrap_or(LIMIT_DEFAULT));
+    let is_searched = move |kind| {
+        let is_content = matches!(kind, IdKind::Agreement | IdKind::Transaction);
+        only.is_none_or(|only| only == kind) && (!is_content || reader.reads_all())
+    };
+    let page = api.read_ledger(move |ledger| {
+        let mut ids = BTreeSet::new();
+        for (kind, table) in INDEXES.into_iter().filter(|(kind, _)| is_searched(*kind)) {
+            let from = match after.split_first() {
+                Some((tag, _)) if *tag > kind as u8 => continue,
+                Some((tag, key)) if *tag == kind as u8 => [key, &[0]].concat(),
+                _ => Vec::new(),
+            };
+            let is_sorted = kind == IdKind::Transaction;
+            let (from, count) =
+                if is_sorted { (from.max(lowest.clone()), limit) } else { (from, SCANNED_MAX) };
+            for (scanned, (key, _)) in (1..).zip(ledger.store.records(table, &from, count)) {
+                let id = key.rchunks(DIGEST_BYTES).next().unwrap_or_default();
+                if (lowest.as_slice()..=highest.as_slice()).contains(&id) {
+                    ids.insert(FoundId { kind, id: HEXLOWER.encode(id) });
+                }
+                if ids.len() == limit || scanned == SCANNED_MAX {
+                    let next = HEXLOWER.encode(&[&[kind as u8], key.as_slice()].concat());
+                    return IdPage { ids, next, more: true };
+                }
+            }
+        }
+        IdPage { ids, next: "0".to_owned(), more: false }
+    });
+    Ok(Json(page.await?))
+}
+
+/// The id that begins with `prefix` and continues with `digit` alone.
+fn pad(prefix: &str, digit: &str) -> ApiResult<Vec<u8>> {
+    let missing = DIGITS_MAX.checked_sub(prefix.len()).filter(|_| prefix.len() >= DIGITS_MIN);
+    let text = missing.map(|missing| prefix.to_owned() + &digit.repeat(missing));
+    text.and_then(|text| HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()).ok_or_else(|| {
+        Problem::parameter(format!(
+            "prefix must be {DIGITS_MIN} to {DIGITS_MAX} hexadecimal digits"
+        ))
+    })
+}
+
+/// Parses a cursor: the tag of a kind, and the last scanned key of its index.
+fn parse_cursor(text: Option<&str>) -> ApiResult<Vec<u8>> {
+    let bytes = HEXLOWER.decode(text.filter(|text| *text != "0").unwrap_or_default().as_bytes());
+    bytes
+        .ok()
+        .filter(|bytes| bytes.len() <= 1 + IndexKey::BYTES)
+        .ok_or_else(|| Problem::parameter("invalid cursor: use the `next` of the previous page"))
+}
