@@ -14,7 +14,6 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 use toml::{Table, Value};
-use weft_core::epoch::PROTOCOL_NEWEST;
 
 use super::{Config, hint};
 
@@ -117,21 +116,25 @@ pub struct InForce {
 impl Effective {
     /// Returns all settings, section by section.
     pub fn settings(&self) -> Vec<InForce> {
-        let table = Table::try_from(&self.config)
-            .expect("settings are texts, numbers, flags and lists of texts");
-        let mut settings = Vec::new();
-        for (section, values) in &table {
-            for (name, value) in values.as_table().into_iter().flatten() {
-                settings.push(InForce {
-                    section: section.clone(),
-                    name: name.clone(),
-                    value: value.to_string(),
-                    origin: self.origins.get(&format!("{section}.{name}")).cloned(),
-                });
-            }
-        }
-        settings
+        list(&self.config, &self.origins)
     }
+}
+
+fn list(config: &impl Serialize, origins: &BTreeMap<String, String>) -> Vec<InForce> {
+    let table =
+        Table::try_from(config).expect("settings are texts, numbers, flags and lists of texts");
+    let mut settings = Vec::new();
+    for (section, values) in &table {
+        for (name, value) in values.as_table().into_iter().flatten() {
+            settings.push(InForce {
+                section: section.clone(),
+                name: name.clone(),
+                value: value.to_string(),
+                origin: origins.get(&format!("{section}.{name}")).cloned(),
+            });
+        }
+    }
+    settings
 }
 
 impl Config {
@@ -164,54 +167,6 @@ impl Config {
     pub fn to_toml(&self) -> String {
         toml::to_string_pretty(self).expect("settings are texts, numbers, flags and lists of texts")
     }
-
-    /// Returns an error for settings that a node cannot run with.
-    pub fn check(&self) -> Result<(), ConfigError> {
-        self.tls.check()?;
-        let disk_max = self.node.disk_max.map_or(u64::MAX, |size| size.0);
-        within("node.disk_max", disk_max, 500_000_000, u64::MAX, DISK_RULE)?;
-        let api = &self.api;
-        let counts = [
-            ("p2p.peers_max", self.p2p.peers_max),
-            ("api.connections_max", api.connections_max),
-            ("api.connections_per_client", api.connections_per_client),
-            ("api.subscriber_buffer", api.subscriber_buffer),
-            ("api.submissions_max", api.submissions_max),
-            ("api.clients_max", api.clients_max),
-            ("api.work_queue", api.work_queue),
-            ("machine.queue", self.machine.queue),
-            ("machine.group_max", self.machine.group_max),
-            ("ingest.batch_max", self.ingest.batch_max),
-            ("ingest.seen_max", self.ingest.seen_max),
-            ("ingest.keys_max", self.ingest.keys_max),
-        ];
-        for (key, count) in counts {
-            within(key, count as u64, 1, 1 << 24, "it must be between 1 and 2^24")?;
-        }
-        let held = &self.ingest;
-        let (tried, target) = (self.p2p.peers_target as u64, self.p2p.peers_max as u64);
-        let wait = api.submit_timeout_ms;
-        within("p2p.peers_target", tried, 0, target, "it must not be above p2p.peers_max")?;
-        let (send, receive) = (self.p2p.send_bytes as u64, self.p2p.receive_bytes.into());
-        within("p2p.send_bytes", send, 1 << 16, 1 << 32, QUEUE_RULE)?;
-        within("p2p.receive_bytes", receive, 1 << 16, 1 << 32, QUEUE_RULE)?;
-        within("api.submit_timeout_ms", wait, 1, api.request_timeout_ms, SUBMIT_RULE)?;
-        within("api.request_timeout_ms", api.request_timeout_ms, 1, 3_600_000, TIMEOUT_RULE)?;
-        within("api.work_burst", api.work_burst, 1 << 16, 1 << 48, BURST_RULE)?;
-        within("api.work_per_second", api.work_per_second, 1, 1 << 48, "it must be 1 to 2^48")?;
-        within("store.cache_bytes", self.store.cache_bytes, 1 << 20, 1 << 40, CACHE_RULE)?;
-        within("machine.live_bytes", self.machine.live_bytes, 1 << 20, 1 << 40, CACHE_RULE)?;
-        within("machine.waiting_bytes", self.machine.waiting_bytes, 1 << 20, 1 << 40, CACHE_RULE)?;
-        let taken = self.machine.take_bytes_per_s;
-        within("machine.take_bytes_per_s", taken, 1 << 16, 1 << 40, TAKE_RULE)?;
-        let (protocol, newest) = (self.machine.protocol_max.into(), PROTOCOL_NEWEST.into());
-        within("machine.protocol_max", protocol, 1, newest, PROTOCOL_RULE)?;
-        let expanded = self.ingest.expanded_key_bytes;
-        within("ingest.expanded_key_bytes", expanded, 0, 1 << 40, "it must be at most 1 TiB")?;
-        within("ingest.held_bytes", held.held_bytes, 1 << 16, 1 << 40, HELD_RULE)?;
-        let per_peer = held.held_bytes_per_peer;
-        within("ingest.held_bytes_per_peer", per_peer, 1 << 16, held.held_bytes, HELD_RULE)
-    }
 }
 
 /// Loads any configuration with sections: `file` if there is one, then variables of `environment`
@@ -226,28 +181,15 @@ pub fn load<C: Default + Serialize + DeserializeOwned>(
     Ok(Layers::read(file, prefix, environment, given)?.config)
 }
 
-const DISK_RULE: &str = "it must be at least 500 MB; write a size with its unit, such as 20GB";
-const SUBMIT_RULE: &str = "it must be at least 1 and not above api.request_timeout_ms";
-const TIMEOUT_RULE: &str = "it must be between 1 and 3,600,000 (an hour)";
-const BURST_RULE: &str = "it must be between 2^16 and 2^48: one body must fit into it";
-const CACHE_RULE: &str = "it must be between 1 MiB and 1 TiB";
-const PROTOCOL_RULE: &str = "it must be 1 to 7, the protocol versions of this program";
-const _: () = assert!(PROTOCOL_NEWEST == 7, "PROTOCOL_RULE lists the versions");
-const TAKE_RULE: &str = "it must be between 64 KiB and 1 TiB";
-const QUEUE_RULE: &str = "it must be between 64 KiB and 4 GiB";
-const HELD_RULE: &str = "a transaction must fit, and one peer cannot have more than all";
-
-const fn within(
-    key: &'static str,
-    actual: u64,
-    least: u64,
-    most: u64,
-    rule: &'static str,
-) -> Result<(), ConfigError> {
-    if least <= actual && actual <= most {
-        return Ok(());
-    }
-    Err(ConfigError::Rule { key, actual, rule })
+/// Like [`load`], and also returns all settings with their origins.
+pub fn explain<C: Default + Serialize + DeserializeOwned>(
+    file: Option<&Path>,
+    prefix: &str,
+    environment: impl IntoIterator<Item = (String, String)>,
+    given: &[Setting],
+) -> Result<(Vec<InForce>, C), ConfigError> {
+    let Layers { config, origins, .. } = Layers::read(file, prefix, environment, given)?;
+    Ok((list(&config, &origins), config))
 }
 
 /// Maps `WEFT_P2P__LISTEN` to `p2p.listen`; names without `__` are not settings.

@@ -16,6 +16,7 @@ mod market;
 mod origin;
 mod peer;
 mod period;
+mod ranges;
 mod retention;
 mod tls;
 
@@ -26,7 +27,7 @@ use weft_core::epoch::PROTOCOL_RELEASED;
 
 pub use byte_size::{ByteSize, ParseByteSizeError};
 pub use history_url::{HistoryUrl, ParseHistoryUrlError};
-pub use layers::{ConfigError, Effective, InForce, Setting, load};
+pub use layers::{ConfigError, Effective, InForce, Setting, explain, load};
 pub use market::MarketConfig;
 pub use origin::{ParseOriginError, WebOrigin};
 pub use peer::{FixedPeer, ParsePeerError};
