@@ -30,6 +30,7 @@ mod front;
 mod ingest;
 mod lock;
 mod metrics;
+mod preflight;
 mod private;
 mod queue;
 mod receipt;

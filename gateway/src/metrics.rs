@@ -34,6 +34,7 @@ pub(crate) struct Metrics {
     registry: Mutex<Registry>,
     accepted: Counter,
     repeated: Counter,
+    ignored: Counter,
     refused: Family<Reason, Counter>,
     attached: Counter,
     finals: Family<Reason, Counter>,
@@ -67,6 +68,7 @@ impl Metrics {
             m.repeated.clone(),
         );
         registry.register("refused", "Messages refused, by reason", m.refused.clone());
+        registry.register("ignored", "Messages to ignored topics", m.ignored.clone());
         registry.register("attached", "Bodies stored durably by the node", m.attached.clone());
         registry.register("final", "Bodies with a final outcome, by outcome", m.finals.clone());
         registry.register(
@@ -131,6 +133,10 @@ impl Metrics {
 
     pub(crate) fn refused(&self, refusal: &Refusal) {
         self.refused.get_or_create(&Reason { reason: refusal.code() }).inc();
+    }
+
+    pub(crate) fn ignored(&self) {
+        self.ignored.inc();
     }
 
     pub(crate) fn attached(&self) {

@@ -17,7 +17,7 @@ use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
 };
-use weft_client::host::{Attach, Authorities, ClientError, NodeClient};
+use weft_client::host::{Attach, ClientError, NodeClient};
 use weft_core::{address::Address, keys::Sign};
 use weft_tls::{ConnectionLimits, ConnectionSlots, listen};
 
@@ -28,7 +28,7 @@ use crate::{
     },
     agreements::{self, ReportedStreams},
     clock::Clock,
-    config::{Config, GatewayConfig, QueueConfig, SealMode},
+    config::{Config, QueueConfig, SealMode},
     control::Control,
     device::{DeviceDirectory, OperatorToken, RegistryError},
     front::{
@@ -38,6 +38,7 @@ use crate::{
     },
     ingest::Ingest,
     metrics::Metrics,
+    preflight::{Tls, check_data_dir, node},
     private::{ChunkStore, PrivateService},
     queue::{Backlog, CurrentStore, Incoming, Limits, StoreError},
     supervise::{QueueSupervisor, monitor_disk_and_clock},
@@ -153,6 +154,7 @@ impl Gateway {
     }
 
     async fn start(config: Config, key: Arc<dyn Sign>, clock: Clock) -> Result<Self, StartError> {
+        check_data_dir(&config.gateway.data_dir)?;
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
         let account = Address::of(key.public_key().id());
@@ -347,35 +349,6 @@ impl Shared {
         listeners.spawn(coap::serve(socket, ingest, self.control.clone(), most, stop.clone()));
         Ok(Addresses { mqtt, mqtts, http: http_at, https, coap })
     }
-}
-
-/// TLS configuration of MQTT and HTTP.
-struct Tls {
-    mqtt: tokio_rustls::TlsAcceptor,
-    http: tokio_rustls::TlsAcceptor,
-}
-
-impl Tls {
-    fn open(config: &Config) -> Result<Option<Self>, StartError> {
-        if !config.tls.is_on() {
-            return Ok(None);
-        }
-        let (certificate, key) = (&config.tls.certificate_file, &config.tls.key_file);
-        let acceptor = |alpn| {
-            weft_tls::acceptor(certificate, key, alpn)
-                .map_err(|error| StartError::Tls(error.to_string()))
-        };
-        Ok(Some(Self { mqtt: acceptor(&[b"mqtt"])?, http: acceptor(&[b"http/1.1"])? }))
-    }
-}
-
-fn node(config: &GatewayConfig) -> Result<NodeClient, StartError> {
-    let authorities = match config.ca_file.as_os_str().is_empty() {
-        true => Authorities::default(),
-        false => Authorities::load(&config.ca_file)
-            .map_err(|error| StartError::Tls(error.to_string()))?,
-    };
-    Ok(NodeClient::with_authorities(&config.node, authorities)?)
 }
 
 async fn bind(

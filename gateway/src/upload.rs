@@ -16,14 +16,27 @@ use crate::{
 pub(crate) const CONTROL_BYTES_MAX: usize = 32 * 1024;
 
 /// Message of an authenticated device.
-#[derive(Clone, Debug)]
-pub(crate) struct Upload {
+pub(crate) struct Upload<'a> {
     pub(crate) device: DeviceName,
-    /// Stream name, without the device name.
-    pub(crate) stream: String,
-    pub(crate) payload: Vec<u8>,
+    /// Token with which the device authenticated.
+    pub(crate) token: &'a [u8],
+    /// Topic, path or measurement, without `up/DEVICE/`.
+    pub(crate) topic: &'a str,
+    pub(crate) payload: &'a [u8],
     pub(crate) declared: Declared,
     pub(crate) delivery: Delivery,
+    pub(crate) kind: UploadKind,
+}
+
+/// Way in which a message arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UploadKind {
+    /// The response can state a refusal.
+    Answered,
+    /// The sender would not notice a refusal, so an unusable time does not cause one.
+    Unanswered,
+    /// Point of the write API, with its checked time. The points of a bulk write are batched.
+    Point { time: Option<Time>, is_bulk: bool },
 }
 
 /// Identification of repeated deliveries, where the payload itself does not identify them.

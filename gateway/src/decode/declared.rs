@@ -23,13 +23,11 @@ pub(crate) enum Declared {
 }
 
 impl Declared {
-    /// Parses a media type. `None` if it is unknown.
-    pub(crate) fn media_type(text: &str) -> Option<Self> {
+    /// Parses a media type. An unknown type counts as absent.
+    pub(crate) fn media_type(text: &str) -> Self {
         let essence = text.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let content_type = match essence.as_str() {
-            // Default of curl and many libraries, independent of the content.
-            "" | "application/x-www-form-urlencoded" => return Some(Self::Nothing),
-            "application/vnd.weft.body" => return Some(Self::Sealed),
+            "application/vnd.weft.body" => return Self::Sealed,
             "text/plain" => ContentType::TEXT,
             "application/octet-stream" => ContentType::RAW,
             "application/senml+json" => ContentType::SENML_JSON,
@@ -39,15 +37,16 @@ impl Declared {
             // Structured syntax suffixes (RFC 6839 section 3.1, RFC 8949 section 9.5).
             other if other.ends_with("+json") => ContentType::JSON,
             other if other.ends_with("+cbor") => ContentType::CBOR,
-            _ => return None,
+            // Also the type of forms, which curl and many libraries send with any content.
+            _ => return Self::Nothing,
         };
         let encoded = |encoding| Self::Encoded(content_type, encoding);
-        Some(charset(text).map_or(Self::Type(content_type), encoded))
+        charset(text).map_or(Self::Type(content_type), encoded)
     }
 
-    /// Parses a CoAP content format (RFC 7252 section 12.3, RFC 8428 section 12.3). `None` if it is
-    /// unknown.
-    pub(crate) fn content_format(number: u16) -> Option<Self> {
+    /// Parses a CoAP content format (RFC 7252 section 12.3, RFC 8428 section 12.3). An unknown
+    /// format counts as absent.
+    pub(crate) fn content_format(number: u16) -> Self {
         let known = [
             ContentType::TEXT,
             ContentType::RAW,
@@ -57,8 +56,9 @@ impl Declared {
             ContentType::SENML_CBOR,
         ];
         match number {
-            SEALED_BODY_FORMAT => Some(Self::Sealed),
-            _ => known.contains(&ContentType(number)).then_some(Self::Type(ContentType(number))),
+            SEALED_BODY_FORMAT => Self::Sealed,
+            _ if known.contains(&ContentType(number)) => Self::Type(ContentType(number)),
+            _ => Self::Nothing,
         }
     }
 }
@@ -78,20 +78,20 @@ mod tests {
             ("application/ace+cbor", ContentType::CBOR),
         ];
         for (text, expected) in types {
-            assert_eq!(Declared::media_type(text), Some(Declared::Type(expected)), "{text}");
+            assert_eq!(Declared::media_type(text), Declared::Type(expected), "{text}");
         }
         for unknown in ["text/html", "text/csv", "application/x-ndjson", "json"] {
-            assert_eq!(Declared::media_type(unknown), None, "{unknown}");
+            assert_eq!(Declared::media_type(unknown), Declared::Nothing, "{unknown}");
         }
     }
 
     #[test]
     fn content_formats_are_those_of_the_ledger_and_one_for_sealed_bodies() {
         let senml = Declared::Type(ContentType::SENML_CBOR);
-        assert_eq!(Declared::content_format(112), Some(senml));
-        assert_eq!(Declared::content_format(65_002), Some(Declared::Sealed));
+        assert_eq!(Declared::content_format(112), senml);
+        assert_eq!(Declared::content_format(65_002), Declared::Sealed);
         for unknown in [41, 65_000, 65_001] {
-            assert_eq!(Declared::content_format(unknown), None);
+            assert_eq!(Declared::content_format(unknown), Declared::Nothing);
         }
     }
 }

@@ -8,15 +8,16 @@ use serde::de::IgnoredAny;
 use weft_core::tx::ContentType;
 use weft_formats::check::check_json;
 
-use super::{Decoded, FormatError, charset::to_utf8};
+use super::{Decoded, FormatError, charset::to_utf8, text::trim_nul};
 
 pub(super) fn decode(
     payload: &[u8],
     charset: Option<&'static Encoding>,
 ) -> Result<Decoded, FormatError> {
     let text = to_utf8(payload, charset)?;
-    check_json(&text)?;
-    Ok(reading(&text))
+    let text = trim_nul(&text);
+    check_json(text)?;
+    Ok(reading(text))
 }
 
 /// Decodes an object or array. `None` for any other text.

@@ -12,8 +12,8 @@
 //! relative times, the time of arrival. No decoder panics or recurses.
 //!
 //! Invariant: a payload without a declared type counts as SenML, JSON or a sealed body only if all
-//! its bytes are valid as such. Otherwise it is stored unchanged. An empty payload is a reading
-//! too, because devices send one as a signal.
+//! its bytes are valid as such. Otherwise it is stored unchanged, apart from the NUL that ends
+//! a C string. An empty payload is a reading too, because devices send one as a signal.
 //!
 //! Left out on purpose: units and plausibility checks. The ledger stores the values of the device.
 
@@ -33,7 +33,10 @@ use weft_core::{
     time::Time,
     tx::{ContentType, NetworkId, SealedBody},
 };
-use weft_formats::check::{ContentError, check_cbor};
+use weft_formats::{
+    check::{ContentError, check_cbor},
+    without_final_nul,
+};
 
 pub(crate) use declared::Declared;
 pub use detect::detect_content_type;
@@ -56,6 +59,8 @@ pub(crate) enum Decoded {
         bytes: Vec<u8>,
         /// Time of the measurement, if the payload states an absolute one.
         time: Option<Time>,
+        /// Why a stated time is unusable, if the sender can correct that.
+        time_error: Option<Box<FormatError>>,
     },
     /// Body that the device sealed, with its id.
     Sealed(Box<SealedBody>, BodyId),
@@ -63,7 +68,7 @@ pub(crate) enum Decoded {
 
 impl Decoded {
     fn untimed(content_type: ContentType, bytes: impl Into<Vec<u8>>) -> Self {
-        Self::Reading { content_type, bytes: bytes.into(), time: None }
+        Self::Reading { content_type, bytes: bytes.into(), time: None, time_error: None }
     }
 }
 
@@ -85,8 +90,12 @@ pub(crate) fn decode(
     };
     match content_type {
         ContentType::TEXT => text::decode(payload, charset),
-        ContentType::JSON => json::decode(payload, charset),
-        ContentType::SENML_JSON => senml::decode_json(&charset::to_utf8(payload, charset)?, now),
+        ContentType::JSON => {
+            json::decode(payload, charset).map(|json| senml::check_json(json, now))
+        }
+        ContentType::SENML_JSON => {
+            senml::decode_json(text::trim_nul(&charset::to_utf8(payload, charset)?), now)
+        }
         ContentType::SENML_CBOR => senml::decode_cbor(payload, now),
         ContentType::CBOR => {
             check_cbor(payload)?;
@@ -108,6 +117,7 @@ fn decode_undeclared(
     if let Some(senml) = senml::detect_cbor(payload, now) {
         return Ok(senml);
     }
+    let payload = without_final_nul(payload);
     let structured = charset::to_utf8(payload, None)
         .ok()
         .and_then(|text| senml::detect_json(&text, now).or_else(|| json::decode_structure(&text)));
@@ -134,15 +144,15 @@ pub(crate) enum FormatError {
         /// Payload length, in bytes.
         actual: usize,
     },
-    /// The declared type is unknown.
-    #[error(
-        "unsupported type {actual:?}; supported are text/plain, application/json, \
-        application/senml+json, application/senml+cbor, application/cbor, \
-        application/octet-stream and application/vnd.weft.body"
-    )]
-    UnknownType {
-        /// Declared type.
+    /// The time field of the device has an unusable value.
+    #[error("invalid time {actual:?} in {field}: {cause}")]
+    Time {
+        /// Path of the member.
+        field: String,
+        /// Start of its value.
         actual: String,
+        /// Cause, and the next step.
+        cause: &'static str,
     },
     /// The payload is not text in UTF-8 or in the declared encoding.
     #[error(
@@ -168,17 +178,12 @@ pub(crate) enum FormatError {
         /// Cause, and the next step.
         cause: &'static str,
     },
+    /// Points of the write API are invalid.
+    #[error("{0}")]
+    Points(String),
     /// The idempotency key was used with another payload.
     #[error("this Idempotency-Key was used with another payload; use a new key for each payload")]
     KeyReused,
-    /// The stream name is invalid.
-    #[error("invalid stream name {actual:?}: {cause}")]
-    Stream {
-        /// Stream name, including the device name.
-        actual: String,
-        /// Violated rule.
-        cause: String,
-    },
 }
 
 #[cfg(test)]

@@ -1,7 +1,10 @@
 //! SenML decoder (RFC 8428): stores a pack resolved, as deterministic CBOR.
 
 use weft_core::{time::Time, tx::ContentType};
-use weft_formats::{check::ContentError, senml::Pack};
+use weft_formats::{
+    check::{ContentError, TimeError, check_content},
+    senml::Pack,
+};
 
 use super::{Decoded, FormatError};
 
@@ -9,11 +12,14 @@ use super::{Decoded, FormatError};
 const RESOLVED_BYTES_MAX: usize = 20 * 1024;
 
 pub(super) fn decode_json(text: &str, now: Time) -> Result<Decoded, FormatError> {
-    encode(&Pack::from_json(text, now).map_err(|error| ContentError::from_senml(text, error))?)
+    encode(&Pack::from_json(text, now).map_err(|error| ContentError::from_senml(text, error))?, now)
 }
 
 pub(super) fn decode_cbor(payload: &[u8], now: Time) -> Result<Decoded, FormatError> {
-    encode(&Pack::from_cbor(payload, now).map_err(|error| ContentError::from_senml("", error))?)
+    encode(
+        &Pack::from_cbor(payload, now).map_err(|error| ContentError::from_senml("", error))?,
+        now,
+    )
 }
 
 /// Decodes text that may be a pack. Formats no error, which would cost more than storing a reading.
@@ -21,21 +27,38 @@ pub(super) fn detect_json(text: &str, now: Time) -> Option<Decoded> {
     if !text.trim_ascii_start().starts_with('[') {
         return None;
     }
-    encode(&Pack::from_json(text, now).ok()?).ok()
+    encode(&Pack::from_json(text, now).ok()?, now).ok()
 }
 
 /// Decodes bytes that may be a pack in CBOR. Formats no error either.
 pub(super) fn detect_cbor(payload: &[u8], now: Time) -> Option<Decoded> {
-    encode(&Pack::from_cbor(payload, now).ok()?).ok()
+    encode(&Pack::from_cbor(payload, now).ok()?, now).ok()
 }
 
-fn encode(pack: &Pack) -> Result<Decoded, FormatError> {
+/// Checks the times of plain JSON that nodes read as a pack.
+pub(super) fn check_json(mut json: Decoded, now: Time) -> Decoded {
+    if let Decoded::Reading { content_type, bytes, time_error, .. } = &mut json
+        && bytes.starts_with(b"[{")
+        && let Err(ContentError::SenmlTime(error)) = check_content(*content_type, bytes, now)
+    {
+        *time_error = wrong_unit(error);
+    }
+    json
+}
+
+/// Other implausible times come from a wrong clock, which must not cost the reading.
+fn wrong_unit(error: TimeError) -> Option<Box<FormatError>> {
+    matches!(error, TimeError::Unit { .. }).then(|| Box::new(ContentError::SenmlTime(error).into()))
+}
+
+fn encode(pack: &Pack, now: Time) -> Result<Decoded, FormatError> {
     let (bytes, time) = (pack.to_cbor(), pack.absolute_time());
     if bytes.len() > RESOLVED_BYTES_MAX {
         let rule = "the resolved pack exceeds 20 KiB; send fewer records";
         return Err(ContentError::Senml(rule).into());
     }
-    Ok(Decoded::Reading { content_type: ContentType::SENML_CBOR, bytes, time })
+    let time_error = pack.check_times(now).err().and_then(wrong_unit);
+    Ok(Decoded::Reading { content_type: ContentType::SENML_CBOR, bytes, time, time_error })
 }
 
 #[cfg(test)]

@@ -18,8 +18,8 @@ use weft_core::{
 };
 
 use super::{
-    Claims, Device, DeviceName, FileWatch, Login, Logins, Registry, RegistryError, TokenHash,
-    parse_address,
+    Claims, Device, DeviceName, FileWatch, InputSettings, Inputs, Login, Logins, Registry,
+    RegistryError, TokenHash, parse_address,
     private::{EndpointSeed, PrivateDevices, TOKEN_PREFIX},
 };
 use crate::{clock::Clock, lock::lock};
@@ -34,7 +34,11 @@ pub(crate) struct DeviceDirectory {
     registry_file: Mutex<FileWatch>,
     claims_file: Mutex<FileWatch>,
     private_file: Mutex<FileWatch>,
+    inputs_file: Mutex<FileWatch>,
     registry: RwLock<Arc<Registry>>,
+    /// Devices of the registry by the hash of their token.
+    token_owners: Mutex<BTreeMap<[u8; 32], DeviceName>>,
+    inputs: RwLock<BTreeMap<DeviceName, Arc<InputSettings>>>,
     claims: watch::Sender<Claims>,
     addresses: Mutex<AddressBook>,
     private_names: Mutex<BTreeSet<String>>,
@@ -56,14 +60,17 @@ struct AddressBook {
 }
 
 impl DeviceDirectory {
-    /// Reads the registry at `path`, `claimed.toml` and `private.toml`.
+    /// Reads the registry at `path`, and the files beside it.
     pub(crate) fn open(path: &Path, clock: Clock) -> Result<Self, RegistryError> {
         let directory = Self {
             path: path.into(),
             registry_file: FileWatch::new(path.into()).into(),
             claims_file: FileWatch::new(Claims::path(path)).into(),
             private_file: FileWatch::new(PrivateDevices::path(path)).into(),
-            registry: RwLock::new(Arc::new(Registry::load(path)?)),
+            inputs_file: FileWatch::new(Inputs::path(path)).into(),
+            registry: RwLock::default(),
+            token_owners: Mutex::default(),
+            inputs: RwLock::default(),
             claims: watch::Sender::default(),
             addresses: Mutex::default(),
             private_names: Mutex::default(),
@@ -73,6 +80,8 @@ impl DeviceDirectory {
             changes: watch::Sender::new(0),
             clock,
         };
+        directory.set_registry(Registry::load(path)?);
+        directory.load_inputs()?;
         directory.load_claims()?;
         directory.load_private()?;
         Ok(directory)
@@ -82,6 +91,7 @@ impl DeviceDirectory {
     pub(crate) async fn watch(&self) {
         loop {
             sleep(REGISTRY_POLL_PERIOD).await;
+            self.reload_inputs();
             if let Err(error) = lock(&self.private_file).reload(|| self.load_private()) {
                 tracing::warn!(%error, "cannot reload the private devices; keeping the old ones");
             }
@@ -97,9 +107,30 @@ impl DeviceDirectory {
     fn load_registry(&self) -> Result<(), RegistryError> {
         let registry = Registry::load(&self.path)?;
         let devices = registry.devices.len();
-        *self.registry.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(registry);
+        // The settings of a new device are written first, and apply to its first message.
+        self.reload_inputs();
+        self.set_registry(registry);
         self.changes.send_modify(|count| *count += 1);
         tracing::info!(devices, "device registry reloaded");
+        Ok(())
+    }
+
+    fn set_registry(&self, registry: Registry) {
+        let owners = registry.devices.iter().map(|(name, device)| (device.token.0, name.clone()));
+        *lock(&self.token_owners) = owners.collect();
+        *self.registry.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(registry);
+    }
+
+    fn reload_inputs(&self) {
+        if let Err(error) = lock(&self.inputs_file).reload(|| self.load_inputs()) {
+            tracing::warn!(%error, "cannot reload the input settings; keeping the old ones");
+        }
+    }
+
+    fn load_inputs(&self) -> Result<(), RegistryError> {
+        let inputs = Inputs::load(&self.path)?.devices.into_iter();
+        let inputs = inputs.map(|(name, settings)| (name, Arc::new(settings))).collect();
+        *self.inputs.write().unwrap_or_else(PoisonError::into_inner) = inputs;
         Ok(())
     }
 
@@ -128,6 +159,18 @@ impl DeviceDirectory {
     /// Returns the current registry.
     pub(crate) fn registry(&self) -> Arc<Registry> {
         self.registry.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the input settings of a device; `None` for the defaults.
+    pub(crate) fn input(&self, name: &DeviceName) -> Option<Arc<InputSettings>> {
+        self.inputs.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
+    }
+
+    /// Returns the device of the registry that may have `token`. This does not authenticate.
+    pub(crate) fn token_owner(&self, token: &[u8]) -> Option<DeviceName> {
+        let hashes = [&[], TOKEN_PREFIX].map(|prefix| TokenHash::of(&[prefix, token].concat()));
+        let owners = lock(&self.token_owners);
+        hashes.iter().find_map(|hash| owners.get(&hash.0).cloned())
     }
 
     /// Returns the hash under which the gateway stores `token` of the device `name`.

@@ -6,22 +6,26 @@
 mod claims;
 mod directory;
 mod file_watch;
+mod inputs;
 mod logins;
 mod operator;
 pub(crate) mod private;
 mod registry;
 mod reports;
 mod token;
+mod topic_rule;
 
 pub(crate) use claims::parse_address;
 pub use claims::{Claim, Claims};
 pub(crate) use directory::{DeviceDirectory, REGISTRY_POLL_PERIOD};
 pub(crate) use file_watch::FileWatch;
+pub use inputs::{InputSettings, Inputs};
 pub(crate) use logins::{Login, Logins};
 pub use operator::OperatorToken;
 pub use registry::{Registrar, Registry, RegistryError};
 pub use reports::{Report, Reports};
 pub use token::{Token, TokenHash};
+pub use topic_rule::{TopicPattern, TopicRule, TopicRuleError};
 
 use std::{fmt, str::FromStr};
 

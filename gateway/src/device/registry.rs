@@ -13,7 +13,7 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use weft_durable::{replace_file, replace_private_file};
 
-use super::{Claims, Device, DeviceName, Reports, private::PrivateDevices};
+use super::{Claims, Device, DeviceName, Inputs, Reports, private::PrivateDevices};
 
 /// Maximum devices per gateway.
 const DEVICES_MAX: usize = 100_000;
@@ -28,6 +28,11 @@ const REPORTS_HEADER: &str = "\
 # Streams whose readings go to agreements: `weft device report` changes this file. A running
 # gateway applies a change to the next reading.
 
+";
+
+const INPUTS_HEADER: &str = "\
+# Times, topics and replies of devices: `weft device set` changes this file. A running gateway
+# sees changes within two seconds.
 ";
 
 const PRIVATE_HEADER: &str = "\
@@ -91,6 +96,12 @@ impl Registrar {
     /// Replaces `claimed.toml` durably.
     pub fn store_claims(&self, claims: &Claims) -> Result<(), RegistryError> {
         write(&Claims::path(&self.path), "", claims, replace_file)
+    }
+
+    /// Replaces `inputs.toml` durably.
+    pub fn store_inputs(&self, inputs: &Inputs) -> Result<(), RegistryError> {
+        inputs.check(&self.path)?;
+        write(&Inputs::path(&self.path), INPUTS_HEADER, inputs, replace_file)
     }
 
     /// Replaces `reports.toml` durably.

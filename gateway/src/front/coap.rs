@@ -40,7 +40,7 @@ use crate::{
     ingest::Ingest,
     lock::lock,
     receipt::{Receipt, Stage},
-    upload::{Accepted, Delivery, Refusal, Upload, delivery_key},
+    upload::{Accepted, Delivery, Refusal, Upload, UploadKind, delivery_key},
 };
 
 /// Period in which a message identifier belongs to one message (RFC 7252 section 4.8.2).
@@ -208,7 +208,6 @@ const fn code(refusal: &Refusal) -> ResponseType {
         Refusal::Login => ResponseType::Unauthorized,
         Refusal::NotAllowed { .. } => ResponseType::Forbidden,
         Refusal::Format(FormatError::TooLong { .. }) => ResponseType::RequestEntityTooLarge,
-        Refusal::Format(FormatError::UnknownType { .. }) => ResponseType::UnsupportedContentFormat,
         Refusal::Format(_) => ResponseType::BadRequest,
         Refusal::Quota { .. } => ResponseType::TooManyRequests,
         Refusal::Full { .. } => ResponseType::ServiceUnavailable,
@@ -231,7 +230,8 @@ async fn handle_request(
         return refuse(ResponseType::NotFound, "POST to /up/DEVICE/STREAM?token=TOKEN");
     };
     // Authenticates before storing blocks, so that strangers cannot use memory.
-    let authenticate = || server.ingest.authenticate(&name, options::token(request).as_bytes());
+    let token = options::token(request).into_bytes();
+    let authenticate = || server.ingest.authenticate(&name, &token);
     match root.as_str() {
         "ctl" => return control::send(server, request, from, (authenticate()?, &stream)),
         "dn" => return control::receive(server, request, (authenticate()?, &stream)),
@@ -245,16 +245,24 @@ async fn handle_request(
         return refuse(ResponseType::NotAcceptable, text);
     };
     let device = authenticate()?;
-    let declared = options::declared(request).map_err(Refusal::from)?;
+    let declared = options::declared(request);
     let body = (&device, stream.as_str(), declared);
     let Some(payload) = server.assemble(request, from, body, PAYLOAD_BYTES_MAX)? else {
         return Ok(reply_to_block(ResponseType::Continue, request));
     };
     let delivery = Delivery::Within(exchange_key(request, from, &payload), EXCHANGE_LIFETIME);
-    let upload = Upload { device: device.clone(), stream, payload, declared, delivery };
-    let pending = server.ingest.submit(upload).await?;
-    let accepted = server.ingest.accepted(pending).await?;
+    let kind = match request.header.get_type() {
+        MessageType::Confirmable => UploadKind::Answered,
+        _ => UploadKind::Unanswered,
+    };
+    let (token, topic, payload) = (&token, &stream, &payload);
+    let upload = Upload { device: device.clone(), token, topic, payload, declared, delivery, kind };
+    let accepted = server.ingest.store(upload).await?;
     let mut reply = reply_to_block(ResponseType::Changed, request);
+    let chosen = server.ingest.devices.input(&device).and_then(|input| input.reply.clone());
+    let (Some(accepted), None) = (accepted, &chosen) else {
+        return Ok(Reply { payload: chosen.unwrap_or_default().into_bytes(), ..reply });
+    };
     reply.payload = show(device, accepted, format);
     if let Some(format) = options::number(request, CoapOption::Accept) {
         reply.options.push((CoapOption::ContentFormat, options::value(format)));

@@ -4,14 +4,16 @@
 //! with an `Idempotency-Key` is stored once, however often it is sent. Refusals are problem details
 //! (RFC 9457) with cause and next step.
 //!
-//! `GET /up/{device}/{stream}?token=TOKEN&..` stores the rest of the query, for weather stations
-//! and Shelly actions that support only GET. Web pages cannot use it: see [`login`].
+//! [`readings`] also serves senders that can set only a URL, and [`influx`] clients of InfluxDB.
 //!
 //! Invariant: 201 is sent after the message is stored durably.
 
 mod control;
+mod encoding;
 mod handshake;
+mod influx;
 mod login;
+mod readings;
 mod scrape;
 mod websocket;
 
@@ -25,12 +27,10 @@ use std::{
 
 use axum::{
     Router,
-    extract::{Path, RawQuery, State},
+    extract::{Path, State},
     http::{
         HeaderMap, HeaderValue, StatusCode,
-        header::{
-            CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, LOCATION, RETRY_AFTER, WWW_AUTHENTICATE,
-        },
+        header::{CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE},
     },
     response::{IntoResponse, Response},
     routing::{get, post},
@@ -57,13 +57,12 @@ use crate::{
     admission::login::LoginService,
     clock::Clock,
     control::Control,
-    decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
+    decode::FormatError,
     device::{DeviceName, OperatorToken},
     ingest::Ingest,
     metrics::Metrics,
     queue::{Backlog, CurrentStore},
-    receipt::{Receipt, Stage},
-    upload::{Delivery, MessageId, Refusal, Upload, delivery_key},
+    upload::{MessageId, Refusal},
 };
 
 /// Timeout for the first request header of a connection.
@@ -104,8 +103,13 @@ impl HttpHandler {
         let router = Router::new()
             .route(
                 "/up/{device}/{*stream}",
-                post(post_reading).get(get_reading).head(method_not_allowed),
+                post(readings::post)
+                    .put(readings::post)
+                    .patch(readings::post)
+                    .get(readings::get)
+                    .head(method_not_allowed),
             )
+            .merge(influx::routes())
             .route("/ctl/{device}/{*target}", post(control::send))
             .route("/dn/{device}/{kind}", post(control::ask).delete(control::take))
             .route("/login", post(handshake::hello))
@@ -162,28 +166,6 @@ fn device(http: &Http, name: &str, headers: &HeaderMap) -> Result<DeviceName, Re
     http.ingest.authenticate(name, login::header_token(headers, name).as_bytes())
 }
 
-async fn post_reading(
-    State(http): State<Arc<Http>>,
-    Path((name, stream)): Path<(String, String)>,
-    headers: HeaderMap,
-    body: axum::body::Body,
-) -> Response {
-    // Authenticates before the body is read, so that strangers cannot send one.
-    let device = match device(&http, &name, &headers) {
-        Ok(device) => device,
-        Err(refusal) => return problem(&refusal),
-    };
-    let too_long = |actual| problem(&FormatError::TooLong { actual }.into());
-    let payload = match read_body(&headers, body, PAYLOAD_BYTES_MAX, too_long).await {
-        Ok(payload) => payload,
-        Err(response) => return response,
-    };
-    match store(&http, device, stream, &headers, payload).await {
-        Ok(stored) => stored,
-        Err(refusal) => problem(&refusal),
-    }
-}
-
 /// Reads a body of at most `limit` bytes within [`BODY_TIME`].
 async fn read_body(
     headers: &HeaderMap,
@@ -221,36 +203,6 @@ async fn read_body(
     }
 }
 
-/// Stores the query of a GET request, without its token.
-async fn get_reading(
-    State(http): State<Arc<Http>>,
-    Path((name, stream)): Path<(String, String)>,
-    RawQuery(query): RawQuery,
-    headers: HeaderMap,
-) -> Response {
-    if login::is_from_page(&headers) {
-        let detail = "web pages cannot send readings with GET; use POST";
-        return problem_text(StatusCode::FORBIDDEN, "not_allowed", detail, None);
-    }
-    let (token, payload) = login::split_query(&query.unwrap_or_default());
-    let device = match http.ingest.authenticate(&name, token.as_bytes()) {
-        Ok(device) => device,
-        Err(refusal) => return problem(&refusal),
-    };
-    if payload.is_empty() {
-        let detail = "no reading in the URL; add it, as in ?token=TOKEN&temperature=21.4";
-        return problem_text(StatusCode::BAD_REQUEST, "format", detail, None);
-    }
-    match store(&http, device, stream, &HeaderMap::new(), payload.into()).await {
-        Ok(mut stored) => {
-            *stored.status_mut() = StatusCode::OK;
-            stored.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-            stored
-        }
-        Err(refusal) => problem(&refusal),
-    }
-}
-
 async fn method_not_allowed() -> Response {
     let detail =
         "method not allowed: send readings with POST to /up/DEVICE/STREAM, and use GET elsewhere";
@@ -260,33 +212,6 @@ async fn method_not_allowed() -> Response {
 async fn not_found() -> Response {
     let detail = "path not found; send readings with POST to /up/DEVICE/STREAM";
     problem_text(StatusCode::NOT_FOUND, "not_found", detail, None)
-}
-
-async fn store(
-    http: &Http,
-    device: DeviceName,
-    stream: String,
-    headers: &HeaderMap,
-    payload: Vec<u8>,
-) -> Result<Response, Refusal> {
-    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-    let content_type = text(CONTENT_TYPE.as_str()).unwrap_or_default();
-    let declared = Declared::media_type(content_type)
-        .ok_or_else(|| FormatError::UnknownType { actual: content_type.to_owned() })?;
-    let delivery = text("idempotency-key").map_or(Delivery::Untracked, |key| {
-        let device = device.as_str().as_bytes();
-        let name = delivery_key(&[b"http", device, stream.as_bytes(), key.as_bytes()]);
-        Delivery::keyed(name, &payload)
-    });
-    let of = device.clone();
-    let upload = Upload { device, stream, payload, declared, delivery };
-    let pending = http.ingest.submit(upload).await?;
-    let accepted = http.ingest.accepted(pending).await?;
-    let receipt =
-        Receipt { device: of.clone(), messages: vec![accepted.id], stage: Stage::Accepted };
-    let location = format!("/receipts/{of}/{}", accepted.id);
-    let status = if accepted.is_repeat { StatusCode::OK } else { StatusCode::CREATED };
-    Ok((status, [(LOCATION, location)], json_answer(receipt.to_json())).into_response())
 }
 
 async fn receipt(
@@ -335,7 +260,6 @@ fn problem(refusal: &Refusal) -> Response {
         Refusal::Login => StatusCode::UNAUTHORIZED,
         Refusal::NotAllowed { .. } => StatusCode::FORBIDDEN,
         Refusal::Format(FormatError::TooLong { .. }) => StatusCode::PAYLOAD_TOO_LARGE,
-        Refusal::Format(FormatError::UnknownType { .. }) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
         Refusal::Format(FormatError::KeyReused) => StatusCode::UNPROCESSABLE_ENTITY,
         Refusal::Format(_) => StatusCode::BAD_REQUEST,
         Refusal::Quota { .. } => StatusCode::TOO_MANY_REQUESTS,
@@ -355,6 +279,8 @@ fn problem_text(
     let problem = json!({
         "type": format!("/problems/{code}"), "title": code.replace('_', " "),
         "status": status.as_u16(), "detail": detail, "code": code,
+        // Clients of InfluxDB 2 and 1 show these members.
+        "message": detail, "error": detail,
     });
     let mut response = (status, json_answer(problem.to_string().into_bytes())).into_response();
     let headers = response.headers_mut();

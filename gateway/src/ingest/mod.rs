@@ -5,8 +5,13 @@
 //! once it is stored durably.
 
 mod privacy;
+pub(crate) mod secrets;
+mod stream_name;
+mod submission;
+mod time_field;
 
 use std::{
+    collections::BTreeSet,
     future::poll_fn,
     sync::{Arc, Mutex, OnceLock},
     task::{Context, Poll, ready},
@@ -18,21 +23,17 @@ use tokio::{
     sync::{Mutex as AsyncMutex, mpsc, oneshot},
     time::{sleep, timeout},
 };
-use weft_core::{
-    time::Time,
-    tx::{NetworkId, StreamName},
-};
+use weft_core::tx::NetworkId;
 
 use self::privacy::PrivacyFilter;
 use crate::{
     agreements::ReportedStreams,
     clock::Clock,
-    decode::{Decoded, FormatError, decode, is_identity},
     device::{DeviceDirectory, DeviceName},
     lock::lock,
     metrics::Metrics,
-    queue::{Backlog, ConfirmedAcks, Content, Incoming},
-    upload::{Accepted, Delivery, Refusal, Upload, delivery_key},
+    queue::{Backlog, ConfirmedAcks, Incoming},
+    upload::{Accepted, Refusal, Upload},
 };
 
 /// Maximum wait for the writer. Sufficient for all devices reconnecting at once; a slower disk has
@@ -58,6 +59,8 @@ pub(crate) struct Ingest {
     pub(crate) confirmed_acks: Arc<ConfirmedAcks>,
     /// Set after the first contact with a node.
     network: OnceLock<NetworkId>,
+    /// Devices whose unusable time was logged.
+    wrong_times: Mutex<BTreeSet<DeviceName>>,
     metrics: Arc<Metrics>,
     clock: Clock,
 }
@@ -116,6 +119,7 @@ impl Ingest {
             next_waiter: AsyncMutex::new(()),
             confirmed_acks: Arc::default(),
             network: OnceLock::new(),
+            wrong_times: Mutex::default(),
             metrics,
             clock,
         }
@@ -143,8 +147,8 @@ impl Ingest {
 
     /// Passes a message to the writer. Messages keep the order of these calls. A full queue refuses
     /// the message.
-    pub(crate) async fn submit(&self, upload: Upload) -> Result<Pending, Refusal> {
-        let Submission { incoming, pending } = self.decode(upload)?;
+    pub(crate) async fn submit(&self, submission: Submission) -> Result<Pending, Refusal> {
+        let Submission { incoming, pending } = submission;
         let permit = timeout(BUSY_TIME, self.queue.reserve()).await;
         let permit = permit.map_err(|_| Refusal::Full { retry_after: BUSY_PAUSE });
         match permit.and_then(|permit| permit.map_err(|_| Refusal::Storage)) {
@@ -181,44 +185,10 @@ impl Ingest {
         lock(&self.backlog).has_room(coming + sizes.len(), sizes.iter().sum())
     }
 
-    /// Validates and decodes a message, independently of the queue.
-    pub(crate) fn decode(&self, upload: Upload) -> Result<Submission, Refusal> {
-        self.try_decode(upload).inspect_err(|refusal| self.metrics.refused(refusal))
-    }
-
-    fn try_decode(&self, upload: Upload) -> Result<Submission, Refusal> {
-        let Upload { device, stream, payload, declared, delivery } = upload;
-        // The device may have been disabled since it logged in.
-        let settings = self.devices.device(&device).filter(|device| device.enabled);
-        let settings = Arc::new(settings.ok_or(Refusal::Login)?);
-        let stream = format!("{device}/{stream}");
-        StreamName::parse(&stream).map_err(|error| FormatError::Stream {
-            actual: stream.clone(),
-            cause: error.to_string(),
-        })?;
-        let now = self.clock.payload_time();
-        let decoded = decode(&payload, declared, self.network.get().copied(), now)?;
-        let (content, delivery) = match decoded {
-            Decoded::Sealed(_, id) => {
-                (Content::Sealed(payload.clone()), Delivery::Once(delivery_key(&[id.as_bytes()])))
-            }
-            Decoded::Reading { content_type, bytes, time } => {
-                let named = time
-                    .filter(|time| is_identity(*time, now))
-                    .map(|_| [device.as_str().as_bytes(), stream.as_bytes(), &bytes]);
-                let delivery = named.map_or(delivery, |parts| Delivery::Once(delivery_key(&parts)));
-                // A reading without a time is dated by the sender, with its current clock offset.
-                let time = time.unwrap_or(Time::ZERO);
-                (Content::Reading { stream, content_type, time, bytes }, delivery)
-            }
-        };
-        let content = self.privacy.protect(&device, content, self.clock.date(self.clock.now()))?;
-        let payload_bytes = payload.len() as u64;
-        let (answer, pending) = oneshot::channel();
-        let (is_admitted, pending) = (false, Pending(pending));
-        let incoming =
-            Incoming { device, settings, content, payload_bytes, delivery, is_admitted, answer };
-        Ok(Submission { incoming, pending })
+    /// Stores a message durably. `None` if its topic is ignored.
+    pub(crate) async fn store(&self, upload: Upload<'_>) -> Result<Option<Accepted>, Refusal> {
+        let Some(submission) = self.decode(upload)? else { return Ok(None) };
+        self.accepted(self.submit(submission).await?).await.map(Some)
     }
 
     /// Waits for the result of the writer and counts it.

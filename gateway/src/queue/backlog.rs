@@ -174,7 +174,9 @@ impl Backlog {
     pub(crate) fn add(&mut self, entry: &Entry, is_batched: bool) {
         let queue = self.queues.entry(entry.flow().clone()).or_default();
         queue.is_fleet = matches!(entry.content, Content::Fleet(_));
-        queue.is_batched = is_batched || queue.is_fleet;
+        // One message without batching must not turn a bulk write into a body per reading.
+        let has_full_batch = queue.is_batched && queue.waiting.len() >= self.limits.batch;
+        queue.is_batched = is_batched || queue.is_fleet || has_full_batch;
         let bytes = entry.bytes();
         let waiting = Waiting { id: entry.id, received: entry.received, bytes };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);

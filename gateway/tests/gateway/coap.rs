@@ -128,7 +128,6 @@ async fn a_datagram_is_stored_once_and_answered_on_its_acknowledgement() {
     assert_eq!(sensor.ask(&request).await, first, "a retransmission has the same response");
     for (id, options, payload, code) in [
         (8, &[(12_u16, &[112_u8][..])][..], &b"21.4"[..], (4, 0)),
-        (9, &[(12, &[41])], senml, (4, 15)),
         (10, &[(ACCEPT, &[60])], senml, (4, 6)),
         (11, &[(5, &[])], senml, (4, 2)),
         (12, &[(BLOCK1, &[0x0f])], senml, (4, 0)),

@@ -14,16 +14,18 @@ async fn each_refusal_has_its_status_and_code() {
     let off = network.device_with("off", |device| device.enabled = false);
     let gateway = network.gateway(&unreachable_node()).await;
     let json = [("content-type", "application/json")];
-    let html = [("content-type", "text/html")];
-    let long = "s".repeat(64);
+    let brotli = [("content-encoding", "br")];
+    let gzip = [("content-encoding", "gzip")];
+    let multipart = [("content-type", "multipart/form-data; boundary=x")];
     for (path, token, headers, body, status, code) in [
         ("/up/a/t", "wrong", &[][..], b"1".to_vec(), 401, "login"),
         ("/up/off/t", &off, &[], b"1".to_vec(), 401, "login"),
         ("/up/nobody/t", &token, &[], b"1".to_vec(), 401, "login"),
         ("/up/a/t", &token, &json, b"{".to_vec(), 400, "format"),
-        ("/up/a/t", &token, &html, b"1".to_vec(), 415, "format"),
+        ("/up/a/t", &token, &multipart, b"1".to_vec(), 415, "format"),
+        ("/up/a/t", &token, &brotli, b"1".to_vec(), 415, "format"),
         ("/up/a/t", &token, &[], vec![b'1'; 16 * 1024 + 1], 413, "format"),
-        (&format!("/up/a/{long}"), &token, &[], b"1".to_vec(), 400, "format"),
+        ("/up/a/t", &token, &gzip, b"1".to_vec(), 400, "format"),
         ("/up/a/t", &token, &[], b"1".to_vec(), 201, ""),
         ("/up/a/t", &token, &[], b"1".to_vec(), 201, ""),
         ("/up/a/t", &token, &[], b"1".to_vec(), 429, "quota"),
@@ -125,12 +127,12 @@ async fn all_authentication_methods_work_and_web_pages_are_refused() {
         (head("GET", &format!("token={token}"), ""), "400"),
         (head("GET", "temp=19.5", &format!("Authorization: Bearer {token}\r\n")), "401"),
         (head("HEAD", &query, ""), "405"),
-        (head("PUT", &query, "Content-Length: 0\r\n"), "405"),
+        (head("DELETE", &query, "Content-Length: 0\r\n"), "405"),
     ] {
         let answer = exchange(&gateway, &request).await;
         assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{request} {answer}");
     }
-    let answer = exchange(&gateway, &head("PUT", "", "Content-Length: 0\r\n")).await;
+    let answer = exchange(&gateway, &head("DELETE", "", "Content-Length: 0\r\n")).await;
     assert!(answer.contains("allow: ") && answer.contains("POST"), "{answer}");
     let (_, metrics) = get(&gateway, "/metrics", "").await;
     assert!(metrics.contains("weft_gateway_accepted_total 2\n"), "{metrics}");

@@ -22,6 +22,7 @@ mod offline;
 mod outage;
 mod private;
 mod readers;
+mod senders;
 mod sessions;
 mod support;
 mod tiny;

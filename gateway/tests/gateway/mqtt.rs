@@ -17,6 +17,7 @@ pub(crate) fn v4_client(gateway: &Gateway, device: &str, token: &str) -> (AsyncC
     let port = gateway.addresses().mqtt.port();
     let mut options = MqttOptions::new("client", "127.0.0.1", port);
     options.set_credentials(device, token);
+    options.set_max_packet_size(1 << 16, 1 << 16);
     AsyncClient::new(options, 32)
 }
 
@@ -141,6 +142,9 @@ async fn v5_refusals_have_reason_codes_and_keep_the_connection() {
         _ => None,
     };
     assert_eq!(next_v5(&mut events, suback).await, [SubscribeReasonCode::NotAuthorized]);
+    client.subscribe("$share/g/dn/a/rcpt", v5::mqttbytes::QoS::AtMostOnce).await.unwrap();
+    let shared = SubscribeReasonCode::SharedSubscriptionsNotSupported;
+    assert_eq!(next_v5(&mut events, suback).await, [shared]);
 
     let (_client, mut events) = v5_client(&gateway, "a", "wrong");
     let refused = tokio::time::timeout(DEADLINE, events.poll()).await.unwrap().unwrap_err();
@@ -160,9 +164,10 @@ async fn v3_refusals_send_receipts_and_do_not_block_later_messages() {
     let (client, mut events) = v4_client(&gateway, "a", &token);
     client.subscribe("dn/a/rcpt", QoS::AtMostOnce).await.unwrap();
     next(&mut events, |packet| matches!(packet, Packet::SubAck(_)).then_some(())).await;
-    let topics =
-        ["up/b/temp", "up/a/a name so long that the ledger cannot have it with that of the device"];
-    for (topic, payload) in [(topics[0], "1"), (topics[1], "2"), ("up/a/t", "3"), ("up/a/t", "4")] {
+    let topics = ["up/b/temp", "up/a/long"];
+    let long = "2".repeat(17_000);
+    for (topic, payload) in [(topics[0], "1"), (topics[1], &long), ("up/a/t", "3"), ("up/a/t", "4")]
+    {
         client.publish(topic, QoS::AtLeastOnce, false, payload).await.unwrap();
     }
     let (mut acknowledged, mut told) = (0, Vec::new());

@@ -80,6 +80,7 @@ async fn readers_get_last_and_new_values_of_the_first_issuer_across_restarts() {
     post_final(&gateway, "hall/temp", &token, b"20").await;
     post_final(&gateway, "hall/temp", &token, b"21").await;
     post_final(&stranger, "hall/temp", &token, b"98").await;
+    post_final(&gateway, "hall/cleared", &token, b"").await;
     gateway.shutdown().await;
 
     let gateway = network.gateway(api.url()).await;

@@ -1,14 +1,17 @@
 //! MQTT with packets encoded by hand: backpressure, long messages and refused CONNECT packets,
 //! which client libraries avoid or hide.
 
+use std::time::Duration;
+
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
+    time::{sleep, timeout},
 };
 use weft_gateway::Gateway;
 
 use crate::{
-    support::{TestNetwork, get, unreachable_node},
+    support::{DEADLINE, TestNetwork, get, unreachable_node},
     transports::{CONNACK, connect, read, text},
 };
 
@@ -29,12 +32,12 @@ fn packet(first: u8, body: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes a PUBLISH; `id` 0 for QoS 0.
-fn publish(topic: &str, id: u16, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn publish(topic: &str, id: u16, payload: &[u8]) -> Vec<u8> {
     let (first, id) = if id == 0 { (0x30, vec![]) } else { (0x32, id.to_be_bytes().to_vec()) };
     packet(first, &[&text(topic), &id, payload].concat())
 }
 
-fn puback(id: u16) -> [u8; 4] {
+pub(crate) fn puback(id: u16) -> [u8; 4] {
     let [high, low] = id.to_be_bytes();
     [0x40, 2, high, low]
 }
@@ -44,14 +47,14 @@ async fn dial(gateway: &Gateway) -> TcpStream {
 }
 
 /// Opens a connection that the gateway accepts.
-async fn link(gateway: &Gateway, device: &str, token: &str) -> TcpStream {
+pub(crate) async fn link(gateway: &Gateway, device: &str, token: &str) -> TcpStream {
     let mut link = dial(gateway).await;
     link.write_all(&connect(device, token)).await.unwrap();
     assert_eq!(read(&mut link).await, CONNACK);
     link
 }
 
-async fn accepted(gateway: &Gateway) -> String {
+pub(crate) async fn accepted(gateway: &Gateway) -> String {
     let (_, metrics) = get(gateway, "/metrics", "").await;
     let line = metrics.lines().find_map(|line| line.strip_prefix("weft_gateway_accepted_total "));
     line.unwrap().to_owned()
@@ -189,5 +192,86 @@ async fn a_refused_connect_gets_its_return_code() {
     device.write_all(&packet(0x10, &[head, login].concat())).await.unwrap();
     let [kind, _, _, reason] = read(&mut device).await;
     assert_eq!((kind, reason), (0x20, 0));
+    gateway.shutdown().await;
+}
+
+/// Connects with MQTT 5, a session of one day, and a will with this delay.
+async fn link_with_will(gateway: &Gateway, token: &str, is_clean: bool, delay_s: u32) -> TcpStream {
+    let flags = [5, 0xc4 | u8::from(is_clean) << 1, 0, 0];
+    let head =
+        [&text("MQTT")[..], &flags, &[5, 0x11], &86_400_u32.to_be_bytes(), &text("c")].concat();
+    let will =
+        [&[5, 0x18][..], &delay_s.to_be_bytes(), &text("up/a/state"), &text("offline")].concat();
+    let mut link = dial(gateway).await;
+    link.write_all(&packet(0x10, &[head, will, text("a"), text(token)].concat())).await.unwrap();
+    let [kind, length, _, reason] = read(&mut link).await;
+    assert_eq!((kind, reason), (0x20, 0));
+    link.read_exact(&mut vec![0; usize::from(length) - 2]).await.unwrap();
+    link
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delayed_will_is_stored_only_if_its_session_is_not_resumed() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let gateway = network.gateway(&unreachable_node()).await;
+    drop(link_with_will(&gateway, &token, false, 3_600).await);
+    let _resumed = link_with_will(&gateway, &token, false, 3_600).await;
+    let _taken_over = link_with_will(&gateway, &token, false, 3_600).await;
+    assert_eq!(accepted(&gateway).await, "0");
+    let clean = link_with_will(&gateway, &token, true, 1).await;
+    assert_eq!(accepted(&gateway).await, "1", "a clean start ends the earlier session");
+    drop(clean);
+    let due = async {
+        while accepted(&gateway).await != "2" {
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(DEADLINE, due).await.unwrap();
+
+    // DISCONNECT with the will. The connection closes once the will waits.
+    let mut last = link_with_will(&gateway, &token, false, 3_600).await;
+    last.write_all(&[0xe0, 1, 4]).await.unwrap();
+    last.read_to_end(&mut Vec::new()).await.unwrap();
+    assert_eq!(accepted(&gateway).await, "2");
+    gateway.shutdown().await;
+    let gateway = network.gateway(&unreachable_node()).await;
+    assert!(get(&gateway, "/metrics", "").await.1.contains("weft_gateway_waiting_messages 3\n"));
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_with_qos_2_is_stored_once_until_its_release() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let gateway = network.gateway(&unreachable_node()).await;
+    let mut device = link(&gateway, "a", &token).await;
+    let message = packet(0x34, &[&text("up/a/n")[..], &[0, 7], b"1"].concat());
+    let release = vec![0x62, 2, 0, 7];
+    for (sent, response, count) in
+        [(&message, 0x50, "1"), (&message, 0x50, "1"), (&release, 0x70, "1"), (&message, 0x50, "2")]
+    {
+        device.write_all(sent).await.unwrap();
+        assert_eq!(read(&mut device).await, [response, 2, 0, 7]);
+        assert_eq!(accepted(&gateway).await, count);
+    }
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_authentication_method_and_an_invalid_filter_get_their_reason_codes() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let gateway = network.gateway(&unreachable_node()).await;
+    let head = [&text("MQTT")[..], &[5, 0xc2, 0, 60, 14, 0x15], &text("SCRAM-SHA-1")].concat();
+    let mut device = dial(&gateway).await;
+    let connect = packet(0x10, &[head, text("c"), text("a"), text(&token)].concat());
+    device.write_all(&connect).await.unwrap();
+    assert_eq!(read::<4>(&mut device).await[3], 0x8c);
+
+    let mut device = link_with_will(&gateway, &token, true, 0).await;
+    let subscribe = packet(0x82, &[&[0, 1, 0], &text("dn/a/#/x")[..], &[0]].concat());
+    device.write_all(&subscribe).await.unwrap();
+    assert_eq!(read(&mut device).await, [0x90, 4, 0, 1, 0, 0x8f]);
     gateway.shutdown().await;
 }

@@ -75,3 +75,24 @@ fn json_keeps_every_digit_and_loses_only_white_space() {
         assert_eq!(String::from_utf8(bytes).unwrap(), expected, "{device}");
     }
 }
+
+#[test]
+fn a_c_string_is_stored_like_its_text() {
+    for (media_type, text) in [
+        ("", "23.19"),
+        ("", "-40"),
+        ("", "OFF"),
+        ("", "t=19.5&h=44"),
+        ("", "1013.2\r\n"),
+        ("json", r#"{"rssi": -71}"#),
+        ("text/csv", "19.5,44"),
+        ("text/plain", "7"),
+        ("text/plain", "open\n"),
+        ("application/json", "[1, 2]"),
+        ("application/senml+json", r#"[{"n":"t","v":1}]"#),
+    ] {
+        let declared = Declared::media_type(media_type);
+        let expected = stored(text.as_bytes(), declared).unwrap();
+        assert_eq!(stored(format!("{text}\0").as_bytes(), declared), Some(expected), "{text}");
+    }
+}

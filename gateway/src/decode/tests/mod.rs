@@ -47,7 +47,7 @@ fn a_pack_has_the_same_stored_form_in_every_encoding() {
     let pack = r#"[{"n":"room-3","u":"Cel","v":19.5,"t":1760000000},{"n":"room-4","vs":"°"}]"#;
     let expected = stored(pack.as_bytes(), Declared::Type(ContentType::SENML_JSON));
     assert!(expected.is_some());
-    let declared = |text: &str| Declared::media_type(text).unwrap();
+    let declared = Declared::media_type;
     let latin1: Vec<u8> = pack.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
     let latin1_type = declared("application/senml+json; charset=iso-8859-1");
     assert_eq!(stored(&latin1, latin1_type), expected);
@@ -166,7 +166,8 @@ proptest! {
         payload in prop_oneof![hostile(), proptest::collection::vec(any::<u8>(), 0..64)],
     ) {
         let (content_type, bytes) = stored(&payload, Declared::Nothing).unwrap();
-        let is_senml = content_type == ContentType::SENML_CBOR;
+        let payload = without_final_nul(&payload).to_vec();
+let is_senml = content_type == ContentType::SENML_CBOR;
         let is_wide = payload.starts_with(b"\xff\xfe");
         if let Some(expected) = naive(&payload).filter(|_| !is_senml && !is_wide) {
             prop_assert_eq!(bytes, expected);

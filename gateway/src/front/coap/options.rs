@@ -3,7 +3,7 @@
 use coap_lite::{CoapOption, MessageClass, Packet, RequestType};
 
 use super::blocks::Block;
-use crate::decode::{Declared, FormatError};
+use crate::decode::Declared;
 
 /// Distinguishes concurrent bodies of one client (RFC 9175 section 3.2).
 const REQUEST_TAG: CoapOption = CoapOption::Unknown(292);
@@ -64,12 +64,9 @@ fn texts(request: &Packet, option: CoapOption) -> Option<Vec<String>> {
 }
 
 /// Returns the declared type of the payload.
-pub(super) fn declared(request: &Packet) -> Result<Declared, FormatError> {
-    let Some(format) = number(request, CoapOption::ContentFormat) else {
-        return Ok(Declared::Nothing);
-    };
-    let declared = u16::try_from(format).ok().and_then(Declared::content_format);
-    declared.ok_or_else(|| FormatError::UnknownType { actual: format!("content format {format}") })
+pub(super) fn declared(request: &Packet) -> Declared {
+    let format = number(request, CoapOption::ContentFormat).and_then(|it| u16::try_from(it).ok());
+    format.map_or(Declared::Nothing, Declared::content_format)
 }
 
 /// Returns the requested response format; `None` if it is not supported.

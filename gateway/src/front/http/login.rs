@@ -1,4 +1,4 @@
-//! Authentication of HTTP requests: the token is in a header or, for GET, in the URL.
+//! Authentication of HTTP requests: the token is in a header or in the URL.
 //!
 //! Invariant: a web page cannot post a reading without knowing the token. Browsers add Basic
 //! credentials to the requests of any page once a user has entered them. Therefore the gateway
@@ -9,37 +9,53 @@ use axum::http::{
     header::{AUTHORIZATION, ORIGIN, REFERER},
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use weft_formats::form;
+
+use crate::ingest::secrets::is_credential;
 
 /// Returns the token of the device `name` from the header: `Bearer TOKEN`, or Basic with the device
 /// as user and the token as password, as in MQTT. Empty if there is none.
 pub(super) fn header_token(headers: &HeaderMap, name: &str) -> String {
-    let header = headers.get(AUTHORIZATION).and_then(|header| header.to_str().ok());
-    let token = header.and_then(|header| {
-        let (scheme, credentials) = header.split_once(' ')?;
-        let credentials = credentials.trim();
-        if scheme.eq_ignore_ascii_case("bearer") {
-            return Some(credentials.to_owned());
+    match authorization(headers) {
+        Some(Authorization::Token(token)) => token.to_owned(),
+        Some(Authorization::Basic(pair)) => {
+            // A device name can contain colons.
+            let token = pair.strip_prefix(name).and_then(|rest| rest.strip_prefix(':'));
+            token.unwrap_or_default().to_owned()
         }
-        let is_basic = scheme.eq_ignore_ascii_case("basic");
-        let bytes = STANDARD.decode(credentials).ok().filter(|_| is_basic)?;
-        let (user, token) = core::str::from_utf8(&bytes).ok()?.split_once(':')?;
-        (user == name).then(|| token.to_owned())
-    });
-    token.unwrap_or_default()
+        None => String::new(),
+    }
 }
 
-/// Splits the query of a GET request into its token and the rest, which is the payload.
+/// Credentials of the `Authorization` header.
+pub(super) enum Authorization<'a> {
+    /// The scheme `Bearer`, or `Token` of InfluxDB.
+    Token(&'a str),
+    /// `USER:PASSWORD`.
+    Basic(String),
+}
+
+pub(super) fn authorization(headers: &HeaderMap) -> Option<Authorization<'_>> {
+    let (scheme, credentials) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    let (is, credentials) = (|name| scheme.eq_ignore_ascii_case(name), credentials.trim());
+    if is("bearer") || is("token") {
+        return Some(Authorization::Token(credentials));
+    }
+    let bytes = STANDARD.decode(credentials).ok().filter(|_| is("basic"))?;
+    String::from_utf8(bytes).ok().map(Authorization::Basic)
+}
+
+/// Splits a query into its token and the fields that are no credentials. Without `token=`, the
+/// longest credential is the token, because many senders have only a field for a password.
 ///
 /// Some firmware separates its values with a second question mark.
 pub(super) fn split_query(query: &str) -> (String, String) {
-    let (mut token, mut rest) = (String::new(), Vec::new());
-    for part in query.split(['&', '?']).filter(|part| !part.is_empty()) {
-        match part.strip_prefix("token=") {
-            Some(found) => found.clone_into(&mut token),
-            None => rest.push(part),
-        }
-    }
-    (token, rest.join("&"))
+    let fields = query.split('?').flat_map(form::fields);
+    let (secret, rest): (Vec<_>, Vec<_>) =
+        fields.partition(|field| field.name == "token" || is_credential(field));
+    let token = secret.iter().max_by_key(|field| (field.name == "token", field.value.len()));
+    let token = token.and_then(|field| field.raw.split_once('=')).unwrap_or_default().1;
+    (token.to_owned(), Vec::from_iter(rest.iter().map(|field| field.raw)).join("&"))
 }
 
 /// Whether a web page sent the request.
@@ -67,6 +83,8 @@ mod tests {
         assert_eq!(token("bearer  abc "), "abc");
         // "pump-7:a:c", "pump-8:a:c" and "pump-7".
         assert_eq!(token("Basic cHVtcC03OmE6Yw=="), "a:c");
+        let basic = headers("authorization", "Basic cHVtcC03OmE6Yw==");
+        assert_eq!(header_token(&basic, "pump-7:a"), "c");
         for none in ["Basic cHVtcC04OmE6Yw==", "Basic cHVtcC03", "Basic ?", "Digest abc", "abc"] {
             assert_eq!(token(none), "", "{none}");
         }
@@ -78,6 +96,8 @@ mod tests {
             ("token=abc&temp=19.5&hum=44", "abc", "temp=19.5&hum=44"),
             ("temp=19.5&token=abc", "abc", "temp=19.5"),
             ("token=abc?temp=19.5&id=ht%201", "abc", "temp=19.5&id=ht%201"),
+            ("ID=7&PASSWORD=abc&tempf=4", "abc", "ID=7&tempf=4"),
+            ("token=abc&PASSKEY=other&tempf=4", "abc", "tempf=4"),
             ("on", "", "on"),
             ("", "", ""),
         ] {

@@ -46,6 +46,11 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
                     return Err("the Maximum Packet Size of the device is too small for CONNACK");
                 }
                 io.codec_mut().limit_sent(limit);
+                // MQTT-4.12.0-1.
+                if first.auth_method.is_some() {
+                    Self { io, is_v5: true }.send(Outbound::BadAuthenticationMethod).await?;
+                    return Err("unsupported authentication method");
+                }
                 (v5::connect(*first), true)
             }
             Some(Err(error @ (CodecError::Version | CodecError::ClientId))) => {

@@ -1,6 +1,6 @@
 //! MQTT front end for devices and [`readers`]: versions 3.1.1 and 5 on one port.
 //!
-//! A device publishes below `up/{device}/` and `ctl/{device}/`, and subscribes below
+//! A device publishes below `up/{device}/`, `ctl/{device}/` or to fixed topics, and reads below
 //! `dn/{device}/`. `rmqtt-codec` encodes and decodes packets; the behaviour is implemented here. No
 //! embeddable broker acknowledges after the disk write of another component, accepts our TLS and
 //! satisfies our rules for dependencies (`docs/decisions/gateway.md`).
@@ -23,6 +23,7 @@ mod state;
 mod topics;
 mod v3;
 mod v5;
+mod wills;
 mod window;
 mod wire;
 
@@ -43,6 +44,7 @@ use weft_core::time::Time;
 use weft_tls::{Client, ConnectionHandler};
 
 pub(crate) use self::readers::Readers;
+use self::wills::Wills;
 use crate::{
     clock::Clock, control::Control, device::DeviceName, ingest::Ingest, lock::lock,
     metrics::Metrics, queue::CurrentStore, receipt::Downlink, upload::delivery_key,
@@ -97,16 +99,18 @@ pub(crate) struct Mqtt {
     control: Arc<Control>,
     connections: Arc<Connections>,
     readers: Readers,
+    wills: Arc<Wills>,
 }
 
 impl Mqtt {
-    pub(crate) const fn new(
+    pub(crate) fn new(
         ingest: Arc<Ingest>,
         control: Arc<Control>,
         connections: Arc<Connections>,
         readers: Readers,
     ) -> Self {
-        Self { ingest, control, connections, readers }
+        let wills = Arc::new(Wills::new(ingest.clone()));
+        Self { ingest, control, connections, readers, wills }
     }
 }
 

@@ -11,7 +11,7 @@ use rmqtt_codec::{
     v5::SubscriptionOptions,
 };
 
-use super::readers::ReadingMessage;
+use super::{readers::ReadingMessage, topics};
 use crate::{
     decode::{Declared, FormatError},
     upload::{MessageId, Refusal},
@@ -30,6 +30,8 @@ pub(super) struct Connect {
     /// Lifetime of the session without a connection, in seconds; [`u32::MAX`]: unlimited.
     pub(super) expiry_s: u32,
     pub(super) will: Option<Publish>,
+    /// Time without a connection after which the will is due, in seconds.
+    pub(super) will_delay_s: u32,
 }
 
 /// Message of a device.
@@ -52,6 +54,26 @@ pub(super) struct Subscription {
     pub(super) options: SubscriptionOptions,
     /// Subscription Identifier, which matching messages repeat.
     pub(super) id: Option<NonZeroU32>,
+}
+
+/// Response to one filter of a SUBSCRIBE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FilterResult {
+    Granted,
+    NotAllowed,
+    Invalid,
+    Shared,
+}
+
+impl FilterResult {
+    pub(super) fn new(filter: &str, is_granted: bool) -> Self {
+        match is_granted {
+            true => Self::Granted,
+            false if !topics::is_filter(filter) => Self::Invalid,
+            false if filter.starts_with("$share/") => Self::Shared,
+            false => Self::NotAllowed,
+        }
+    }
 }
 
 /// Fields of a PUBLISH that depend on the subscriptions of its receiver.
@@ -131,6 +153,8 @@ pub(super) enum Outbound {
         assigned: Option<String>,
     },
     ConnectRefused(Refusal),
+    /// CONNACK for a client that requests enhanced authentication.
+    BadAuthenticationMethod,
     /// PUBACK, or PUBREC if `is_exact`.
     Acknowledged {
         id: NonZeroU16,
@@ -152,7 +176,7 @@ pub(super) enum Outbound {
     },
     Completed(NonZeroU16),
     /// Result for each filter.
-    Subscribed(NonZeroU16, Vec<bool>),
+    Subscribed(NonZeroU16, Vec<FilterResult>),
     Unsubscribed(NonZeroU16, usize),
     Pong,
     Publish {

@@ -5,7 +5,7 @@
 
 mod publish;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, num::NonZeroU16, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 use tokio::{
@@ -23,12 +23,14 @@ use super::{
     packets::{ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish},
     readers,
     state::ClientState,
+    wills::{Will, Wills},
     window::ReceiveWindow,
 };
 use crate::{
     control::{Control, ControlMessage, Inbox},
     device::{DeviceName, TokenHash},
     ingest::Ingest,
+    upload::UploadKind,
 };
 
 /// Timeout for CONNECT.
@@ -46,9 +48,13 @@ struct Session<'a> {
     device: DeviceName,
     /// Hash of the token of CONNECT. The connection ends when that token does.
     token: TokenHash,
+    /// The token itself, which readings must not contain.
+    password: Box<[u8]>,
     client: String,
     state: ClientState<'a>,
     acks: AckTracker,
+    /// Identifiers of the messages with QoS 2 whose PUBREL has not arrived.
+    unreleased: BTreeSet<NonZeroU16>,
     window: ReceiveWindow<'a>,
     registration: Registration<'a>,
     /// Number of logged refusals.
@@ -82,7 +88,7 @@ where
         }
     };
     let token = mqtt.ingest.devices.token_hash(device.as_str(), &connect.password);
-    let Connect { client, keep_alive, will, is_clean, expiry_s, .. } = connect;
+    let Connect { client, keep_alive, will, will_delay_s, is_clean, expiry_s, .. } = connect;
     // MQTT-3.1.3-6: a client without an identifier gets a unique one.
     let assigned = client.is_empty().then(|| mqtt.connections.new_client_id());
     let client = assigned.clone().unwrap_or(client);
@@ -96,6 +102,7 @@ where
             return Err("cannot store the session");
         }
     };
+    mqtt.wills.handle_connect(state.client(), is_present).await;
     let mut session = Session {
         ingest: &mqtt.ingest,
         connections: &mqtt.connections,
@@ -103,8 +110,10 @@ where
         inbox: mqtt.control.inbox(device.clone()),
         device,
         token,
+        password: (*connect.password).into(),
         client,
         state,
+        unreleased: BTreeSet::new(),
         acks: AckTracker::default(),
         window: ReceiveWindow::new(&mqtt.ingest),
         registration,
@@ -113,7 +122,11 @@ where
     session.apply_filters();
     link.send(Outbound::ConnectAccepted { assigned, is_present }).await?;
     let ended = session.serve(&mut link, keep_alive, changes, &mut stop).await;
-    session.finish(&mut link, ended, will).await;
+    let lifetime_s = session.finish(&mut link, ended).await;
+    // MQTT-3.1.2-8: a will is due unless the device sent DISCONNECT.
+    if let Some(will) = will.filter(|_| ended.map_or(true, |disconnect| disconnect.with_will)) {
+        session.leave_will(&mqtt.wills, &will, will_delay_s.min(lifetime_s), stop).await;
+    }
     ended.map(drop)
 }
 
@@ -191,7 +204,7 @@ impl Session<'_> {
         loop {
             self.record_confirmed_acks(&received, now);
             let Inbound::Publish(message) = received else { return Ok(Some(received)) };
-            self.submit(message);
+            self.submit(message, link.is_v5());
             if self.window.is_full() {
                 return Ok(None);
             }
@@ -206,13 +219,13 @@ impl Session<'_> {
         self.inbox.subscribe(|topic| self.state.matches(topic));
     }
 
-    /// Submits the messages that were read before the end, and publishes the will if it is due.
+    /// Submits the messages that were read before the end, and closes the session. Returns the
+    /// lifetime of the session, in seconds.
     async fn finish<Io: AsyncRead + AsyncWrite + Unpin>(
-        mut self,
+        &mut self,
         link: &mut Link<Io>,
         ended: Result<ClientDisconnect, CloseReason>,
-        will: Option<Publish>,
-    ) {
+    ) -> u32 {
         // After a DISCONNECT, the device can still receive responses.
         let mut is_listening = ended.is_ok();
         let submitted = async {
@@ -223,17 +236,29 @@ impl Session<'_> {
         let _ = timeout(FINISH_TIME, submitted).await;
         // Drops the messages that found no space. The device has no acknowledgement for them.
         self.window = ReceiveWindow::new(self.ingest);
-        // MQTT-3.1.2-8: a will is due unless the device sent DISCONNECT.
-        let is_due = ended.map_or(true, |disconnect| disconnect.with_will);
-        if let Some(will) = will.filter(|_| is_due) {
-            self.submit(will);
-            let _ = timeout(FINISH_TIME, self.window.next()).await;
+        self.state.close(ended.ok().and_then(|disconnect| disconnect.expiry_s)).await
+    }
+
+    async fn leave_will(
+        &mut self,
+        wills: &Arc<Wills>,
+        will: &Publish,
+        delay_s: u32,
+        stop: watch::Receiver<bool>,
+    ) {
+        if let Ok(Some(submission)) = self.submission(will, UploadKind::Unanswered) {
+            let will = Will { device: self.device.clone(), submission };
+            let delay = Duration::from_secs(delay_s.into());
+            wills.schedule(self.state.client(), will, delay, stop).await;
         }
-        self.state.close(ended.ok().and_then(|disconnect| disconnect.expiry_s)).await;
     }
 
     /// Records the acknowledgements that the client has received, as proven by this packet.
     fn record_confirmed_acks(&mut self, received: &Inbound, now: Instant) {
+        // Only PUBREL proves that a PUBREC has arrived.
+        if !self.unreleased.is_empty() {
+            return;
+        }
         let is_disconnect = matches!(received, Inbound::Disconnect(_));
         if let Some(id) = self.acks.confirm(now, is_disconnect) {
             let away = if is_disconnect { SEEN_TIME } else { Duration::ZERO };
@@ -249,8 +274,10 @@ impl Session<'_> {
         received: Inbound,
     ) -> Result<(), CloseReason> {
         match received {
-            // A retransmitted PUBLISH has the DUP flag, so PUBREL needs no state.
-            Inbound::Release(id) => link.send(Outbound::Completed(id)).await,
+            Inbound::Release(id) => {
+                self.unreleased.remove(&id);
+                link.send(Outbound::Completed(id)).await
+            }
             Inbound::Subscribe { id, subscriptions } => {
                 let filters = subscriptions.into_iter().map(|one| one.filter).collect();
                 let Ok(granted) = self.state.subscribe(filters).await else {

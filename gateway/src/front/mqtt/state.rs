@@ -7,7 +7,7 @@
 use tokio::task::spawn_blocking;
 use weft_core::time::Time;
 
-use super::{Connections, client_name, topics};
+use super::{Connections, client_name, packets::FilterResult, topics};
 use crate::{
     device::DeviceName,
     queue::{MqttSession, StoreError},
@@ -80,7 +80,10 @@ impl<'a> ClientState<'a> {
     }
 
     /// Adds filters, and returns whether each was granted.
-    pub(super) async fn subscribe(&mut self, filters: Vec<String>) -> Result<Vec<bool>, Refusal> {
+    pub(super) async fn subscribe(
+        &mut self,
+        filters: Vec<String>,
+    ) -> Result<Vec<FilterResult>, Refusal> {
         let before = self.session.filters.len();
         let granted = filters.into_iter().map(|filter| self.add(filter)).collect();
         if self.session.expiry_s > 0 && self.session.filters.len() != before {
@@ -89,14 +92,15 @@ impl<'a> ClientState<'a> {
         Ok(granted)
     }
 
-    fn add(&mut self, filter: String) -> bool {
+    fn add(&mut self, filter: String) -> FilterResult {
         let is_known = self.session.filters.contains(&filter);
         let has_room = is_known || self.session.filters.len() < FILTERS_MAX;
         let is_granted = topics::may_subscribe(&self.device, &filter) && has_room;
+        let result = FilterResult::new(&filter, is_granted);
         if is_granted && !is_known {
             self.session.filters.push(filter);
         }
-        is_granted
+        result
     }
 
     /// Removes filters.
@@ -110,8 +114,8 @@ impl<'a> ClientState<'a> {
     }
 
     /// Ends the connection. `expiry_s` is the new lifetime of the session, if DISCONNECT contained
-    /// one.
-    pub(super) async fn close(mut self, expiry_s: Option<u32>) {
+    /// one. Returns the lifetime that applies, in seconds.
+    pub(super) async fn close(&mut self, expiry_s: Option<u32>) -> u32 {
         let before = self.session.expiry_s;
         // MQTT-3.1.2-23: a session without a lifetime cannot get one at its end.
         self.session.expiry_s = expiry_s.filter(|_| before > 0).unwrap_or(before);
@@ -122,6 +126,7 @@ impl<'a> ClientState<'a> {
             // gateway.
             let _ = self.keep().await;
         }
+        self.session.expiry_s
     }
 
     /// Stores the session, or removes it if it has no lifetime beyond its connection.

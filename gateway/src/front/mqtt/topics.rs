@@ -2,11 +2,24 @@
 
 use crate::device::DeviceName;
 
-/// Returns the stream name after `up/{device}/`, if `device` may publish to `topic`.
+/// Returns `topic` without `up/{device}/`, if `device` may publish readings there. Fixed topics of
+/// other systems are allowed, because each stream begins with the name of its device anyway.
 pub(super) fn stream<'a>(device: &DeviceName, topic: &'a str) -> Option<&'a str> {
-    let rest = topic.strip_prefix("up/")?.strip_prefix(device.as_str())?.strip_prefix('/')?;
+    let rest = match topic.split_once('/') {
+        Some((root @ "up", rest)) => match rest.strip_prefix(device.as_str())? {
+            "" | "/" => root,
+            rest => rest.strip_prefix('/')?,
+        },
+        Some(("dn" | "ctl" | "$SYS", _)) => return None,
+        _ => topic,
+    };
     let is_plain = !rest.is_empty() && !rest.contains(['+', '#', '\0']);
     is_plain.then_some(rest)
+}
+
+/// Whether `topic` carries Protobuf of Sparkplug B, which can resemble text. STATE carries JSON.
+pub(super) fn is_sparkplug(topic: &str) -> bool {
+    topic.strip_prefix("spBv1.0/").is_some_and(|rest| !rest.starts_with("STATE/"))
 }
 
 /// Returns the target after `ctl/{device}/`, if `topic` is a control topic of `device`.
@@ -51,20 +64,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_device_publishes_only_below_its_own_name() {
+    fn a_device_publishes_to_any_topic_that_is_not_reserved() {
         let device: DeviceName = "thermo-1".parse().unwrap();
         assert_eq!(stream(&device, "up/thermo-1/temp"), Some("temp"));
         assert_eq!(stream(&device, "up/thermo-1/a/b"), Some("a/b"));
+        assert_eq!(stream(&device, "up/thermo-1"), Some("up"));
+        for fixed in ["tele/plug/SENSOR", "/v1.6/devices/a", "$aws/things/a/shadow/update", "t"] {
+            assert_eq!(stream(&device, fixed), Some(fixed));
+        }
         for topic in [
-            "up/thermo-1",
-            "up/thermo-1/",
+            "",
             "up/thermo-10/temp",
             "up/thermo-2/temp",
             "dn/thermo-1/temp",
             "up/+/temp",
             "up/thermo-1/#",
-            "UP/thermo-1/temp",
-            "/up/thermo-1/t",
+            "ctl/thermo-2/claim",
+            "$SYS/broker/connection/a/state",
         ] {
             assert_eq!(stream(&device, topic), None, "{topic}");
         }

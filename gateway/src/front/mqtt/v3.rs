@@ -7,7 +7,7 @@ use rmqtt_codec::{
 };
 
 use super::packets::{
-    ClientDisconnect, Connect, Inbound, Outbound, Publish, Subscription, at_most_once,
+    ClientDisconnect, Connect, FilterResult, Inbound, Outbound, Publish, Subscription, at_most_once,
 };
 use crate::{decode::Declared, upload::Refusal};
 
@@ -28,6 +28,7 @@ pub(super) fn connect(first: ConnectPacket) -> Connect {
         is_clean: first.clean_session,
         expiry_s: if first.clean_session { 0 } else { u32::MAX },
         will,
+        will_delay_s: 0,
     }
 }
 
@@ -72,7 +73,7 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
             connack(ConnectAckReason::ConnectionAccepted, is_present)
         }
         Outbound::ReaderAccepted { .. } => connack(ConnectAckReason::ConnectionAccepted, false),
-        Outbound::ConnectRefused(Refusal::Login) => {
+        Outbound::ConnectRefused(Refusal::Login) | Outbound::BadAuthenticationMethod => {
             connack(ConnectAckReason::BadUserNameOrPassword, false)
         }
         Outbound::ConnectRefused(_) => connack(ConnectAckReason::ServiceUnavailable, false),
@@ -84,7 +85,7 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
         },
         Outbound::Completed(packet_id) => Packet::PublishComplete { packet_id },
         Outbound::Subscribed(packet_id, granted) => {
-            let code = |granted: bool| match granted {
+            let code = |result| match result == FilterResult::Granted {
                 true => SubscribeReturnCode::Success(QoS::AtMostOnce),
                 false => SubscribeReturnCode::Failure,
             };

@@ -16,24 +16,25 @@ use rmqtt_codec::{
 use super::{
     UNACKNOWLEDGED_MAX,
     packets::{
-        ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish, PublishOptions,
-        Subscription, at_most_once,
+        ClientDisconnect, Connect, DisconnectReason, FilterResult, Inbound, Outbound, Publish,
+        PublishOptions, Subscription, at_most_once,
     },
     readers::ReadingMessage,
 };
 use crate::{
-    decode::{Declared, FormatError},
+    decode::Declared,
     upload::{ControlError, Refusal},
 };
 
 pub(super) fn connect(first: ConnectPacket) -> Connect {
+    let will_delay_s = first.last_will.as_ref().and_then(|will| will.will_delay_interval_sec);
     let will = first.last_will.map(|will| Publish {
         topic: will.topic.to_string(),
         payload: will.message,
         qos: will.qos,
         id: None,
         is_resent: false,
-        declared: declared(will.content_type.as_deref()),
+        declared: Ok(will.content_type.as_deref().map_or(Declared::Nothing, Declared::media_type)),
     });
     Connect {
         client: first.client_id.to_string(),
@@ -43,6 +44,7 @@ pub(super) fn connect(first: ConnectPacket) -> Connect {
         is_clean: first.clean_start,
         expiry_s: first.session_expiry_interval_secs,
         will,
+        will_delay_s: will_delay_s.unwrap_or(0),
     }
 }
 
@@ -84,13 +86,11 @@ fn publish(message: Message) -> Option<Publish> {
         qos: message.qos,
         id: message.packet_id,
         is_resent: message.dup,
-        declared: declared(properties.content_type.as_deref()),
+        declared: Ok(properties
+            .content_type
+            .as_deref()
+            .map_or(Declared::Nothing, Declared::media_type)),
     })
-}
-
-fn declared(content_type: Option<&str>) -> Result<Declared, FormatError> {
-    let text = content_type.unwrap_or_default();
-    Declared::media_type(text).ok_or_else(|| FormatError::UnknownType { actual: text.to_owned() })
 }
 
 /// Converts a packet.
@@ -113,6 +113,9 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
             Refusal::Login => ConnectAckReason::BadUserNameOrPassword,
             _ => ConnectAckReason::ServerUnavailable,
         }))),
+        Outbound::BadAuthenticationMethod => {
+            Packet::ConnectAck(Box::new(connack(ConnectAckReason::BadAuthenticationMethod)))
+        }
         Outbound::Acknowledged { id, is_exact, receipt } => {
             let receipt = receipt.map(|receipt| ("receipt".into(), receipt.to_string().into()));
             let properties = receipt.into_iter().collect();
@@ -138,11 +141,7 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
             reason_string: None,
         }),
         Outbound::Subscribed(packet_id, granted) => {
-            let code = |granted: bool| match granted {
-                true => SubscribeAckReason::GrantedQos0,
-                false => SubscribeAckReason::NotAuthorized,
-            };
-            let status = granted.into_iter().map(code).collect();
+            let status = granted.into_iter().map(filter_reason).collect();
             let (properties, reason_string) = (Vec::new(), None);
             Packet::SubscribeAck(SubscribeAck { packet_id, properties, reason_string, status })
         }
@@ -196,6 +195,15 @@ fn connack(reason_code: ConnectAckReason) -> ConnectAck {
 fn puback(packet_id: NonZeroU16) -> PublishAck {
     let (reason_code, reason_string) = (PublishAckReason::Success, None);
     PublishAck { packet_id, reason_code, properties: Vec::new(), reason_string }
+}
+
+const fn filter_reason(result: FilterResult) -> SubscribeAckReason {
+    match result {
+        FilterResult::Granted => SubscribeAckReason::GrantedQos0,
+        FilterResult::NotAllowed => SubscribeAckReason::NotAuthorized,
+        FilterResult::Invalid => SubscribeAckReason::TopicFilterInvalid,
+        FilterResult::Shared => SubscribeAckReason::SharedSubscriptionNotSupported,
+    }
 }
 
 const fn reason(refusal: &Refusal) -> PublishAckReason {

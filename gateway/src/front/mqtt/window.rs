@@ -27,7 +27,7 @@ pub(super) struct PublishHead {
     pub(super) topic: String,
 }
 
-/// State of a message: its next step, `None` for a routed control message, or its refusal.
+/// State of a message: its next step, `None` if it is routed or ignored, or its refusal.
 pub(super) type Step<T> = Result<Option<T>, Refusal>;
 
 /// Result of a message.

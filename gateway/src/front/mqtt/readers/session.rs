@@ -24,7 +24,8 @@ use crate::front::mqtt::{
     Mqtt,
     link::{CloseReason, Link, keep_alive_expired},
     packets::{
-        Connect, DisconnectReason, Inbound, Outbound, Publish, PublishOptions, Subscription,
+        Connect, DisconnectReason, FilterResult, Inbound, Outbound, Publish, PublishOptions,
+        Subscription,
     },
     topics,
 };
@@ -154,7 +155,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             Some((pattern, self.subscriber.subscribe(subscription)?))
         };
         let grants: Vec<_> = subscriptions.iter().map(grant).collect();
-        self.send(Outbound::Subscribed(id, grants.iter().map(Option::is_some).collect())).await?;
+        let results = subscriptions.iter().zip(&grants);
+        let results =
+            results.map(|(it, grant)| FilterResult::new(&it.filter, grant.is_some())).collect();
+        self.send(Outbound::Subscribed(id, results)).await?;
         let mut retained: Vec<(StreamPattern, Vec<_>)> = Vec::new();
         for (subscription, grant) in subscriptions.iter().zip(grants) {
             if let (RetainHandling::AtSubscribe, Some((pattern, _)))
@@ -194,6 +198,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             for last in page.streams.into_iter().filter_map(|stream| stream.last) {
                 let message =
                     Arc::new(ReadingMessage::new(&last.stream, &last.issuer, last.decoded));
+                // MQTT-3.3.1-6: an empty message clears the retained value.
+                if message.payload.is_empty() {
+                    continue;
+                }
                 for subscription in subscriptions {
                     if !topics::matches(&subscription.filter, &message.topic) {
                         continue;

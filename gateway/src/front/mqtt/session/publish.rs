@@ -6,10 +6,11 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     time::Instant,
 };
+use weft_core::tx::ContentType;
 
 use super::Session;
 use crate::{
-    decode::FormatError,
+    decode::{Declared, FormatError},
     front::mqtt::{
         link::{CloseReason, Link},
         packets::{DisconnectReason, Outbound, Publish},
@@ -18,7 +19,7 @@ use crate::{
     },
     ingest::Submission,
     receipt::Downlink as _,
-    upload::{ControlError, Delivery, PacketDelivery, Refusal, Upload, delivery_key},
+    upload::{ControlError, Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };
 
 /// Maximum logged refusals per connection. All are counted in the metrics.
@@ -26,46 +27,47 @@ const LOGGED_MAX: u8 = 16;
 
 impl Session<'_> {
     /// Decodes a message and adds it to the window.
-    pub(super) fn submit(&mut self, message: Publish) {
+    pub(super) fn submit(&mut self, mut message: Publish, is_v5: bool) {
         let (id, is_exact) = (message.id, message.qos == QoS::ExactlyOnce);
-        let head = PublishHead { id, is_exact, topic: message.topic.clone() };
-        let submission = self.submission(message);
-        self.window.push(head, submission);
+        // MQTT-4.3.3-10: until PUBREL, the identifier marks a repeat even without DUP.
+        message.is_resent |= is_exact && id.is_some_and(|id| !self.unreleased.insert(id));
+        let kind =
+            if is_v5 && id.is_some() { UploadKind::Answered } else { UploadKind::Unanswered };
+        let submission = self.submission(&message, kind);
+        self.window.push(PublishHead { id, is_exact, topic: message.topic }, submission);
     }
 
-    fn submission(&self, message: Publish) -> Step<Submission> {
+    pub(super) fn submission(&self, message: &Publish, kind: UploadKind) -> Step<Submission> {
         if let Some(target) = topics::control(&self.device, &message.topic) {
             // The codec has skipped the payload of such a message.
             if let Err(FormatError::TooLong { .. }) = message.declared {
                 return Err(ControlError::TooLong.into());
             }
-            return self.control.send(&self.device, target, message.payload).map(|()| None);
+            return self.control.send(&self.device, target, message.payload.clone()).map(|()| None);
         }
-        let upload = self.upload(message).inspect_err(|refusal| self.ingest.refused(refusal))?;
-        self.ingest.decode(upload).map(Some)
+        let upload = self.upload(message, kind);
+        self.ingest.decode(upload.inspect_err(|refusal| self.ingest.refused(refusal))?)
     }
 
-    fn upload(&self, message: Publish) -> Result<Upload, Refusal> {
-        let Publish { topic, payload, id, is_resent, declared, .. } = message;
-        let Some(stream) = topics::stream(&self.device, &topic) else {
-            return Err(Refusal::NotAllowed { device: self.device.clone(), topic });
+    fn upload<'a>(&'a self, message: &'a Publish, kind: UploadKind) -> Result<Upload<'a>, Refusal> {
+        let Publish { ref topic, ref payload, id, is_resent, .. } = *message;
+        let Some(stream) = topics::stream(&self.device, topic) else {
+            return Err(Refusal::NotAllowed { device: self.device.clone(), topic: topic.clone() });
         };
-        let declared = declared?;
+        let declared = match message.declared.clone()? {
+            Declared::Nothing if topics::is_sparkplug(stream) => Declared::Type(ContentType::RAW),
+            declared => declared,
+        };
         let delivery = id.map_or(Delivery::Untracked, |id| {
             let (device, client) = (self.device.as_str().as_bytes(), self.client.as_bytes());
             let id = id.get().to_le_bytes();
             let slot = delivery_key(&[b"mqtt", device, client, &id]);
-            let key = delivery_key(&[b"mqtt", device, client, &id, topic.as_bytes(), &payload]);
+            let key = delivery_key(&[b"mqtt", device, client, &id, topic.as_bytes(), payload]);
             let client = self.state.client();
             Delivery::Packet(PacketDelivery { client, slot, key, is_resent })
         });
-        Ok(Upload {
-            device: self.device.clone(),
-            stream: stream.to_owned(),
-            payload: payload.to_vec(),
-            declared,
-            delivery,
-        })
+        let (device, token) = (self.device.clone(), &self.password);
+        Ok(Upload { device, token, topic: stream, payload, declared, delivery, kind })
     }
 
     /// Answers messages with one write.
@@ -116,6 +118,8 @@ impl Session<'_> {
             self.publish_refused(&topic, &refusal);
         }
         let Some(id) = id else { return Ok(()) };
+        // No PUBREL follows a PUBREC with an error.
+        self.unreleased.remove(&id);
         link.buffer(Outbound::Refused { id, is_exact, refusal }).await
     }
 

@@ -1,0 +1,101 @@
+//! Readings over HTTP at `/up/{device}/{stream}`: the body of a request, or else its query.
+//!
+//! GET serves weather stations and Shelly actions. Web pages cannot use GET: see [`login`].
+
+use std::sync::Arc;
+
+use axum::{
+    body::Body,
+    extract::{Path, RawQuery, State},
+    http::{
+        HeaderMap, StatusCode,
+        header::{CACHE_CONTROL, CONTENT_TYPE, LOCATION},
+    },
+    response::{IntoResponse as _, Response},
+};
+use weft_core::tx::ContentType;
+
+use super::{Http, encoding::read_unpacked, json_answer, login, problem, problem_text};
+use crate::{
+    decode::{Declared, FormatError, PAYLOAD_BYTES_MAX, detect_content_type},
+    receipt::{Receipt, Stage},
+    upload::{Delivery, Upload, UploadKind, delivery_key},
+};
+
+/// Stores the body of a POST, PUT or PATCH. Trackers send an empty body, and values in the query.
+pub(super) async fn post(
+    State(http): State<Arc<Http>>,
+    Path((name, topic)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Response> {
+    let (in_url, values) = login::split_query(&query.unwrap_or_default());
+    let in_header = login::header_token(&headers, &name);
+    let token = if in_header.is_empty() { in_url.as_bytes() } else { in_header.as_bytes() };
+    // Authenticates before the body is read, so that strangers cannot send one.
+    let device = http.ingest.authenticate(&name, token).map_err(|refusal| problem(&refusal))?;
+    let too_long = |actual| problem(&FormatError::TooLong { actual }.into());
+    let body = read_unpacked(&headers, body, PAYLOAD_BYTES_MAX, too_long).await?;
+    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
+    let media_type = text(CONTENT_TYPE.as_str()).unwrap_or_default();
+    if media_type.split('/').next().is_some_and(|kind| kind.eq_ignore_ascii_case("multipart")) {
+        let detail = "unsupported type: passwords cannot be removed from a multipart form; \
+                      send application/x-www-form-urlencoded";
+        return Err(problem_text(StatusCode::UNSUPPORTED_MEDIA_TYPE, "format", detail, None));
+    }
+    let (payload, declared) = match body.is_empty() && !values.is_empty() {
+        true => (values.as_bytes(), Declared::Nothing),
+        false => (body.as_slice(), Declared::media_type(media_type)),
+    };
+    let delivery = text("idempotency-key").map_or(Delivery::Untracked, |key| {
+        let key = delivery_key(&[b"http", name.as_bytes(), topic.as_bytes(), key.as_bytes()]);
+        Delivery::keyed(key, payload)
+    });
+    let (topic, kind) = (&topic, UploadKind::Answered);
+    store(&http, Upload { device, token, topic, payload, declared, delivery, kind }).await
+}
+
+/// Stores the query of a GET request, without its credentials.
+pub(super) async fn get(
+    State(http): State<Arc<Http>>,
+    Path((name, topic)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, Response> {
+    if login::is_from_page(&headers) {
+        let detail = "web pages cannot send readings with GET; use POST";
+        return Err(problem_text(StatusCode::FORBIDDEN, "not_allowed", detail, None));
+    }
+    let (token, values) = login::split_query(&query.unwrap_or_default());
+    let (token, topic, payload) = (token.as_bytes(), &topic, values.as_bytes());
+    let device = http.ingest.authenticate(&name, token).map_err(|refusal| problem(&refusal))?;
+    if payload.is_empty() {
+        let detail = "no reading in the URL; add it, as in ?token=TOKEN&temperature=21.4";
+        return Err(problem_text(StatusCode::BAD_REQUEST, "format", detail, None));
+    }
+    let (declared, delivery, kind) = (Declared::Nothing, Delivery::Untracked, UploadKind::Answered);
+    let upload = Upload { device, token, topic, payload, declared, delivery, kind };
+    let stored = store(&http, upload).await?;
+    Ok((StatusCode::OK, [(CACHE_CONTROL, "no-store")], stored).into_response())
+}
+
+async fn store(http: &Http, upload: Upload<'_>) -> Result<Response, Response> {
+    let device = upload.device.clone();
+    let accepted = http.ingest.store(upload).await.map_err(|refusal| problem(&refusal))?;
+    let location = accepted.map(|it| [(LOCATION, format!("/receipts/{device}/{}", it.id))]);
+    let reply = http.ingest.devices.input(&device).and_then(|input| input.reply.clone());
+    let response = match (reply, accepted) {
+        (Some(reply), _) if detect_content_type(reply.as_bytes()) == ContentType::JSON => {
+            json_answer(reply.into_bytes())
+        }
+        (Some(reply), _) => reply.into_response(),
+        (None, None) => StatusCode::NO_CONTENT.into_response(),
+        (None, Some(accepted)) => {
+            let status = if accepted.is_repeat { StatusCode::OK } else { StatusCode::CREATED };
+            let receipt = Receipt { device, messages: vec![accepted.id], stage: Stage::Accepted };
+            (status, json_answer(receipt.to_json())).into_response()
+        }
+    };
+    Ok((location, response).into_response())
+}

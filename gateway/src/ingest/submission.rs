@@ -1,0 +1,100 @@
+//! Submissions: turns the message of a device into a reading with stream, content and time.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+use weft_core::time::Time;
+
+use super::{Ingest, Pending, Submission, secrets, stream_name::stream_name, time_field};
+use crate::{
+    decode::{Decoded, FormatError, decode, is_identity},
+    device::InputSettings,
+    lock::lock,
+    queue::{Content, Incoming},
+    upload::{Delivery, Refusal, Upload, UploadKind, delivery_key},
+};
+
+impl Ingest {
+    /// Validates and decodes a message, independently of the queue. `None` if its topic is ignored.
+    pub(crate) fn decode(&self, upload: Upload<'_>) -> Result<Option<Submission>, Refusal> {
+        self.try_decode(upload).inspect_err(|refusal| self.metrics.refused(refusal))
+    }
+
+    fn try_decode(&self, upload: Upload<'_>) -> Result<Option<Submission>, Refusal> {
+        // The device may have been disabled since it logged in.
+        let settings = self.devices.device(&upload.device).filter(|device| device.enabled);
+        let mut settings = settings.ok_or(Refusal::Login)?;
+        settings.batch |= matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
+        let input = self.devices.input(&upload.device);
+        let stream = input.as_ref().map_or(Some(upload.topic.into()), |it| it.stream(upload.topic));
+        let Some(stream) = stream else {
+            self.metrics.ignored();
+            return Ok(None);
+        };
+        let stream = stream_name(&upload.device, &secrets::mask_text(&stream, upload.token));
+        let (content, delivery) = self.content(&upload, stream, input.as_deref())?;
+        let (device, payload_bytes) = (upload.device, upload.payload.len() as u64);
+        let content = self.privacy.protect(&device, content, self.clock.date(self.clock.now()))?;
+        let (answer, pending) = oneshot::channel();
+        let (settings, is_admitted) = (Arc::new(settings), false);
+        let incoming =
+            Incoming { device, settings, content, payload_bytes, delivery, is_admitted, answer };
+        Ok(Some(Submission { incoming, pending: Pending(pending) }))
+    }
+
+    /// Returns the stored form of a message, and the key that identifies its repeats.
+    fn content(
+        &self,
+        upload: &Upload<'_>,
+        stream: String,
+        input: Option<&InputSettings>,
+    ) -> Result<(Content, Delivery), FormatError> {
+        let Upload { token, payload, declared, delivery, kind, .. } = *upload;
+        let now = self.clock.payload_time();
+        let (content_type, mut bytes, time, time_error) =
+            match decode(payload, declared, self.network.get().copied(), now)? {
+                Decoded::Reading { content_type, bytes, time, time_error } => {
+                    (content_type, bytes, time, time_error)
+                }
+                Decoded::Sealed(..) if secrets::find_token(payload, token).is_some() => {
+                    let cause = "it contains the device token; remove the token".to_owned();
+                    return Err(FormatError::Sealed { cause });
+                }
+                Decoded::Sealed(_, id) => {
+                    let delivery = Delivery::Once(delivery_key(&[id.as_bytes()]));
+                    return Ok((Content::Sealed(payload.to_vec()), delivery));
+                }
+            };
+        secrets::remove(content_type, &mut bytes, token);
+        let stated = match (kind, time_error, input) {
+            (UploadKind::Point { time, .. }, ..) => Ok(time),
+            (_, Some(error), _) => Err(*error),
+            (_, None, Some(input)) if time.is_none() => {
+                time_field::read(input, &stream, content_type, &bytes, now)
+            }
+            (_, None, _) => Ok(time),
+        };
+        let time = match stated {
+            Err(error) if kind == UploadKind::Unanswered => {
+                self.metrics.device_clock_wrong();
+                if lock(&self.wrong_times).insert(upload.device.clone()) {
+                    tracing::warn!(device = %upload.device, %error, "reading dated at its arrival");
+                }
+                None
+            }
+            stated => stated?,
+        };
+        // InfluxDB identifies a point by its time, at any age.
+        let is_point = matches!(kind, UploadKind::Point { .. });
+        let delivery = match time.filter(|time| is_point || is_identity(*time, now)) {
+            Some(_) => {
+                let device = upload.device.as_str().as_bytes();
+                Delivery::Once(delivery_key(&[device, stream.as_bytes(), &bytes]))
+            }
+            None => delivery,
+        };
+        // A reading without a time is dated by the sender, with its current clock offset.
+        let time = time.unwrap_or(Time::ZERO);
+        Ok((Content::Reading { stream, content_type, time, bytes }, delivery))
+    }
+}

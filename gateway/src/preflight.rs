@@ -1,0 +1,60 @@
+//! Preflight: reads the files that the settings name, without a write, a listener or a request.
+
+use std::path::Path;
+
+use weft_client::host::{Authorities, NodeClient};
+
+use crate::{
+    Clock, Config, Gateway, StartError,
+    config::GatewayConfig,
+    device::{DeviceDirectory, Reports},
+};
+
+impl Gateway {
+    /// Checks the node's URL, the certificates and the files of the devices, as a start does.
+    pub fn check(config: &Config) -> Result<(), StartError> {
+        check_data_dir(&config.gateway.data_dir)?;
+        node(&config.gateway)?;
+        Tls::open(config)?;
+        DeviceDirectory::open(&config.gateway.devices_file, Clock::default())?;
+        Reports::load(&config.gateway.devices_file)?;
+        Ok(())
+    }
+}
+
+/// Refuses a path without an absolute form, at which the database would panic.
+pub(crate) fn check_data_dir(dir: &Path) -> Result<(), StartError> {
+    std::path::absolute(dir).map(drop).map_err(|error| StartError::Queue {
+        dir: dir.display().to_string(),
+        cause: error.to_string(),
+    })
+}
+
+/// TLS configuration of MQTT and HTTP.
+pub(crate) struct Tls {
+    pub(crate) mqtt: tokio_rustls::TlsAcceptor,
+    pub(crate) http: tokio_rustls::TlsAcceptor,
+}
+
+impl Tls {
+    pub(crate) fn open(config: &Config) -> Result<Option<Self>, StartError> {
+        if !config.tls.is_on() {
+            return Ok(None);
+        }
+        let (certificate, key) = (&config.tls.certificate_file, &config.tls.key_file);
+        let acceptor = |alpn| {
+            weft_tls::acceptor(certificate, key, alpn)
+                .map_err(|error| StartError::Tls(error.to_string()))
+        };
+        Ok(Some(Self { mqtt: acceptor(&[b"mqtt"])?, http: acceptor(&[b"http/1.1"])? }))
+    }
+}
+
+pub(crate) fn node(config: &GatewayConfig) -> Result<NodeClient, StartError> {
+    let authorities = match config.ca_file.as_os_str().is_empty() {
+        true => Authorities::default(),
+        false => Authorities::load(&config.ca_file)
+            .map_err(|error| StartError::Tls(error.to_string()))?,
+    };
+    Ok(NodeClient::with_authorities(&config.node, authorities)?)
+}
