@@ -64,7 +64,7 @@ pub(crate) enum Command {
     Init(init::Args),
     /// Run a node, which stores the ledger and serves the HTTP API
     Node(node::Args),
-    /// Check or print the settings of a node
+    /// Check or print the settings of a node or a gateway
     Config(config::Args),
     /// Show, change or recover the committee of validators
     Committee(committee::Args),

@@ -35,9 +35,14 @@ pub(crate) fn open(uri: &Path) -> Result<Arc<Key>, Failure> {
     Ok(key)
 }
 
+/// Whether `uri` is the path of a missing file.
+pub(crate) fn is_missing_file(uri: &Path) -> bool {
+    Location::of(uri).is_file() && !is_taken(uri)
+}
+
 /// Creates a key if `uri` is the path of a missing file. Returns whether it created one.
 pub(crate) fn create_missing_file(uri: &Path) -> Result<bool, Failure> {
-    let is_missing = Location::of(uri).is_file() && !is_taken(uri);
+    let is_missing = is_missing_file(uri);
     if is_missing {
         weft_keys::create(uri, Scheme::MlDsa44)?;
     }

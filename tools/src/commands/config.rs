@@ -1,4 +1,4 @@
-//! `weft config`: checks or prints the effective settings of a node.
+//! `weft config`: checks or prints the effective settings of a node or a gateway.
 //!
 //! Settings come from a file, the environment and flags; each source overrides the one before.
 //! `print` shows the source of every value.
@@ -10,14 +10,14 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_node::{
     Config, Node, Setting,
-    config::{Effective, InForce},
+    config::{ConfigError, InForce},
 };
 
 use crate::{
     args::{environment, parse_setting},
     failure::Failure,
     output::Output,
-    service::node::not_started,
+    service::{gateway, node::not_started},
 };
 
 #[derive(Debug, clap::Args)]
@@ -28,7 +28,7 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Check settings, key and genesis without starting the node
+    /// Check settings, key and the files that the settings name, without a start
     Check(Sources),
     /// Print all effective settings with the source of each value
     Print(Sources),
@@ -36,26 +36,47 @@ enum Action {
 
 #[derive(Debug, clap::Args)]
 struct Sources {
-    /// Configuration file of the node [default: none; defaults and environment variables apply]
+    /// Configuration file [default: none; defaults and environment variables apply]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override a setting, as in `weft node --set`
     #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = parse_setting)]
     set: Vec<Setting>,
+    /// Read the settings of a gateway [default: if they have a section such as gateway or mqtt]
+    #[arg(long)]
+    gateway: bool,
 }
 
 pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (Action::Check(sources) | Action::Print(sources)) = &args.action;
-    let effective = Config::explain(sources.config.as_deref(), environment(), &sources.set)?;
-    match args.action {
-        Action::Check(_) => check(&effective, output),
-        Action::Print(_) => print(&effective, output),
-    }
+    let (file, is_check) = (sources.config.as_deref(), matches!(args.action, Action::Check(_)));
+    let of_node = Config::explain(file, environment(), &sources.set);
+
+    let settings = if sources.gateway || of_node.as_ref().is_err_and(is_of_gateway) {
+        let (settings, config) = gateway::load(file, &sources.set)?;
+        if is_check {
+            gateway::check(&config)?;
+        }
+        settings
+    } else {
+        let effective = of_node?;
+        if is_check {
+            Node::check(&effective.config).map_err(|error| not_started(&error))?;
+        }
+        effective.settings()
+    };
+    if is_check { summarize(&settings, output) } else { print(&settings, output) }
 }
 
-fn check(effective: &Effective, output: Output) -> Result<(), Failure> {
-    Node::check(&effective.config).map_err(|error| not_started(&error))?;
-    let settings = effective.settings();
+/// Whether a node refuses a setting because its section is one of a gateway.
+fn is_of_gateway(error: &ConfigError) -> bool {
+    let ConfigError::UnknownKey { key, .. } = error else { return false };
+    let section = key.split('.').next().unwrap_or(key);
+    json!(weft_gateway::Config::default()).get(section).is_some()
+        && json!(Config::default()).get(section).is_none()
+}
+
+fn summarize(settings: &[InForce], output: Output) -> Result<(), Failure> {
     let made = settings.iter().filter(|setting| setting.origin.is_some()).count();
     let defaults = settings.len() - made;
     output.show(&json!({ "ok": true, "made": made, "defaults": defaults }), || {
@@ -63,8 +84,7 @@ fn check(effective: &Effective, output: Output) -> Result<(), Failure> {
     })
 }
 
-fn print(effective: &Effective, output: Output) -> Result<(), Failure> {
-    let settings = effective.settings();
+fn print(settings: &[InForce], output: Output) -> Result<(), Failure> {
     let shown: Vec<_> = settings
         .iter()
         .map(|InForce { section, name, value, origin }| {
@@ -72,7 +92,7 @@ fn print(effective: &Effective, output: Output) -> Result<(), Failure> {
             json!({ "key": key, "value": value, "origin": origin.as_deref().unwrap_or("default") })
         })
         .collect();
-    output.show(&shown, || text(&settings))
+    output.show(&shown, || text(settings))
 }
 
 /// TOML with the source of each value in a comment.

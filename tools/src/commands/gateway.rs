@@ -15,25 +15,19 @@ use std::{
 
 use serde_json::json;
 use weft_gateway::{Addresses, Config, config::SealMode};
-use weft_node::{
-    Setting,
-    config::{ConfigError, LogConfig, load},
-};
+use weft_node::{Setting, config::LogConfig};
 
 use crate::{
-    args::{environment, parse_setting},
+    args::parse_setting,
     devices::private::ensure_endpoint,
     failure::Failure,
     output::Output,
     service::{
-        gateway::{open, ready},
+        gateway::{load, open, ready},
         logs,
     },
     signals::shutdown_signal,
 };
-
-/// Prefix of environment variables with settings of a gateway.
-const ENVIRONMENT_PREFIX: &str = "WEFT_GATEWAY_";
 
 /// Last paragraph of `weft gateway --help`: how devices connect.
 fn after_help() -> String {
@@ -45,6 +39,7 @@ fn after_help() -> String {
          MQTT at {mqtt}: user NAME, password TOKEN, topic up/NAME/STREAM\n\
          HTTP at {http}: POST /up/NAME/STREAM with the header `Authorization: Bearer TOKEN`\n\
          CoAP at {coap}: POST /up/NAME/STREAM?token=TOKEN\n\
+         InfluxDB clients: the URL http://{http}, and TOKEN as token or password\n\
          Readers subscribe to the MQTT topic weft/STREAM, with a reader token as password if the \
          node needs one.\n\
          These are the default addresses. Others are set with mqtt.listen, http.listen and \
@@ -81,9 +76,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     logs::start(Some(&args.log), &LogConfig::default())?;
-    let config: Config =
-        load(args.config.as_deref(), ENVIRONMENT_PREFIX, environment(), &args.settings())?;
-    config.check().map_err(|(key, actual, rule)| ConfigError::Rule { key, actual, rule })?;
+    let (_, config) = load(args.config.as_deref(), &args.settings())?;
     let is_fleet = config.queue.seal == SealMode::Fleet;
     let fleet = is_fleet.then(|| ensure_endpoint(&config.gateway.devices_file)).transpose()?;
     let mut ended = pin!(shutdown_signal());

@@ -1,16 +1,70 @@
 //! Start of a gateway, for `weft gateway` and `weft dev`.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use serde_json::json;
 use weft_core::keys::Sign as _;
 use weft_gateway::{Addresses, Config, Gateway, StartError};
 use weft_keys::RetryingKey;
+use weft_node::{
+    Setting,
+    config::{ConfigError, InForce, explain},
+};
 
-use crate::{devices::names::GATEWAY_FILE, failure::Failure, key_source, output::Output};
+use crate::{
+    args::environment, devices::names::GATEWAY_FILE, failure::Failure, key_source, output::Output,
+};
+
+/// Prefix of environment variables with settings of a gateway.
+const ENVIRONMENT_PREFIX: &str = "WEFT_GATEWAY_";
+
+/// Loads and checks the settings of a gateway.
+pub(crate) fn load(
+    file: Option<&Path>,
+    given: &[Setting],
+) -> Result<(Vec<InForce>, Config), ConfigError> {
+    let (settings, config) = explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), given)?;
+    config.check().map_err(|(key, actual, rule)| ConfigError::Rule { key, actual, rule })?;
+    let Some((key, cause)) = path_problem(&config) else { return Ok((settings, config)) };
+    let setting = settings.into_iter().find(|it| format!("{}.{}", it.section, it.name) == key);
+    let origin = setting.and_then(|it| it.origin).unwrap_or_else(|| "the defaults".to_owned());
+    Err(ConfigError::Value { key: key.to_owned(), origin, cause })
+}
+
+/// Returns the first setting whose path cannot work, with the cause.
+fn path_problem(Config { gateway, tls, .. }: &Config) -> Option<(&'static str, String)> {
+    let paths = [
+        ("gateway.data_dir", &gateway.data_dir),
+        ("gateway.key_file", &gateway.key_file),
+        ("gateway.devices_file", &gateway.devices_file),
+    ];
+    let tls_key = tls.is_on().then_some(("tls.key_file", &tls.key_file));
+    paths.into_iter().chain(tls_key).find_map(|(key, path)| {
+        let is_dir = key.ends_with("_dir");
+        let cause = if path.to_string_lossy().trim().is_empty() {
+            "the path is empty".to_owned()
+        } else if is_dir {
+            format!("{} is a file", path.ancestors().find(|it| it.is_file())?.display())
+        } else {
+            path.is_dir().then(|| format!("{} is a folder", path.display()))?
+        };
+        Some((key, format!("{cause}; name a {}", if is_dir { "folder" } else { "file" })))
+    })
+}
+
+/// Checks the files of a gateway. A missing key file is valid, because the first start creates it.
+pub(crate) fn check(config: &Config) -> Result<(), Failure> {
+    if !key_source::is_missing_file(&config.gateway.key_file) {
+        key_source::open(&config.gateway.key_file)?;
+    }
+    Gateway::check(config).map_err(|error| not_started(&error))
+}
 
 /// Opens a gateway and creates its key file if it is missing. The gateway waits for an agent or a
 /// token that does not sign, until `is_stopping` is set.
@@ -52,4 +106,23 @@ pub(crate) fn ready(addresses: Addresses) -> serde_json::Value {
     let Addresses { mqtt, mqtts, http, https, coap } = addresses;
     json!({ "event": "ready", "mqtt": mqtt, "mqtts": mqtts, "http": format!("http://{http}"),
         "https": https.map(|https| format!("https://{https}")), "coap": format!("coap://{coap}") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unusable_path_is_refused_with_its_setting() {
+        for (key, path, cause) in [
+            ("gateway.data_dir", "", "empty"),
+            ("gateway.data_dir", "Cargo.toml/queue", "Cargo.toml is a file"),
+            ("gateway.key_file", " ", "empty"),
+            ("gateway.devices_file", "src", "src is a folder"),
+        ] {
+            let error = load(None, &[Setting::new(key, path)]).unwrap_err().to_string();
+            assert!(error.contains(key) && error.contains(cause), "{error}");
+        }
+        assert!(load(None, &[Setting::new("gateway.data_dir", "new/queue")]).is_ok());
+    }
 }
