@@ -24,6 +24,7 @@ use weft_gateway::device::{Device, DeviceName, Quota, Registrar};
 
 use crate::{
     devices::{
+        input::{self, InputArgs},
         names::{DEV_REGISTRY, RegistryArgs},
         private::{self, Credential},
     },
@@ -61,7 +62,11 @@ enum Action {
         work: Option<u64>,
         #[command(flatten)]
         private: private::Args,
+        #[command(flatten)]
+        input: InputArgs,
     },
+    /// Change or show the time field, topic rules and reply of a device
+    Set(input::SetArgs),
     /// List the devices; with --gateway also the time of their last message
     List(list::Args),
     /// Enable a device; a claimed device also on the ledger
@@ -110,7 +115,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (file, action) = (args.registry.devices, args.action);
     match action {
         Action::List(args) => list::run(&file, args, output).await,
-        Action::New { name, batch, messages, bytes, work, private } => {
+        Action::New { name, batch, messages, bytes, work, private, input } => {
             let usual = Quota::default();
             let quota = Quota {
                 messages_per_day: messages.unwrap_or(usual.messages_per_day),
@@ -122,6 +127,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 let next = format!("replace its token with `weft device token {name}`");
                 return Err(Failure::usage(format!("device {name} already exists")).next(next));
             }
+            input.apply(&registrar, &file, &name)?;
             private.apply(&registrar, &file, &name)?;
             let token = Credential::generate(&file, &name)?;
             let device = Device { batch, quota, ..Device::new(token.hash) };
@@ -129,6 +135,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             registrar.store()?;
             show_token(&file, &name, &token, output)
         }
+        Action::Set(args) => input::set(&file, args, output),
         Action::On(args) => switch::on(&file, args, output).await,
         Action::Off { device, reason } => switch::off(&file, device, reason, output).await,
         Action::Token { name } => {

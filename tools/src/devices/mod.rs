@@ -1,6 +1,7 @@
 //! Shared parts of `weft device`, `grant`, `org` and `recovery`: names, signing, lists and output.
 
 pub(crate) mod address_list;
+pub(crate) mod input;
 pub(crate) mod names;
 pub(crate) mod private;
 mod proofs;

@@ -17,7 +17,7 @@ pub(crate) mod source;
 mod table;
 pub(crate) mod telemetry;
 pub(crate) mod text;
-mod timestamp;
+pub(crate) mod timestamp;
 
 use weft_core::tx::ContentType;
 use weft_gateway::detect_content_type;

@@ -161,7 +161,7 @@ fn unreadable(line: u64, text: &str, error: ParseError) -> Failure {
 }
 
 /// Parses the name of a time zone or an offset from UTC.
-pub(super) fn parse_zone(text: &str) -> Result<TimeZone, String> {
+pub(crate) fn parse_zone(text: &str) -> Result<TimeZone, String> {
     let offset = || {
         let digits = text.strip_prefix(['+', '-'])?.replace(':', "");
         let (hours, minutes) = digits.split_at_checked(2)?;
