@@ -33,7 +33,7 @@ def register() -> Iterator[Case]:
         yield case.expect("Open", amount).finish("Fulfilled", amount)
     for name, wrong in [("decrease", "0"), ("more than the rated power", "116.1")]:
         readings = [(0, "100"), (HOUR, "105"), (2 * HOUR, wrong), (3 * HOUR, "107")]
-        yield meter(name, False, DAY).live(readings).expect("Open", 0).finish("Disputed", 210)
+        yield meter(name, False, DAY).live(readings).expect("Open", 210).finish("Fulfilled", 210)
     first, last_reading = [(0, "100")], [(HOUR, "105")]
     yield meter("silent meter", False, 3 * DAY).live(first + last_reading).finish("NoData", 150)
     case = meter("deposit used up", False, DAY, deposit=100).live(first + last_reading)

@@ -112,7 +112,8 @@ impl Issuer {
 impl<'a> Frame<'a> {
     pub(crate) fn decode(input: &'a [u8]) -> Option<Self> {
         let mut rest = Cursor(input);
-        let (now, start, end, count) = (rest.u64()?, rest.u64()?, rest.u64()?, rest.u8()?);
+        let mut head = Cursor(rest.array::<25>()?);
+        let (now, start, end, count) = (head.u64()?, head.u64()?, head.u64()?, head.u8()?);
         let (parties, _) = rest.take(usize::from(count) * PARTY_BYTES)?.as_chunks();
         let call = Call { now, start, end, event: Event::Start, parties };
         Some(Self { call, terms: rest.blob()?, state: rest.blob()?, rest })

@@ -5,7 +5,7 @@
 use crate::{
     answer::{Answer, EFFECT_BYTES_MAX, Next, put},
     call::{Call, Event, Frame, Topic},
-    record::Record,
+    record::{Record, fits},
     text::{Text, Value},
 };
 
@@ -147,7 +147,7 @@ crate::record! { Head { tag: u8, timer: u64, length: u16 } }
 /// Reads terms and state, and returns whether their lengths fit. An empty state stays zero.
 #[inline(never)]
 fn load<T: Record, S: Record>(frame: &Frame<'_>, terms: &mut T, state: &mut S) -> bool {
-    if frame.terms.len() != T::BYTES {
+    if !fits::<T>(frame.terms) {
         return false;
     }
     terms.read(frame.terms);
@@ -158,6 +158,7 @@ fn load<T: Record, S: Record>(frame: &Frame<'_>, terms: &mut T, state: &mut S) -
     true
 }
 
+#[inline(never)]
 fn put_code(output: &mut [u8], tag: u8, code: u16) -> usize {
     let [low, high] = code.to_le_bytes();
     put(output, 0, &[tag, low, high])

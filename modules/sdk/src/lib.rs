@@ -32,7 +32,7 @@ pub use self::{
     call::{Call, Event, Issuer, Statement, Topic},
     entry::{Describe, OUTPUT_BYTES_MAX, Rule, UNREADABLE, describe, describe_fields, step},
     reading::{Reading, Readings},
-    record::Record,
+    record::{Extended, Record},
     text::{Text, Value},
     trace::{Span, Trace, TraceRules, Window},
 };

@@ -29,10 +29,25 @@ pub struct Reading<'a> {
 }
 
 impl<'a> Readings<'a> {
+    /// The readings without the random bytes that end a paid or private chunk in evidence.
+    #[must_use]
+    #[inline(always)]
+    pub fn without_blinding(mut self) -> Self {
+        // Time 8, content type 2 (blinding, or raw bytes), length 4, and 32 random bytes.
+        if let Some((before @ [_, ..], last)) = self.rest.0.split_last_chunk::<46>()
+            && let Some(head) = Cursor(last.split_at(6).1).u64()
+            && matches!(head >> 16, 0x20_fdf2 | 0x20_002a)
+            && !self.is_live
+        {
+            self.rest = Cursor(before);
+        }
+        self
+    }
+
     pub(crate) fn decode(mut input: Cursor<'a>) -> Option<Self> {
-        let (source, origin, by, posted) = (input.u8()?, input.u8()?, input.u8()?, input.u64()?);
-        // The chunk is the end of the input, so its count is redundant.
-        input.u16()?;
+        // The chunk is the end of the input, so its count in the last 2 bytes is redundant.
+        let mut head = Cursor(input.array::<13>()?);
+        let (source, origin, by, posted) = (head.u8()?, head.u8()?, head.u8()?, head.u64()?);
         Some(Self { source, is_live: origin == 0, by: Issuer::from_tag(by), posted, rest: input })
     }
 }

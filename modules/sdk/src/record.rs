@@ -15,6 +15,8 @@ pub trait Record: Sized {
     const BYTES: usize;
     /// The value whose bytes are all zero. Each state starts with this value.
     const ZERO: Self;
+    /// Length of an end that encoded terms may omit, in bytes. Only [`Extended`] has one.
+    const OPTIONAL_BYTES: usize = 0;
 
     /// Overwrites the value from [`Self::BYTES`] bytes.
     fn read(&mut self, bytes: &[u8]);
@@ -34,10 +36,10 @@ pub trait Record: Sized {
     /// Writes the value as text: a record as one line per field.
     fn show(&self, text: &mut Text<'_>);
 
-    /// Decodes a value; `None` if `bytes` has another length than [`Self::BYTES`].
+    /// Decodes a value; `None` if `bytes` has a wrong length.
     #[inline(always)]
     fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        (bytes.len() == Self::BYTES).then(|| {
+        fits::<Self>(bytes).then(|| {
             let mut value = Self::ZERO;
             value.read(bytes);
             value
@@ -51,6 +53,53 @@ pub trait Record: Sized {
         self.write(&mut bytes);
         bytes
     }
+}
+
+/// Terms with later additions. The encoding of `base` alone is valid too, and has zero `options`.
+/// Not for use inside of another record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Extended<B, O> {
+    /// The fields that all terms have.
+    pub base: B,
+    /// The additions.
+    pub options: O,
+}
+
+impl<B, O: Record> From<B> for Extended<B, O> {
+    fn from(base: B) -> Self {
+        Self { base, options: O::ZERO }
+    }
+}
+
+impl<B: Record, O: Record> Record for Extended<B, O> {
+    const BYTES: usize = B::BYTES + O::BYTES;
+    const ZERO: Self = Self { base: B::ZERO, options: O::ZERO };
+    const OPTIONAL_BYTES: usize = O::BYTES;
+
+    #[inline(always)]
+    fn read(&mut self, bytes: &[u8]) {
+        if let Some((base, options)) = bytes.split_at_checked(B::BYTES) {
+            self.base.read(base);
+            self.options = O::from_bytes(options).unwrap_or(O::ZERO);
+        }
+    }
+
+    fn write(&self, bytes: &mut [u8]) {
+        let (base, options) = bytes.split_at_mut(B::BYTES);
+        self.base.write(base);
+        self.options.write(options);
+    }
+
+    fn show(&self, text: &mut Text<'_>) {
+        self.base.show(text);
+        self.options.show(text);
+    }
+}
+
+/// Whether `bytes` has the length of an encoded `T`.
+#[inline(always)]
+pub(crate) const fn fits<T: Record>(bytes: &[u8]) -> bool {
+    bytes.len() == T::BYTES || bytes.len() == T::BYTES - T::OPTIONAL_BYTES
 }
 
 /// Declares a struct that implements [`Record`]. The fields have the visibility of the struct.

@@ -157,7 +157,6 @@ impl<'a> Text<'a> {
         self.push_digits(".", fraction, width);
     }
 
-    #[inline(never)]
     fn push_duration(&mut self, ms: u64) {
         let (count, unit) = match ms.div_ceil(1000) {
             seconds @ 172_801.. if seconds.is_multiple_of(86_400) => (seconds / 86_400, " days"),
@@ -169,7 +168,6 @@ impl<'a> Text<'a> {
         self.push_text(unit);
     }
 
-    #[inline(never)]
     fn push_time(&mut self, ms: u64) {
         // Days since 0000-03-01: in years that start in March, the leap day is the last day.
         let days = ms / DAY_MS + 719_468;

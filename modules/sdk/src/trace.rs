@@ -90,6 +90,13 @@ impl TraceRules {
         self.unit.get(..length).unwrap_or_default()
     }
 
+    /// The first and the last time of a reading that can count in a commit at `posted`, in ms.
+    #[inline(always)]
+    pub const fn timely(&self, posted: u64) -> (u64, u64) {
+        let first = if self.offline { 0 } else { posted.saturating_sub(DELAY_MAX_MS) };
+        (first, posted.saturating_add(CLOCK_AHEAD_MAX_MS))
+    }
+
     /// Longest time for which a number is valid, in ms.
     pub const fn max_gap_ms(&self) -> u64 {
         self.max_gap_s as u64 * 1000
@@ -104,11 +111,11 @@ impl<'a> Window<'a> {
         readings: &Readings<'_>,
         until: u64,
     ) -> Self {
-        let posted = readings.posted;
+        let (timely_from, timely_until) = rules.timely(readings.posted);
         Self {
             first: call.start,
-            last: until.min(posted.saturating_add(CLOCK_AHEAD_MAX_MS)),
-            timely_from: if rules.offline { 0 } else { posted.saturating_sub(DELAY_MAX_MS) },
+            last: until.min(timely_until),
+            timely_from,
             unit: rules.unit(),
             presenter: (!readings.is_live).then_some(readings.by),
         }

@@ -71,6 +71,7 @@ codes! {
         Full = 9: "too much open evidence; retry later",
         WrongProof = 10: "wrong key or proof",
         AlreadyVoted = 11: "already voted",
+        NotLoaded = 12: "the seller must say `loaded`",
     }
 }
 

@@ -211,7 +211,7 @@ impl HaulStep<'_> {
         let is_open = call.now < deadlines.after(deadlines.until);
         ensure(is_open || !window.extends(HAULER), Reason::WrongPhase)?;
         let (source, mut ignored, mut unpaid) = (readings.source, 0, None);
-        for reading in *readings {
+        for reading in readings.without_blinding() {
             let (time, is_new) = (reading.time, reading.time > self.state.evicted);
             let value = window.value(&reading).filter(|_| is_new && window.contains(&reading));
             let Some(value @ 1..) = value else {

@@ -11,6 +11,9 @@
 //! - No account can improve its result by presenting readings twice, or in another order.
 #![no_std]
 
+#[cfg(not(target_arch = "wasm32"))]
+extern crate std;
+
 pub mod ballot;
 #[cfg(not(target_arch = "wasm32"))]
 mod catalog;
@@ -27,7 +30,7 @@ mod tree;
 pub use weft_module::{Record, TraceRules};
 
 #[cfg(not(target_arch = "wasm32"))]
-pub use self::catalog::{TEMPLATES, Template};
+pub use self::catalog::{SourceRules, TEMPLATES, Template};
 pub use self::{
     codes::{Outcome, Reason},
     proposal::{Deadlines, InvalidTerms, Needs, Proposal},

@@ -207,7 +207,6 @@ pub(crate) fn answer_with(handle: impl FnOnce(&mut Answer) -> Result<Next, Reaso
 }
 
 /// Notifies the parties of readings that did not count.
-#[inline(never)]
 pub(crate) fn report_ignored(count: u64, answer: &mut Answer) {
     if count > 0 {
         let pattern = "ignored readings: {}";

@@ -84,7 +84,9 @@ impl Proposal for Terms {
     fn needs(&self) -> Needs {
         let needs = self.deadlines.needs::<State>(self.rent, 2);
         let devices = u8::from(self.has_lock());
-        Needs { payer: TENANT, devices, device_owner: LANDLORD, ..needs }
+        // The ledger ends each Grant of an agreement at `end`.
+        let end = needs.end.max(self.lock_until);
+        Needs { end, payer: TENANT, devices, device_owner: LANDLORD, ..needs }
     }
 }
 
@@ -101,6 +103,7 @@ pub fn describe(topic: Topic, terms: &Terms, State(state): &State, text: &mut Te
             if terms.has_lock() {
                 let values = [from, Time(terms.lock_until)];
                 text.line("on {}\tthe tenant may command the lock until {}", &values);
+                text.line("a refund or a settlement\tends the access", &[]);
             } else {
                 text.line("on {}\tthe landlord says `key HEX` for the door code", &[from]);
             }
@@ -136,13 +139,16 @@ impl RentalStep<'_> {
             let is_due =
                 call.now >= terms.deadlines.decide_by || matches!(call.event, Event::Timer);
             ensure(is_due, Reason::WrongPhase)?;
+            if terms.has_lock() && call.now >= terms.deadlines.decide_by {
+                // The rent returns, so the access ends.
+                self.grant_until(call.now);
+            }
             return Ok(self.state.dispute.next(call.now, &terms.deadlines));
         }
         match (self.state.due, &call.event) {
             (0, _) if call.now >= terms.deadlines.until => Ok(Outcome::Late.into()),
             (0, _) if terms.has_lock() && call.now >= terms.from => {
-                let expiry = terms.lock_until;
-                self.answer.add(Effect::Grant { device: 0, to: TENANT, actions: COMMAND, expiry });
+                self.grant_until(terms.lock_until);
                 Ok(self.start_objection_time())
             }
             (due @ 1.., _) if call.now >= due => Ok(self.pay()),
@@ -173,6 +179,10 @@ impl RentalStep<'_> {
         }
         self.state.dispute.open(Outcome::Disputed, "the tenant objects", self.answer);
         Ok(self.state.dispute.next(self.call.now, &self.terms.deadlines))
+    }
+
+    fn grant_until(&mut self, expiry: u64) {
+        self.answer.add(Effect::Grant { device: 0, to: TENANT, actions: COMMAND, expiry });
     }
 
     /// An early key does not shorten the objection time: the tenant tests the code on arrival.

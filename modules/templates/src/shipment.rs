@@ -23,6 +23,9 @@ pub const BUYER: u8 = 0;
 /// The party that owns the goods and receives the price.
 pub const SELLER: u8 = 1;
 
+/// A start after all readings.
+const NOT_LOADED: u64 = u64::MAX;
+
 record! {
     /// Terms of a shipment.
     pub Shipment {
@@ -42,6 +45,8 @@ record! {
 record! {
     pub(crate) Trip {
         trace: Trace,
+        /// Start of the trip; [`NOT_LOADED`] while the trip waits for the statement `loaded`.
+        start: u64,
         /// Time of the first statement `arrived`; 0 before that statement.
         arrival: u64,
         /// End of the objection time, after the arrival.
@@ -104,9 +109,11 @@ impl Shipment {
     }
 
     /// Describes the terms that follow the limits of the template.
-    pub(crate) fn describe(&self, text: &mut Text<'_>) {
+    pub(crate) fn describe(&self, starts_at_loading: bool, text: &mut Text<'_>) {
         let Self { rules, deadlines, .. } = self;
-        text.write("more than {} without data", &[Duration(rules.max_gap_ms())]);
+        let start = if starts_at_loading { "`loaded` by the seller" } else { "acceptance" };
+        text.write(start, &[]);
+        text.write("\tthe trip starts\nmore than {} without data", &[Duration(rules.max_gap_ms())]);
         if self.unknown_s > 0 {
             text.write(", beyond {} in total", &[Duration(self.tolerated_ms())]);
         }
@@ -131,6 +138,10 @@ impl Shipment {
 }
 
 impl Trip {
+    pub(crate) const fn begin(&mut self, call: &Call<'_>, starts_at_loading: bool) {
+        self.start = if starts_at_loading { NOT_LOADED } else { call.start };
+    }
+
     pub(crate) fn describe(&self, terms: &Shipment, text: &mut Text<'_>) {
         let Self { trace, .. } = self;
         if trace.is_known {
@@ -185,6 +196,12 @@ impl<M: Monitor> ShipmentStep<'_, M> {
     fn handle_statement(&mut self, statement: &Statement<'_>) -> Result<Option<Outcome>, Reason> {
         let is_buyer = statement.by == Issuer::Party(BUYER);
         ensure(is_buyer || statement.by == Issuer::Party(SELLER), Reason::WrongIssuer)?;
+        if self.trip.start == NOT_LOADED {
+            // The buyer could start the trip while the sensor is still warm.
+            ensure(!is_buyer && statement.is("loaded"), Reason::NotLoaded)?;
+            self.trip.start = self.call.now;
+            return Ok(None);
+        }
         if statement.is("arrived") {
             return self.handle_arrival(is_buyer);
         }
@@ -217,15 +234,16 @@ impl<M: Monitor> ShipmentStep<'_, M> {
 
     #[inline(never)]
     fn handle_readings(&mut self, readings: &Readings<'_>) -> Result<Option<Outcome>, Reason> {
-        let (Self { call, terms, .. }, arrival) = (&*self, self.trip.arrival);
+        let (mut call, terms, arrival) = (*self.call, self.terms, self.trip.arrival);
+        call.start = self.trip.start;
         let (now, start, rules, deadlines) = (call.now, call.start, &terms.rules, &terms.deadlines);
         ensure(readings.source == 0, Reason::WrongSource)?;
         ensure(readings.is_live || readings.by != Issuer::Other, Reason::WrongIssuer)?;
         let window =
-            Window::new(rules, call, readings, if arrival > 0 { arrival } else { u64::MAX });
+            Window::new(rules, &call, readings, if arrival > 0 { arrival } else { u64::MAX });
         let extends = window.extends(SELLER) && (arrival == 0 || now < deadlines.after(arrival));
         let (last_before, mut ignored) = (self.trip.trace.last, 0);
-        for reading in *readings {
+        for reading in readings.without_blinding() {
             if !window.contains(&reading) {
                 ignored += u64::from(arrival == 0 || reading.time < arrival);
                 continue;
@@ -274,14 +292,14 @@ impl<M: Monitor> ShipmentStep<'_, M> {
     #[inline(never)]
     fn assess(&self) -> Verdict {
         let tail =
-            self.trip.trace.span_until(&self.terms.rules, self.call.start, self.trip.arrival);
+            self.trip.trace.span_until(&self.terms.rules, self.trip.start, self.trip.arrival);
         self.monitor.assess(&tail, self.trip.arrival)
     }
 
     #[inline(never)]
     fn is_covered(&self) -> bool {
-        let Self { call, terms, trip, .. } = self;
-        trip.trace.covers(&terms.rules, call.start, trip.arrival, terms.tolerated_ms())
+        let Self { terms, trip, .. } = self;
+        trip.trace.covers(&terms.rules, trip.start, trip.arrival, terms.tolerated_ms())
     }
 
     #[inline(never)]

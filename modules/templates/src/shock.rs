@@ -4,7 +4,7 @@
 //! presents the reading, and in which order.
 
 use weft_module::{
-    Answer, Call, Event, Level, Span, Text, Topic,
+    Answer, Call, Event, Extended, Level, Span, Text, Topic,
     Value::{Count, Thousandths},
     record,
 };
@@ -31,6 +31,18 @@ record! {
         shipment: Shipment,
     }
 }
+
+record! {
+    /// Optional terms. [`Record::ZERO`](crate::Record::ZERO) has the defaults.
+    #[non_exhaustive]
+    pub Options {
+        /// Whether the seller's statement `loaded` starts the trip, and not the acceptance.
+        starts_at_loading: bool,
+    }
+}
+
+/// Terms with their options.
+pub type ExtendedTerms = Extended<Terms, Options>;
 
 record! { Shocks { count: u8, times: [u64; SHOCKS_MAX] } }
 record! { StateFields { trip: Trip, shocks: Shocks } }
@@ -71,19 +83,46 @@ impl Proposal for Terms {
     }
 }
 
+impl Proposal for ExtendedTerms {
+    fn check(&self, start: u64) -> Result<(), InvalidTerms> {
+        self.base.check(start)
+    }
+
+    fn needs(&self) -> Needs {
+        self.base.needs()
+    }
+}
+
+/// Handles one event under terms without options.
+pub fn rule(call: &Call<'_>, terms: Terms, state: &mut State) -> Answer {
+    extended_rule(call, terms.into(), state)
+}
+
+/// Describes terms without options, state and codes.
+pub fn describe(topic: Topic, terms: &Terms, state: &State, text: &mut Text<'_>) {
+    describe_extended(topic, &(*terms).into(), state, text);
+}
+
 /// Handles one event.
-pub fn rule(call: &Call<'_>, terms: Terms, State(state): &mut State) -> Answer {
+pub fn extended_rule(call: &Call<'_>, terms: ExtendedTerms, State(state): &mut State) -> Answer {
     answer_with(|answer| {
         if matches!(call.event, Event::Start) {
             check_start(call, &terms)?;
+            state.trip.begin(call, terms.options.starts_at_loading);
         }
-        let monitor = ShockMonitor { terms: &terms, shocks: &mut state.shocks, reports: 0 };
+        let terms = &terms.base;
+        let monitor = ShockMonitor { terms, shocks: &mut state.shocks, reports: 0 };
         ShipmentStep { call, terms: &terms.shipment, trip: &mut state.trip, monitor, answer }.run()
     })
 }
 
 /// Describes terms, state and codes.
-pub fn describe(topic: Topic, terms: &Terms, State(state): &State, text: &mut Text<'_>) {
+pub fn describe_extended(
+    topic: Topic,
+    Extended { base: terms, options }: &ExtendedTerms,
+    State(state): &State,
+    text: &mut Text<'_>,
+) {
     let Terms { shipment, .. } = terms;
     match topic {
         Topic::Terms => {
@@ -92,7 +131,7 @@ pub fn describe(topic: Topic, terms: &Terms, State(state): &State, text: &mut Te
             text.line(" until arrival\t{} to the seller", &[Count(shipment.price)]);
             let values = [Count(terms.refund), Count(terms.refund_max)];
             text.line("each reading above\t{} back to the buyer, at most {}", &values);
-            shipment.describe(text);
+            shipment.describe(options.starts_at_loading, text);
         }
         Topic::State => {
             state.trip.describe(shipment, text);

@@ -15,6 +15,12 @@ pub(crate) fn leaf(bytes: &Digest) -> Digest {
     hash(&[&[0], bytes])
 }
 
+/// The id of a module on the ledger.
+#[cfg(not(target_arch = "wasm32"))]
+pub(crate) fn module_id(code: &[u8]) -> Digest {
+    Blake2s256::new_customized(b"weft.mod").chain(code).finalize_fixed().into()
+}
+
 /// The root that the hexadecimal `path` reaches from `leaf` at `index`, in a tree of `count`
 /// leaves. `None` if the path has the wrong length.
 pub(crate) fn root(leaf: Digest, index: u16, count: u16, path: &[u8]) -> Option<Digest> {

@@ -98,11 +98,7 @@ pub(super) struct TemperatureMonitor<'a> {
 
 impl<'a> TemperatureMonitor<'a> {
     pub(super) fn new(limits: Limits, exposure: &'a mut Exposure) -> Self {
-        let normal = limits.timed.iter().fold(limits.range, |all, limit| Range {
-            low: all.low.max(limit.range.low),
-            high: all.high.min(limit.range.high),
-        });
-        Self { limits, normal, exposure, has_warned: false, is_awaited: false }
+        Self { limits, normal: limits.normal(), exposure, has_warned: false, is_awaited: false }
     }
 
     /// Counts a reading that is outside of a limit, or that follows such a reading.
@@ -218,6 +214,7 @@ fn report_violation(value: i64, range: Range, answer: &mut Answer) {
     answer.report(Level::Violation, "{} °C, limit {} °C", &values);
 }
 
+#[inline(never)]
 fn saturate(value: i64) -> i32 {
     i32::try_from(value).unwrap_or(if value < 0 { i32::MIN } else { i32::MAX })
 }

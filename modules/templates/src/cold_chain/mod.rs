@@ -5,7 +5,7 @@ mod kinetic;
 mod profile;
 
 use weft_module::{
-    Answer, Call, Event, Text, Topic,
+    Answer, Call, Event, Extended, Text, Topic,
     Value::{Count, Duration, Thousandths},
     record,
 };
@@ -32,6 +32,22 @@ record! {
         shipment: Shipment,
     }
 }
+
+record! {
+    /// Optional terms. [`Record::ZERO`](crate::Record::ZERO) has the defaults.
+    #[non_exhaustive]
+    pub Options {
+        /// Whether the seller's statement `loaded` starts the trip, and not the acceptance.
+        starts_at_loading: bool,
+        /// Lowest temperature, in thousandths, as a multiple of 10.
+        min: i32,
+        /// Highest temperature. Unless both are 0, they replace the range of a GDP profile.
+        max: i32,
+    }
+}
+
+/// Terms with their options.
+pub type ExtendedTerms = Extended<Terms, Options>;
 
 record! { StateFields { trip: Trip, exposure: Exposure } }
 
@@ -62,24 +78,57 @@ impl Proposal for Terms {
     }
 }
 
+impl Proposal for ExtendedTerms {
+    fn check(&self, start: u64) -> Result<(), InvalidTerms> {
+        let Options { min, max, .. } = self.options;
+        let is_range = min < max && self.base.profile <= Profile::Gdp15To25 as u8;
+        let rule = "own limits need a minimum below the maximum, and no profile other than GDP";
+        require(is_range || (min, max) == (0, 0), rule)?;
+        self.base.check(start)
+    }
+
+    fn needs(&self) -> Needs {
+        self.base.needs()
+    }
+}
+
+/// Handles one event under terms without options.
+pub fn rule(call: &Call<'_>, terms: Terms, state: &mut State) -> Answer {
+    extended_rule(call, terms.into(), state)
+}
+
+/// Describes terms without options, state and codes.
+pub fn describe(topic: Topic, terms: &Terms, state: &State, text: &mut Text<'_>) {
+    describe_extended(topic, &(*terms).into(), state, text);
+}
+
 /// Handles one event.
-pub fn rule(call: &Call<'_>, terms: Terms, State(state): &mut State) -> Answer {
+#[inline(never)]
+pub fn extended_rule(call: &Call<'_>, terms: ExtendedTerms, State(state): &mut State) -> Answer {
     answer_with(|answer| {
         if matches!(call.event, Event::Start) {
             check_start(call, &terms)?;
+            state.trip.begin(call, terms.options.starts_at_loading);
         }
+        let Extended { base: terms, options } = &terms;
         let profile = Profile::from_tag(terms.profile).ok_or(Reason::InvalidTerms)?;
-        let monitor = TemperatureMonitor::new(profile.limits(terms.allow_s), &mut state.exposure);
+        let monitor =
+            TemperatureMonitor::new(profile.limits(options, terms.allow_s), &mut state.exposure);
         ShipmentStep { call, terms: &terms.shipment, trip: &mut state.trip, monitor, answer }.run()
     })
 }
 
 /// Describes terms, state and codes.
-pub fn describe(topic: Topic, terms: &Terms, State(state): &State, text: &mut Text<'_>) {
+pub fn describe_extended(
+    topic: Topic,
+    Extended { base: terms, options }: &ExtendedTerms,
+    State(state): &State,
+    text: &mut Text<'_>,
+) {
     match (topic, Profile::from_tag(terms.profile)) {
         (Topic::Terms, Some(profile)) => {
-            describe_limits(terms, profile, text);
-            terms.shipment.describe(text);
+            describe_limits(terms, options, profile, text);
+            terms.shipment.describe(options.starts_at_loading, text);
         }
         (Topic::State, _) => {
             state.trip.describe(&terms.shipment, text);
@@ -89,8 +138,16 @@ pub fn describe(topic: Topic, terms: &Terms, State(state): &State, text: &mut Te
     }
 }
 
-fn describe_limits(terms: &Terms, profile: Profile, text: &mut Text<'_>) {
-    let (range, price) = (profile.limits(0).range, [Count(terms.shipment.price)]);
+/// The lowest and the highest temperature that is inside of all limits.
+#[cfg(not(target_arch = "wasm32"))]
+pub(crate) fn normal_range(terms: &ExtendedTerms) -> Option<(Option<i64>, Option<i64>)> {
+    let range = Profile::from_tag(terms.base.profile)?.limits(&terms.options, 0).normal();
+    let finite = |limit| (limit != i32::MIN && limit != i32::MAX).then_some(i64::from(limit));
+    Some((finite(range.low), finite(range.high)))
+}
+
+fn describe_limits(terms: &Terms, options: &Options, profile: Profile, text: &mut Text<'_>) {
+    let (range, price) = (profile.limits(options, 0).range, [Count(terms.shipment.price)]);
     let (kept, broken) = match profile.violations() {
         "" if terms.allow_s == 0 => ("all readings from {} to {} °C", "any reading outside"),
         "" => ("readings from {} to {} °C", "outside for more than {} in total"),

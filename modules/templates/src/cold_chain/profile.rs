@@ -2,6 +2,8 @@
 //!
 //! Readings are rounded to the odd neighbour, so "45.0 °C or more" is exactly "above 44,999".
 
+use super::Options;
+
 const HOUR_MS: u32 = 3_600_000;
 
 /// Duration of a limit that no time violates.
@@ -115,19 +117,33 @@ impl Profile {
         }
     }
 
+    #[inline(never)]
     pub(super) fn from_tag(tag: u8) -> Option<Self> {
-        Self::ALL.into_iter().find(|profile| *profile as u8 == tag)
+        Self::ALL.get(usize::from(tag)).copied()
     }
 
     /// The limits, with `allow_s` seconds outside of the range permitted.
     #[inline(never)]
-    pub(super) fn limits(self, allow_s: u32) -> Limits {
+    pub(super) fn limits(self, options: &Options, allow_s: u32) -> Limits {
         let mut limits = *LIMITS.get(self as usize).unwrap_or(&LIMITS[0]);
+        if options.min < options.max {
+            limits.range = Range { low: options.min, high: options.max };
+        }
         if allow_s > 0 {
             limits.timed[0] = total(limits.range, allow_s.min(ALLOW_S_MAX) * 1000 + 1);
             limits.range = Range::ALL;
         }
         limits
+    }
+}
+
+impl Limits {
+    /// The temperatures that are inside of all limits.
+    pub(super) fn normal(&self) -> Range {
+        self.timed.iter().fold(self.range, |all, limit| Range {
+            low: all.low.max(limit.range.low),
+            high: all.high.min(limit.range.high),
+        })
     }
 }
 

@@ -8,7 +8,7 @@ mod register;
 mod terms;
 
 use weft_module::{
-    Answer, Call, Effect, Event, Issuer, Next, Readings, Statement, Text, Topic, Trace, TraceRules,
+    Answer, Call, Effect, Event, Issuer, Level, Next, Readings, Statement, Text, Topic, Trace,
     Value, Window, record,
 };
 
@@ -66,7 +66,7 @@ pub fn describe(topic: Topic, terms: &Terms, State(state): &State, text: &mut Te
     match topic {
         Topic::Terms => terms.describe(text),
         Topic::State => {
-            let increase = Value::Thousandths(state.register.increase().cast_signed());
+            let increase = Value::Thousandths(state.register.sum.cast_signed());
             text.line("meter since the start\t{}", &[increase]);
             for (band, ms) in terms.bands().iter().zip(state.band_ms) {
                 let values = [Value::Thousandths(band.from), Value::Count(ms / MINUTE_MS)];
@@ -84,7 +84,7 @@ impl StateFields {
     /// The amount of all readings since the start.
     #[inline(never)]
     fn amount(&self, terms: &Terms) -> u64 {
-        let mut amount = (self.register.increase() / 1000).saturating_mul(terms.price);
+        let mut amount = (self.register.sum / 1000).saturating_mul(terms.price);
         for (band, ms) in terms.bands().iter().zip(&self.band_ms) {
             amount = amount.saturating_add((ms / MINUTE_MS).saturating_mul(band.price));
         }
@@ -97,7 +97,7 @@ impl StateFields {
 
     /// Whether engine-hour meter and torque readings differ by at most 2 %.
     fn hours_match(&self) -> bool {
-        let meter_ms = self.register.increase_ms();
+        let meter_ms = self.register.sum_ms();
         meter_ms.abs_diff(self.compared_ms) <= HOURS_RESOLUTION_MS.max(meter_ms / 50)
     }
 }
@@ -183,7 +183,7 @@ impl MeterStep<'_> {
     fn close_period(&mut self, is_last: bool) {
         let (terms, state) = (self.terms, &mut *self.state);
         let gap_ms = if terms.is_torque() { DAY_MS } else { terms.rules.max_gap_ms() };
-        let Register { first, last } = state.register;
+        let Register { first, last, .. } = state.register;
         let is_read = last.time > first.time && last.time + gap_ms >= terms.deadlines.until;
         if is_last && !is_read {
             state.dispute.open(Outcome::NoData, "no final meter reading", self.answer);
@@ -201,7 +201,7 @@ impl MeterStep<'_> {
     #[inline(never)]
     fn undecided_amount(&self) -> u64 {
         let (state, prices) = (&*self.state, self.terms.bands().iter().map(|band| band.price));
-        let meter_ms = state.register.increase_ms();
+        let meter_ms = state.register.sum_ms();
         let missing_ms = meter_ms.saturating_sub(state.running_ms());
         let missing_ms = if state.hours_match() { 0 } else { missing_ms };
         let surcharge = (missing_ms / MINUTE_MS).saturating_mul(prices.clone().max().unwrap_or(0));
@@ -238,7 +238,7 @@ impl MeterStep<'_> {
         let (call, terms) = (self.call, self.terms);
         ensure(readings.source <= u8::from(terms.is_torque()), Reason::WrongSource)?;
         ensure(readings.is_live || readings.by != Issuer::Other, Reason::WrongIssuer)?;
-        let hour_rules = TraceRules { unit: *b"h\0\0\0\0\0\0\0", ..terms.rules };
+        let hour_rules = terms.hour_rules();
         let rules = if readings.source == 0 { &terms.rules } else { &hour_rules };
         let window = Window::new(rules, call, readings, terms.deadlines.until);
         let is_open = call.now < terms.deadlines.after(terms.deadlines.until);
@@ -264,7 +264,7 @@ impl MeterStep<'_> {
     #[inline(never)]
     fn read_torque(&mut self, readings: &Readings<'_>, window: &Window<'_>) {
         let (terms, state, mut ignored) = (self.terms, &mut *self.state, 0);
-        for reading in *readings {
+        for reading in readings.without_blinding() {
             let value = window.value(&reading);
             let push = || state.torque.push(&terms.rules, self.call.start, reading.time, value);
             let span = window.contains(&reading).then(push).flatten();
@@ -284,22 +284,31 @@ impl MeterStep<'_> {
     #[inline(never)]
     fn read_register(&mut self, readings: &Readings<'_>, window: &Window<'_>, extends: bool) {
         let (state, mut ignored) = (&mut *self.state, 0);
-        let last_before = state.register.last.time;
-        for reading in *readings {
+        let (last_before, mut jump) = (state.register.last.time, None);
+        for reading in readings.without_blinding() {
             let Some(value) = window.value(&reading).filter(|_| window.contains(&reading)) else {
                 ignored += 1;
                 continue;
             };
             let count = Count { time: reading.time, value };
-            if !state.register.admits(count, self.terms.rated) {
-                state.dispute.open(
-                    Outcome::Disputed,
-                    "the meter fell or rose too fast",
-                    self.answer,
-                );
-            } else if extends {
-                state.register.push(count);
+            if extends {
+                if state.register.push(count, self.terms.rated) {
+                    jump = Some(value);
+                }
+            } else if state.has_evidence
+                && !readings.is_live
+                && state.register.contradicts(&count, self.terms.rated)
+            {
+                // The supplier can hide a jump in a gap between the presented readings.
+                state.dispute.open(Outcome::Disputed, "evidence shows a jump", self.answer);
             }
+        }
+        if let Some(value) = jump {
+            self.answer.report(
+                Level::Warning,
+                "jump to {} is not billed",
+                &[Value::Thousandths(value)],
+            );
         }
         if state.register.last.time > last_before {
             state.compared_ms = state.running_ms();

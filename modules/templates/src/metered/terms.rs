@@ -86,6 +86,11 @@ impl Terms {
         self.bands.get(..self.band_count.into()).unwrap_or_default()
     }
 
+    /// Rules for the readings of the engine-hour meter.
+    pub(crate) const fn hour_rules(&self) -> TraceRules {
+        TraceRules { unit: *b"h\0\0\0\0\0\0\0", ..self.rules }
+    }
+
     pub(super) const fn period_ms(&self) -> u64 {
         self.period_s as u64 * 1000
     }
@@ -105,16 +110,23 @@ impl Terms {
         } else {
             text.write("each full", &[]);
             write_unit(&self.rules, " unit", text);
-            text.line("\t{} to the supplier", &[Count(self.price)]);
+            text.line("\t{} to the supplier, at once for a live reading", &[Count(self.price)]);
             text.line("no reading in the last {}\tthe arbiter decides", &[gap]);
         }
         let rated = [Thousandths(self.rated.into())];
-        text.line("the meter falls, or rises over {} per hour\tthe arbiter decides", &rated);
+        text.line("the meter falls, or rises over {} per hour\tthat step does not count", &rated);
         let Deadlines { until, decide_by, .. } = self.deadlines;
-        let values = [Duration(self.period_ms()), Time(until), Count(self.deposit)];
-        text.line("billed every {} until {}\tfrom a deposit of {}", &values);
-        let objection = [Duration(self.deadlines.after(0))];
-        text.line("after each period\t{} for `object`, then the payment", &objection);
+        text.line("readings until {}\tfrom a deposit of {}", &[Time(until), Count(self.deposit)]);
+        text.write(if self.is_torque() { "all minutes" } else { "after evidence" }, &[]);
+        let values = [Duration(self.period_ms()), Duration(self.deadlines.after(0))];
+        text.line("\tbilled every {}, and paid {} later", &values);
+        text.line("`object` by the supplier\tpayments stop, the arbiter decides", &[]);
+        if self.is_torque() {
+            text.line(
+                "`object` by the customer to evidence\tthe same; by default the lowest price",
+                &[],
+            );
+        }
         text.line("no decision before {}\tthe measured amount is paid", &[Time(decide_by)]);
         if self.rules.offline {
             text.line("offline logger\tlate readings count", &[]);

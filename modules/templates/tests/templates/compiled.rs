@@ -123,3 +123,16 @@ fn senml_in_cbor_violates_a_limit_in_the_compiled_module() {
     assert_eq!(answer[..3], [2, 2, 0]);
     assert!(String::from_utf8_lossy(&answer).contains("8.3 °C, limit 8.0 °C"));
 }
+
+#[test]
+fn the_blinding_of_a_chunk_is_no_ignored_reading() {
+    let compiled = Compiled::new("cold-chain");
+    let mut trial = compiled.trial(Terms::new(Profile::Gdp2To8, 1, Trial::START + 1).to_bytes());
+    let now = Trial::START.to_le_bytes();
+    for (content_type, is_ignored) in [(65_010_u16, false), (42, false), (0, true)] {
+        let head = [&[3, 0, 1, 1][..], &now, &[2, 0], &now, &[0, 0, 1, 0, 0, 0, b'5']].concat();
+        let event = [&head[..], &now, &content_type.to_le_bytes(), &[32, 0, 0, 0], &[0xa5; 32]];
+        let (answer, _) = compiled.call(Entry::Step, &trial.wait(0).input(&event.concat()));
+        assert_eq!((answer[0], answer.ends_with(b"ignored readings: 1")), (1, is_ignored));
+    }
+}

@@ -3,5 +3,6 @@
 
 mod compiled;
 mod descriptions;
+mod models;
 mod omissions;
 mod vectors;
