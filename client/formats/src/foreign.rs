@@ -5,7 +5,7 @@
 //! | a field in a line for people | [`line()`] |
 //! | whole lines, also of JSON | [`lines`] |
 //! | any bytes on standard output | [`Stdout`] |
-//! | a cell that a spreadsheet can open | [`cell`] |
+//! | a cell that a spreadsheet can open | [`cell`], [`exact_cell`] |
 
 use std::{
     borrow::Cow,
@@ -48,6 +48,22 @@ pub fn cell(text: &str) -> Cow<'_, str> {
     let is_formula =
         start.starts_with(['=', '+', '-', '@']) && !text.parse().is_ok_and(f64::is_finite);
     if is_formula { format!("'{text}").into() } else { text.into() }
+}
+
+/// As [`cell`], and keeps a spreadsheet from converting the text to a number, a date or a truth
+/// value: `007` becomes the constant formula `="007"`.
+pub fn exact_cell(text: &str) -> Cow<'_, str> {
+    /// Longest string in a formula of Excel.
+    const STRING_MAX: usize = 255;
+    let guarded = cell(text);
+    let is_converted = guarded != text
+        || text.contains(char::is_numeric)
+        || text.starts_with(['\'', '#'])
+        || ["true", "false"].iter().any(|word| word.eq_ignore_ascii_case(text.trim()));
+    // Spreadsheets disagree on escapes and separators, so text that could end the string gets none.
+    let ends_string = |one| is_active(one) || matches!(one, '"' | '\\' | ';' | '“' | '”');
+    let is_string = text.len() <= STRING_MAX && !text.contains(ends_string);
+    if is_converted && is_string { format!("=\"{text}\"").into() } else { guarded }
 }
 
 /// Standard output. A terminal gets the bytes as [`lines`]; a pipe or a file gets them unchanged.

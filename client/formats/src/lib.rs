@@ -31,6 +31,7 @@ mod lookup;
 mod rows;
 mod rules;
 pub mod senml;
+pub mod table;
 pub mod unit;
 mod value;
 

@@ -1,5 +1,7 @@
 //! Tests of decoding, format by format.
 
+mod senders;
+
 use proptest::prelude::*;
 use weft_core::{
     codec::Encode as _,

@@ -69,9 +69,9 @@ pub fn convert(value: f64, from: &str, to: &str) -> Result<f64, UnitError> {
 /// The unit that a column or field name states: `Temp (°C)`, `Temp, °F (probe 1)`, `Energy in kWh`,
 /// `temp_f`. An unknown unit counts only at the end, in square brackets after a space.
 pub fn of_name(name: &str) -> Option<&str> {
-    let declared = name.strip_suffix(']').and_then(|rest| Some(rest.rsplit_once(" [")?.1));
-    let declared = declared.filter(|unit| is_plausible(unit));
-    let parts = || name.split(['(', ')', '[', ']', ',']).map(str::trim);
+    let split = name.strip_suffix(']').and_then(|rest| rest.rsplit_once(" ["));
+    let (start, declared) = split.filter(|(_, unit)| is_plausible(unit)).unzip();
+    let parts = || start.unwrap_or(name).split(['(', ')', '[', ']', ',']).map(str::trim);
     // `min` is a minimum more often than a minute.
     let is_unit = |part: &&str| !part.eq_ignore_ascii_case("min") && is_known(part);
     declared
@@ -79,13 +79,6 @@ pub fn of_name(name: &str) -> Option<&str> {
         .or_else(|| parts().skip(1).filter(is_unit).max_by_key(|part| part.len() > 1))
         .or_else(|| parts().find_map(last_word))
         .or(declared)
-}
-
-/// Returns a name from which [`of_name`] reads `unit`.
-pub fn join(name: &str, unit: &str) -> String {
-    let names = [name.to_owned(), format!("{name} ({unit})")];
-    let found = names.into_iter().find(|name| unit.is_empty() || of_name(name) == Some(unit));
-    found.unwrap_or_else(|| format!("{name} [{unit}]"))
 }
 
 fn is_plausible(unit: &str) -> bool {
@@ -99,7 +92,7 @@ fn last_word(name: &str) -> Option<&str> {
     let spaced = name.rsplit_once(' ').filter(|(start, word)| {
         start.ends_with(" in")
             || start.ends_with('/')
-            || word.len() > 1 && !word.eq_ignore_ascii_case("min")
+            || word.len() > 1 && !word.eq_ignore_ascii_case("min") && !start.ends_with(" per")
     });
     let stated = signed.into_iter().chain(spaced.map(|(_, word)| word)).find(|unit| is_known(unit));
     stated.or_else(|| suffix(name)).or_else(|| temperature_suffix(name))

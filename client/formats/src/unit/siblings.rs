@@ -12,7 +12,8 @@ use crate::NamedValue;
 const UNIT_NAMES: [&str; 5] = ["u", "unit", "units", "uom", "unit_of_measurement"];
 
 /// Names of the member to which the unit of an object belongs.
-const VALUE_NAMES: [&str; 5] = ["v", "val", "value", "state", "reading"];
+const VALUE_NAMES: [&str; 8] =
+    ["v", "val", "value", "state", "reading", "usage", "consumption", "quantity"];
 
 /// Names of numbers that are not measurements.
 const LABEL_NAMES: [&str; 6] = ["t", "ts", "time", "timestamp", "id", "seq"];
@@ -22,12 +23,13 @@ pub(crate) fn assign(values: &mut [NamedValue]) {
     let siblings = Siblings::new(values);
     for value in values.iter_mut().filter(|value| value.value.is_some()) {
         let name = &value.name;
-        let unit = of_name(name).or_else(|| siblings.as_ref()?.unit_of(name));
+        let own = siblings.as_ref().and_then(|it| it.of_member.get(name)).map(String::as_str);
+        let unit = own.or_else(|| of_name(name)).or_else(|| siblings.as_ref()?.shared_unit(name));
         value.unit = unit.map(str::to_owned);
     }
 }
 
-/// Stated units of a reading. All paths are in lower case.
+/// Stated units of a reading. Paths of objects are in lower case.
 #[derive(Default)]
 struct Siblings {
     of_member: BTreeMap<String, String>,
@@ -48,7 +50,9 @@ impl Siblings {
             let (object, member) = split(&path);
             if UNIT_NAMES.contains(&member) {
                 found.of_object.insert(object.to_owned(), unit.clone());
-            } else if let Some(owner) = path.strip_suffix("unit") {
+            } else if let Some(owner) =
+                path.strip_suffix("unit").and_then(|it| value.name.get(..it.len()))
+            {
                 found
                     .of_member
                     .insert(owner.trim_end_matches(['_', '-', ' ']).to_owned(), unit.clone());
@@ -67,7 +71,7 @@ impl Siblings {
         Some(found)
     }
 
-    fn unit_of(&self, name: &str) -> Option<&str> {
+    fn shared_unit(&self, name: &str) -> Option<&str> {
         let path = name.to_ascii_lowercase();
         let (object, member) = split(&path);
         let is_temperature = member.starts_with("temp") || member.ends_with("temperature");
@@ -80,9 +84,15 @@ impl Siblings {
                         || is_temperature && known.quantity == Quantity::Temperature
                 })
         };
-        let unit = self.of_member.get(&path).or_else(|| self.of_object.get(object).filter(belongs));
+        let unit = self.of_object.get(object).filter(belongs);
         // Tasmota states one `TempUnit` for all sensors of a message.
-        unit.or_else(|| self.of_member.get("temp").filter(|_| is_temperature)).map(String::as_str)
+        unit.or_else(|| {
+            ["Temp", "temp"]
+                .iter()
+                .find_map(|it| self.of_member.get(*it))
+                .filter(|_| is_temperature)
+        })
+        .map(String::as_str)
     }
 }
 
