@@ -37,7 +37,7 @@ use crate::{
     disk::{database::open_at_low_priority, writeback::Writeback},
 };
 
-/// Name of the keyspace, with the version of its records. An index of another version is rebuilt.
+/// Name of the keyspace, with the version of its keys. An index with other keys is rebuilt.
 const KEYSPACE: &str = "time-index-1";
 
 /// Cache for blocks of the index, in bytes. A query reads a few blocks per level.
@@ -82,7 +82,14 @@ impl TimeIndex {
 
     /// The end of the indexed part of the ledger; `None` for a new index.
     pub fn progress(&self) -> Result<Option<Progress>, IndexError> {
-        self.read(&record::PROGRESS)
+        Ok(self.read::<record::Head>(&record::PROGRESS)?.map(|head| head.progress))
+    }
+
+    /// First position whose rows have the keys of version 2 of the decoding rules. Earlier rows
+    /// were written before an upgrade, and keep the keys of version 1.
+    pub fn version_1_end(&self) -> Result<LedgerPosition, IndexError> {
+        let head = self.read::<record::Head>(&record::PROGRESS)?;
+        Ok(head.map(|head| head.version_1_end).unwrap_or_default())
     }
 
     fn open_database(dir: &Path) -> fjall::Result<Self> {

@@ -1,7 +1,7 @@
 //! Records of the time index: encoding of keys and values, each key with a tag byte.
 //!
 //! ```text
-//! p                                                -> progress
+//! p                                                -> progress, end of version 1 8
 //! s  name                                          -> number of issuers 8
 //! n  name 0x00  series 8                           -> issuer 32
 //! i  name 0x00  issuer 32                          -> series
@@ -161,6 +161,29 @@ impl Decode for Progress {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let next = LedgerPosition(reader.u64()?);
         Ok(Self { next, commit: CommitIndex::decode(reader)?, id: CommitId::decode(reader)? })
+    }
+}
+
+/// Value of [`PROGRESS`]. Version 1 has the progress alone, so its programs rebuild this index.
+pub(super) struct Head {
+    pub(super) progress: Progress,
+    /// First position whose rows were not written by version 1.
+    pub(super) version_1_end: LedgerPosition,
+}
+
+impl Encode for Head {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.progress.encode(out);
+        out.extend_from_slice(&self.version_1_end.0.to_le_bytes());
+    }
+}
+
+impl Decode for Head {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let progress = Progress::decode(reader)?;
+        let version_1_end =
+            if reader.remaining() == 0 { progress.next } else { LedgerPosition(reader.u64()?) };
+        Ok(Self { progress, version_1_end })
     }
 }
 

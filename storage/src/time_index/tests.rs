@@ -127,3 +127,17 @@ fn records_have_frozen_bytes() {
     assert_eq!(record::listed("a", position), b"na\0\0\0\0\0\0\0\x10\x03");
     assert_eq!(START.to_bytes(), [&[7][..], &[0; 47]].concat());
 }
+
+#[test]
+fn index_of_version_1_continues_and_remembers_its_end() {
+    let dir = tempfile::tempdir().unwrap();
+    let later = Progress { next: LedgerPosition(9), ..START };
+    open(dir.path()).records.insert(record::PROGRESS, START.to_bytes()).unwrap();
+    for expected in [START, later, later] {
+        let index = open(dir.path());
+        assert_eq!(index.progress().unwrap(), Some(expected));
+        assert_eq!(index.version_1_end().unwrap(), START.next);
+        index.write(&IndexBatch::default(), later).unwrap();
+        assert!(index.read::<Progress>(&record::PROGRESS).is_err(), "version 1 must rebuild");
+    }
+}

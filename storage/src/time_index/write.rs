@@ -46,7 +46,8 @@ impl TimeIndex {
                 writes.insert(&self.records, record::stream(name), count.to_le_bytes());
             }
         }
-        writes.insert(&self.records, record::PROGRESS, progress.to_bytes());
+        let head = record::Head { progress, version_1_end: self.version_1_end()? };
+        writes.insert(&self.records, record::PROGRESS, head.to_bytes());
         Ok(self.database.write(writes)?)
     }
 }
