@@ -125,7 +125,7 @@ fn restrict(path: &str, parameter: &mut Parameter) {
         ("rate", _) => number(RATE_MAX.into()),
         ("last", _) => number(LAST_MAX as u64),
         ("every", _) => number(EVERY_MAX_MS),
-        ("issuer", _) if path.ends_with("/readings") => text("^(all|t?weft1[02-9ac-hj-np-z]{58})$"),
+        ("issuer", _) if path.contains("/readings") => text("^(all|t?weft1[02-9ac-hj-np-z]{58})$"),
         ("after", _) if path.ends_with("/readings") => {
             text(r"^[0-9]{1,19}(\.[0-9]{1,19}\.[0-9]{1,4}\.[0-9]{1,4})?$")
         }

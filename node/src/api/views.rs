@@ -21,7 +21,7 @@ use weft_core::{
     tx::{Body, Data, Payload, Transaction},
     units::Position,
 };
-use weft_formats::{Decoded, decode};
+use weft_formats::{Decoded, Rules};
 
 pub(crate) use self::payload::PayloadView;
 use super::{http::params::Cursor, views::tx_status::TxStatus};
@@ -84,8 +84,14 @@ impl Content {
     /// `None` if the body is no reading.
     fn of(body: &Body) -> Option<Self> {
         let Data { stream, content_type, bytes } = body.payload.reading()?;
-        let decoded = decode(stream.as_str(), *content_type, bytes, body.time.as_millis());
-        let fits = serde_json::to_vec(&decoded).is_ok_and(|json| json.len() <= DECODED_BYTES_MAX);
+        let decode = |rules: Rules| {
+            let decoded =
+                rules.decode(stream.as_str(), *content_type, bytes, body.time.as_millis());
+            let json = serde_json::to_vec(&decoded).ok()?;
+            (json.len() <= DECODED_BYTES_MAX).then_some(decoded)
+        };
+        // Added values must not remove a field that clients got without them.
+        let decoded = decode(Rules::LATEST).or_else(|| decode(Rules::V1)).unwrap_or_default();
         let (text, data) = text_or_hex(bytes);
         Some(Self {
             stream: stream.as_str().to_owned(),
@@ -93,7 +99,7 @@ impl Content {
             content_type_name: content_type.name(),
             text,
             data,
-            decoded: if fits { decoded } else { Vec::new() },
+            decoded,
             agreement: match &body.payload {
                 Payload::AgreementCall(call) => Some(call.agreement.to_string()),
                 _ => None,

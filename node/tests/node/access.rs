@@ -80,6 +80,7 @@ async fn no_route_shows_another_stream() {
         format!("/v1/proofs/{}", posted.id()),
         format!("/v1/accounts/{}/history", account.address_text()),
         "/v1/readings?stream=vault/x".to_owned(),
+        "/v1/readings.csv?stream=vault/x".to_owned(),
         "/v1/streams/vault/x/readings?last=1".to_owned(),
     ] {
         assert_eq!(api.get(&path).await.code(), (401, "unauthorized"));
@@ -88,6 +89,7 @@ async fn no_route_shows_another_stream() {
         assert!(String::from_utf8_lossy(&answer.bytes).contains("hush"), "{path}");
         assert_eq!(answer.headers["cache-control"], "no-store");
     }
+    api.get_with_token("/v1/readings.csv?stream=*", ann.as_str()).await.expect(404);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -75,6 +75,7 @@ impl RouteClass {
             "/v1/access"
             | "/v1/events"
             | "/v1/readings"
+            | "/v1/readings.csv"
             | "/v1/streams"
             | "/v1/streams/{stream}/readings" => Self::Streams,
             "/v1/transactions"

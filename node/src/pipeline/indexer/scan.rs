@@ -4,7 +4,7 @@ use weft_core::{
     codec::Decode as _, commit::CommitRecord, machine::Archive, outcome::Outcome, time::Time,
     tx::SealedBody, units::CommitIndex,
 };
-use weft_formats::{CommitClock, RowKey, final_keys};
+use weft_formats::{CommitClock, RowKey, Rules};
 use weft_storage::{
     Store,
     time_index::{IndexBatch, LedgerPosition, Progress, Row, RowOrder},
@@ -70,7 +70,7 @@ fn scan_stored(
             let bytes = store.sealed_body(&leaf.body).ok_or(MissingCommit(commit))?;
             let body = SealedBody::from_shared(&bytes).map_err(|_| MissingCommit(commit))?.body;
             let Some(data) = body.payload.reading() else { continue };
-            let Some(keys) = final_keys(data, body.time, clock) else {
+            let Some(keys) = Rules::V2.final_keys(data, body.time, clock) else {
                 return Ok(Scanned { batch, progress: progress(position), is_deferred: true });
             };
             work += keys.len();

@@ -91,7 +91,7 @@ fn page(
     })
 }
 
-fn select_series(
+pub(super) fn select_series(
     store: &IndexedStore<'_>,
     stream: &str,
     issuers: Issuers,

@@ -10,7 +10,10 @@ use std::{
 use axum::http::StatusCode;
 use serde::Serialize;
 use tokio::time::timeout;
-use weft_client::host::codes;
+use weft_client::host::{
+    codes,
+    time_text::{self, TimeZone},
+};
 use weft_core::{
     address::NetworkKind,
     digest::{StreamId, TxId},
@@ -18,10 +21,10 @@ use weft_core::{
     time::Time,
     units::Position,
 };
-use weft_formats::{CommitClock, Decoded, decode_final};
+use weft_formats::{CommitClock, Decoded, Rules, table::Origin};
 use weft_storage::{
     Store,
-    time_index::{IndexError, Row, RowOrder, Series, TimeIndex},
+    time_index::{IndexError, LedgerPosition, Row, RowOrder, Series, TimeIndex},
 };
 
 use super::PAGE_BYTES;
@@ -55,7 +58,7 @@ const ISSUERS_LISTED: usize = 16;
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct FinalReading {
     #[serde(flatten)]
-    decoded: Decoded,
+    pub(super) decoded: Decoded,
     #[serde(flatten)]
     origin: ReadingOrigin,
 }
@@ -64,6 +67,14 @@ impl FinalReading {
     /// Ledger time of the commit.
     pub(super) const fn committed(&self) -> Time {
         Time::from_millis(self.origin.committed)
+    }
+
+    /// The cells that all CSV rows of the reading share.
+    pub(super) fn table_origin(&self) -> Origin<'_> {
+        let ReadingOrigin { stream, issuer, commit, leaf, committed, .. } = &self.origin;
+        let [time, committed] = [self.decoded.time, *committed]
+            .map(|ms| time_text::format(Time::from_millis(ms), &TimeZone::UTC));
+        Origin { time, committed, stream, issuer, commit: *commit, leaf: *leaf }
     }
 }
 
@@ -162,9 +173,18 @@ impl Api {
             let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, codes::INDEXING, detail);
             return Err(problem.retry_after(PATIENCE));
         }
+        self.read_index_as_is(read).await
+    }
+
+    /// Reads the store and the index, without waiting for the newest commits.
+    pub(super) async fn read_index_as_is<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&mut IndexedStore<'_>) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
         let (index, kind) = (self.index.index.clone(), self.genesis.kind);
         let answer = self.read(move |store| {
-            read(&mut IndexedStore { store, index: &index, kind, loaded: HashMap::new(), bytes: 0 })
+            let (index, loaded, version_1_end) = (&*index, HashMap::new(), index.version_1_end()?);
+            read(&mut IndexedStore { store, index, kind, version_1_end, loaded, bytes: 0 })
         });
         answer.await?
     }
@@ -175,6 +195,7 @@ pub(super) struct IndexedStore<'a> {
     store: &'a dyn Store,
     pub(super) index: &'a TimeIndex,
     pub(super) kind: NetworkKind,
+    version_1_end: LedgerPosition,
     /// Transactions of this page: the rows of a batch share one.
     loaded: HashMap<TxId, (ReadingOrigin, Vec<Decoded>)>,
     /// Size of the loaded transactions with their decoded content.
@@ -236,7 +257,11 @@ impl IndexedStore<'_> {
                 let confirmed = || confirmation_time(self.store, &record);
                 let clock = CommitClock { committed: record.time, confirmed: &confirmed };
                 let data = body.payload.reading()?;
-                let decoded = decode_final(data, body.time, clock)?;
+                // Rows of version 1 get the new values too, unless their keys would change.
+                let keys = |rules: Rules| rules.final_keys(data, body.time, clock);
+                let is_old = position < self.version_1_end && keys(Rules::V1) != keys(Rules::V2);
+                let rules = if is_old { Rules::V1 } else { Rules::V2 };
+                let decoded = rules.decode_final(data, body.time, clock)?;
                 self.bytes += entry.bytes as usize;
                 self.bytes += decoded.iter().map(Decoded::memory_bytes).sum::<usize>();
                 let origin = ReadingOrigin {

@@ -2,6 +2,7 @@
 
 mod by_cursor;
 mod by_time;
+mod download;
 mod indexed;
 mod selection;
 mod streams;
@@ -17,7 +18,7 @@ pub(in crate::api) use self::selection::{EVERY_MAX_MS, LAST_MAX};
 use self::{
     by_time::TimePageFields,
     indexed::FinalReading,
-    selection::{Issuers, ReadingParams, Selection},
+    selection::{ReadingParams, Selection},
 };
 use super::table::{Routes, routes};
 #[cfg(test)]
@@ -36,7 +37,7 @@ use crate::api::{
 const PAGE_BYTES: usize = 4 << 20;
 
 pub(super) fn routes() -> Routes {
-    streams::routes().merge(routes! {
+    streams::routes().merge(download::routes()).merge(routes! {
         get "/v1/readings" => readings,
         get "/v1/streams/{stream}/readings" => readings_of,
     })
@@ -140,16 +141,12 @@ impl Api {
         let grant = reader.require_query(stream)?;
         let (stream, issuers) = (stream_name(stream)?, query.issuers(self)?);
         let page = match (Selection::parse(query, paging, self.clock.now())?, grant) {
-            (Some(selection), None) => self.readings_by_time(stream, issuers, selection).await?,
-            (None, None) => self.readings_by_cursor(stream.id(), issuers, paging).await?,
-            (Some(selection), Some(grant))
-                if [Issuers::Default, Issuers::One(grant.device)].contains(&issuers) =>
-            {
-                let (issuer, selection) =
-                    (Issuers::One(grant.device), selection.owned(grant.since));
-                self.readings_by_time(stream, issuer, selection).await?
+            (Some(selection), _) => {
+                let (issuers, selection) = selection.restrict(issuers, grant)?;
+                self.readings_by_time(stream, issuers, selection).await?
             }
-            (_, Some(grant)) => return Err(grant.refusal()),
+            (None, None) => self.readings_by_cursor(stream.id(), issuers, paging).await?,
+            (None, Some(grant)) => return Err(grant.refusal()),
         };
         Ok(Json(ReadingPage { ignored: query.ignored(), ..page }))
     }

@@ -16,6 +16,7 @@ use crate::api::{
         params::{LIMIT_DEFAULT, LIMIT_MAX, Paging, positive},
         problem::{ApiResult, Problem},
     },
+    services::grant_token::GrantAccess,
 };
 
 /// Maximum of `last`. The node scans this many rows of the index to find the start.
@@ -93,6 +94,7 @@ impl ReadingParams {
 }
 
 /// A query by time.
+#[derive(Clone)]
 pub(super) struct Selection {
     /// Range of the whole query, without `last` and `after`.
     pub(super) range: Range<RowOrder>,
@@ -116,9 +118,13 @@ impl Selection {
         let ReadingParams { at, since, until, last, order, every, final_only, .. } = query;
         let is_final = matches!(final_only.as_deref(), Some("1" | "true"));
         let has_range = [at, since, until, last, every].into_iter().any(Option::is_some);
-        if !is_final && !has_range && order.is_none() {
-            return Ok(None);
-        }
+        let is_by_time = is_final || has_range || order.is_some();
+        is_by_time.then(|| Self::by_time(query, paging, now)).transpose()
+    }
+
+    /// Selects all readings if `query` has no range.
+    pub(super) fn by_time(query: &ReadingParams, paging: &Paging, now: Time) -> ApiResult<Self> {
+        let ReadingParams { at, since, until, last, order, every, .. } = query;
         let start = parse_time("since", since.as_deref(), now)?.unwrap_or(Time::ZERO);
         let after_at = parse_time("at", at.as_deref(), now)?.map(|at| at + Span::from_millis(1));
         let end = parse_time("until", until.as_deref(), now)?.into_iter().chain(after_at).min();
@@ -129,7 +135,7 @@ impl Selection {
         }
         let last = positive("last", last.as_deref(), LAST_MAX)?.or(after_at.map(|_| 1));
         let (after, limit) = paging.read_text()?;
-        Ok(Some(Self {
+        Ok(Self {
             range: RowOrder::at(start)..end.map_or(RowOrder::END, RowOrder::at),
             last,
             descending: *order == Some(Order::Desc),
@@ -137,15 +143,23 @@ impl Selection {
             after: after.filter(|text| *text != "0").map(parse_cursor).transpose()?,
             limit: limit.or(last).unwrap_or(LIMIT_DEFAULT).min(LIMIT_MAX),
             owned_since: None,
-        }))
+        })
     }
 
-    /// Restricts the query to readings that were taken and committed after a change of the owner.
-    #[must_use]
-    pub(super) fn owned(self, since: Time) -> Self {
+    /// Restricts the query of a grant token to its device, and to readings that were taken and
+    /// committed after the change of the owner.
+    pub(super) fn restrict(
+        self,
+        issuers: Issuers,
+        grant: Option<&GrantAccess>,
+    ) -> ApiResult<(Issuers, Self)> {
+        let Some(grant) = grant else { return Ok((issuers, self)) };
+        if ![Issuers::Default, Issuers::One(grant.device)].contains(&issuers) {
+            return Err(grant.refusal());
+        }
         let Range { start, end } = self.range;
-        let range = start.max(RowOrder::at(since)).min(end)..end;
-        Self { range, owned_since: Some(since), ..self }
+        let range = start.max(RowOrder::at(grant.since)).min(end)..end;
+        Ok((Issuers::One(grant.device), Self { range, owned_since: Some(grant.since), ..self }))
     }
 
     /// The part of the range that follows `row` in the selected order.

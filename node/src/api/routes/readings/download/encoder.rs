@@ -1,0 +1,134 @@
+//! Encoder of a download: writes CSV page by page.
+//!
+//! The header of a wide table depends on all readings. A first scan collects the names, so that the
+//! node needs neither memory nor a file for the rows.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem, vec,
+};
+
+use csv::Writer;
+use weft_core::time::Time;
+use weft_formats::table::{CellStyle, FIELDS_MAX, LONG_COLUMNS, WIDE_COLUMNS};
+
+use super::scan::Scan;
+use crate::api::{
+    http::problem::{ApiResult, Problem},
+    routes::readings::indexed::{FinalReading, IndexedStore},
+};
+
+/// Size above which a page ends, in bytes.
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// Maximum length of all field names, in bytes. A download with longer names fails.
+const HEADER_BYTES_MAX: usize = 1 << 20;
+
+pub(super) enum Layout {
+    /// The selected columns; empty for all columns.
+    Wide(Vec<String>),
+    Long,
+}
+
+pub(super) struct CsvEncoder {
+    scan: Scan,
+    layout: Layout,
+    style: CellStyle,
+    /// The first scan and its names, until that scan is complete.
+    discovery: Option<(Scan, BTreeSet<String>)>,
+    header: Vec<String>,
+    /// Rows of the current reading of a wide table that no page has yet.
+    pending: vec::IntoIter<BTreeMap<String, String>>,
+    has_begun: bool,
+}
+
+impl CsvEncoder {
+    pub(super) fn new(scan: Scan, layout: Layout, style: CellStyle) -> Self {
+        let header = match &layout {
+            Layout::Wide(selected) => selected.clone(),
+            Layout::Long => LONG_COLUMNS.map(str::to_owned).into(),
+        };
+        let discovery = header.is_empty().then(|| (scan.clone(), BTreeSet::new()));
+        Self {
+            scan,
+            layout,
+            style,
+            discovery,
+            header,
+            pending: vec::IntoIter::default(),
+            has_begun: false,
+        }
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.has_begun && self.pending.len() == 0 && self.scan.is_complete()
+    }
+
+    pub(super) fn oldest_needed(&self) -> Option<Time> {
+        self.scan.oldest_needed()
+    }
+
+    /// Returns the next bytes; none during the first scan.
+    pub(super) fn encode_page(&mut self, store: &mut IndexedStore<'_>) -> ApiResult<Vec<u8>> {
+        self.discover(store)?;
+        if self.discovery.is_some() {
+            return Ok(Vec::new());
+        }
+        let is_first = !mem::replace(&mut self.has_begun, true);
+        let mut page =
+            Writer::from_writer(if is_first { self.style.preamble().into() } else { Vec::new() });
+        if is_first {
+            write(&mut page, self.header.iter().map(|name| self.style.name(name)));
+        }
+        while !self.is_complete() && !store.is_page_full() && page.get_ref().len() < CHUNK_BYTES {
+            if let Some(row) = self.pending.next() {
+                write(
+                    &mut page,
+                    self.header.iter().map(|name| row.get(name).map_or("", String::as_str)),
+                );
+            } else if let Some(reading) = self.scan.next_reading(store)? {
+                self.encode(&reading, &mut page);
+            }
+        }
+        Ok(page.into_inner().expect("memory accepts all bytes"))
+    }
+
+    fn encode(&mut self, reading: &FinalReading, page: &mut Writer<Vec<u8>>) {
+        let (decoded, origin) = (&reading.decoded, reading.table_origin());
+        let Layout::Wide(selected) = &self.layout else {
+            return self.style.long_rows(decoded, &origin).iter().for_each(|row| write(page, row));
+        };
+        let mut rows = self.style.wide_rows(decoded, selected);
+        for row in &mut rows {
+            row.extend(
+                WIDE_COLUMNS.map(str::to_owned).into_iter().zip(self.style.wide_start(&origin)),
+            );
+        }
+        self.pending = rows.into_iter();
+    }
+
+    /// Continues the first scan by one page, and sets the header at its end.
+    fn discover(&mut self, store: &mut IndexedStore<'_>) -> ApiResult<()> {
+        let Some((scan, fields)) = &mut self.discovery else { return Ok(()) };
+        while !scan.is_complete() && !store.is_page_full() {
+            let Some(reading) = scan.next_reading(store)? else { continue };
+            let rows = CellStyle::Raw.wide_rows(&reading.decoded, &[]);
+            fields.extend(rows.into_iter().flat_map(BTreeMap::into_keys));
+        }
+        if fields.len() > FIELDS_MAX
+            || fields.iter().map(String::len).sum::<usize>() > HEADER_BYTES_MAX
+        {
+            let detail =
+                format!("more than {FIELDS_MAX} fields or 1 MiB of names; add long=1 or columns");
+            return Err(Problem::parameter(detail));
+        }
+        if let Some((_, fields)) = self.discovery.take_if(|(scan, _)| scan.is_complete()) {
+            self.header = WIDE_COLUMNS.map(str::to_owned).into_iter().chain(fields).collect();
+        }
+        Ok(())
+    }
+}
+
+fn write(page: &mut Writer<Vec<u8>>, cells: impl IntoIterator<Item: AsRef<[u8]>>) {
+    page.write_record(cells).expect("all rows have the length of the header");
+}
