@@ -1,5 +1,7 @@
 //! Queries by time for `weft read` and `weft export`: shared arguments, paging and notes.
 
+mod merge;
+
 use std::time::{Duration, Instant};
 
 use weft_client::host::{
@@ -10,9 +12,11 @@ use weft_client::host::{
 };
 use weft_core::{time::Time, tx::StreamName};
 
+pub(crate) use self::merge::{MergedQuery, STREAMS_MAX, note_exact_name, wildcard_filter};
 use crate::{
+    devices::resolver,
     failure::{Exit, Failure},
-    files::labels::{self, labelled},
+    files::labels::labelled,
     output::Output,
     target::Target,
 };
@@ -36,27 +40,33 @@ pub(crate) struct QueryArgs {
     /// End of the range, exclusive
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
-    /// Only the newest N readings of the range
+    /// Only the newest N readings of the range, for each stream
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     last: Option<u32>,
     /// Read and write times in the time zone of TZ or of this machine [default: UTC]
     #[arg(long)]
     local: bool,
-    /// Only readings posted by this address or label [default: the account that posted to the
-    /// stream first]
+    /// Only readings posted by this address, label or device [default: your device, or the account
+    /// that posted to the stream first]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
     /// Readings of all accounts that post to the stream
     #[arg(long, conflicts_with = "issuer")]
     all_issuers: bool,
+    /// Read the name as a pattern, even if a stream has exactly this name
+    #[arg(long)]
+    pattern: bool,
     #[command(flatten)]
     pub(crate) target: Target,
 }
 
 /// A query and its progress.
+#[derive(Clone)]
 pub(crate) struct Query {
     node: NodeClient,
     pub(crate) stream: StreamName,
+    /// The start of all names that a pattern may select.
+    prefix: String,
     pub(crate) zone: TimeZone,
     pub(crate) selection: TimeQuery,
     received: usize,
@@ -65,7 +75,7 @@ pub(crate) struct Query {
 
 impl Query {
     /// Checks the arguments. `at` is the argument `--at`.
-    pub(crate) fn new(
+    pub(crate) async fn new(
         stream: StreamName,
         args: &QueryArgs,
         at: Option<&str>,
@@ -75,7 +85,9 @@ impl Query {
             let time = text.map(|text| time_text::parse_past(text, now, &zone)).transpose();
             time.map_err(|error| Failure::usage(error).during(flag))
         };
-        let issuer = args.issuer.as_deref().map(labels::resolve).transpose()?;
+        let node = args.target.client()?;
+        let (issuer, prefix) =
+            select_issuer(&node, args.issuer.as_deref(), stream.as_str()).await?;
         let selection = TimeQuery {
             at: parse("--at", at)?,
             since: parse("--since", args.since.as_deref())?,
@@ -94,8 +106,7 @@ impl Query {
                 Failure::usage(cause).next("set --until after --since; --until is exclusive")
             );
         }
-        let node = args.target.client()?;
-        Ok(Self { node, stream, zone, selection, received: 0, is_complete: false })
+        Ok(Self { node, stream, prefix, zone, selection, received: 0, is_complete: false })
     }
 
     /// Fetches the next page. The first call returns a page, or fails for an unknown stream.
@@ -108,6 +119,19 @@ impl Query {
             async || self.node.readings_by_time(self.stream.as_str(), &self.selection).await;
         let mut page = retry(has_begun, output, request).await?;
         if !has_begun {
+            // Another account can have posted under the name of the user's device first.
+            if page.issuer_count > 1
+                && self.selection.issuer.is_none()
+                && let Some(own) = resolver::default_issuer(&self.node, self.stream.as_str()).await
+                && page.issuer.as_ref() != Some(&own)
+            {
+                output.note(&format!(
+                    "note: {} accounts post to {}, and that of your device is selected",
+                    page.issuer_count, self.stream
+                ));
+                self.selection.issuer = Some(own);
+                return Box::pin(self.next_page(output)).await;
+            }
             self.check_issuers(&page, output)?;
         }
         let wanted = self.selection.last.map_or(usize::MAX, |last| last as usize);
@@ -157,6 +181,25 @@ impl Query {
         }
         Ok(())
     }
+}
+
+/// Resolves `--issuer` to an address. A gateway signs for many devices, so a device also gives the
+/// start of the names of its streams.
+pub(crate) async fn select_issuer(
+    node: &NodeClient,
+    issuer: Option<&str>,
+    stream: &str,
+) -> Result<(Option<String>, String), Failure> {
+    let Some(text) = issuer else { return Ok((None, String::new())) };
+    let issuer = resolver::issuer(node, text, Some(stream)).await?;
+    let prefix = issuer.prefix.unwrap_or_default();
+    if wildcard_filter(stream).is_none() && !stream.starts_with(&prefix) {
+        let cause = format!("{stream} is not a stream of the device {text}");
+        return Err(
+            Failure::usage(cause).next(format!("list its streams: weft streams '{prefix}*'"))
+        );
+    }
+    Ok((Some(issuer.address), prefix))
 }
 
 /// Repeats `request` while the node builds its index. A command that `has_begun` to receive pages

@@ -1,6 +1,6 @@
-//! `weft read`: prints the final readings of a stream at a time or in a range.
+//! `weft read`: prints the final readings of streams at a time or in a range.
 
-use weft_client::host::TimeQuery;
+use weft_client::host::{TimeQuery, content::foreign};
 use weft_core::tx::StreamName;
 
 use crate::{
@@ -8,12 +8,13 @@ use crate::{
     files::labels::labelled,
     output::Output,
     print::describe,
-    query::{Query, QueryArgs},
+    query::{MergedQuery, Query, QueryArgs},
 };
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Name of the stream; `weft streams` lists the names
+    /// Name of the stream, or a pattern such as 'hall/*', 'hall/+/temp' or 'hall/#'; `weft streams`
+    /// lists the names
     #[arg(value_parser = StreamName::parse)]
     stream: StreamName,
     /// The newest reading at or before this time, such as "2026-12-15 14:00"
@@ -24,29 +25,29 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let mut query = Query::new(args.stream, &args.query, args.at.as_deref())?;
+    let mut query = Query::new(args.stream, &args.query, args.at.as_deref()).await?;
     let TimeQuery { at, since, until, .. } = query.selection;
     if at.is_some() || (since.is_none() && until.is_none()) {
         query.selection.last.get_or_insert(1);
     }
-    let (mut oldest, mut count, mut pruned_before) = (None, 0, None);
-    while let Some(page) = query.next_page(output).await? {
-        for reading in &page.readings {
-            output.show(reading, || {
-                let time = query.format(reading.decoded.time);
-                let values = describe::values(&reading.decoded);
-                match page.issuer {
-                    Some(_) => format!("{time}  {values}"),
-                    None => format!("{time}  {}  {values}", labelled(&reading.issuer)),
-                }
-            })?;
-            oldest.get_or_insert(reading.decoded.time);
-        }
-        (count, pruned_before) = (count + page.readings.len(), page.pruned_before);
+    let mut merged = MergedQuery::open(&query, &args.query, output).await?;
+    let has_all_issuers = query.selection.issuer.as_deref() == Some("all");
+    let (mut oldest, mut count) = (None, 0);
+    while let Some(reading) = merged.next_reading(output).await? {
+        output.show(&reading, || {
+            let mut cells = vec![query.format(reading.decoded.time)];
+            cells.extend(merged.is_pattern.then(|| foreign::line(&reading.stream).into()));
+            cells.extend(has_all_issuers.then(|| labelled(&reading.issuer)));
+            cells.push(describe::values(&reading.decoded));
+            cells.join("  ")
+        })?;
+        oldest.get_or_insert(reading.decoded.time);
+        count += 1;
     }
-    let has_all = query.selection.last.is_some_and(|last| last as usize == count);
+    let has_all =
+        query.selection.last.is_some_and(|last| last as usize == count / merged.stream_count());
     let start = oldest.filter(|_| has_all).unwrap_or(since.unwrap_or_default().as_millis());
-    if let Some(before) = pruned_before.filter(|before| start < *before) {
+    if let Some(before) = merged.pruned_before.filter(|before| start < *before) {
         output.note(&format!("note: {}", query.describe_pruning(before)));
     }
     if let (0, Some(at)) = (count, at) {

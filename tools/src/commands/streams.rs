@@ -1,6 +1,6 @@
 //! `weft streams`: lists streams with their newest reading, rate and issuers.
 
-use weft_client::host::{StreamPattern, StreamSummary};
+use weft_client::host::{StreamFilter, StreamSummary};
 
 use crate::{
     failure::Failure,
@@ -19,27 +19,30 @@ const HEADER: [&str; 6] = ["STREAM", "LAST READING", "VALUE", "RATE", "READINGS"
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Stream name in which * stands for any characters, such as 'hall/*' [default: all streams]
-    pattern: Option<StreamPattern>,
+    /// Pattern such as 'hall/*', 'hall/+/temp' or 'hall/#' [default: all streams]
+    pattern: Option<StreamFilter>,
     #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (node, pattern, mut after) = (args.target.client()?, args.pattern.as_ref(), None::<String>);
+    let (covering, mut is_empty) = (pattern.map(StreamFilter::covering), true);
     loop {
-        let request = async || node.streams(pattern, after.as_deref()).await;
-        let page = retry(after.is_some(), output, request).await?;
+        let request = async || node.streams(covering.as_ref(), after.as_deref()).await;
+        let mut page = retry(after.is_some(), output, request).await?;
+        page.streams.retain(|stream| pattern.is_none_or(|pattern| pattern.matches(&stream.name)));
         if output.is_json() {
             page.streams.iter().try_for_each(|stream| output.value(stream))?;
         } else if !page.streams.is_empty() {
-            output.line(&table(&page.streams, after.is_none()))?;
+            output.line(&table(&page.streams, is_empty))?;
         }
+        is_empty &= page.streams.is_empty();
         if page.more {
             after = Some(page.next);
             continue;
         }
-        if after.is_none() && page.streams.is_empty() {
+        if is_empty {
             output.note(&pattern.map_or("note: this node has no streams".to_owned(), |pattern| {
                 format!("note: no stream matches '{pattern}'; * stands for any characters")
             }));

@@ -1,4 +1,4 @@
-//! `weft tail`: follows a stream and prints one JSON value per reading.
+//! `weft tail`: follows streams and prints one JSON value per reading.
 //!
 //! Invariant: each reading is printed once, also across reconnects, and across two runs if the
 //! second one starts after the last cursor of the first. The readings of a batch share one cursor
@@ -15,35 +15,39 @@ use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::{
-    Cursor, EventFilter, NodeEvent, Reading, ReadingView,
+    Cursor, EventFilter, NodeClient, NodeEvent, Reading, ReadingView, StreamFilter,
     content::{Decoded, senml},
 };
 use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
 
-use self::issuers::IssuerFilter;
+use self::issuers::StreamIssuers;
 use crate::{
-    failure::Failure,
+    failure::{Exit, Failure},
     files::labels,
     output::{Output, text_or_hex},
+    query::{note_exact_name, select_issuer, wildcard_filter},
     target::Target,
     time::date,
 };
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Name of the stream
+    /// Name of the stream, or a pattern such as 'hall/*', 'hall/+/temp' or 'hall/#'
     stream: String,
     /// Start after this cursor from earlier output of the same node; 0 = from the first stored
     /// reading [default: new readings only]
     #[arg(long, value_name = "CURSOR")]
     from: Option<Cursor>,
-    /// Only readings posted by this address or label [default on a terminal: the account that
-    /// posted to the stream first]
+    /// Only readings posted by this address, label or device [default on a terminal: your device,
+    /// or the account that posted to the stream first]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
     /// Readings of all accounts that post to the stream [default in a pipe and with --json]
     #[arg(long, conflicts_with = "issuer")]
     all_issuers: bool,
+    /// Read the name as a pattern, even if a stream has exactly this name
+    #[arg(long)]
+    pattern: bool,
     /// Stop after this many readings; a batch is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
@@ -61,10 +65,19 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let is_selected = args.issuer.is_some() || args.all_issuers;
     // Programs receive the readings of all issuers, which is a released interface.
     let is_for_people = io::stdout().is_terminal() && !output.is_json();
-    let mut issuers = None;
+    let mut issuers = (!is_selected).then(|| StreamIssuers::new(is_for_people));
+    let pattern = select_pattern(&node, &args, output).await;
+    let (issuer, prefix) = match select_issuer(&node, args.issuer.as_deref(), &args.stream).await {
+        // The node refuses an unknown name, with the released exit code.
+        Err(unknown) if unknown.exit() == Exit::Usage => {
+            output.note(&format!("note: {}", unknown.cause()));
+            (args.issuer.as_deref().map(labels::resolve).transpose()?, String::new())
+        }
+        selected => selected?,
+    };
     let filter = EventFilter {
-        stream: Some(args.stream.clone()),
-        issuer: args.issuer.as_deref().map(labels::resolve).transpose()?,
+        stream: pattern.is_none().then(|| args.stream.clone()),
+        issuer,
         after: args.from,
         ..EventFilter::default()
     };
@@ -75,12 +88,16 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     {
         match followed? {
             NodeEvent::Reading(reading) => {
-                // After the first event, so that the request does not delay the subscription.
-                if !is_selected && issuers.is_none() {
-                    let (default, _) = issuers::look_up(&node, &args.stream).await;
-                    issuers = Some(IssuerFilter::new(default, is_for_people));
+                let name = &reading.content.stream;
+                if pattern
+                    .as_ref()
+                    .is_some_and(|it| !it.matches(name) || !name.starts_with(&prefix))
+                {
+                    continue;
                 }
-                if issuers.as_mut().is_some_and(|filter| !filter.admit(&reading.issuer, output)) {
+                if let Some(issuers) = &mut issuers
+                    && !issuers.admit(&node, &reading, output).await
+                {
                     continue;
                 }
                 for reading in members(*reading) {
@@ -96,6 +113,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// `None` if the argument names one stream. A pattern also covers streams that begin later.
+async fn select_pattern(node: &NodeClient, args: &Args, output: Output) -> Option<StreamFilter> {
+    let filter = wildcard_filter(&args.stream)?;
+    if !args.pattern
+        && let (Some(_), _) = issuers::look_up(node, &args.stream).await
+    {
+        note_exact_name(&filter, output);
+        return None;
+    }
+    Some(filter)
 }
 
 /// A reading as it is printed.

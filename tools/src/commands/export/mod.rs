@@ -1,7 +1,7 @@
-//! `weft export`: writes the final readings of a stream as CSV, JSON Lines or Parquet.
+//! `weft export`: writes the final readings of streams as CSV, JSON Lines or Parquet.
 //!
-//! The node sorts by its time index, so this command keeps one page in memory. `weft-data` writes
-//! and reads the tables of `--to` and `--history`.
+//! The node sorts by its time index, so this command keeps one page per stream in memory.
+//! `weft-data` writes and reads the tables of `--to` and `--history`.
 //!
 //! Invariant: the output file appears only when the export is complete.
 
@@ -17,7 +17,10 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::{FinalReading, time_text::TimeZone};
+use weft_client::host::{
+    FinalReading,
+    content::table::{self, CellStyle},
+};
 use weft_core::tx::StreamName;
 use weft_job::ExportedReading;
 
@@ -32,12 +35,13 @@ use crate::{
     data::{self, RemoteArgs, SourceArgs},
     failure::{Exit, Failure},
     output::Output,
-    query::{Query, QueryArgs},
+    query::{MergedQuery, Query, QueryArgs},
 };
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Name of the stream; `weft streams` lists the names
+    /// Name of the stream, or a pattern such as 'hall/*', 'hall/+/temp' or 'hall/#'; `weft streams`
+    /// lists the names
     #[arg(value_parser = StreamName::parse, required_unless_present = "to")]
     stream: Option<StreamName>,
     #[command(flatten)]
@@ -55,17 +59,21 @@ pub(crate) struct Args {
     /// Write CSV with one row per value, and with ledger positions
     #[arg(long, conflicts_with = "columns")]
     long: bool,
-    /// Write exactly these CSV columns, such as "time,temp (Cel)"
-    #[arg(long, value_name = "NAME,..", value_delimiter = ',')]
+    /// Write exactly these CSV columns, such as "time,temp (Cel)"; a name with a comma needs double
+    /// quotes of its own
+    #[arg(long, value_name = "NAME,..")]
     columns: Vec<String>,
     /// Omit the ' before text that a spreadsheet would execute as a formula
     #[arg(long)]
     raw: bool,
+    /// Write CSV for Excel and LibreOffice, in which text such as 007 or 12E4 stays text
+    #[arg(long, conflicts_with_all = ["raw", "jsonl", "to"])]
+    spreadsheet: bool,
     /// Export the remaining readings if the node deleted a part of the range
     #[arg(long)]
     partial: bool,
     /// Read from the tables of --to, in place of a node; includes all issuers
-    #[arg(long, value_name = "URL", conflicts_with_all = ["last", "jsonl", "partial"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["last", "jsonl", "partial", "pattern"])]
     history: Option<String>,
     /// Write all streams into tables, in a folder or at s3://BUCKET/PREFIX; continues after the
     /// last exported transaction
@@ -80,8 +88,9 @@ pub(crate) struct Args {
 }
 
 /// Arguments that have no meaning for the tables of `--to`.
-const SINGLE_FILE_ARGS: [&str; 15] = [
+const SINGLE_FILE_ARGS: [&str; 16] = [
     "stream",
+    "pattern",
     "since",
     "until",
     "last",
@@ -135,10 +144,16 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<(), Failure> {
     let format = Format::select(args, output)?;
-    let mut query = Query::new(stream.clone(), &args.query, None)?;
+    let query = Query::new(stream.clone(), &args.query, None).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let failed = |error| destination.failure(&error);
-    let mut encoder = format.encoder(writer, &destination, query.zone.clone(), args.raw)?;
+    let style = match (args.raw, args.spreadsheet) {
+        (true, _) => CellStyle::Raw,
+        (_, true) => CellStyle::Spreadsheet,
+        _ => CellStyle::Guarded,
+    };
+    let cells = CellFormat { zone: query.zone.clone(), style };
+    let mut encoder = format.encoder(writer, &destination, cells)?;
     let mut summary = Summary::default();
     let mut write = |reading: &ExportedReading| {
         let time = reading.decoded.time;
@@ -151,7 +166,7 @@ async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<
             let history = args.remote.remote(url, &args.query.target)?;
             tables::read(&query, history, output, write).map(|()| None)?
         }
-        None => read_node(&mut query, args.partial, output, &mut write).await?,
+        None => read_node(&query, args, output, &mut write).await?,
     };
     encoder.finish(output).map_err(failed)?;
     let Some(file) = destination.complete()? else { return Ok(()) };
@@ -169,23 +184,24 @@ async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<
 
 /// Passes each reading of `query` at the node to `write`. Returns the node's `pruned_before`.
 async fn read_node(
-    query: &mut Query,
-    partial: bool,
+    query: &Query,
+    args: &Args,
     output: Output,
     mut write: impl FnMut(&ExportedReading) -> Result<(), Failure>,
 ) -> Result<Option<u64>, Failure> {
     let (mut pruned_before, mut position) = (None, None);
-    while let Some(page) = query.next_page(output).await? {
-        if let Some(before) = page.pruned_before.filter(|before| pruned_before < Some(*before)) {
-            check_pruning(query, before, position, partial, output).await?;
+    let mut merged = MergedQuery::open(query, &args.query, output).await?;
+    loop {
+        let reading = merged.next_reading(output).await?;
+        if let Some(before) = merged.pruned_before.filter(|before| pruned_before < Some(*before)) {
+            check_pruning(query, before, position, args.partial, output).await?;
             pruned_before = Some(before);
         }
-        for FinalReading { decoded, stream, issuer, commit, leaf, committed, .. } in page.readings {
-            position = Some(decoded.time);
-            write(&ExportedReading { decoded, stream, issuer, commit, leaf, committed })?;
-        }
+        let Some(reading) = reading else { return Ok(pruned_before) };
+        let FinalReading { decoded, stream, issuer, commit, leaf, committed, .. } = reading;
+        position = Some(decoded.time);
+        write(&ExportedReading { decoded, stream, issuer, commit, leaf, committed })?;
     }
-    Ok(pruned_before)
 }
 
 /// Fails if the node deleted readings that the export still needs. `position` is the time of the
@@ -217,10 +233,13 @@ async fn check_pruning(
 impl Format {
     fn select(args: &Args, output: Output) -> Result<Self, Failure> {
         let ending = args.out.as_ref().and_then(|file| file.extension()?.to_str());
+        let is_csv = args.csv || args.spreadsheet || !args.columns.is_empty();
         let is_json = match ending.map(str::to_ascii_lowercase).as_deref() {
-            Some("parquet") if args.csv || args.jsonl || !args.columns.is_empty() => {
+            Some("parquet") if is_csv || args.jsonl => {
                 let cause = "a Parquet file has one row per value, and fixed columns";
-                return Err(Failure::usage(cause).next("omit --csv, --jsonl and --columns"));
+                return Err(
+                    Failure::usage(cause).next("omit --csv, --jsonl, --spreadsheet and --columns")
+                );
             }
             Some("parquet") => return Ok(Self::Parquet),
             Some(ending @ ("xlsx" | "xls" | "ods" | "gz" | "zip")) => {
@@ -232,14 +251,14 @@ impl Format {
         };
         Ok(if args.long {
             Self::LongCsv
-        } else if args.jsonl || (is_json && !args.csv && args.columns.is_empty()) {
+        } else if args.jsonl || (is_json && !is_csv) {
             if args.history.is_some() {
                 let cause = "tables contain values, and JSON Lines need the content as sent";
                 return Err(Failure::usage(cause).next("use --csv, --long or `weft sql --json`"));
             }
             Self::JsonLines
         } else {
-            Self::WideCsv(args.columns.iter().map(|name| name.trim().to_owned()).collect())
+            Self::WideCsv(args.columns.iter().flat_map(|list| table::parse_columns(list)).collect())
         })
     }
 
@@ -247,10 +266,8 @@ impl Format {
         self,
         writer: Box<dyn Write + Send>,
         destination: &Destination,
-        zone: TimeZone,
-        raw: bool,
+        format: CellFormat,
     ) -> Result<Box<dyn Encoder>, Failure> {
-        let format = CellFormat { zone, raw };
         Ok(match self {
             Self::JsonLines => Box::new(JsonLines::new(writer, format)),
             Self::LongCsv => Box::new(LongCsv::new(writer, format)),

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use weft_client::host::{
-    content::{NamedValue, foreign},
+    content::table::{CellStyle, LONG_COLUMNS, Origin},
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, tx::ContentType};
@@ -14,14 +14,10 @@ use weft_job::ExportedReading;
 use super::Encoder;
 use crate::output::Output;
 
-const LONG_HEADER: &str =
-    "time,committed,stream,issuer,name,value,unit,text,type,data,commit,leaf,item,part";
-
 /// Format of times and texts.
 pub(super) struct CellFormat {
     pub(super) zone: TimeZone,
-    /// Whether text that looks like a formula stays unchanged.
-    pub(super) raw: bool,
+    pub(super) style: CellStyle,
 }
 
 impl CellFormat {
@@ -29,14 +25,10 @@ impl CellFormat {
         time_text::format(Time::from_millis(time_ms), &self.zone)
     }
 
-    /// Any account can post any text, and a spreadsheet executes text that begins like a formula.
-    pub(super) fn text(&self, text: &str) -> String {
-        if self.raw { text.into() } else { foreign::cell(text).into() }
-    }
-
-    /// The digits of a number as sent, or the text.
-    pub(super) fn value(&self, value: &NamedValue) -> String {
-        if value.value.is_some() { value.to_string() } else { self.text(&value.to_string()) }
+    pub(super) fn origin<'a>(&self, reading: &'a ExportedReading) -> Origin<'a> {
+        let ExportedReading { decoded, stream, issuer, commit, leaf, committed } = reading;
+        let (time, committed) = (self.time(decoded.time), self.time(*committed));
+        Origin { time, committed, stream, issuer, commit: *commit, leaf: *leaf }
     }
 }
 
@@ -124,35 +116,21 @@ impl LongCsv {
         if std::mem::replace(&mut self.has_header, true) {
             return Ok(());
         }
-        self.writer.write_record(LONG_HEADER.split(',')).map_err(io_error)
+        // The first name needs no quotes, so its cell can carry the preamble.
+        let [first, others @ ..] = LONG_COLUMNS;
+        self.writer
+            .write_field([self.format.style.preamble(), first.as_bytes()].concat())
+            .map_err(io_error)?;
+        self.writer.write_record(others).map_err(io_error)
     }
 }
 
 impl Encoder for LongCsv {
     fn write(&mut self, reading: &ExportedReading) -> io::Result<u64> {
         self.write_header()?;
-        let (decoded, format, empty) = (&reading.decoded, &self.format, [NamedValue::default()]);
-        let values = if decoded.values.is_empty() { &empty } else { decoded.values.as_slice() };
-        for (part, value) in (u32::from(decoded.part)..).zip(values) {
-            let row = [
-                format.time(decoded.time),
-                format.time(reading.committed),
-                format.text(&reading.stream),
-                reading.issuer.clone(),
-                format.text(&value.name),
-                value.value.map(|number| number.to_string()).unwrap_or_default(),
-                format.text(value.unit.as_deref().unwrap_or_default()),
-                if value.text.is_some() { format.value(value) } else { String::new() },
-                decoded.content_type.to_string(),
-                decoded.data.clone().unwrap_or_default(),
-                reading.commit.to_string(),
-                reading.leaf.to_string(),
-                decoded.item.to_string(),
-                part.to_string(),
-            ];
-            self.writer.write_record(row).map_err(io_error)?;
-        }
-        Ok(values.len() as u64)
+        let rows = self.format.style.long_rows(&reading.decoded, &self.format.origin(reading));
+        rows.iter().try_for_each(|row| self.writer.write_record(row)).map_err(io_error)?;
+        Ok(rows.len() as u64)
     }
 
     fn finish(mut self: Box<Self>, _: Output) -> io::Result<()> {

@@ -10,7 +10,12 @@ use weft_client::host::time_text::parse_span;
 use weft_core::time::Time;
 use weft_job::{Export, ExportedReading, ReadingQuery, Remote, Source, Task};
 
-use crate::{data::DataProcess, failure::Failure, output::Output, query::Query};
+use crate::{
+    data::DataProcess,
+    failure::Failure,
+    output::Output,
+    query::{Query, wildcard_filter},
+};
 
 /// Arguments for the tables of `--to`.
 #[derive(Debug, clap::Args)]
@@ -72,6 +77,13 @@ pub(super) fn read(
         }
     }
     process.finish()?;
+    if issuers.is_empty() && wildcard_filter(query.stream.as_str()).is_some() {
+        let cause =
+            format!("no readings of a stream named '{}'; --history takes no pattern", query.stream);
+        return Err(
+            Failure::usage(cause).next("use `weft sql --csv` with `where stream like 'hall/%'`")
+        );
+    }
     if issuers.len() > 1 && selection.issuer.is_none() {
         output.note("note: the rows are of several accounts; select one with --issuer ADDRESS");
     }

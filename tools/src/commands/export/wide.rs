@@ -10,7 +10,7 @@ use std::{
 };
 
 use csv::{ByteRecord, ReaderBuilder, Writer, WriterBuilder};
-use weft_client::host::content::{Decoded, NamedValue};
+use weft_client::host::content::table::{FIELDS_MAX, WIDE_COLUMNS};
 use weft_job::ExportedReading;
 
 use super::{
@@ -19,17 +19,8 @@ use super::{
 };
 use crate::output::Output;
 
-/// Columns of every row, before the fields.
-const FIXED: [&str; 3] = ["time", "stream", "issuer"];
-
-/// Column of binary content.
-const BINARY: &str = "data (hex)";
-
-/// Maximum number of fields, which limits the memory of the header and the length of a row.
-const FIELDS_MAX: usize = 1_024;
-
 pub(super) struct WideCsv {
-    writer: Writer<Box<dyn Write>>,
+    writer: Box<dyn Write>,
     spool: Writer<File>,
     /// Columns of `--columns`; empty for all columns.
     selected: Vec<String>,
@@ -46,16 +37,20 @@ impl WideCsv {
         format: CellFormat,
     ) -> Self {
         let spool = WriterBuilder::new().flexible(true).from_writer(spool);
-        let writer = Writer::from_writer(writer);
         Self { writer, spool, selected, fields: BTreeMap::new(), format }
     }
 
-    /// Writes a row to the temporary file and empties `cells`.
-    fn spool_row(
-        &mut self,
-        fixed: &[String],
-        cells: &mut BTreeMap<usize, String>,
-    ) -> io::Result<()> {
+    /// Writes a row to the temporary file.
+    fn spool_row(&mut self, fixed: &[String], row: BTreeMap<String, String>) -> io::Result<()> {
+        let mut cells = BTreeMap::new();
+        for (name, cell) in row {
+            let count = self.fields.len();
+            cells.insert(*self.fields.entry(name).or_insert(count), cell);
+        }
+        if self.fields.len() > FIELDS_MAX {
+            let cause = format!("more than {FIELDS_MAX} fields; use --long or --columns");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, cause));
+        }
         let count = cells.last_key_value().map_or(0, |(last, _)| last + 1);
         let fields = (0..count).map(|number| cells.remove(&number).unwrap_or_default());
         self.spool.write_record(fixed.iter().cloned().chain(fields)).map_err(io_error)
@@ -64,40 +59,20 @@ impl WideCsv {
 
 impl Encoder for WideCsv {
     fn write(&mut self, reading: &ExportedReading) -> io::Result<u64> {
-        let (decoded, format) = (&reading.decoded, &self.format);
-        let fixed =
-            [format.time(decoded.time), format.text(&reading.stream), reading.issuer.clone()];
-        let values =
-            decoded.values.iter().map(|value| (column_name(decoded, value), format.value(value)));
-        let mut values: Vec<_> = values.collect();
-        values.extend(decoded.data.clone().map(|data| (BINARY.to_owned(), data)));
-        values.retain(|(name, _)| self.selected.is_empty() || self.selected.contains(name));
-        let (mut cells, mut rows) = (BTreeMap::new(), 1);
-        for (name, cell) in values {
-            let count = self.fields.len();
-            let number = *self.fields.entry(name).or_insert(count);
-            if number >= FIELDS_MAX {
-                let cause = format!("more than {FIELDS_MAX} fields; use --long or --columns");
-                return Err(io::Error::new(io::ErrorKind::InvalidData, cause));
-            }
-            // A repeated name begins a further row, so that no value is lost.
-            if cells.contains_key(&number) {
-                self.spool_row(&fixed, &mut cells)?;
-                rows += 1;
-            }
-            cells.insert(number, cell);
-        }
-        self.spool_row(&fixed, &mut cells).map(|()| rows)
+        let fixed = self.format.style.wide_start(&self.format.origin(reading));
+        let rows = self.format.style.wide_rows(&reading.decoded, &self.selected);
+        rows.into_iter().map(|row| self.spool_row(&fixed, row).map(|()| 1)).sum()
     }
 
     fn finish(self: Box<Self>, output: Output) -> io::Result<()> {
         let Self { mut writer, spool, selected: mut header, fields, format } = *self;
         if header.is_empty() {
-            header.extend(FIXED.map(str::to_owned).into_iter().chain(fields.keys().cloned()));
+            header
+                .extend(WIDE_COLUMNS.map(str::to_owned).into_iter().chain(fields.keys().cloned()));
         }
         let source = |name: &String| {
-            let fixed = FIXED.iter().position(|fixed| fixed == name);
-            fixed.or_else(|| Some(FIXED.len() + fields.get(name)?))
+            let fixed = WIDE_COLUMNS.iter().position(|fixed| fixed == name);
+            fixed.or_else(|| Some(WIDE_COLUMNS.len() + fields.get(name)?))
         };
         let sources: Vec<Option<usize>> = header.iter().map(source).collect();
         for name in header.iter().filter(|name| source(name).is_none()) {
@@ -105,7 +80,9 @@ impl Encoder for WideCsv {
                 "note: no reading has the column {name:?}; a name includes its unit: \"temp (Cel)\""
             ));
         }
-        writer.write_record(header.iter().map(|name| format.text(name))).map_err(io_error)?;
+        writer.write_all(format.style.preamble())?;
+        let mut writer = Writer::from_writer(writer);
+        writer.write_record(header.iter().map(|name| format.style.name(name))).map_err(io_error)?;
         let mut file = spool.into_inner().map_err(csv::IntoInnerError::into_error)?;
         file.rewind()?;
         let mut rows = ReaderBuilder::new().has_headers(false).flexible(true).from_reader(file);
@@ -116,10 +93,4 @@ impl Encoder for WideCsv {
         }
         writer.flush()
     }
-}
-
-/// The unit is part of the name, so that no column mixes units.
-fn column_name(decoded: &Decoded, value: &NamedValue) -> String {
-    let label = decoded.label(value);
-    if FIXED.contains(&label.as_str()) { format!("{label} (field)") } else { label }
 }

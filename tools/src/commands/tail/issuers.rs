@@ -1,32 +1,52 @@
-//! Issuers of a followed stream: selects the default issuer and reports the others.
+//! Issuers of followed streams: selects the default issuer of each stream and reports the others.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use weft_client::host::{NodeClient, TimeQuery};
+use weft_client::host::{NodeClient, Reading, TimeQuery};
 use weft_core::time::Time;
 
-use crate::{files::labels::labelled, output::Output};
+use crate::{devices::resolver, files::labels::labelled, output::Output, query::STREAMS_MAX};
 
 /// Maximum number of further issuers that get a note.
 const NOTES_MAX: usize = 16;
 
 /// Filter for a command without `--issuer` and `--all-issuers`.
-pub(super) struct IssuerFilter {
+pub(super) struct StreamIssuers {
     /// Whether the readings of further issuers are omitted.
     hides_others: bool,
-    default: Option<String>,
+    /// Default issuers of at most [`STREAMS_MAX`] streams. An evicted stream is looked up again.
+    defaults: BTreeMap<String, String>,
     reported: BTreeSet<String>,
 }
 
-impl IssuerFilter {
-    /// Without a `default`, the issuer of the first reading becomes the default.
-    pub(super) const fn new(default: Option<String>, hides_others: bool) -> Self {
-        Self { hides_others, default, reported: BTreeSet::new() }
+impl StreamIssuers {
+    pub(super) const fn new(hides_others: bool) -> Self {
+        Self { hides_others, defaults: BTreeMap::new(), reported: BTreeSet::new() }
     }
 
-    /// Whether to print a reading of `issuer`.
-    pub(super) fn admit(&mut self, issuer: &str, output: Output) -> bool {
-        let default = self.default.get_or_insert_with(|| issuer.to_owned());
+    /// Whether to print a reading. The first reading of a stream causes a request to the node.
+    pub(super) async fn admit(
+        &mut self,
+        node: &NodeClient,
+        reading: &Reading,
+        output: Output,
+    ) -> bool {
+        let stream = &reading.content.stream;
+        if !self.defaults.contains_key(stream) {
+            if self.defaults.len() == STREAMS_MAX {
+                self.defaults.pop_last();
+            }
+            let own =
+                if self.hides_others { resolver::default_issuer(node, stream).await } else { None };
+            let default = if own.is_some() { own } else { look_up(node, stream).await.0 };
+            self.defaults.extend(default.map(|default| (stream.clone(), default)));
+        }
+        self.admit_issuer(stream, &reading.issuer, output)
+    }
+
+    /// Without a known default, the issuer of the first reading becomes the default.
+    fn admit_issuer(&mut self, stream: &str, issuer: &str, output: Output) -> bool {
+        let default = self.defaults.entry(stream.to_owned()).or_insert_with(|| issuer.to_owned());
         if default == issuer {
             return true;
         }
@@ -34,8 +54,8 @@ impl IssuerFilter {
             let effect = if self.hides_others { "hidden" } else { "included" };
             let (default, issuer) = (labelled(default), labelled(issuer));
             output.note(&format!(
-                "note: {default} posted to this stream first; readings of {issuer} are {effect}. \
-                 Select with --issuer ADDRESS or --all-issuers"
+                "note: {default} is the default issuer of {stream}; readings of {issuer} are \
+                 {effect}. Select with --issuer ADDRESS or --all-issuers"
             ));
         }
         !self.hides_others
@@ -57,8 +77,9 @@ mod tests {
     #[test]
     fn hides_further_issuers_only_on_request() {
         let admitted = |default: Option<&str>, hides_others| {
-            let mut filter = IssuerFilter::new(default.map(str::to_owned), hides_others);
-            ["a", "b", "a"].map(|issuer| filter.admit(issuer, Output::new(false)))
+            let mut filter = StreamIssuers::new(hides_others);
+            filter.defaults.extend(default.map(|it| ("s".to_owned(), it.to_owned())));
+            ["a", "b", "a"].map(|issuer| filter.admit_issuer("s", issuer, Output::new(false)))
         };
         assert_eq!(admitted(None, true), [true, false, true]);
         assert_eq!(admitted(Some("b"), true), [false, true, false]);

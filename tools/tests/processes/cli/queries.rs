@@ -1,6 +1,11 @@
 //! Tests of `weft streams`, `weft read` and `weft export`.
 
-use std::{fs, process::Command};
+use std::{
+    fs,
+    io::{self, Write as _},
+    net::TcpStream,
+    process::Command,
+};
 
 use serde_json::Value;
 
@@ -14,6 +19,15 @@ const PACK: &str = r#"[{"bt":1761438600,"n":"temp","u":"Cel","v":-0.5,"t":3600},
 const LATE: &str = r#"{"time":1761436800,"=a":"=1+1, \"x\"","id":12345678901234567890}"#;
 
 impl SingleNode {
+    /// Status and body of a CSV request. HTTP/1.0 has no chunks.
+    fn download(&self, query: &str) -> (u16, String) {
+        let mut stream = TcpStream::connect(self.url.trim_start_matches("http://")).unwrap();
+        write!(stream, "GET /v1/readings.csv?stream={query} HTTP/1.0\r\n\r\n").unwrap();
+        let answer = io::read_to_string(stream).unwrap();
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+    }
+
     /// Waits until the body with this id is final.
     fn await_final(&self, id: &str) {
         while json(&self.run(&["get", id, "--json"]).ok())["outcome"].is_null() {}
@@ -133,4 +147,56 @@ fn indexes_a_store_of_the_first_release() {
         assert_eq!(by_time, stored, "{name}");
     }
     assert_eq!(fs::read(store.join("format")).unwrap(), b"weft-store 4\n");
+}
+
+#[test]
+fn patterns_merge_streams_in_commands_and_in_csv_over_http() {
+    let node = SingleNode::start();
+    // Several pages of the command and of the node.
+    let points = |first: u32| {
+        let line = |number| format!("env t={number} {}", 1_760_000_000 + number);
+        Vec::from_iter((first..first + 1_200).step_by(2).map(line)).join("\n")
+    };
+    for first in [0, 1, 1_200, 1_201] {
+        node.post(&[&format!("hall/{}/env", first % 2), "--data", &points(first)]);
+    }
+    node.post(&["hall/*", "--data", "5"]);
+    node.await_final(&node.post(&["hall", "--data", r#"{"id":"007","p":["-1.50"]}"#])[0]);
+    let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
+    while run("export # --jsonl").ok().lines().count() < 2_402 {}
+
+    let merged = run("export hall/+/env --columns t").ok();
+    assert!(merged.lines().skip(1).eq((0..2_400).map(|number| number.to_string())));
+    let at =
+        "2025-10-09T08:53:21.000Z  hall/1/env  t=1\n2025-10-09T08:53:22.000Z  hall/0/env  t=2\n";
+    assert_eq!(run("read */env --at 1760000002").ok(), at);
+    for (line, count) in [
+        ("read hall/#", 4),
+        ("read hall/*", 1),
+        ("read hall/* --pattern", 3),
+        ("streams +/+ --json", 1),
+    ] {
+        assert_eq!(run(line).ok().lines().count(), count, "{line}");
+    }
+    assert_eq!(json(&run("tail + --from 0 --limit 1").ok())["stream"], "hall");
+    run("export yard/#").fails(5, &["no stream matches"]);
+
+    let download = |query: &str| node.download(query);
+    for (query, line) in [
+        ("hall/%23", "export hall/#"),
+        ("*&long=1", "export * --long"),
+        ("hall/+/env&last=2&columns=t,time", "export hall/+/env --last 2 --columns t,time"),
+        ("hall&text=spreadsheet", "export hall --spreadsheet"),
+        ("hall&until=2020-01-01", "export hall --until 2020-01-01"),
+    ] {
+        assert_eq!(download(query), (200, run(line).ok()), "{query}");
+    }
+    assert_eq!(
+        download("*/env&order=desc&until=1760000020&every=10000&columns=t").1,
+        "t\n19\n18\n9\n8\n"
+    );
+    assert_eq!(
+        ["yard", "hall&from=2h", "hall&limit=5"].map(|query| download(query).0),
+        [404, 400, 400]
+    );
 }

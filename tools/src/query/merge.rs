@@ -1,0 +1,136 @@
+//! Stream patterns: runs one query per matching stream, and merges the readings by time.
+//!
+//! Invariant: each stream contributes the readings that its own name would select. The default
+//! issuer, `--last` and `--at` therefore apply per stream.
+
+use std::{collections::BTreeMap, vec};
+
+use weft_client::host::{FinalReading, StreamFilter};
+use weft_core::tx::StreamName;
+
+use super::{PAGE_READINGS, Query, QueryArgs, retry};
+use crate::{
+    failure::{Exit, Failure},
+    output::Output,
+};
+
+/// Maximum number of streams of a pattern. A wider pattern is refused.
+pub(crate) const STREAMS_MAX: usize = 10_000;
+
+/// Number of readings in the pages of all streams together.
+const BUFFERED_READINGS: usize = 4 * STREAMS_MAX;
+
+/// Time, commit, leaf, item and part, then the number of the stream.
+type ReadingOrder = (u64, u64, u32, u16, u16, usize);
+
+/// A query of one or more streams.
+pub(crate) struct MergedQuery {
+    /// Each query with the rest of its page.
+    streams: Vec<(Query, vec::IntoIter<FinalReading>)>,
+    /// The next reading of each stream that is neither unread nor complete.
+    heads: BTreeMap<ReadingOrder, FinalReading>,
+    /// Numbers of the streams that need a head.
+    unread: Vec<usize>,
+    pub(crate) is_pattern: bool,
+    /// The latest `pruned_before` of all pages so far.
+    pub(crate) pruned_before: Option<u64>,
+}
+
+impl MergedQuery {
+    /// Finds the streams that the name in `query` stands for.
+    pub(crate) async fn open(
+        query: &Query,
+        args: &QueryArgs,
+        output: Output,
+    ) -> Result<Self, Failure> {
+        let names = match wildcard_filter(query.stream.as_str()) {
+            Some(filter) => list(query, &filter, args.pattern, output).await?,
+            None => None,
+        };
+        let is_pattern = names.is_some();
+        let names = names.unwrap_or_else(|| vec![query.stream.clone()]);
+        let limit = (BUFFERED_READINGS / names.len()).min(PAGE_READINGS.into()).try_into().ok();
+        let start = |stream| {
+            let mut query = Query { stream, ..query.clone() };
+            query.selection.limit = limit;
+            (query, vec::IntoIter::default())
+        };
+        let unread = (0..names.len()).rev().collect();
+        let streams = names.into_iter().map(start).collect();
+        Ok(Self { streams, heads: BTreeMap::new(), unread, is_pattern, pruned_before: None })
+    }
+
+    pub(crate) const fn stream_count(&self) -> usize {
+        self.streams.len()
+    }
+
+    /// Returns the next reading by time, then by ledger position.
+    pub(crate) async fn next_reading(
+        &mut self,
+        output: Output,
+    ) -> Result<Option<FinalReading>, Failure> {
+        while let Some(number) = self.unread.pop()
+            && let Some((query, readings)) = self.streams.get_mut(number)
+        {
+            if let Some(reading) = readings.next() {
+                let FinalReading { decoded, commit, leaf, .. } = &reading;
+                let order = (decoded.time, *commit, *leaf, decoded.item, decoded.part, number);
+                self.heads.insert(order, reading);
+            } else if let Some(page) = query.next_page(output).await? {
+                self.pruned_before = self.pruned_before.max(page.pruned_before);
+                *readings = page.readings.into_iter();
+                self.unread.push(number);
+            }
+        }
+        let Some(((.., number), reading)) = self.heads.pop_first() else { return Ok(None) };
+        self.unread.push(number);
+        Ok(Some(reading))
+    }
+}
+
+/// The filter of a name with wildcards.
+pub(crate) fn wildcard_filter(name: &str) -> Option<StreamFilter> {
+    name.parse().ok().filter(StreamFilter::has_wildcard)
+}
+
+/// Reports that a stream with wildcards in its name takes precedence over the pattern.
+pub(crate) fn note_exact_name(filter: &StreamFilter, output: Output) {
+    output.note(&format!(
+        "note: selected the stream that is named '{filter}'; --pattern selects all matches"
+    ));
+}
+
+/// Lists at least one stream. `None` if the filter stands for the stream with its exact name.
+async fn list(
+    query: &Query,
+    filter: &StreamFilter,
+    is_forced: bool,
+    output: Output,
+) -> Result<Option<Vec<StreamName>>, Failure> {
+    let (pattern, mut after, mut names) = (filter.covering(), None::<String>, Vec::new());
+    loop {
+        let request = async || query.node.streams(Some(&pattern), after.as_deref()).await;
+        let page = retry(after.is_some(), output, request).await?;
+        let is_selected = |name: &str| filter.matches(name) && name.starts_with(&query.prefix);
+        for stream in page.streams.iter().filter(|stream| is_selected(&stream.name)) {
+            if !is_forced && stream.name == filter.as_str() {
+                note_exact_name(filter, output);
+                return Ok(None);
+            }
+            names.push(StreamName::parse(&stream.name).map_err(Failure::failed)?);
+        }
+        if names.len() > STREAMS_MAX {
+            let cause = format!("more than {STREAMS_MAX} streams match '{filter}'");
+            return Err(Failure::usage(cause).next("narrow the pattern, or use `weft export --to`"));
+        }
+        if !page.more {
+            break;
+        }
+        after = Some(page.next);
+    }
+    if names.is_empty() {
+        let cause = format!("no stream matches '{filter}'");
+        return Err(Failure::new(Exit::NotFound, cause).next("list the names: weft streams"));
+    }
+    Ok(Some(names))
+}
