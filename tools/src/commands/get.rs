@@ -13,6 +13,7 @@ use weft_core::{
 };
 
 use crate::{
+    args::id::{IdKind, ShortId},
     failure::{Exit, Failure},
     files::labels::labelled,
     output::Output,
@@ -23,8 +24,9 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Id of a transaction or of its signed content (body): 64 hexadecimal digits
-    id: TxId,
+    /// Id of a transaction or of its signed content (body); the first digits suffice for a final
+    /// transaction
+    id: ShortId,
     /// Write the binary transaction to FILE; `-` = standard output
     #[arg(long, value_name = "FILE")]
     raw: Option<PathBuf>,
@@ -46,7 +48,7 @@ struct DecodedTx<'a> {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
-    let described = find(&node, args.id).await?;
+    let described = find(&node, args.id.resolve(&node, IdKind::Transaction).await?).await?;
     if described.issuer.is_empty() {
         let cause = format!("{} withholds the content of {}", node.url(), args.id);
         let next = "set WEFT_TOKEN to a token of `weft token new NAME --all`";

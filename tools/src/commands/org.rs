@@ -169,7 +169,7 @@ async fn list(ledger: &Ledger, organisation: Address) -> Result<(), Failure> {
 async fn remove(address: &str, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let mut session = signer.open(None, output).await?;
     let (ledger, organisation) = (&session.ledger, session.account.address());
-    let (leaving, mut grants) = (ledger.address(address)?, BTreeSet::new());
+    let (leaving, mut grants) = (ledger.account(address).await?, BTreeSet::new());
     let address = &leaving.text(ledger.kind);
     let fetch = async |after: Option<&str>| ledger.node.grants_to(address, after, PAGE).await;
     for_each(fetch, |info| {

@@ -13,6 +13,7 @@ use weft_core::{codec::Encode as _, digest::TxId};
 use weft_job::{ProofQuery, Task};
 
 use crate::{
+    args::id::{IdKind, ShortId},
     data::{self, RemoteArgs},
     failure::Failure,
     files::committee_file,
@@ -22,9 +23,10 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Id of a transaction or of its signed content (body): 64 hexadecimal digits
+    /// Id of a transaction or of its signed content (body); the first digits suffice for a final
+    /// transaction
     #[arg(required_unless_present = "history", conflicts_with = "history")]
-    id: Option<TxId>,
+    id: Option<ShortId>,
     /// File for the proof; `-` = standard output
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
@@ -68,6 +70,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         (id, None) => id.expect("the parser requires an id or a history"),
     };
     let node = args.target.client()?;
+    let id: TxId = id.resolve(&node, IdKind::Transaction).await?;
     let until = Instant::now() + Duration::from_secs(args.patience);
     let is_early = |error: &ClientError| error.has_code(codes::NOT_FINAL);
     let bytes = loop {

@@ -6,13 +6,13 @@
 use std::path::PathBuf;
 
 use crate::{
-    account::Account, args::parse_amount, failure::Failure, files::labels, output::Output,
+    account::Account, args::parse_amount, devices::resolver, failure::Failure, output::Output,
     session::payment::Payment, target::Target,
 };
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Address or label of the receiver
+    /// Address, label or device name of the receiver
     address: String,
     /// Amount in base units, the smallest amount: a whole number
     #[arg(allow_negative_numbers = true, value_parser = parse_amount)]
@@ -39,7 +39,7 @@ enum Wait {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
-    let to = labels::resolve(&args.address)?;
+    let to = resolver::account(&node, &args.address, args.key.as_deref()).await?;
     let mut account = Account::open(args.key.as_deref(), output)?;
     let payment = Payment { to: &to, amount: args.amount, reference: &args.reference };
     let waits = args.wait == Wait::Committed;

@@ -10,12 +10,12 @@ use weft_client::{
 use weft_core::{
     codec::Encode as _,
     device::{AccountRef, Actions, Receiver, Rights, Scope},
-    digest::BodyId,
     time::Span,
 };
 
 use super::{DeviceArgs, files::TokenFile, parse_positive_span, uri};
 use crate::{
+    args::prefix::{self, parse_prefix},
     devices::{parse_scope, view},
     failure::{Exit, Failure},
     files::{labels::labelled, text_file},
@@ -27,8 +27,8 @@ use crate::{
 #[command(group = clap::ArgGroup::new("action").required(true))]
 pub(super) struct Args {
     /// Id of a grant that this device received with --delegate
-    #[arg(value_name = "ID")]
-    grant: BodyId,
+    #[arg(value_name = "ID", value_parser = parse_prefix)]
+    grant: String,
     /// Address or label of the receiving device
     #[arg(long, value_name = "ADDRESS")]
     to: String,
@@ -58,8 +58,9 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let file = args.device.load()?;
     let (kind, grants) = (file.trust.kind, file.proved_grants()?);
     let is_own = |to: AccountRef| to.address == file.address;
+    let id = prefix::find(&args.grant, grants.iter().map(|(grant, _)| grant.id))?;
     let found = grants.iter().find(|(grant, _)| {
-        grant.id == args.grant && grant.rights.receiver.account().is_some_and(is_own)
+        Some(grant.id) == id && grant.rights.receiver.account().is_some_and(is_own)
     });
     let (parent, proof) = found.ok_or_else(|| {
         let cause = format!("the credentials contain no grant {} to this device", args.grant);

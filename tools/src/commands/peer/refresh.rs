@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::{
-    host::{ClientError, NodeClient, machine_time},
+    host::{ClientError, NodeClient, machine_time, names::PublishedName},
     peer::Credentials,
 };
 use weft_core::{
@@ -26,6 +26,7 @@ use super::{
 };
 use crate::{
     account::is_taken,
+    args::id::{IdKind, ShortId},
     devices::{PAGE, await_proof, for_each, view},
     failure::{Exit, Failure},
     files::{committee_file, text_file},
@@ -42,7 +43,7 @@ pub(super) struct Args {
     committee: Option<PathBuf>,
     /// Also prove this grant, now and in later runs: a grant to anyone, or the parent of a token
     #[arg(long = "grant", value_name = "ID")]
-    grants: Vec<BodyId>,
+    grants: Vec<ShortId>,
     #[command(flatten)]
     device: DeviceArgs,
     #[command(flatten)]
@@ -97,7 +98,7 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 async fn prove_grants(
     node: &NodeClient,
     receiver: &str,
-    (named, known): (&[BodyId], Vec<BodyId>),
+    (named, known): (&[ShortId], Vec<BodyId>),
     output: Output,
 ) -> Result<Vec<StateProof>, Failure> {
     let mut ids = Vec::new();
@@ -107,7 +108,9 @@ async fn prove_grants(
             ids.push(id);
         }
     };
-    named.iter().copied().for_each(&mut add);
+    for id in named {
+        add(id.resolve(node, IdKind::Grant).await?);
+    }
     for id in known {
         match node.grant(id).await {
             Ok(info) if !info.void => add(id),
@@ -119,7 +122,8 @@ async fn prove_grants(
     for_each(fetch, |info| {
         let (grant, actions) = (info.decoded(), info.decoded().rights.actions);
         let is_usable = actions.includes(Actions::READ) || actions.includes(Actions::COMMAND);
-        if is_usable && !info.void && grant.state != GrantState::Requested {
+        let is_name = PublishedName::of(grant).is_some();
+        if is_usable && !is_name && !info.void && grant.state != GrantState::Requested {
             add(grant.id);
         }
         Ok(())
