@@ -50,6 +50,7 @@ read hall/nothing
 export hall/table --jsonl
 token list --dir net
 label list
+context list
 committee
 network
 market list --stream hall/price

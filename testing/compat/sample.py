@@ -108,6 +108,8 @@ def ledger(weft: Weft) -> None:
     weft.run("post", "hall/photo", "--file", "photo.raw", "--attach", "node").ok()
     to = weft.value("address", "--key", "net/demo1.key")["address"]
     weft.run("label", "add", "landlord", to).ok()
+    weft.run("context", "save", "plant", "--node", "127.0.0.1:4811").ok()
+    weft.run("context", "use", "--none").ok()
     weft.run("token", "new", "ann", "--read", "hall/*", "--dir", "net").ok()
     weft.run("send", to, "5000", "--key", "net/demo0.key", "--reference", "rent").ok()
     weft.run("faucet", "--faucet-key", "net/faucet.key").ok()

@@ -132,11 +132,6 @@ pub struct Account {
     output: Output,
 }
 
-/// The key that the user has selected for all commands.
-pub(crate) fn default_key() -> Option<PathBuf> {
-    env::var_os("WEFT_KEY").filter(|uri| !uri.is_empty()).map(PathBuf::from)
-}
-
 /// The key file for commands without `--key`.
 pub(crate) fn default_key_file() -> Result<PathBuf, Failure> {
     let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);

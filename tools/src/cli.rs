@@ -2,25 +2,20 @@
 //!
 //! Invariant: the arguments of a command are defined in the module of that command.
 
-use clap::{Parser, Subcommand};
+use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::{
     commands::{
-        address, agree, balance, bench, committee, completions, config, dev, device, doctor,
-        export, faucet, firmware, forward, gateway, get, grant, history, init, key, label, market,
-        network, node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams,
-        tail, token, verify,
+        address, agree, balance, bench, committee, completions, config, context, dev, device,
+        doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key, label,
+        market, network, node, org, peer, post, proof, read, recovery, rotate, send, sql, status,
+        streams, tail, token, verify,
     },
+    devices::names::nearby_registry,
     failure::EXIT_CODES,
+    files::contexts,
+    help,
 };
-
-/// First steps, for readers who are new to Weft.
-const EXAMPLES: &str = "\
-Examples:
-  weft dev                         start a test network on this machine; keep it running
-  weft tail hall/temp              in a second terminal: follow the stream hall/temp
-  weft post hall/temp --data 21.4  in a third terminal: post a reading to it
-  weft read hall/temp --since 1h   show the readings of the last hour";
 
 /// Terms of the command list, for readers who are new to Weft.
 const TERMS: &str = "\
@@ -44,7 +39,7 @@ Terms:
 #[command(
     name = "weft",
     version,
-    after_help = format!("{TERMS}\n\n{EXIT_CODES}\n\n{EXAMPLES}"),
+    after_help = format!("{TERMS}\n\n{EXIT_CODES}"),
     propagate_version = true,
 )]
 pub(crate) struct Cli {
@@ -72,7 +67,7 @@ pub(crate) enum Command {
     Network(network::Args),
     /// Run a gateway that accepts readings from devices over MQTT, HTTP and CoAP
     Gateway(gateway::Args),
-    /// Manage the devices that may send to a gateway; claim, disable and sell devices on the ledger
+    /// Add, claim, list, disable, replace and sell devices
     Device(device::Args),
     /// Request, give and revoke access to devices
     Grant(grant::Args),
@@ -110,6 +105,8 @@ pub(crate) enum Command {
     Get(get::Args),
     /// Show the address of an account
     Address(address::Args),
+    /// Save --node, --key and --devices under a name, in place of flags on each line
+    Context(context::Args),
     /// Give names to addresses, on this machine
     Label(label::Args),
     /// Show the balance of an account
@@ -134,4 +131,34 @@ pub(crate) enum Command {
     Doctor(doctor::Args),
     /// Print a completion script for a shell
     Completions(completions::Args),
+}
+
+impl Cli {
+    /// Parses the arguments of this process, with the values of the context as defaults.
+    pub(crate) fn from_process() -> Result<Self, clap::Error> {
+        let command = help::complete(Self::command()).mut_subcommands(|command| {
+            // A default of its flags would override its configuration file.
+            if command.get_name() == "gateway" { command } else { with_defaults(command) }
+        });
+        Self::from_arg_matches(&command.try_get_matches()?)
+    }
+}
+
+impl Command {
+    /// Whether the command must fail if the selected context is unusable.
+    pub(crate) const fn uses_context(&self) -> bool {
+        !matches!(self, Self::Context(_) | Self::Dev(_) | Self::Node(_) | Self::Gateway(_))
+    }
+}
+
+fn with_defaults(command: clap::Command) -> clap::Command {
+    let default = |argument: &Arg| {
+        let variable = argument.get_env()?.to_str()?;
+        let nearby = || (variable == "WEFT_DEVICES").then(|| nearby_registry().as_os_str());
+        contexts::active().ok()?.value(variable).or_else(nearby)
+    };
+    command.mut_subcommands(with_defaults).mut_args(|argument| match default(&argument) {
+        Some(value) => argument.default_value(value),
+        None => argument,
+    })
 }

@@ -21,6 +21,7 @@ mod devices;
 pub mod failure;
 mod files;
 mod governance;
+mod help;
 mod import;
 mod key_source;
 pub mod network;
@@ -44,10 +45,10 @@ use std::process::ExitCode;
 use self::{
     cli::{Cli, Command},
     commands::{
-        address, agree, balance, bench, committee, completions, config, dev, device, doctor,
-        export, faucet, firmware, forward, gateway, get, grant, history, init, key, label, market,
-        node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams, tail,
-        token, verify,
+        address, agree, balance, bench, committee, completions, config, context, dev, device,
+        doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key, label,
+        market, node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams,
+        tail, token, verify,
     },
     failure::Failure,
     output::Output,
@@ -56,7 +57,7 @@ use self::{
 /// Runs the program `weft` with the arguments of this process and returns its exit code.
 pub fn main() -> ExitCode {
     let command = async |cli: Cli, output| run(cli.command, output).await;
-    program::run_on_threads(|cli: &Cli| cli.json, worker_threads, command)
+    program::run_on_threads(Cli::from_process(), |cli: &Cli| cli.json, worker_threads, command)
 }
 
 /// A node on at most two cores gets one worker thread: the checks and the machine need the other
@@ -71,6 +72,9 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         command
     {
         variables::warn_about_unknown(output);
+    }
+    if command.uses_context() {
+        files::contexts::active()?;
     }
     match command {
         Command::Dev(args) => dev::run(args, output).await,
@@ -99,6 +103,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Tail(args) => tail::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,
         Command::Address(args) => address::run(&args, output),
+        Command::Context(args) => context::run(args, output),
         Command::Label(args) => label::run(args, output),
         Command::Balance(args) => balance::run(args, output).await,
         Command::Send(args) => send::run(args, output).await,

@@ -22,16 +22,17 @@ pub fn run<A: Parser>(
     is_json: impl FnOnce(&A) -> bool,
     command: impl AsyncFnOnce(A, Output) -> Result<(), Failure>,
 ) -> ExitCode {
-    run_on_threads(is_json, |_| None, command)
+    run_on_threads(A::try_parse(), is_json, |_| None, command)
 }
 
 /// Like [`run`]. `threads` returns the number of worker threads, or `None` for one per core.
-pub(crate) fn run_on_threads<A: Parser>(
+pub(crate) fn run_on_threads<A>(
+    parsed: Result<A, clap::Error>,
     is_json: impl FnOnce(&A) -> bool,
     threads: impl FnOnce(&A) -> Option<usize>,
     command: impl AsyncFnOnce(A, Output) -> Result<(), Failure>,
 ) -> ExitCode {
-    let args = match A::try_parse() {
+    let args = match parsed {
         Ok(args) => args,
         Err(error) => {
             // A closed standard output is not an error: the exit code tells the result.

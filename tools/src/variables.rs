@@ -2,7 +2,7 @@
 
 use clap::{Command, CommandFactory as _};
 
-use crate::{args::environment, cli::Cli, output::Output};
+use crate::{args::environment, cli::Cli, files::contexts, output::Output};
 
 /// Variable with the secret of webhooks. It has no flag, because other users can see flags.
 pub(crate) const WEBHOOK_SECRET: &str = "WEFT_WEBHOOK_SECRET";
@@ -17,7 +17,7 @@ pub(crate) fn warn_about_unknown(output: Output) {
         // The configuration validates names with `__`.
         let is_setting = name.starts_with("WEFT_") && !name.contains("__");
         let is_secret = [WEBHOOK_SECRET, TARGET_PASSWORD].contains(&name.as_str());
-        if is_setting && !is_secret && !reads(&command, &name) {
+        if is_setting && !is_secret && name != contexts::VARIABLE && !reads(&command, &name) {
             output.note(&format!(
                 "warning: unknown environment variable {name} is ignored; settings have two \
                  underscores between section and key, as in WEFT_API__LISTEN"

@@ -12,6 +12,8 @@ from program import Weft
 
 # Options of every command. They are listed once.
 GLOBAL = ("--json", "--help", "--version")
+# Sections that list no arguments.
+LISTS = ("Commands", "Examples")
 # An option is common if this many commands have it with the same text.
 COMMON_USES_MIN = 10
 # A flag or argument, then at least two spaces, then its meaning.
@@ -84,7 +86,7 @@ def arguments(help_: Help) -> list[tuple[str, str]]:
     for section, entries in help_.sections.items():
         note = "" if section in ("Arguments", "Options") else f" ({section})"
         for flag, meaning in entries:
-            if section != "Commands" and not any(name in flag for name in GLOBAL):
+            if section not in LISTS and not any(name in flag for name in GLOBAL):
                 rows.append((flag, defaults(meaning) + note))
     return rows
 
@@ -112,7 +114,8 @@ def command(path: tuple[str, ...], help_: Help, common: dict[tuple[str, str], st
     """Describes one command, and names its common options."""
     lines = [f"{'#' * (len(path) + 1)} weft {' '.join(path)}", "", f"{help_.about}.", ""]
     if "Commands" not in help_.sections:
-        lines += ["```text", help_.usage, "```", ""]
+        examples = [f"$ {line}" for line, _ in help_.sections.get("Examples", [])]
+        lines += ["```text", help_.usage, *examples, "```", ""]
     rows = arguments(help_)
     own = [(markdown.code(row[0]), row[1]) for row in rows if row not in common]
     lines += markdown.table(("Argument", "Meaning"), own)

@@ -23,7 +23,7 @@ use crate::{
     failure::Failure,
     output::Output,
     service::{
-        gateway::{load, open, ready},
+        gateway::{follow_device_commands, load, open, ready},
         logs,
     },
     signals::shutdown_signal,
@@ -76,7 +76,10 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     logs::start(Some(&args.log), &LogConfig::default())?;
-    let (_, config) = load(args.config.as_deref(), &args.settings())?;
+    let (_, mut config) = load(args.config.as_deref(), &args.settings())?;
+    if args.devices.is_none() {
+        follow_device_commands(&mut config, output);
+    }
     let is_fleet = config.queue.seal == SealMode::Fleet;
     let fleet = is_fleet.then(|| ensure_endpoint(&config.gateway.devices_file)).transpose()?;
     let mut ended = pin!(shutdown_signal());

@@ -7,6 +7,7 @@ pub(crate) mod bench;
 pub(crate) mod committee;
 pub(crate) mod completions;
 pub(crate) mod config;
+pub(crate) mod context;
 pub(crate) mod dev;
 pub(crate) mod device;
 pub(crate) mod doctor;

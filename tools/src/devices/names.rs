@@ -2,14 +2,17 @@
 
 use std::{
     collections::BTreeMap,
-    env,
     path::{Path, PathBuf},
 };
 
 use weft_core::{address::Address, keys::Sign as _};
 use weft_gateway::device::{Claim, Claims, DeviceName, Registrar};
 
-use crate::{failure::Failure, key_source};
+use crate::{
+    failure::Failure,
+    files::{contexts, labels},
+    key_source,
+};
 
 /// Registry in the current folder.
 const REGISTRY: &str = "devices.toml";
@@ -25,8 +28,7 @@ const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
 
 /// The registry of commands without `--devices`.
 pub(crate) fn default_registry() -> PathBuf {
-    let named = env::var_os("WEFT_DEVICES").filter(|path| !path.is_empty());
-    named.map_or_else(|| nearby_registry().into(), PathBuf::from)
+    contexts::path("WEFT_DEVICES").unwrap_or_else(|| nearby_registry().into())
 }
 
 /// The registry of `weft dev`, unless the current folder has devices or a gateway of its own.
@@ -34,6 +36,14 @@ pub(crate) fn nearby_registry() -> &'static Path {
     let exists = |file| Path::new(file).exists();
     let has_own = [REGISTRY, "claimed.toml", GATEWAY_FILE].into_iter().any(exists);
     Path::new(if !has_own && exists(DEV_REGISTRY) { DEV_REGISTRY } else { REGISTRY })
+}
+
+/// Replaces a label, or a name of the default registry, by its address. Needs no node.
+pub(crate) fn resolve_offline(text: &str) -> Result<String, Failure> {
+    if let Some(address) = labels::find(text)? {
+        return Ok(address);
+    }
+    labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))
 }
 
 /// The account of the gateway that reads `registry`; `None` before its first start.
@@ -48,7 +58,7 @@ pub(crate) fn gateway_account(registry: &Path) -> Option<Address> {
 /// Argument that selects the registry, and with it the names.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RegistryArgs {
-    /// Registry file with the devices
+    /// Registry file with the devices; without one in this folder, that of `weft dev`
     #[arg(
         long,
         value_name = "FILE",
@@ -92,9 +102,17 @@ impl DeviceNames {
             None => Ok(()),
             Some(known) => {
                 let cause = format!("{name} is the name of device {known} in claimed.toml");
-                Err(Failure::usage(cause).next("select another name"))
+                Err(Failure::usage(cause).next("select another name, or see `weft device replace`"))
             }
         }
+    }
+
+    /// Frees the name of a sold or retired device. The caller has replaced its device token.
+    pub(crate) fn remove(registry: &Path, name: &DeviceName) -> Result<(), Failure> {
+        let registrar = Registrar::open(registry)?;
+        let mut names = Self::load(registry)?;
+        names.0.devices.remove(name);
+        registrar.store_claims(&names.0).map_err(Failure::failed)
     }
 
     /// Names a device. Concurrent changes wait for the lock of the registry.

@@ -15,9 +15,9 @@ use weft_gateway::device::{DeviceName, Registry};
 
 use super::names::{DeviceNames, default_registry, gateway_account};
 use crate::{
-    account::{address_of, default_key},
+    account::address_of,
     failure::Failure,
-    files::labels,
+    files::{contexts, labels},
 };
 
 /// Resolves names for one user at one node.
@@ -101,7 +101,8 @@ impl Sensor {
         Some(Self { name: name.parse().ok()?, device: Some(device), gateway })
     }
 
-    fn has_stream(&self, stream: &str) -> bool {
+    /// Whether `stream` begins with the name of the device.
+    pub(crate) fn has_stream(&self, stream: &str) -> bool {
         stream.split_once('/').is_some_and(|(first, _)| first == self.name.as_str())
     }
 
@@ -132,7 +133,7 @@ impl Resolver {
         key: Option<&Path>,
     ) -> Self {
         let registry = registry.map_or_else(default_registry, Path::to_owned);
-        let key = key.map(Path::to_owned).or_else(default_key);
+        let key = key.map(Path::to_owned).or_else(|| contexts::path("WEFT_KEY"));
         Self { node: node.clone(), kind, registry, key, owners: Vec::new() }
     }
 

@@ -136,6 +136,10 @@ impl Ledger {
         require_protocol(features, protocol, self.protocol)
     }
 
+    pub(crate) const fn has_protocol(&self, protocol: u16) -> bool {
+        self.protocol >= protocol
+    }
+
     /// Parses an address, the name of a claimed device, or a label.
     pub(crate) fn address(&self, text: &str) -> Result<Address, Failure> {
         let resolved = labels::resolve(self.names.address(text).unwrap_or(text))?;

@@ -3,21 +3,16 @@
 //! Invariant: a label never looks like an address, so no label can redirect a payment to a written
 //! address. JSON output contains no labels.
 
-use std::{
-    collections::BTreeMap,
-    fmt::Display,
-    fs::{self, File},
-    io::{self, ErrorKind},
-    path::{Path, PathBuf},
-    sync::LazyLock,
-};
+use std::{collections::BTreeMap, sync::LazyLock};
 
 use weft_core::address::NetworkKind;
 
-use super::private_file;
-use crate::{
-    account::{beside, default_key_file},
-    failure::Failure,
+use super::settings_file::SettingsFile;
+use crate::failure::Failure;
+
+const FILE: SettingsFile = SettingsFile {
+    name: "labels",
+    remedy: "correct or remove the file; each line is NAME = \"ADDRESS\"",
 };
 
 /// Maximum length of a label. Addresses are longer.
@@ -81,44 +76,14 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
 
 /// Reads the address book. A user without a home folder has no labels.
 pub(crate) fn load() -> Result<Labels, Failure> {
-    let Ok(file) = file() else { return Ok(Labels::new()) };
-    let unusable = |error: &dyn Display| {
-        Failure::usage(format!("cannot read the labels in {}: {error}", file.display()))
-            .next("correct or remove the file; each line is NAME = \"ADDRESS\"")
-    };
-    match weft_durable::read_text(&file) {
-        Ok(text) => toml::from_str(&text).map_err(|error| unusable(&error)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Labels::new()),
-        Err(error) => Err(unusable(&error)),
-    }
+    FILE.load()
 }
 
 /// Applies `change` to the address book atomically. Concurrent changes wait for each other.
 pub(crate) fn update<T>(
     change: impl FnOnce(&mut Labels) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let file = file()?;
-    let failed = |error| Failure::failed(format!("cannot lock {}: {error}", file.display()));
-    let _lock = lock(&file).map_err(failed)?;
-    let mut labels = load()?;
-    let result = change(&mut labels)?;
-    private_file::replace(&file, &toml::to_string(&labels).map_err(Failure::failed)?)?;
-    Ok(result)
-}
-
-fn file() -> Result<PathBuf, Failure> {
-    let key = default_key_file().map_err(|_| {
-        Failure::usage("cannot find the labels: HOME is not set")
-            .next("set HOME or XDG_CONFIG_HOME")
-    })?;
-    Ok(key.with_file_name("labels.toml"))
-}
-
-fn lock(file: &Path) -> io::Result<File> {
-    file.parent().map(fs::create_dir_all).transpose()?;
-    let lock = File::create(beside(file, ".lock"))?;
-    lock.lock()?;
-    Ok(lock)
+    FILE.update(change)
 }
 
 #[cfg(test)]

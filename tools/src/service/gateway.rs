@@ -10,7 +10,7 @@ use std::{
 
 use serde_json::json;
 use weft_core::keys::Sign as _;
-use weft_gateway::{Addresses, Config, Gateway, StartError};
+use weft_gateway::{Addresses, Config, Gateway, StartError, device::Registry};
 use weft_keys::RetryingKey;
 use weft_node::{
     Setting,
@@ -18,7 +18,11 @@ use weft_node::{
 };
 
 use crate::{
-    args::environment, devices::names::GATEWAY_FILE, failure::Failure, key_source, output::Output,
+    args::environment,
+    devices::names::{GATEWAY_FILE, nearby_registry},
+    failure::Failure,
+    key_source,
+    output::Output,
 };
 
 /// Prefix of environment variables with settings of a gateway.
@@ -86,6 +90,17 @@ pub(crate) async fn open(
     // The folder may be read-only. Commands then ask for the account of the gateway.
     let _ = weft_durable::replace_file(&id_file, id.as_bytes());
     Ok(gateway)
+}
+
+/// Selects the registry of `weft dev` in place of the default, if `weft device new` in this folder
+/// has added devices to its demo device.
+pub(crate) fn follow_device_commands(config: &mut Config, output: Output) {
+    let (file, nearby) = (&mut config.gateway.devices_file, nearby_registry());
+    let has_added = || Registry::load(nearby).is_ok_and(|registry| registry.devices.len() > 1);
+    if *file == Config::default().gateway.devices_file && file != nearby && has_added() {
+        *file = nearby.into();
+        output.note(&format!("reading {}; --devices selects another registry", file.display()));
+    }
 }
 
 fn not_started(error: &StartError) -> Failure {

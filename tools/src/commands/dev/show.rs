@@ -19,6 +19,7 @@ use super::{
     sensor::{STREAM, Sensor},
 };
 use crate::{
+    devices::names::gateway_account,
     failure::Failure,
     files::private_file,
     network::{Network, SENSOR_KEY},
@@ -104,6 +105,10 @@ impl Banner<'_> {
             "\n  sensor    {sensor}\n            posts this machine's telemetry to node 0 \
              once a second, in the stream {STREAM:?}\n  folder    {dir}\n"
         ));
+        if let Some(gateway) = gateway_account(&self.network.dir().join("devices.toml")) {
+            let address = gateway.text(self.network.genesis.kind);
+            text.push_str(&format!("  gateway   {address}\n            signs plain readings\n"));
+        }
         text.push_str("\n  account                     balance       address\n");
         for (key, address, balance) in &self.accounts {
             let name = key.rsplit('/').next().unwrap_or(key);
@@ -127,6 +132,7 @@ impl Banner<'_> {
         let weft = env::args().next().unwrap_or_else(|| "weft".to_owned());
         format!(
             "\nTry in another terminal:\n  export WEFT_NODE={first}\n  export DIR={dir}\n  \
+             export WEFT_DEVICES=$DIR/devices.toml\n  \
              {weft} balance --key $DIR/demo0.key\n  \
              {weft} send $({weft} address --key $DIR/demo1.key) 5000 --key $DIR/demo0.key \
              | tee sent\n  \

@@ -4,6 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
+use serde_json::json;
 use weft_client::pairing::{ClaimRequest, PairingTopic};
 use weft_core::{
     address::Address,
@@ -11,23 +12,34 @@ use weft_core::{
     keys::{HostVerifier, Verify as _},
     tx::{DeviceClaim, Payload},
 };
-use weft_gateway::device::{Claim, DeviceName};
+use weft_gateway::device::{Claim, DeviceName, Registry};
 
-use super::pairing::{PairingArgs, invalid_answer};
+use super::{
+    entry::not_listed,
+    name::SignedBy,
+    pairing::{PairingArgs, invalid_answer},
+    plain,
+};
 use crate::{
     account::address_of,
-    devices::{Ledger, SignerArgs, address_list::find_proof, names::DeviceNames},
+    devices::{Ledger, Session, SignerArgs, address_list::find_proof, names::DeviceNames},
     failure::Failure,
     key_source,
     output::Output,
 };
 
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("signed_by", |argument| argument.requires("plain")))]
 pub(super) struct Args {
-    /// Name of a device of the gateway, which signs its consent in pairing mode. With --name: the
-    /// address on its label, which the answer must match
+    /// Name of a device of the gateway. Without --plain, the device signs its consent in pairing
+    /// mode. With --name: the address on its label, which the answer must match
     #[arg(required_unless_present = "device_key", conflicts_with = "device_key")]
     device: Option<String>,
+    /// The device is a plain MQTT, HTTP or CoAP sensor without a key; also publishes its name
+    #[arg(long, conflicts_with_all = ["device_key", "name", "proof"])]
+    plain: bool,
+    #[command(flatten)]
+    signed_by: SignedBy,
     /// Key file of the device, which signs its consent. If others had the file, replace the key
     /// with `weft device key`
     #[arg(long, value_name = "FILE")]
@@ -46,6 +58,9 @@ pub(super) struct Args {
 
 pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
     let mut session = args.signer.open(Some(registry), output).await?;
+    if args.plain {
+        return args.claim_plain(registry, &mut session).await;
+    }
     let (genesis, owner) = (session.poster.genesis(), session.account.address());
     // The session locks the account, so the next body has this sequence.
     let sequence = session.poster.next_sequence().await;
@@ -74,10 +89,28 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     applied.show("claimed", &address, &[("device", address.clone())])?;
     let Some(name) = name else { return Ok(()) };
     let generation = session.ledger.node.device(&address).await.map_or(1, |one| one.generation);
-    DeviceNames::add(registry, name, Claim::new(address, generation))
+    DeviceNames::add(registry, name.clone(), Claim::new(address, generation))?;
+    output.note(&format!("`weft device name {name}` publishes the name for other machines"));
+    Ok(())
 }
 
 impl Args {
+    async fn claim_plain(&self, registry: &Path, session: &mut Session) -> Result<(), Failure> {
+        let (name, _) = self.name_and_label(&session.ledger)?;
+        if !Registry::load(registry)?.devices.contains_key(&name) {
+            let next = format!("add and claim it with `weft device new {name} --claim`");
+            return Err(not_listed(registry, &name).next(next));
+        }
+        let gateway = self.signed_by.account(registry, &session.ledger).await?;
+        let address = plain::claim(registry, &name, gateway, session).await?;
+        let signer = gateway.text(session.ledger.kind);
+        let value = json!({ "device": address, "name": name, "signer": signer });
+        session
+            .ledger
+            .output
+            .show(&value, || format!("claimed    {name} ({address})\nsigned by  {signer}"))
+    }
+
     /// Returns the verified consent of a device of the gateway, and the name of the device.
     async fn pair(
         &self,
@@ -86,6 +119,9 @@ impl Args {
         request: ClaimRequest,
     ) -> Result<(DeviceClaim, DeviceName), Failure> {
         let (name, label) = self.name_and_label(ledger)?;
+        ledger.output.note(&format!(
+            "a plain MQTT sensor cannot pair: end this, and run `weft device claim {name} --plain`"
+        ));
         let asked = (PairingTopic::Claim, &request.to_bytes()[..]);
         let claim: DeviceClaim =
             self.pairing.ask((registry, &name), asked, &self.signer, ledger.output).await?;

@@ -1,4 +1,4 @@
-//! `weft device key`, `sell`, `buy` and `retire`: changes of the key and the owner of a device.
+//! `weft device key`, `sell` and `buy`: changes of the key and the owner of a device.
 //!
 //! Invariant: the file that links a new key to its device is on disk before the key is sent.
 
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use weft_core::{
     device::{Device, Sale},
     digest::BodyId,
-    keys::Sign as _,
+    keys::Sign,
     time::Time,
     tx::{DeviceOperation, DevicePurchase, DeviceUpdate, KeyRotate, Payload},
     units::Amount,
@@ -17,6 +17,7 @@ use weft_keys::Seed;
 
 use crate::{
     account::{Account, is_taken},
+    args::id::{IdKind, ShortId},
     devices::{
         Applied, Ledger, PAGE, Session, SignerArgs, for_each, names::DeviceNames, parse_expiry,
         view,
@@ -37,7 +38,7 @@ pub(super) struct KeyArgs {
     to: PathBuf,
     /// For a device of another owner: the grant that allows the change
     #[arg(long, value_name = "ID")]
-    grant: Option<BodyId>,
+    grant: Option<ShortId>,
     #[command(flatten)]
     signer: SignerArgs,
 }
@@ -64,7 +65,7 @@ pub(super) struct SellArgs {
 
 #[derive(Debug, clap::Args)]
 pub(super) struct BuyArgs {
-    /// Address of the device
+    /// Address of the device, or OWNER/NAME
     device: String,
     /// Highest price that you pay, in base units
     #[arg(long, value_name = "AMOUNT")]
@@ -76,17 +77,6 @@ pub(super) struct BuyArgs {
     /// Name of the device on this machine; stored in claimed.toml beside the registry
     #[arg(long)]
     name: Option<DeviceName>,
-    #[command(flatten)]
-    signer: SignerArgs,
-}
-
-#[derive(Debug, clap::Args)]
-pub(super) struct RetireArgs {
-    /// Name or address of the device
-    device: String,
-    /// Do not ask for a confirmation
-    #[arg(long)]
-    yes: bool,
     #[command(flatten)]
     signer: SignerArgs,
 }
@@ -115,13 +105,9 @@ pub(super) async fn key(registry: &Path, args: KeyArgs, output: Output) -> Resul
     let mut session = args.signer.open(Some(registry), output).await?;
     let device = session.ledger.device(&args.device).await?;
     let next = next_key(&session, &device, &args.to).await?;
-    let (network, issuer) = (session.poster.network(), session.account.address());
-    let sealed = session.seal(|sequence| {
-        let key = KeyRotate::new(network, &issuer, sequence, next.key())?;
-        Ok(update(&device, args.grant, DeviceOperation::SetKey(key)))
-    });
-    let sealed = sealed.await?;
-    let applied = session.send(&sealed).await?;
+    let grant =
+        ShortId::resolve_some(args.grant.as_ref(), &session.ledger.node, IdKind::Grant).await?;
+    let applied = set_key(&mut session, &device, grant, next.key()).await?;
     let (key, ledger) = (next.key().public_key().id(), &session.ledger);
     let text = format!("{} signs for {}", args.to.display(), ledger.named(&device.id));
     applied.show(
@@ -131,8 +117,28 @@ pub(super) async fn key(registry: &Path, args: KeyArgs, output: Output) -> Resul
     )
 }
 
+/// Makes `key` the key of `device`.
+pub(super) async fn set_key(
+    session: &mut Session,
+    device: &Device,
+    grant: Option<BodyId>,
+    key: &dyn Sign,
+) -> Result<Applied, Failure> {
+    let (network, issuer) = (session.poster.network(), session.account.address());
+    let sealed = session.seal(|sequence| {
+        let key = KeyRotate::new(network, &issuer, sequence, key)?;
+        Ok(update(device, grant, DeviceOperation::SetKey(key)))
+    });
+    let sealed = sealed.await?;
+    session.send(&sealed).await
+}
+
 /// Opens or creates the key file `file`, and links it to `device`.
-async fn next_key(session: &Session, device: &Device, file: &Path) -> Result<Account, Failure> {
+pub(super) async fn next_key(
+    session: &Session,
+    device: &Device,
+    file: &Path,
+) -> Result<Account, Failure> {
     let Session { ledger, account, .. } = session;
     if file.extension().is_some_and(|ending| ending == "seed") && !is_taken(file) {
         Seed::create_raw(file)?;
@@ -205,49 +211,24 @@ pub(super) async fn buy(registry: &Path, args: BuyArgs, output: Output) -> Resul
     let text = format!("{address} for {price} from {}", session.ledger.named(&device.owner));
     applied.show("bought", &text, &[("device", address.clone()), ("price", price.to_string())])?;
     if next.is_none() {
-        output.note("the device is disabled until `weft device key` sets a new key");
+        output.note("the device is disabled until `weft device key` or `weft device replace`");
     }
     let claim = Claim::new(address, device.generation.saturating_add(1));
     args.name.map_or(Ok(()), |name| DeviceNames::add(registry, name, claim))
 }
 
-pub(super) async fn retire(
-    registry: &Path,
-    args: RetireArgs,
-    output: Output,
-) -> Result<(), Failure> {
-    let mut session = args.signer.open(Some(registry), output).await?;
-    let device = session.ledger.device(&args.device).await?;
-    let Holdings { balance, channels, offers } = Holdings::of(&device, &session.ledger).await?;
-    if channels + offers > 0 {
-        let cause = format!(
-            "the device has {channels} open channels and {offers} offers, whose value would be lost"
-        );
-        let next =
-            "end them with `weft market` and the key of the device, or wait for their expiry";
-        return Err(Failure::new(Exit::Refused, cause).next(next));
-    }
-    let question = format!(
-        "retire {} for good? Its owner gets its balance of {balance} and its bond of {}",
-        session.ledger.named(&device.id),
-        device.bond
-    );
-    if !args.yes && !output.confirm(&question) {
-        return Err(Failure::usage("not confirmed").next("answer with y, or add --yes"));
-    }
-    let applied = session.apply(update(&device, None, DeviceOperation::Retire)).await?;
-    applied.show_device("retired", &session.ledger, &device)
-}
-
 /// The value of the account of a device.
-struct Holdings {
-    balance: String,
-    channels: usize,
-    offers: usize,
+pub(super) struct Holdings {
+    pub(super) balance: String,
+    pub(super) channels: usize,
+    pub(super) offers: usize,
 }
 
 impl Holdings {
-    async fn of(device: &Device, Ledger { node, kind, .. }: &Ledger) -> Result<Self, Failure> {
+    pub(super) async fn of(
+        device: &Device,
+        Ledger { node, kind, .. }: &Ledger,
+    ) -> Result<Self, Failure> {
         let address = &device.id.text(*kind);
         let balance = node.account(address).await?.ledger.balance;
         let (mut channels, mut offers) = (0, 0);

@@ -1,39 +1,31 @@
-//! `weft device show` and `history`: the state and the changes of claimed devices.
+//! `weft device show`: the state of claimed devices.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use weft_client::host::{Cursor, machine_time};
+use weft_client::host::{machine_time, names::PublishedName};
 use weft_core::{
     address::Address,
+    device::Device,
     keys::HostVerifier,
     object::{Object, ObjectKey},
-    time::Time,
 };
 
 use crate::{
     devices::{Ledger, PAGE, SignerArgs, await_proof, for_each, view},
     failure::{Exit, Failure},
-    files::{committee_file, labels::labelled},
+    files::committee_file,
     output::Output,
     time::span,
 };
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Name or address of the device [default: list the devices of your account]
+    /// Name or address of the device, or OWNER/NAME [default: list the devices of your account]
     device: Option<String>,
     /// Verify the state against this genesis or committee file, instead of trusting the node
     #[arg(long, value_name = "FILE", requires = "device")]
     committee: Option<PathBuf>,
-    #[command(flatten)]
-    signer: SignerArgs,
-}
-
-#[derive(Debug, clap::Args)]
-pub(super) struct HistoryArgs {
-    /// Name or address of the device
-    device: String,
     #[command(flatten)]
     signer: SignerArgs,
 }
@@ -45,12 +37,22 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         (Some(device), Some(file)) => {
             show_proven(&ledger, ledger.account(device).await?, file).await
         }
-        (Some(device), None) => {
-            let device = ledger.device(device).await?;
-            let value = ledger.device_value(&device, ledger.time);
-            output.show(&value, || ledger.device_text(&device, ledger.time))
-        }
+        (Some(device), None) => show(&ledger, &ledger.device(device).await?).await,
     }
+}
+
+async fn show(ledger: &Ledger, device: &Device) -> Result<(), Failure> {
+    let mut value = ledger.device_value(device, ledger.time);
+    let mut lines = vec![ledger.device_text(device, ledger.time)];
+    if let Some(published) = ledger.node.name_of(&device.id.text(ledger.kind)).await?
+        && let Some(fields) = value.as_object_mut()
+    {
+        let PublishedName { name, signer, .. } = published;
+        lines.push(format!("name       {name}\nsigned by  {}", ledger.named(&signer)));
+        fields.insert("name".to_owned(), json!(name));
+        fields.insert("signer".to_owned(), json!(signer.text(ledger.kind)));
+    }
+    ledger.output.show(&value, || lines.join("\n"))
 }
 
 async fn list(ledger: &Ledger, owner: &str) -> Result<(), Failure> {
@@ -91,33 +93,4 @@ async fn show_proven(ledger: &Ledger, address: Address, file: &Path) -> Result<(
         let (text, commit) = (ledger.device_text(device, state.time), state.commit);
         format!("{text}\nverified   state of commit {commit}, {age} ago")
     })
-}
-
-pub(super) async fn history(
-    registry: &Path,
-    args: HistoryArgs,
-    output: Output,
-) -> Result<(), Failure> {
-    let ledger = args.signer.read(Some(registry), output).await?;
-    let (address, mut after) =
-        (ledger.account(&args.device).await?.text(ledger.kind), Cursor::START);
-    loop {
-        let page = ledger.node.device_history(&address, after, PAGE).await?;
-        for event in &page.items {
-            output.show(event, || {
-                let what = event.content.summary.replace(&format!(" {address}"), "");
-                let (time, by) =
-                    (view::minute(Time::from_millis(event.time)), labelled(&event.issuer));
-                format!("{time}  commit {:<7} {what}, by {by}", event.commit)
-            })?;
-        }
-        if page.next == after {
-            break;
-        }
-        after = page.next;
-    }
-    if after == Cursor::START {
-        output.note("no changes found: the device was never claimed, or the node has pruned them");
-    }
-    Ok(())
 }

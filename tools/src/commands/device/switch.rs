@@ -6,15 +6,15 @@
 use std::path::Path;
 
 use weft_core::{
-    device::{DeviceState, DisableReason},
-    digest::BodyId,
+    device::{Device, DeviceState, DisableReason},
     tx::DeviceOperation,
 };
 use weft_gateway::device::{DeviceName, Registry};
 
-use super::{change, owner::update};
+use super::{entry::change, owner::update};
 use crate::{
-    devices::{SignerArgs, names::DeviceNames},
+    args::id::{IdKind, ShortId},
+    devices::{Session, SignerArgs, names::DeviceNames},
     failure::{Exit, Failure},
     files::labels,
     output::Output,
@@ -22,11 +22,11 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Name of the device, or address of a claimed device
+    /// Name of the device; for a claimed device also its address, or OWNER/NAME
     name: String,
     /// For a claimed device of another owner: the grant that allows the change
     #[arg(long, value_name = "ID")]
-    grant: Option<BodyId>,
+    grant: Option<ShortId>,
     #[command(flatten)]
     signer: SignerArgs,
 }
@@ -46,15 +46,43 @@ struct Presence {
     is_claimed: bool,
 }
 
+impl Args {
+    async fn apply(
+        &self,
+        session: &mut Session,
+        device: &Device,
+        operation: DeviceOperation,
+        verb: &str,
+    ) -> Result<(), Failure> {
+        let grant =
+            ShortId::resolve_some(self.grant.as_ref(), &session.ledger.node, IdKind::Grant).await?;
+        session.apply(update(device, grant, operation)).await?.show_device(
+            verb,
+            &session.ledger,
+            device,
+        )
+    }
+}
+
 impl Presence {
     /// A label never adds the ledger to a device of the registry, which needs no node.
-    fn of(name: &str, registry: &Path) -> Result<Self, Failure> {
+    async fn of(
+        Args { name, signer, .. }: &Args,
+        registry: &Path,
+        output: Output,
+    ) -> Result<Self, Failure> {
         let parsed = name.parse::<DeviceName>();
         let devices = Registry::load(registry)?.devices;
         let is_listed = parsed.as_ref().is_ok_and(|name| devices.contains_key(name));
-        let is_address = |text: String| text.starts_with("weft1") || text.starts_with("tweft1");
+        let is_published = async || {
+            let Ok(ledger) = signer.read(Some(registry), output).await else { return false };
+            ledger.account(name).await.is_ok()
+        };
         let is_claimed = DeviceNames::load(registry)?.address(name).is_some()
-            || (!is_listed && is_address(labels::resolve(name)?));
+            || name.contains('/')
+            || (!is_listed
+                && (labels::find(name)?.is_some()
+                    || (signer.address().is_ok() && is_published().await)));
         let at_gateway = (is_listed || !is_claimed).then_some(parsed).transpose();
         Ok(Self { at_gateway: at_gateway.map_err(Failure::usage)?, is_claimed })
     }
@@ -66,7 +94,7 @@ impl Presence {
 }
 
 pub(super) async fn on(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
-    let (name, presence) = (&args.name, Presence::of(&args.name, registry)?);
+    let (name, presence) = (&args.name, Presence::of(&args, registry, output).await?);
     if presence.is_claimed {
         let mut session = args.signer.open(Some(registry), output).await?;
         let device = session.ledger.device(name).await?;
@@ -74,11 +102,11 @@ pub(super) async fn on(registry: &Path, args: Args, output: Output) -> Result<()
             && device.needs_new_key()
         {
             let cause = format!("cannot enable {name}: {reason}, and the key was not replaced");
-            let next = format!("run `weft device key {name} --to FILE`");
+            let next =
+                format!("run `weft device replace {name}`, or `weft device key {name} --to FILE`");
             return Err(Failure::new(Exit::Refused, cause).next(next));
         }
-        let applied = session.apply(update(&device, args.grant, DeviceOperation::Enable)).await?;
-        applied.show_device("enabled", &session.ledger, &device)?;
+        args.apply(&mut session, &device, DeviceOperation::Enable, "enabled").await?;
     }
     presence.set_at_gateway(true, registry)
 }
@@ -89,12 +117,10 @@ pub(super) async fn off(
     reason: Option<Reason>,
     output: Output,
 ) -> Result<(), Failure> {
-    let presence = Presence::of(&args.name, registry)?;
+    let presence = Presence::of(&args, registry, output).await?;
     presence.set_at_gateway(false, registry)?;
     if !presence.is_claimed {
-        if reason.is_some() {
-            output.note("disabled at this gateway only: the device is not in claimed.toml");
-        }
+        output.note("disabled at this gateway only: the device is not in claimed.toml");
         return Ok(());
     }
     let disabled = disable(registry, &args, reason, output).await;
@@ -118,6 +144,5 @@ async fn disable(
     });
     let mut session = args.signer.open(Some(registry), output).await?;
     let device = session.ledger.device(&args.name).await?;
-    let applied = session.apply(update(&device, args.grant, operation)).await?;
-    applied.show_device("disabled", &session.ledger, &device)
+    args.apply(&mut session, &device, operation, "disabled").await
 }

@@ -9,8 +9,8 @@ use weft_client::host::{NodeClient, TimeQuery};
 use weft_core::address::{Address, NetworkKind};
 
 use crate::{
+    devices::names,
     failure::{Exit, Failure},
-    files::labels,
 };
 
 /// The UDP port of an endpoint without a port.
@@ -21,12 +21,12 @@ pub(super) const SOCKETS_MAX: usize = 8;
 const CONTACT_STREAM: &str = "contact";
 
 /// Splits a `weft:` address into the account and the endpoints. The scheme may be missing, and the
-/// account may be a label.
+/// account may be a label or a device name.
 pub(super) fn parse(text: &str, kind: NetworkKind) -> Result<(Address, Option<&str>), Failure> {
     let rest = text.split_once(':').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("weft"));
     let rest = rest.map_or(text, |(_, rest)| rest.trim_start_matches("//"));
     let (account, endpoints) = rest.split_once('@').map_or((rest, None), |(a, b)| (a, Some(b)));
-    let address = Address::parse(&labels::resolve(account)?, kind).map_err(|error| {
+    let address = Address::parse(&names::resolve_offline(account)?, kind).map_err(|error| {
         Failure::usage(format!("{account:?} is no label or address: {error}"))
             .next("write weft:ADDRESS@HOST:PORT, as `weft peer listen` prints it")
     })?;

@@ -2,6 +2,7 @@
 
 mod bench;
 mod benchmarks;
+mod contexts;
 mod files;
 mod foreign;
 mod imports;

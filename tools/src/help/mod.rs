@@ -1,0 +1,159 @@
+//! Help texts: the first steps, the groups of commands, and the examples of each command.
+//!
+//! Invariant: each command has an example in `examples.txt`, and each example parses.
+
+use std::fmt::Write as _;
+
+use clap::Command;
+
+/// One command line per line. The help of a command shows the lines that begin with the command.
+const EXAMPLES: &str = include_str!("examples.txt");
+
+/// Examples in the help of a command that has commands below it.
+const PARENT_EXAMPLES_MAX: usize = 4;
+
+const FIRST_STEPS: &str = "  \
+  weft dev                         start a test network on this machine; keep it running
+  weft post hall/temp --data 21.4  in a second terminal, in the same folder: post a reading
+  weft read hall/temp --since 1h   show the readings of the last hour
+  weft faucet                      get test money, for the bonds of a device
+  weft device new box-7 --claim    add an MQTT sensor, and become its owner
+  weft help device new             show the options and examples of a command";
+
+/// Titles, each with the names of its commands.
+type Groups = &'static [(&'static str, &'static str)];
+
+/// The commands with a grouped list.
+const GROUPS: [(&str, Groups); 2] = [
+    (
+        "weft",
+        &[
+            ("Start", "dev faucet context completions"),
+            ("Readings", "post streams read tail export forward sql"),
+            ("Devices", "device gateway peer firmware"),
+            ("Sharing, sale and payment", "grant token market agree"),
+            ("Accounts", "address balance send history label key rotate recovery org"),
+            ("Transactions and proofs", "get proof verify"),
+            ("Nodes and networks", "init node config status doctor committee network bench"),
+        ],
+    ),
+    (
+        "weft device",
+        &[
+            ("Daily use", "new claim list show history off on replace"),
+            ("At the gateway", "set token report"),
+            ("Ownership", "name sell buy retire"),
+            ("Devices with their own key", "key pair login presence batch"),
+        ],
+    ),
+];
+
+/// Adds first steps, groups and examples to the command `weft`.
+pub(crate) fn complete(weft: Command) -> Command {
+    let first_steps = format!("{}\n{FIRST_STEPS}", heading(&weft, "First steps"));
+    let examples = Vec::from_iter(EXAMPLES.lines());
+    let weft = weft.mut_subcommands(|command| with_examples(command, "weft", &examples));
+    with_groups(weft.before_help(first_steps), "weft")
+}
+
+fn with_examples(command: Command, parent: &str, examples: &[&str]) -> Command {
+    let path = format!("{parent} {}", command.get_name());
+    let is_own = |line: &&str| {
+        line.strip_prefix(&path).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+    };
+    let own = Vec::from_iter(examples.iter().copied().filter(is_own));
+    let count = if command.has_subcommands() { PARENT_EXAMPLES_MAX } else { own.len() };
+    let mut text = command.get_after_help().map_or_else(String::new, |text| format!("{text}\n\n"));
+    text += &heading(&command, "Examples");
+    text.extend(own.iter().take(count).flat_map(|line| ["\n  ", line]));
+    let command = command.mut_subcommands(|below| with_examples(below, &path, &own));
+    with_groups(command.after_help(text), &path)
+}
+
+/// The list stays one paragraph with an indented line per command, as scripts expect.
+fn with_groups(command: Command, path: &str) -> Command {
+    let Some((_, groups)) = GROUPS.iter().find(|(known, _)| *known == path) else { return command };
+    let (mut list, bold) = (heading(&command, "Commands"), command.get_styles().get_literal());
+    for (title, names) in *groups {
+        let _ = write!(list, "\n{title}");
+        for below in names.split(' ').filter_map(|name| command.find_subcommand(name)) {
+            let (name, about) = (below.get_name(), below.get_about().cloned().unwrap_or_default());
+            let _ = write!(list, "\n  {bold}{name:<11}{bold:#}  {about}");
+        }
+    }
+    let options = heading(&command, "Options");
+    command.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{{before-help}}{list}\n\n\
+         {options}\n{{options}}{{after-help}}"
+    ))
+}
+
+fn heading(command: &Command, title: &str) -> String {
+    let style = command.get_styles().get_header();
+    format!("{style}{title}:{style:#}")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{CommandFactory as _, error::ErrorKind};
+    use weft_core::{
+        address::{Address, NetworkKind},
+        digest::KeyId,
+    };
+
+    use super::*;
+    use crate::cli::Cli;
+
+    /// The command and all visible commands below it, with their paths.
+    fn tree<'a>(command: &'a Command, path: &str) -> Vec<(String, &'a Command)> {
+        let visible = command.get_subcommands().filter(|below| !below.is_hide_set());
+        let below = visible.flat_map(|below| tree(below, &format!("{path} {}", below.get_name())));
+        below.chain([(path.to_owned(), command)]).collect()
+    }
+
+    /// Splits a line like a shell. Examples have single quotes only.
+    fn words(line: &str) -> Vec<&str> {
+        let split = |(part, is_quoted)| {
+            if is_quoted { vec![part] } else { str::split_whitespace(part).collect() }
+        };
+        line.split('\'').zip([false, true].into_iter().cycle()).flat_map(split).collect()
+    }
+
+    #[test]
+    fn each_example_parses() {
+        let (mut weft, address) =
+            (Cli::command(), Address::of(KeyId([7; 32])).text(NetworkKind::Test));
+        let first_steps = FIRST_STEPS.lines().filter_map(|line| line.trim().split("  ").next());
+        let lines = EXAMPLES.lines().filter(|line| !line.is_empty()).chain(first_steps);
+        let errors = String::from_iter(lines.filter_map(|line| {
+            let line = line.replace("$ADDRESS", &address);
+            let error = weft.try_get_matches_from_mut(words(&line)).err()?;
+            (error.kind() != ErrorKind::DisplayHelp).then(|| format!("{line}\n{error}\n"))
+        }));
+        assert!(errors.is_empty(), "{errors}");
+    }
+
+    #[test]
+    fn each_command_shows_an_example() {
+        let weft = complete(Cli::command());
+        let lacking = tree(&weft, "weft").into_iter().filter_map(|(path, command)| {
+            let text = command.get_before_help().or(command.get_after_help()).unwrap().to_string();
+            (!text.contains(&format!("\n  {path}"))).then_some(path)
+        });
+        assert_eq!(Vec::from_iter(lacking), [""; 0], "add lines to examples.txt");
+    }
+
+    #[test]
+    fn each_command_is_in_one_group() {
+        let weft = Cli::command();
+        for (path, groups) in GROUPS {
+            let (_, command) =
+                tree(&weft, "weft").into_iter().find(|(one, _)| one == path).unwrap();
+            let mut all = Vec::from_iter(command.get_subcommands().map(Command::get_name));
+            let mut grouped = Vec::from_iter(groups.iter().flat_map(|(_, names)| names.split(' ')));
+            all.sort_unstable();
+            grouped.sort_unstable();
+            assert_eq!(grouped, all);
+        }
+    }
+}
