@@ -311,6 +311,9 @@ async fn the_did_document_follows_owner_key_and_state() {
         let jwk = bytes.map(|bytes| json!({ "kty": "AKP", "alg": "ML-DSA-44", "pub": bytes }));
         assert_eq!(method["publicKeyJwk"], json!(jwk));
         assert_eq!(document["authentication"][0], method["id"]);
+        for list in ["verificationMethod", "authentication", "assertionMethod"] {
+            assert_eq!(document.get(list).is_some(), key.is_some(), "{list}");
+        }
     };
     check(&fleet.ann, Some(fleet.sensor.key())).await;
     fleet.apply(&fleet.ann, fleet.update(DeviceOperation::Disable(DisableReason::Stolen))).await;

@@ -69,10 +69,13 @@ async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> Ap
         }));
     }
     let ids = Vec::from_iter(methods.iter().filter_map(|method| method.get("id")));
-    let document = json!({
-        "@context": CONTEXT, "id": did(address), "controller": did(device.owner),
-        "verificationMethod": methods, "authentication": ids, "assertionMethod": ids,
-    });
+    let mut document =
+        json!({ "@context": CONTEXT, "id": did(address), "controller": did(device.owner) });
+    // DID Core allows no empty relationship.
+    if let Some(fields) = document.as_object_mut().filter(|_| !methods.is_empty()) {
+        fields.insert("verificationMethod".to_owned(), json!(methods));
+        fields.extend(["authentication", "assertionMethod"].map(|it| (it.to_owned(), json!(ids))));
+    }
     Ok(([(header::CONTENT_TYPE, "application/did+ld+json")], Json(document)).into_response())
 }
 
