@@ -11,7 +11,8 @@ use std::{
 };
 
 use reqwest::{
-    Certificate, Client, ClientBuilder, Request, RequestBuilder, Response, StatusCode, Url,
+    Certificate, Client, ClientBuilder, Identity, Request, RequestBuilder, Response, StatusCode,
+    Url,
     header::{AUTHORIZATION, LOCATION},
     redirect::Policy,
 };
@@ -86,6 +87,12 @@ impl Transport {
         Ok(transport)
     }
 
+    /// Adds a client certificate with its key.
+    pub(super) fn with_identity(self, pem: &[u8]) -> Result<Self, reqwest::Error> {
+        let client = self.secure_builder().identity(Identity::from_pem(pem)?).build()?;
+        Ok(Self { secure: Arc::new(client.into()), ..self })
+    }
+
     /// Starts building a request.
     pub(super) fn request(&self, method: reqwest::Method, url: Url) -> RequestBuilder {
         self.plain.request(method, url)
@@ -119,8 +126,12 @@ impl Transport {
         if let Some(client) = self.secure.get() {
             return Ok(client);
         }
-        let client = builder(self.is_local).tls_certs_merge(self.authorities.0.clone()).build()?;
+        let client = self.secure_builder().build()?;
         Ok(self.secure.get_or_init(|| client))
+    }
+
+    fn secure_builder(&self) -> ClientBuilder {
+        builder(self.is_local).tls_certs_merge(self.authorities.0.clone())
     }
 }
 

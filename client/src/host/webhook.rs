@@ -8,7 +8,7 @@ use aws_lc_rs::hmac;
 use data_encoding::BASE64;
 use reqwest::{
     Method, Url,
-    header::{CONTENT_TYPE, RETRY_AFTER},
+    header::{CONTENT_TYPE, RETRY_AFTER, USER_AGENT},
 };
 use tokio::time::{Instant, sleep};
 use weft_core::time::Backoff;
@@ -107,6 +107,11 @@ impl WebhookEndpoint {
         Ok(Self { http: Transport::new(&url, authorities).map_err(failed)?, url, secret })
     }
 
+    /// Presents a client certificate. `pem` contains the certificate, its chain and its key.
+    pub fn with_identity(self, pem: &[u8]) -> Result<Self, WebhookError> {
+        Ok(Self { http: self.http.with_identity(pem).map_err(failed)?, ..self })
+    }
+
     /// Scheme, host and port of the URL.
     pub fn origin(&self) -> String {
         self.url.origin().ascii_serialization()
@@ -145,6 +150,7 @@ impl WebhookEndpoint {
         let client = self.http.client(&self.url).map_err(failed)?;
         let now = machine_time().as_millis() / 1_000;
         let request = client.request(Method::POST, self.url.clone()).timeout(ANSWER_TIMEOUT);
+        let request = request.header(USER_AGENT, concat!("weft/", env!("CARGO_PKG_VERSION")));
         let mut request = request.header("webhook-id", id).header("webhook-timestamp", now);
         if let Some(WebhookSecret(key)) = &self.secret {
             let tag = hmac::sign(key, format!("{id}.{now}.{json}").as_bytes());
