@@ -12,7 +12,8 @@ use anyhow::{Context as _, Result, bail};
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-const UNITS: [&str; 3] = ["weft-node.service", "weft-gateway.service", "weft-data.service"];
+const UNITS: [&str; 4] =
+    ["weft-node.service", "weft-gateway.service", "weft-data.service", "weft-forward@.service"];
 const PROGRAM: &str = "/usr/local/bin/weft";
 const FOLDER: &str = "target/unit";
 
@@ -26,7 +27,8 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let path = shell.root().join("deploy").join(name);
         let unit = fs::read_to_string(&path).with_context(|| format!("cannot read {path:?}"))?;
         let unit = unit.replace(PROGRAM, "/bin/true");
-        let said = verdict(shell, name, &unit)?;
+        // The complaints about a template name its instance.
+        let said = verdict(shell, &name.replace('@', "@test"), &unit)?;
         if !said.is_empty() {
             bail!("systemd does not understand deploy/{name}:\n{said}");
         }
