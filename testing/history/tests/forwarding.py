@@ -3,10 +3,17 @@
 from __future__ import annotations
 
 import json
+import ssl
+import subprocess
 from collections.abc import Callable
 from typing import Any
 
 from support import NetworkTest, row_id, until_above
+
+CLIENT_CERTIFICATE: dict[str, Any] = {
+    "WEFT_TARGET_CERT": "client.pem",
+    "WEFT_TARGET_KEY": "client.key",
+}
 
 
 class ForwardTest(NetworkTest):
@@ -17,6 +24,21 @@ class ForwardTest(NetworkTest):
         """Post the samples."""
         super().setUpClass()
         cls.post_samples()
+
+    def certificates(self) -> ssl.SSLContext:
+        """Write tls.pem and client.pem with keys. Return a server's context that needs both."""
+        for name in ["tls", "client"]:
+            command = (
+                "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
+                f"-subj /CN={name} -addext subjectAltName=DNS:localhost,IP:127.0.0.1 "
+                f"-addext basicConstraints=CA:FALSE -keyout {name}.key -out {name}.pem"
+            )
+            subprocess.run(command.split(), cwd=self.folder, check=True, capture_output=True)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(self.folder / "tls.pem", self.folder / "tls.key")
+        context.load_verify_locations(self.folder / "client.pem")
+        context.verify_mode = ssl.CERT_REQUIRED
+        return context
 
     def forward_with_kills(
         self, target: str, count: Callable[[], int], outage: Callable[[], None], **env: Any

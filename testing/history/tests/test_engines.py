@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 import os
 import shutil
@@ -10,6 +11,7 @@ import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from importlib.util import find_spec
+from pathlib import Path
 from typing import Any
 
 import boto3
@@ -159,16 +161,31 @@ class Engines(NetworkTest):
         self.check_frame(frame.filter(polars.col("stream").is_in(STREAMS))["value"])
         history = "--history s3://acme/site --credentials credentials"
         self.assertEqual(self.rows(STREAMS[0], history), self.rows(STREAMS[0]))
+        self.check_renewal(file)
+
+    def check_renewal(self, file: Path) -> None:
+        """Let a running exporter wait with invalid keys, and continue with valid ones."""
+        command = "weft export --to s3://acme/site --no-proofs --credentials"
+        exporter, valid = self.spawn(*command.split(), file.name), file.read_text()
+        errors = self.folder / "errors.log"
+        until("the start", lambda: "exporting to s3" in errors.read_text())
+        file.write_text(valid.replace("=secret", "=expired"))
+        self.post("renewed", [json.dumps(dict.fromkeys(range(200), 1))])
+        until("a refusal", lambda: "waiting: cannot read s3" in errors.read_text())
+        file.write_text(valid)
+        self.assertIn("wrote", self.read_line(exporter))
 
     def test_a_store_without_conditional_writes_is_refused(self) -> None:
         """The server accepts each write, as older stores do."""
 
         class Store(BaseHTTPRequestHandler):
             def do_PUT(self) -> None:
-                self.send_response(200 if self.command == "PUT" else 404)
+                body = b"<ListBucketResult/>" if "list-type" in self.path else b""
+                self.send_response(200 if self.command == "PUT" or body else 404)
                 self.send_header("etag", '"1"')
-                self.send_header("content-length", "0")
+                self.send_header("content-length", str(len(body)))
                 self.end_headers()
+                self.wfile.write(body)
 
             do_GET = do_POST = do_DELETE = do_PUT  # noqa: N815
 

@@ -40,3 +40,24 @@ class Sql(NetworkTest):
             "selec 1",
         ]:
             self.assertIn("next:", self.weft("sql --history history", statement, code=2))
+
+    def test_filters_skip_files(self) -> None:
+        """A file is damaged, so each query fails that opens the file."""
+        for year in [2001, 2002]:
+            self.post("years", [json.dumps({"at": f"{year}-01-01T00:00Z", "n": 1})], "--time at")
+            self.weft("export --to years --once --no-proofs")
+        files = self.folder.glob("years/readings/commit_day=*/*")
+        max(files, key=lambda file: float(file.stem)).write_text("damaged")
+        command = "sql --history years --offline --csv"
+        query = "select count(*) as n from readings where stream = 'years' and name = 'n' and "
+        commit = self.rows("years")[0]["commit"]
+        for condition, count in [
+            ("time = '2001-01-01'", 1),
+            ("time < '2002-01-01'", 1),
+            ("time > now() + interval '1 day'", 0),
+            (f"commit <= {commit}", 1),
+            ("commit_day < '2020-01-01'", 0),
+        ]:
+            self.assertEqual(self.weft(command, query + condition), f"n\n{count}\n", condition)
+        for condition in ["time <= '2002-01-01'", "(time < '2002-01-01' or value = 1)"]:
+            self.weft(command, query + condition, code=1)

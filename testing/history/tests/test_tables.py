@@ -1,6 +1,7 @@
 """Tables in a folder: rows, proofs, crashes and bad input. Needs no other program."""
 
 import json
+import re
 import shutil
 
 from support import ROOT, STREAMS, NetworkTest, until, until_above
@@ -122,3 +123,17 @@ class Tables(NetworkTest):
             commit, leaf = exported.splitlines()[1].split(",")[-4:-2]
             self.weft(f"proof --at {commit}.{leaf} --out old.proof", history)
             self.weft("verify old.proof --committee", str(sample / "genesis.toml"))
+
+    def test_a_table_keeps_its_decoding_rules(self) -> None:
+        """The table begins as a released one. Version 1 has no rows for the items of an array."""
+        first = "readings/_delta_log/00000000000000000000.json"
+        sample = (ROOT / "tools/data/tests/compat/rules-1/history" / first).read_text()
+        genesis = r'"weft.genesis":"\w+"'
+        (own,) = re.findall(genesis, (self.folder / "history" / first).read_text())
+        (self.folder / "released" / first).parent.mkdir(parents=True)
+        (self.folder / "released" / first).write_text(re.sub(genesis, own, sample))
+        self.post("array", ['{"power": [1]}'])
+        for history, names in [("released", ["power"]), ("history", ["power", "power.0"])]:
+            self.weft(f"export --to {history} --once")
+            rows = self.rows("array", f"--history {history}")
+            self.assertEqual([row["name"] for row in rows], names)

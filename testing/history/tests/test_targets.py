@@ -5,29 +5,17 @@ from __future__ import annotations
 import asyncio
 import json
 import subprocess
-import time
-import urllib.parse
-import urllib.request
 from typing import Any
 
 import confluent_kafka
 import nats
 import paho.mqtt.client as mqtt
-from forwarding import ForwardTest
+from forwarding import CLIENT_CERTIFICATE, ForwardTest
 from support import free_port, row_id, until
 
 
 class Targets(ForwardTest):
-    """NATS JetStream, Kafka, MQTT and Prometheus."""
-
-    def certificate(self) -> None:
-        """Write a certificate for localhost."""
-        command = (
-            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test "
-            "-addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE "
-            "-keyout tls.key -out tls.pem"
-        )
-        subprocess.run(command.split(), cwd=self.folder, check=True, capture_output=True)
+    """NATS JetStream, Kafka and MQTT."""
 
     def test_nats_stores_each_message_once(self) -> None:
         """With a login. The server drops the repeats."""
@@ -94,23 +82,25 @@ class Targets(ForwardTest):
             for record in consumer.consume(1_000, 0.1):
                 message = json.loads(record.value() or b"")
                 self.assertEqual(record.key(), message["stream"].encode())
-                self.assertEqual(record.headers(), [("weft-id", message["id"].encode())])
+                headers = dict(record.headers() or [])
+                self.assertEqual(list(headers), ["weft-id", "weft-network"])
+                self.assertEqual(headers["weft-id"], message["id"].encode())
                 received.append(message)
             return len({message["id"] for message in received})
 
-        self.forward_with_kills(f"kafka://{address}", count, lambda: None)
+        self.forward_with_kills(f"kafka://127.0.0.1:{free_port()},{address}", count, lambda: None)
         expected = len(self.all_rows())
         until("all records", lambda: count() >= expected)
         self.check_messages(received)
 
     def test_mqtt_gets_all_messages(self) -> None:
-        """Over TLS. The subscriber has a session that outlasts the restart of the broker."""
+        """Over mutual TLS. The subscriber has a session that outlasts the restart of the broker."""
         plain, secure = free_port(), free_port()
-        self.certificate()
+        self.certificates()
         (self.folder / "mosquitto.conf").write_text(
             f"user {self.folder.owner()}\nallow_anonymous true\nmax_queued_messages 0\n"
             f"persistence true\nlistener {plain} 127.0.0.1\nlistener {secure} 127.0.0.1\n"
-            "certfile tls.pem\nkeyfile tls.key\n"
+            "certfile tls.pem\nkeyfile tls.key\ncafile client.pem\nrequire_certificate true\n"
         )
         command = ["mosquitto", "-c", "mosquitto.conf"]
         broker, packets, subscribed = self.serve(secure, *command), [], []
@@ -132,9 +122,10 @@ class Targets(ForwardTest):
             broker.wait()
             self.serve(secure, *command)
 
-        target = f"mqtts://localhost:{secure}"
+        target = f"mqtts://localhost:{free_port()},localhost:{secure}"
         self.assertIn("certificate", self.weft(f"forward {target} --once", code=3))
-        self.forward_with_kills(f"{target} --ca tls.pem", count, outage)
+        self.weft(f"forward {target} --once --ca tls.pem", code=3)
+        self.forward_with_kills(f"{target} --ca tls.pem", count, outage, **CLIENT_CERTIFICATE)
         expected = len(self.all_rows())
         until("all messages", lambda: count() >= expected)
         self.check_messages([json.loads(packet.payload) for packet in packets])
@@ -164,30 +155,17 @@ class StrictBroker(ForwardTest):
             self.assertIn(f"--skip {refused}", error)
             self.weft(f"{command} --skip {refused}")
 
-
-class Prometheus(ForwardTest):
-    """Remote write."""
-
-    def test_prometheus_gets_all_samples_that_it_accepts(self) -> None:
-        """Samples of the last year are refused, and do not stop the others."""
-        port, now = free_port(), int(time.time())
-        # The setting of the guide. The order of the ledger can differ from that of the times.
-        settings = "storage: {tsdb: {out_of_order_time_window: 1h}}\n"
-        (self.folder / "prometheus.yml").write_text(settings)
-        flags = [f"--web.listen-address=127.0.0.1:{port}", "--web.enable-remote-write-receiver"]
-        files = ["--config.file=prometheus.yml", "--storage.tsdb.path=prometheus"]
-        self.serve(port, "prometheus", *files, *flags)
-        command = f"forward prometheus+http://127.0.0.1:{port} --once"
-        for start in [now - 200, now - 100]:
-            lines = [json.dumps({"at": start + n, "temp": n, "note": "a"}) for n in range(100)]
-            self.post("hall/live", lines[:50], "--time at")
-            self.post("hall/live", ['{"at": 1000000000, "temp": 7}', *lines[50:]], "--time at")
-            self.weft(f"{command} --streams hall/live")
-        # A lost cursor repeats all samples.
-        self.weft(f"{command} --streams hall/live --cursor other")
-        query = urllib.parse.quote('weft_reading{stream="hall/live",name="temp"}[10m]')
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://127.0.0.1:{port}/api/v1/query?query={query}") as response:
-            (series,) = json.load(response)["data"]["result"]
-        self.assertEqual(series["values"], [[now - 200 + n, str(n % 100)] for n in range(200)])
-        print("200 samples", end=" ", flush=True)
+    def test_mqtt_limits_without_a_packet_size(self) -> None:
+        """The broker does not announce `message_size_limit`, and QoS 0 has no acknowledgement."""
+        port, lossy = free_port(), free_port()
+        (self.folder / "limits.conf").write_text(
+            f"user {self.folder.owner()}\nallow_anonymous true\nmessage_size_limit 600\n"
+            f"listener {port} 127.0.0.1\nlistener {lossy} 127.0.0.1\nmax_qos 0\n"
+        )
+        self.serve(lossy, "mosquitto", "-c", "limits.conf")
+        self.assertIn("QoS 1", self.weft(f"forward mqtt://127.0.0.1:{lossy} --once", code=4))
+        self.post("large", ["1", "2", json.dumps("long " * 120), "3"])
+        skip = "--skip " + row_id(max(self.rows("large"), key=lambda row: len(row["text"])))
+        command = f"forward mqtt://127.0.0.1:{port} --once --streams large"
+        self.assertIn(skip, self.weft(command, code=4))
+        self.assertIn("1 skipped", self.weft(f"{command} {skip}"))

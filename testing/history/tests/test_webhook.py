@@ -9,7 +9,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from forwarding import ForwardTest
+from forwarding import CLIENT_CERTIFICATE, ForwardTest
 
 SECRET = b"0123456789abcdef01234567"
 SIGNED: dict[str, Any] = {"WEFT_WEBHOOK_SECRET": "whsec_" + base64.b64encode(SECRET).decode()}
@@ -18,7 +18,7 @@ SIGNED: dict[str, Any] = {"WEFT_WEBHOOK_SECRET": "whsec_" + base64.b64encode(SEC
 class Webhook(ForwardTest):
     """A receiver that verifies signatures."""
 
-    def setUp(self) -> None:
+    def listen(self, *, is_tls: bool = False) -> None:
         """Start the receiver. It answers with the statuses of `failures` first."""
         received: list[dict[str, Any]] = []
         failures: list[int] = []
@@ -31,8 +31,8 @@ class Webhook(ForwardTest):
                 signed = f"{headers['webhook-id']}.{headers['webhook-timestamp']}.".encode() + body
                 tag = "v1," + base64.b64encode(hmac.digest(SECRET, signed, "sha256")).decode()
                 status = failures.pop(0) if failures else 204
-                if headers["webhook-signature"] != tag:
-                    status = 401
+                if headers["webhook-signature"] != tag or "weft/" not in headers["user-agent"]:
+                    status = 400
                 elif status == 204:
                     received.append(json.loads(body)["data"])
                 self.send_response(status)
@@ -45,25 +45,31 @@ class Webhook(ForwardTest):
         server = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
         # A killed connector resets its connections.
         server.handle_error = lambda *_: None  # type: ignore[assignment]
+        if is_tls:
+            server.socket = self.certificates().wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
         self.received, self.failures = received, failures
-        self.url = f"http://127.0.0.1:{server.server_port}/secret-path"
+        scheme = "https" if is_tls else "http"
+        self.url = f"{scheme}://127.0.0.1:{server.server_port}/secret-path"
 
     def test_all_messages_arrive(self) -> None:
-        """Also after kills and temporary errors."""
+        """Also after kills and the errors of a deployment."""
+        self.listen()
 
         def outage() -> None:
-            self.failures.extend([503, 429, 408])
+            self.failures.extend([503, 404, 307])
 
         self.forward_with_kills(self.url, lambda: len(self.received), outage, **SIGNED)
         self.check_messages(self.received)
 
     def test_a_refusal_names_the_message_that_can_be_skipped(self) -> None:
-        """A redirect is a refusal too. The cursor belongs to one target."""
+        """HTTP 410 concerns no single message. The cursor belongs to one target."""
+        self.listen()
         command = f"forward {self.url} --once --streams odd*"
-        self.failures.append(307)
+        self.failures.extend([410, 422])
+        self.assertNotIn("--skip", self.weft(command, code=4, **SIGNED))
         errors = self.weft(command, code=4, **SIGNED)
         self.assertNotIn("secret-path", errors)
         self.weft(f"{command} --skip {errors.split('--skip')[1]}", **SIGNED)
@@ -71,3 +77,30 @@ class Webhook(ForwardTest):
         self.assertIn("--cursor", self.weft("forward http://127.0.0.1:1/ --once", code=2))
         self.weft(f"forward {self.url} --once --from-now --cursor new", **SIGNED)
         self.assertEqual(len(self.received), 2)
+
+    def test_a_client_certificate(self) -> None:
+        """The key is in a file of its own, or in that of the certificate."""
+        self.listen(is_tls=True)
+        command = f"forward {self.url} --once --streams odd* --ca tls.pem --cursor"
+        parts = [(self.folder / name).read_text() for name in ["client.key", "client.pem"]]
+        (self.folder / "both.pem").write_text("".join(parts), newline="\r\n")
+        self.weft(f"{command} two", **SIGNED, **CLIENT_CERTIFICATE)
+        self.weft(f"{command} one", **SIGNED, WEFT_TARGET_CERT="both.pem")
+        self.assertEqual(len(self.received), 6)
+        for key in ["", "tls.key", "missing"]:
+            env = CLIENT_CERTIFICATE | {"WEFT_TARGET_KEY": key}
+            self.assertIn("WEFT_TARGET_KEY", self.weft(f"{command} none", code=2, **env))
+
+    def test_a_cursor_keeps_its_decoding_rules(self) -> None:
+        """A cursor file without rules has version 1, where an array is one text."""
+        self.listen()
+        command = f"forward {self.url} --once --from-now --cursor"
+        self.weft(f"{command} current", **SIGNED)
+        cursor = json.loads((self.folder / "current").read_text())
+        del cursor["rules"], cursor["partitioner"]
+        (self.folder / "released").write_text(json.dumps(cursor))
+        self.post("hall/room", ['{"power": [1, 2]}'])
+        for file, names in [("released", ["power"]), ("current", ["power", "power.0", "power.1"])]:
+            self.received.clear()
+            self.weft(f"{command} {file}", **SIGNED)
+            self.assertEqual([message["name"] for message in self.received], names)

@@ -8,6 +8,7 @@
 //! `weft` starts this program and passes a [`Job`] on standard input. docs/spec/tables.md has the
 //! rules.
 
+mod bucket;
 mod convert;
 mod delta;
 mod export;

@@ -3,18 +3,18 @@
 use std::{io::Write, ops::Range, sync::Arc};
 
 use arrow_array::{Array, RecordBatch};
-use arrow_schema::{DataType, SchemaRef};
+use arrow_schema::{DataType, Schema, SchemaRef, TimeUnit};
 use bytes::Bytes;
 use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture};
 use object_store::{ObjectStore, ObjectStoreExt as _, path::Path};
 use parquet::{
     arrow::{
         ArrowWriter, ParquetRecordBatchStreamBuilder,
-        arrow_reader::ArrowReaderOptions,
+        arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions},
         arrow_writer::ArrowWriterOptions,
         async_reader::{AsyncFileReader, ParquetRecordBatchStream},
     },
-    basic::{Compression, Encoding},
+    basic::{Compression, Encoding, Type},
     errors::ParquetError,
     file::{
         metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData},
@@ -69,10 +69,12 @@ pub(crate) struct FileBatches {
 
 impl StoredFile {
     pub(crate) async fn open(store: &HistoryStore, name: &str, size: u64) -> Result<Self, Failure> {
-        let reader = ObjectReader { objects: store.objects.clone(), path: store.path(name), size };
+        let mut reader =
+            ObjectReader { objects: store.objects.clone(), path: store.path(name), size };
         let options = ArrowReaderOptions::new().with_skip_arrow_metadata(true);
-        let builder = ParquetRecordBatchStreamBuilder::new_with_options(reader, options).await;
-        let builder = builder.map_err(|error| store.damaged(name, error))?;
+        let footer = ArrowReaderMetadata::load_async(&mut reader, options).await;
+        let footer = footer.and_then(coerce_int96).map_err(|error| store.damaged(name, error))?;
+        let builder = ParquetRecordBatchStreamBuilder::new_with_metadata(reader, footer);
         Ok(Self { builder, store: store.clone(), name: name.to_owned() })
     }
 
@@ -129,6 +131,23 @@ pub(crate) fn column<'a, T: Array + 'static>(
         Failure::failed(format!("a file of the table lacks the column {name}, or has another type"))
             .next("read files of other writers with `weft sql`")
     })
+}
+
+/// Selects microseconds for times of the type `int96`, which Spark writes by default.
+fn coerce_int96(footer: ArrowReaderMetadata) -> Result<ArrowReaderMetadata, ParquetError> {
+    let columns = footer.parquet_schema().root_schema().get_fields();
+    let fields = footer.schema().fields().iter().zip(columns).map(|(field, column)| {
+        let field = field.as_ref().clone();
+        if column.is_primitive() && column.get_physical_type() == Type::INT96 {
+            return field.with_data_type(DataType::Timestamp(TimeUnit::Microsecond, None));
+        }
+        field
+    });
+    let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
+    ArrowReaderMetadata::try_new(
+        footer.metadata().clone(),
+        ArrowReaderOptions::new().with_schema(schema),
+    )
 }
 
 fn statistics<'a>(group: &'a RowGroupMetaData, name: &str) -> Option<&'a Statistics> {

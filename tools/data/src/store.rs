@@ -13,17 +13,13 @@ use std::{
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use object_store::{
-    Certificate, ClientOptions, Error, ObjectStore, ObjectStoreExt as _, PutMode, RetryConfig,
-    aws::AmazonS3Builder, local::LocalFileSystem, path::Path,
+    Error, ObjectStore, ObjectStoreExt as _, PutMode, local::LocalFileSystem, path::Path,
 };
 use url::Url;
 use weft_job::Remote;
 
 use crate::{
-    failure::Failure,
-    output::Output,
-    remote::{authorities, check_plain, root_cause, variable},
-    retry::Retry,
+    bucket::open_bucket, failure::Failure, output::Output, remote::root_cause, retry::Retry,
 };
 
 /// Folder for incomplete files. Engines would read such a file in the folder of a table.
@@ -31,9 +27,6 @@ const STAGING: &str = "_staging";
 
 /// Age at which a staged file belongs to a process that has ended.
 const STAGED_AGE_MAX: Duration = Duration::from_secs(3_600);
-
-/// Timeout of a request, sufficient for 128 MiB at 2 Mbit/s.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Location of the tables. Cheap to clone.
 #[derive(Clone)]
@@ -148,6 +141,15 @@ impl HistoryStore {
         self.request("write", name, put).await
     }
 
+    /// Deletes an object that only takes space. A policy may forbid that, so a failure is a note.
+    pub(crate) async fn discard(&self, name: &str) -> bool {
+        let deleted = absent_as_none(self.objects.delete(&self.path(name)).await);
+        if let (Err(error), Some(output)) = (&deleted, self.retries) {
+            output.note(&format!("note: cannot delete the obsolete {name}: {}", root_cause(error)));
+        }
+        deleted.is_ok()
+    }
+
     /// Error of an object with invalid content.
     pub(crate) fn damaged(&self, name: &str, cause: impl std::fmt::Display) -> Failure {
         Failure::failed(format!("cannot use {}/{name}: {cause}", self.url.trim_end_matches('/')))
@@ -199,43 +201,6 @@ pub(crate) fn random_name() -> String {
     let mut bytes = [0; 16];
     aws_lc_rs::rand::fill(&mut bytes).expect("the library aborts if it has no random source");
     HEXLOWER.encode(&bytes)
-}
-
-/// Only explicit credentials are used. Without them, the library would contact a metadata service.
-fn open_bucket(remote: &Remote, bucket: &str) -> Result<Arc<dyn ObjectStore>, Failure> {
-    let first = |names: &[&str]| names.iter().find_map(|name| variable(remote, name));
-    let keys = first(&["AWS_ACCESS_KEY_ID"]).zip(first(&["AWS_SECRET_ACCESS_KEY"]));
-    let (key, secret) = keys.ok_or_else(|| {
-        Failure::usage(format!("no credentials for {}", remote.url))
-            .next("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --credentials FILE")
-    })?;
-    let mut options = ClientOptions::new().with_timeout(REQUEST_TIMEOUT);
-    for authority in authorities(remote)? {
-        options = options
-            .with_root_certificate(Certificate::from_der(&authority).map_err(Failure::usage)?);
-    }
-    let mut builder = AmazonS3Builder::new()
-        .with_bucket_name(bucket)
-        .with_access_key_id(key)
-        .with_secret_access_key(secret)
-        .with_region(first(&["AWS_REGION", "AWS_DEFAULT_REGION"]).unwrap_or("us-east-1".into()))
-        .with_retry(RetryConfig { max_retries: 2, ..RetryConfig::default() });
-    if let Some(token) = first(&["AWS_SESSION_TOKEN"]) {
-        builder = builder.with_token(token);
-    }
-    if let Some(endpoint) = first(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"]) {
-        let url =
-            Url::parse(&endpoint).ok().filter(|url| url.has_host() && url.password().is_none());
-        let url = url.ok_or_else(|| {
-            Failure::usage("invalid AWS_ENDPOINT_URL").next("write https://HOST:PORT")
-        })?;
-        if url.scheme() != "https" {
-            check_plain(remote, &url)?;
-            options = options.with_allow_http(true);
-        }
-        builder = builder.with_endpoint(endpoint.trim_end_matches('/'));
-    }
-    Ok(Arc::new(builder.with_client_options(options).build().map_err(Failure::usage)?))
 }
 
 /// Returns the absolute path without links and `..`. The last parts need not exist.

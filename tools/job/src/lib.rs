@@ -7,6 +7,7 @@
 //! Left out on purpose: compatibility. Both programs must have the same version. `Debug` is not
 //! implemented, because jobs contain secrets.
 
+mod credentials;
 mod cursor;
 mod exit;
 
@@ -15,7 +16,11 @@ use std::{net::SocketAddr, path::PathBuf};
 use serde::{Deserialize, Serialize};
 use weft_formats::Decoded;
 
-pub use self::{cursor::CursorFile, exit::Exit};
+pub use self::{
+    credentials::{CREDENTIALS_FILE, parse_credentials},
+    cursor::CursorFile,
+    exit::Exit,
+};
 
 /// Version of both programs.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::StreamPattern;
+use weft_client::host::StreamFilter;
 use weft_job::{Forward, Task};
 
 use crate::{
@@ -15,11 +15,18 @@ use crate::{
 const TARGETS: &str = "\
 Targets:
   nats://HOST:4222/PREFIX                 NATS JetStream, subject PREFIX.hall.temp; TLS: nats+tls://
-  kafka://HOST:9092/TOPIC                 Kafka, with the stream as key; no TLS
+  kafka://HOST:9092/TOPIC                 Kafka, with the stream as key; TLS: kafka+tls://
   mqtt://HOST:1883/PREFIX                 MQTT 5, topic PREFIX/hall/temp; TLS: mqtts://
   https://HOST/PATH                       webhook, signed with WEFT_WEBHOOK_SECRET
   prometheus+https://HOST/api/v1/write    Prometheus remote write, metric weft_reading
-PREFIX and TOPIC default to weft. USER@HOST logs in with WEFT_TARGET_PASSWORD.";
+PREFIX and TOPIC default to weft. HOST:PORT,HOST:PORT names several brokers of a cluster.
+
+Variables, in the environment or in the file of --credentials:
+  WEFT_TARGET_PASSWORD    password for USER@HOST; without a user, a token of NATS or Prometheus
+  WEFT_TARGET_SASL        Kafka: PLAIN (default), SCRAM-SHA-256 or SCRAM-SHA-512
+  WEFT_TARGET_CREDS       NATS: a .creds file, or a file with an NKey seed
+  WEFT_TARGET_CERT        PEM file with a client certificate
+  WEFT_TARGET_KEY         PEM file with its key, unless the file of the certificate has the key";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = TARGETS)]
@@ -28,7 +35,7 @@ pub(crate) struct Args {
     url: String,
     /// Only streams that match one of these patterns, such as 'hall/*' [default: all streams]
     #[arg(long, value_name = "PATTERN")]
-    streams: Vec<StreamPattern>,
+    streams: Vec<StreamFilter>,
     /// File with the position of the last acknowledged message; one file per target
     #[arg(long, value_name = "FILE", default_value = "weft-forward.cursor")]
     cursor: PathBuf,

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use weft_core::{address::Address, digest::BodyId, tx::StreamName};
-use weft_job::{Remote, SealedStream, Source};
+use weft_job::{CREDENTIALS_FILE, Remote, SealedStream, Source, parse_credentials};
 use weft_market::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_node::config::FixedPeer;
 
@@ -118,24 +118,11 @@ fn load_credentials(file: &Path) -> Result<Vec<(String, String)>, Failure> {
         return Err(Failure::usage(format!("other users can read the credentials in {file}"))
             .next(format!("chmod 600 {file}")));
     }
-    text_file::load(file, "a file of credentials", parse_credentials)
-}
-
-/// Accepts the files of shells and systemd, and one profile of `~/.aws/credentials`.
-fn parse_credentials(text: &str) -> Result<Vec<(String, String)>, String> {
-    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
-    if lines.clone().filter(|(_, line)| line.starts_with('[')).count() > 1 {
-        return Err("the file has several profiles; copy one into a file of its own".to_owned());
-    }
-    let settings = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', '[']));
-    let parse = |(number, line): (u32, &str)| {
-        let setting = line.trim_start_matches("export ").split_once('=');
-        let (name, value) = setting.ok_or(format!("line {number} is not NAME=VALUE"))?;
-        let value = value.trim();
-        let unquoted = ['"', '\''].iter().find_map(|it| value.strip_prefix(*it)?.strip_suffix(*it));
-        Ok((name.trim().to_uppercase(), unquoted.unwrap_or(value).to_owned()))
-    };
-    settings.map(parse).collect()
+    let mut variables = text_file::load(file, "a file of credentials", parse_credentials)?;
+    // A pipe can be read only once.
+    let path = file.to_str().filter(|_| file.is_file());
+    variables.extend(path.map(|path| (CREDENTIALS_FILE.to_owned(), path.to_owned())));
+    Ok(variables)
 }
 
 #[cfg(test)]

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, ops::Range};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use weft_client::host::time_text::{TimeZone, parse_past};
+use weft_client::host::{
+    machine_time,
+    time_text::{TimeZone, parse_past},
+};
 use weft_core::time::Time;
 
 /// Map whose values can be null.
@@ -79,17 +82,20 @@ pub(crate) struct Remove {
     pub(crate) data_change: bool,
 }
 
-/// Progress of an application. Has no `lastUpdated`, which would let engines delete it by age.
+/// Progress of an application.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Txn {
     pub(crate) app_id: String,
     pub(crate) version: u64,
+    /// Time in ms since the Unix epoch. For Spark, a `txn` without this time is the oldest.
+    pub(crate) last_updated: Option<u64>,
 }
 
 impl Action {
     pub(crate) fn txn(app_id: String, version: u64) -> Self {
-        Self { txn: Some(Txn { app_id, version }), ..Self::default() }
+        let last_updated = Some(machine_time().as_millis());
+        Self { txn: Some(Txn { app_id, version, last_updated }), ..Self::default() }
     }
 }
 

@@ -78,7 +78,7 @@ fn schema() -> SchemaRef {
         text("stats"),
     ];
     Arc::new(Schema::new(vec![
-        group("txn", vec![text("appId"), long("version")]),
+        group("txn", vec![text("appId"), long("version"), long("lastUpdated")]),
         group("add", add),
         group("remove", vec![text("path"), long("deletionTimestamp"), flag("dataChange")]),
         group("metaData", metadata),

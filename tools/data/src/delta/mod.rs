@@ -7,24 +7,24 @@
 
 pub(crate) mod action;
 mod checkpoint;
+mod compaction;
+mod replay;
+mod support;
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use bytes::Bytes;
 use serde_json::json;
 use weft_client::host::machine_time;
 
-use self::action::{Action, Add, Format, Metadata, Properties, Protocol, Remove, decode_path};
+use self::action::{Action, Add, Format, Metadata, Properties, Protocol, Remove, Txn, decode_path};
 use crate::{
     failure::{Exit, Failure},
-    rows::{PARTITION, RULES, Table},
+    rows::{PARTITION, Table},
     store::{HistoryStore, random_name},
 };
 
 const PROTOCOL: Protocol = Protocol { min_reader_version: 1, min_writer_version: 2 };
-
-/// Number of entries between two checkpoints.
-const CHECKPOINT_INTERVAL: u64 = 100;
 
 /// Table property with the version of the rules.
 pub(crate) const RULES_PROPERTY: &str = "weft.rules";
@@ -38,18 +38,13 @@ pub(crate) struct DeltaLog {
     pub(crate) table: Table,
     /// Number of the next entry.
     next: u64,
+    /// Content of the entry before `next`.
+    last_entry: Option<Bytes>,
     protocol: Protocol,
     metadata: Option<Metadata>,
-    cursors: BTreeMap<String, u64>,
+    cursors: BTreeMap<String, Txn>,
     files: BTreeMap<String, Add>,
     tombstones: BTreeMap<String, Remove>,
-}
-
-/// Content of `_last_checkpoint`.
-#[derive(Deserialize)]
-struct LastCheckpoint {
-    version: u64,
-    parts: Option<u32>,
 }
 
 impl DeltaLog {
@@ -63,10 +58,8 @@ impl DeltaLog {
 
     /// Reads the log of a table; `None` if there is none.
     pub(crate) async fn load(store: &HistoryStore, table: Table) -> Result<Option<Self>, Failure> {
-        let mut log = Self::empty(store, table);
-        log.read_checkpoint().await?;
-        log.refresh().await?;
-        Ok(log.metadata.is_some().then_some(log))
+        let log = Self::replay(store, table).await?;
+        log.metadata.is_some().then(|| log.check_readable().map(|()| log)).transpose()
     }
 
     /// Creates a table with these properties. Another writer may be first, with other properties.
@@ -114,7 +107,7 @@ impl DeltaLog {
     }
 
     pub(crate) fn cursor(&self, app_id: &str) -> Option<u64> {
-        self.cursors.get(app_id).copied()
+        self.cursors.get(app_id).map(|txn| txn.version)
     }
 
     /// The files of the table, with their names in the store.
@@ -122,15 +115,15 @@ impl DeltaLog {
         self.files.iter().map(|(path, add)| (format!("{}/{path}", self.table.name()), add))
     }
 
-    /// Reads the new entries.
+    /// Reads the new entries before a write. A cursor moves back if its entry was replaced.
     pub(crate) async fn refresh(&mut self) -> Result<(), Failure> {
-        while let Some(bytes) = self.store.read(&self.entry_name()).await? {
-            for action in serde_json::Deserializer::from_slice(&bytes).into_iter() {
-                self.apply(action.map_err(|error| self.store.damaged(&self.entry_name(), error))?);
-            }
-            self.next += 1;
+        let (name, known) = (self.entry_name(self.next.saturating_sub(1)), self.last_entry.clone());
+        self.read_entries().await?;
+        // Another engine can have deleted the entry with its successors, or have replaced it.
+        if known.is_none() || self.store.read(&name).await? != known {
+            *self = Self::open(&self.store, self.table).await?;
         }
-        self.check_versions()
+        self.check_writable()
     }
 
     /// Appends an entry. If another writer was first, reads its entries and returns false.
@@ -146,26 +139,35 @@ impl DeltaLog {
         let info = Action { commit_info: Some(info), ..Action::default() };
         let line = |action| serde_json::to_string(action).expect("an action is JSON") + "\n";
         let lines: String = [&info].into_iter().chain(&actions).map(line).collect();
-        if !self.store.create(&self.entry_name(), lines.into()).await? {
+        let entry = Bytes::from(lines);
+        if !self.store.create(&self.entry_name(self.next), entry.clone()).await? {
             return self.refresh().await.map(|()| false);
         }
         actions.into_iter().for_each(|action| self.apply(action));
-        if self.next > 0 && self.next.is_multiple_of(CHECKPOINT_INTERVAL) {
-            self.write_checkpoint().await?;
-        }
-        self.next += 1;
+        self.compact(self.next).await?;
+        (self.next, self.last_entry) = (self.next + 1, Some(entry));
         Ok(true)
     }
 
     fn empty(store: &HistoryStore, table: Table) -> Self {
         let (store, (metadata, cursors, files, tombstones)) = (store.clone(), Default::default());
-        Self { store, table, next: 0, protocol: PROTOCOL, metadata, cursors, files, tombstones }
+        Self {
+            store,
+            table,
+            next: 0,
+            last_entry: None,
+            protocol: PROTOCOL,
+            metadata,
+            cursors,
+            files,
+            tombstones,
+        }
     }
 
     fn apply(&mut self, action: Action) {
         self.protocol = action.protocol.unwrap_or(self.protocol);
         self.metadata = action.meta_data.or(self.metadata.take());
-        self.cursors.extend(action.txn.map(|txn| (txn.app_id, txn.version)));
+        self.cursors.extend(action.txn.map(|txn| (txn.app_id.clone(), txn)));
         if let Some(add) = action.add {
             self.tombstones.remove(&decode_path(&add.path));
             self.files.insert(decode_path(&add.path), add);
@@ -176,65 +178,8 @@ impl DeltaLog {
         }
     }
 
-    fn check_versions(&self) -> Result<(), Failure> {
-        let (Protocol { min_reader_version, min_writer_version }, url) =
-            (self.protocol, &self.store.url);
-        let table = format!("the table {} in {url}", self.table.name());
-        if min_reader_version > PROTOCOL.min_reader_version
-            || min_writer_version > PROTOCOL.min_writer_version
-        {
-            return Err(Failure::usage(format!("{table} uses optional features of Delta"))
-                .next("drop the features with the engine that added them"));
-        }
-        match self.property(RULES_PROPERTY) {
-            Some(RULES) => Ok(()),
-            Some(rules) => Err(Failure::usage(format!("{table} has the unknown rules {rules}"))
-                .next("upgrade weft and weft-data")),
-            None if self.metadata.is_none() => Ok(()),
-            None => Err(Failure::usage(format!("{table} was not created by Weft"))
-                .next("select another location")),
-        }
-    }
-
-    async fn read_checkpoint(&mut self) -> Result<(), Failure> {
-        let (store, pointer) = (self.store.clone(), self.name("_last_checkpoint"));
-        let Some(bytes) = store.read(&pointer).await? else { return Ok(()) };
-        let LastCheckpoint { version, parts } =
-            serde_json::from_slice(&bytes).map_err(|error| store.damaged(&pointer, error))?;
-        let count = parts.unwrap_or(1);
-        for part in 1..=count {
-            let part = if count > 1 { format!(".{part:010}.{count:010}") } else { String::new() };
-            let name = self.name(&format!("{version:020}.checkpoint{part}.parquet"));
-            let bytes =
-                store.read(&name).await?.ok_or_else(|| store.damaged(&name, "not found"))?;
-            let decoded = checkpoint::decode(bytes, |action| self.apply(action));
-            decoded.map_err(|error| store.damaged(&name, error))?;
-        }
-        self.next = version + 1;
-        Ok(())
-    }
-
-    /// Writes the state after the entry `next`.
-    async fn write_checkpoint(&self) -> Result<(), Failure> {
-        let none = Action::default;
-        let head = [
-            Action { protocol: Some(self.protocol), ..none() },
-            Action { meta_data: self.metadata.clone(), ..none() },
-        ];
-        let cursors = self.cursors.iter().map(|(id, version)| Action::txn(id.clone(), *version));
-        let files = self.files.values().map(|it| Action { add: Some(it.clone()), ..none() });
-        let removed =
-            self.tombstones.values().map(|it| Action { remove: Some(it.clone()), ..none() });
-        let size = head.len() + cursors.len() + files.len() + removed.len();
-        let bytes = checkpoint::encode(head.into_iter().chain(cursors).chain(files).chain(removed));
-        let name = self.name(&format!("{:020}.checkpoint.parquet", self.next));
-        self.store.create(&name, bytes.map_err(Failure::failed)?).await?;
-        let pointer = json!({ "version": self.next, "size": size }).to_string();
-        self.store.replace(&self.name("_last_checkpoint"), pointer.into()).await
-    }
-
-    fn entry_name(&self) -> String {
-        self.name(&format!("{:020}.json", self.next))
+    fn entry_name(&self, version: u64) -> String {
+        self.name(&format!("{version:020}.json"))
     }
 
     fn name(&self, file: &str) -> String {

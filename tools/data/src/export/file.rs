@@ -16,7 +16,7 @@ use crate::{
     failure::Failure,
     output::format_time,
     parquet_file::{self, StoredFile, column},
-    rows::{PARTITION, RULES},
+    rows::PARTITION,
 };
 
 /// Keys in the footer: the last position, and the statistics for the log.
@@ -49,7 +49,8 @@ impl SpanFile {
             writer.write(&batch)?;
         }
         let (rows, stats) = (bounds.rows, bounds.stats().to_string());
-        for (key, value) in [(RULES_PROPERTY, RULES), (LAST, &last.to_string()), (STATS, &stats)] {
+        let rules = log.rules()?.number().to_string();
+        for (key, value) in [(RULES_PROPERTY, &rules), (LAST, &last.to_string()), (STATS, &stats)] {
             writer.append_key_value_metadata(KeyValue::new(key.to_owned(), value.to_owned()));
         }
         let bytes = bytes::Bytes::from(writer.into_inner()?);
@@ -73,8 +74,8 @@ impl SpanFile {
         let found = StoredFile::open(store, &name, size).await?;
         let found_rows = found.builder.metadata().file_metadata().num_rows().unsigned_abs();
         let found_last = found.property(LAST).and_then(|text| text.parse().ok());
-        match (found.property(RULES_PROPERTY), found_last, found.property(STATS)) {
-            (Some(RULES), Some(found), Some(stats)) if found != last || found_rows == rows => {
+        match (found.property(RULES_PROPERTY) == Some(&rules), found_last, found.property(STATS)) {
+            (true, Some(found), Some(stats)) if found != last || found_rows == rows => {
                 Ok(Self { add: add(size, stats), last: found, rows: found_rows })
             }
             _ => Err(store.damaged(&name, format!("other rules, or {found_rows} rows for {rows}"))),

@@ -8,13 +8,14 @@ use weft_core::{
     address::NetworkKind,
     time::{Span, Time},
 };
+use weft_formats::Rules;
 
 use super::file::SpanFile;
 use crate::{
     delta::{DeltaLog, GENESIS_PROPERTY, RULES_PROPERTY, action::Action},
     failure::Failure,
     output::Output,
-    rows::{RULES, RowBuffer, Table},
+    rows::{RowBuffer, Table},
     source::{Feed, Record},
     store::HistoryStore,
 };
@@ -41,7 +42,7 @@ pub(super) struct TableSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
     InOrder,
-    /// Another exporter has set the cursor, so the source must continue there.
+    /// Another writer has changed the cursor, so the source must continue there.
     Moved,
 }
 
@@ -74,14 +75,17 @@ impl TableWriter {
             None => {
                 let limits =
                     wanted.map(|((key, default), it)| (key, it.unwrap_or(default).to_string()));
-                let fixed =
-                    [(RULES_PROPERTY, RULES.into()), (GENESIS_PROPERTY, settings.genesis.clone())];
+                let fixed = [
+                    (RULES_PROPERTY, Rules::LATEST.number().to_string()),
+                    (GENESIS_PROPERTY, settings.genesis.clone()),
+                ];
                 let all =
                     limits.into_iter().chain(fixed).map(|(key, it)| (key.to_owned(), Some(it)));
                 DeltaLog::create(store, table, all.collect()).await?
             }
         };
         log.check_network(&settings.genesis)?;
+        log.check_writable()?;
         let [span_ms, file_rows] = wanted.map(|((key, default), wanted)| {
             let actual = log.property(key).and_then(|text| text.parse().ok()).unwrap_or(default);
             if wanted.is_some_and(|wanted| wanted != actual) {
@@ -91,13 +95,13 @@ impl TableWriter {
         });
         Ok(Self {
             cursor: log.cursor(&settings.feed.app_id()),
+            rows: RowBuffer::new(table, settings.kind, log.rules()?),
             log,
             settings: settings.clone(),
             span_ms,
             file_rows: file_rows.min(FILE_ROWS.1).try_into().unwrap_or(usize::MAX),
             span: None,
             first: None,
-            rows: RowBuffer::new(table, settings.kind),
             output,
         })
     }
@@ -130,8 +134,10 @@ impl TableWriter {
         let (Some(last), Some(_)) = (self.cursor, self.span.take()) else {
             return Ok(Progress::InOrder);
         };
+        let before = self.logged();
         self.log.refresh().await?;
         match (self.first.take(), self.rows.take()) {
+            _ if self.logged() < before => {}
             (None, _) => self.advance(last, last, Vec::new()).await.map(drop)?,
             (Some((first, _)), _) if self.logged() >= Some(first) => {}
             (Some((first, committed)), batches) => {
@@ -203,7 +209,9 @@ impl TableWriter {
         mut actions: Vec<Action>,
     ) -> Result<bool, Failure> {
         actions.push(Action::txn(self.settings.feed.app_id(), last));
-        while self.logged() < Some(first) {
+        // A cursor that has moved back needs the earlier records first.
+        let expected = self.logged()..Some(first);
+        while expected.contains(&self.logged()) {
             if self.log.try_append("WRITE", actions.clone()).await? {
                 return Ok(true);
             }

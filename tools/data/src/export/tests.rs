@@ -6,6 +6,7 @@ use arrow_array::Float64Array;
 use futures_util::TryStreamExt as _;
 use object_store::{ObjectStoreExt as _, memory::InMemory, path::Path};
 use proptest::{collection::vec, prelude::*};
+use weft_client::host::machine_time;
 use weft_core::{
     address::{Address, NetworkKind},
     digest::KeyId,
@@ -17,7 +18,10 @@ use weft_formats::history::HistoryPosition;
 
 use super::table::{Progress, TableSettings, TableWriter};
 use crate::{
-    delta::DeltaLog,
+    delta::{
+        DeltaLog,
+        action::{Action, Remove},
+    },
     failure::{Exit, Failure},
     output::Output,
     parquet_file::{StoredFile, column},
@@ -90,6 +94,14 @@ async fn complete(writer: &mut TableWriter, end: u64) {
     export(writer, end).await;
     while writer.flush().await.unwrap() == Progress::Moved {
         export(writer, end).await;
+    }
+}
+
+/// Appends entries as another writer.
+async fn append_entries(store: &HistoryStore, count: usize) {
+    let mut log = DeltaLog::open(store, Table::Readings).await.unwrap();
+    for _ in 0..count {
+        assert!(log.try_append("WRITE", Vec::new()).await.unwrap());
     }
 }
 
@@ -180,8 +192,79 @@ async fn a_checkpoint_replaces_the_entries_before_it() {
     }
     complete(&mut open(&store, "a", false).await.unwrap(), 340).await;
     assert_eq!(values(&store).await, expected(1..=340));
-    store.objects.delete(&store.path("readings/_delta_log/_last_checkpoint")).await.unwrap();
+    let pointer = "readings/_delta_log/_last_checkpoint";
+    for outdated in [r#"{"version":7}"#, r#"{"version":100,"parts":2}"#, "{"] {
+        store.replace(pointer, outdated.into()).await.unwrap();
+        assert_eq!(values(&store).await, expected(1..=340), "{outdated}");
+    }
+    store.discard(pointer).await;
+    assert_eq!(values(&store).await, expected(1..=340));
+    store.discard(&format!("readings/_delta_log/{:020}.checkpoint.parquet", 100)).await;
     assert!(open(&store, "a", false).await.is_err(), "an incomplete log gets no new first entry");
+}
+
+#[tokio::test]
+async fn an_idle_writer_does_not_write_into_the_gap_of_a_cleanup() {
+    let store = memory();
+    let mut idle = open(&store, "a", false).await.unwrap();
+    complete(&mut idle, 4).await;
+    append_entries(&store, 110).await;
+    for (name, _) in objects(&store, ".json").await.into_iter().take(100) {
+        store.discard(&name).await;
+    }
+    complete(&mut idle, 9).await;
+    assert_eq!(values(&store).await, expected(1..=9));
+}
+
+#[tokio::test]
+async fn the_rows_of_a_replaced_entry_are_added_again() {
+    for end in 1..8 {
+        let store = memory();
+        let mut writer = open(&store, "a", false).await.unwrap();
+        complete(&mut writer, end).await;
+        let (last, _) = objects(&store, ".json").await.pop().unwrap();
+        store.replace(&last, r#"{"commitInfo":{}}"#.into()).await.unwrap();
+        complete(&mut writer, 12).await;
+        assert_eq!(values(&store).await, expected(1..=12), "{end}");
+    }
+}
+
+#[tokio::test]
+async fn old_checkpoints_and_tombstones_are_deleted() {
+    let store = memory();
+    open(&store, "a", false).await.unwrap();
+    let remove = |(path, days): (&str, u64)| {
+        let deletion_timestamp = Some(machine_time().as_millis() - days * 86_400_000);
+        let remove = Remove { path: path.to_owned(), deletion_timestamp, data_change: false };
+        Action { remove: Some(remove), ..Action::default() }
+    };
+    let mut log = DeltaLog::open(&store, Table::Readings).await.unwrap();
+    log.try_append("OPTIMIZE", [("old", 8), ("new", 6)].map(remove).into()).await.unwrap();
+    append_entries(&store, 500).await;
+    let mut names = store.list("readings/_delta_log").await.unwrap();
+    names.retain(|name| name.ends_with(".parquet"));
+    assert_eq!(names, [400, 500].map(|version| format!("{version:020}.checkpoint.parquet")));
+    let pointer = store.read("readings/_delta_log/_last_checkpoint").await.unwrap().unwrap();
+    assert_eq!(pointer, r#"{"size":3,"version":500}"#, "protocol, metadata and one tombstone");
+}
+
+#[tokio::test]
+async fn a_table_that_cannot_be_written_is_still_read() {
+    for (old, new, cause) in [
+        (r#"WriterVersion":2"#, r#"WriterVersion":7"#, "optional features"),
+        ("weft.span_ms", "delta.constraints.positive", "constraint positive"),
+        ("weft.span_ms", "delta.setTransactionRetentionDuration", "can expire"),
+        ("weft.ledger", "another", "lost its cursors"),
+    ] {
+        let store = memory();
+        complete(&mut open(&store, "a", false).await.unwrap(), 4).await;
+        for (name, _) in objects(&store, ".json").await {
+            let entry = String::from_utf8(store.read(&name).await.unwrap().unwrap().into());
+            store.replace(&name, entry.unwrap().replace(old, new).into()).await.unwrap();
+        }
+        assert!(open(&store, "a", false).await.err().unwrap().cause.contains(cause), "{new}");
+        assert_eq!(values(&store).await, expected(1..=4));
+    }
 }
 
 #[tokio::test]
@@ -191,7 +274,7 @@ async fn tables_of_another_network_or_of_unknown_versions_are_refused() {
     assert_eq!(open(&store, "b", false).await.err().unwrap().exit, Exit::Usage);
     let entry = String::from_utf8(store.read(first).await.unwrap().unwrap().into()).unwrap();
     for (old, new) in
-        [(r#"rules":"1""#, r#"rules":"2""#), (r#"WriterVersion":2"#, r#"WriterVersion":7"#)]
+        [(r#"rules":"2""#, r#"rules":"99""#), (r#"ReaderVersion":1"#, r#"ReaderVersion":3"#)]
     {
         store.replace(first, entry.replace(old, new).into()).await.unwrap();
         assert_eq!(open(&store, "a", false).await.err().unwrap().exit, Exit::Usage, "{new}");

@@ -1,37 +1,64 @@
 //! Endpoint and errors of a target, for all protocols.
 
-use std::fmt::Display;
+use std::{fmt::Display, time::Duration};
 
 use percent_encoding::percent_decode_str;
-use url::Url;
+use tokio::time::timeout;
 use weft_job::Remote;
 
-use super::message::Message;
+use super::{address::TargetAddress, message::Message, partitioner::Partitioner};
 use crate::{failure::Failure, remote::variable};
 
-/// Parsed URL with its credentials.
+/// Address of a target, with its credentials and the settings of the connector.
 pub(super) struct Endpoint<'a> {
     pub(super) remote: &'a Remote,
-    pub(super) url: Url,
-    pub(super) is_tls: bool,
+    pub(super) address: TargetAddress,
+    /// Start of the genesis id, which distinguishes the message ids of two networks.
+    pub(super) network: String,
+    pub(super) partitioner: Partitioner,
+    /// Whether the job must end by itself.
+    pub(super) once: bool,
 }
 
 impl Endpoint<'_> {
-    pub(super) fn host(&self) -> &str {
-        self.url.host_str().unwrap_or_default()
+    /// Tries the servers in their order, until one is available.
+    pub(super) async fn connect_any<T>(
+        &self,
+        connect: impl AsyncFn(&str, u16) -> Result<T, SendError>,
+    ) -> Result<T, SendError> {
+        let mut causes = Vec::new();
+        for (host, port) in self.address.hosts() {
+            match connect(host, port).await {
+                Err(SendError::Transient(cause)) => causes.push(cause),
+                result => return result,
+            }
+        }
+        causes.dedup();
+        Err(SendError::Transient(causes.join("; ")))
     }
 
     /// The path of the URL as a prefix or topic.
     pub(super) fn topic(&self) -> String {
-        let path = percent_decode_str(self.url.path().trim_matches('/')).decode_utf8_lossy();
+        let path =
+            percent_decode_str(self.address.url.path().trim_matches('/')).decode_utf8_lossy();
         if path.is_empty() { "weft".to_owned() } else { path.into_owned() }
     }
 
     /// The user of the URL, and the password of the environment. Either can be missing.
     pub(super) fn login(&self) -> (Option<String>, Option<String>) {
-        let user = percent_decode_str(self.url.username()).decode_utf8_lossy().into_owned();
+        let user = percent_decode_str(self.address.url.username()).decode_utf8_lossy().into_owned();
         (Some(user).filter(|user| !user.is_empty()), variable(self.remote, "WEFT_TARGET_PASSWORD"))
     }
+}
+
+/// Numbers of messages by their outcome.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Totals {
+    pub(super) accepted: usize,
+    /// Samples that Prometheus does not store.
+    pub(super) refused: usize,
+    /// Messages of `--skip`, and for Prometheus those without a number.
+    pub(super) skipped: usize,
 }
 
 /// Error of a target.
@@ -40,7 +67,11 @@ pub(super) enum SendError {
     Transient(String),
     /// The target refuses the message with this id permanently.
     Refused { id: String, cause: String },
-    /// The user must change the target or the arguments.
+    /// The target refuses one of the messages permanently, and does not name the message.
+    RefusedUnnamed(String),
+    /// The settings do not fit the target. After a first delivery, a deployment can be the cause.
+    Mismatch(Failure),
+    /// No retry can succeed.
     Fatal(Failure),
 }
 
@@ -56,6 +87,13 @@ impl SendError {
 
 impl From<Failure> for SendError {
     fn from(failure: Failure) -> Self {
-        Self::Fatal(failure)
+        Self::Mismatch(failure)
     }
+}
+
+pub(super) async fn in_time<T>(
+    limit: Duration,
+    work: impl Future<Output = Result<T, SendError>>,
+) -> Result<T, SendError> {
+    timeout(limit, work).await.map_err(|_| SendError::transient("timeout"))?
 }

@@ -63,11 +63,4 @@ impl Message {
     pub(super) fn levels(&self, special: &'static AsciiSet) -> impl Iterator<Item = String> {
         self.stream.split('/').map(move |level| utf8_percent_encode(level, special).to_string())
     }
-
-    /// A number below `count` that is equal for all messages of a stream, in every version.
-    pub(super) fn shard(&self, count: usize) -> usize {
-        // FNV-1a.
-        let step = |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
-        self.stream.bytes().fold(0x811c_9dc5, step) as usize % count.max(1)
-    }
 }

@@ -3,12 +3,14 @@
 //! Invariant: the cursor passes a record only after the target has acknowledged all its messages.
 //! Messages of one stream are sent in ledger order, and a repeated message has the same id.
 
+mod address;
 mod cursor;
 mod endpoint;
 mod kafka;
 mod message;
 mod mqtt;
 mod nats;
+mod partitioner;
 mod prometheus;
 mod target;
 mod webhook;
@@ -16,12 +18,17 @@ mod webhook;
 use std::time::Duration;
 
 use serde_json::json;
-use weft_client::host::StreamPattern;
+use weft_client::host::StreamFilter;
 use weft_core::units::CommitIndex;
 use weft_formats::history::HistoryPosition;
 use weft_job::Forward;
 
-use self::{cursor::Cursor, message::Message, target::Target};
+use self::{
+    cursor::Cursor,
+    endpoint::{Endpoint, Totals},
+    message::Message,
+    target::Target,
+};
 use crate::{
     failure::Failure,
     output::Output,
@@ -33,15 +40,26 @@ use crate::{
 const IN_FLIGHT_MAX: usize = 1_000;
 const IN_FLIGHT_BYTES_MAX: usize = 16 << 20;
 
+/// Digits of the genesis id in the headers for deduplication.
+const NETWORK_DIGITS: usize = 8;
+
 /// Pause between requests for the newest commits.
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) async fn run(job: &Forward, output: Output) -> Result<(), Failure> {
     let patterns = job.streams.iter().map(|text| text.parse()).collect::<Result<_, _>>();
     let patterns = patterns.map_err(Failure::usage)?;
-    let target = Target::open(&job.target, output).await?;
+    let address = target::address(&job.target)?;
     let mut source = Source::open(&job.source, false, PAUSE, output).await?;
-    let mut cursor = Cursor::open(job, &source, &target.name())?;
+    let mut cursor = Cursor::open(job, &source, &address)?;
+    let endpoint = Endpoint {
+        remote: &job.target,
+        address,
+        network: source.genesis.id().to_string().chars().take(NETWORK_DIGITS).collect(),
+        partitioner: cursor.partitioner(),
+        once: job.source.once,
+    };
+    let target = Target::open(endpoint, output).await?;
     if job.from_now && cursor.position().is_none() {
         if source.feed != Feed::Ledger {
             return Err(Failure::usage("--from-now needs the ledger").next("omit --from-now"));
@@ -57,7 +75,7 @@ pub(crate) async fn run(job: &Forward, output: Output) -> Result<(), Failure> {
     ));
     let queued = cursor.position();
     let mut sender =
-        Sender { job, patterns, target, cursor, queued, messages: Vec::new(), bytes: 0, sent: 0 };
+        Sender { job, patterns, target, cursor, queued, messages: Vec::new(), bytes: 0 };
     while let Some(records) = source.next().await? {
         for record in &records {
             sender.add(record, &source, output).await?;
@@ -65,22 +83,29 @@ pub(crate) async fn run(job: &Forward, output: Output) -> Result<(), Failure> {
         sender.flush().await?;
     }
     sender.queued.into_iter().try_for_each(|position| sender.cursor.store(position))?;
-    let sent = sender.sent;
-    output.show(&json!({ "event": "done", "messages": sent }), || format!("sent {sent} messages"));
+    report(sender.target.totals, output);
     Ok(())
+}
+
+fn report(Totals { accepted, refused, skipped }: Totals, output: Output) {
+    let result =
+        json!({ "event": "done", "messages": accepted, "refused": refused, "skipped": skipped });
+    output.show(&result, || match refused + skipped {
+        0 => format!("sent {accepted} messages"),
+        _ => format!("sent {accepted} messages; {refused} refused, {skipped} skipped"),
+    });
 }
 
 /// Collects messages, sends them, and moves the cursor.
 struct Sender<'a> {
     job: &'a Forward,
-    patterns: Vec<StreamPattern>,
+    patterns: Vec<StreamFilter>,
     target: Target<'a>,
     cursor: Cursor,
     /// Last position whose messages are all acknowledged or in `messages`.
     queued: Option<u64>,
     messages: Vec<Message>,
     bytes: usize,
-    sent: usize,
 }
 
 impl Sender<'_> {
@@ -98,12 +123,17 @@ impl Sender<'_> {
             output.note(&format!("note: {}", gap.cause));
         }
         let (patterns, mut messages) = (&self.patterns, Vec::new());
-        readings::for_each(record, source.genesis.kind, |row| {
+        readings::for_each(record, source.genesis.kind, self.cursor.rules, |row| {
             if patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(row.stream)) {
                 messages.push(Message::of(&row));
             }
         });
-        for message in messages.into_iter().filter(|message| !self.job.skip.contains(&message.id)) {
+        for message in messages {
+            if self.job.skip.contains(&message.id) {
+                output.note(&format!("note: skipped message {}", message.id));
+                self.target.totals.skipped += 1;
+                continue;
+            }
             let length = message.json.len();
             if self.messages.len() == IN_FLIGHT_MAX || self.bytes + length > IN_FLIGHT_BYTES_MAX {
                 self.flush().await?;
@@ -120,7 +150,7 @@ impl Sender<'_> {
         if has_messages {
             self.target.deliver(&self.messages).await?;
         }
-        (self.sent, self.bytes) = (self.sent + self.messages.len(), 0);
+        self.bytes = 0;
         self.messages.clear();
         match self.queued {
             Some(position) if has_messages || self.cursor.is_stale() => self.cursor.store(position),

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use percent_encoding::{AsciiSet, CONTROLS};
 use rumqttc::{
-    AsyncClient, ConnectionError, Event, MqttOptions, Packet, PubAckReason, Publish,
-    PublishNoticeError, PublishOptions, PublishProperties, QoS, TlsConfiguration, Transport,
+    AsyncClient, ConnectionError, DisconnectReasonCode, Event, MqttOptions, Packet, PubAckReason,
+    Publish, PublishNoticeError, PublishOptions, PublishProperties, QoS, StateError,
+    TlsConfiguration, Transport, mqttbytes::Error::InvalidConnectReturnCode,
 };
 use tokio::task::JoinSet;
 
@@ -14,7 +15,11 @@ use super::{
     endpoint::{Endpoint, SendError},
     message::Message,
 };
-use crate::{remote::tls_config, store::random_name};
+use crate::{
+    failure::{Exit, Failure},
+    remote::tls_config,
+    store::random_name,
+};
 
 /// Characters with a meaning in topics.
 const SPECIAL: &AsciiSet = &CONTROLS.add(b'+').add(b'#').add(b'%');
@@ -29,30 +34,49 @@ pub(super) struct Mqtt {
 struct Publisher {
     client: AsyncClient,
     prefix: String,
+    network: String,
     /// Maximum packet size of the broker, in bytes.
     packet_max: Option<u32>,
 }
 
 impl Mqtt {
     pub(super) async fn connect(endpoint: &Endpoint<'_>) -> Result<Self, SendError> {
-        let port = endpoint.url.port().unwrap_or(if endpoint.is_tls { 8883 } else { 1883 });
+        endpoint.connect_any(async |host, port| Self::connect_to(endpoint, host, port).await).await
+    }
+
+    pub(super) async fn send(&mut self, messages: &[Message]) -> Result<(), SendError> {
+        tokio::select! {
+            Some(result) = self.publisher.publish(messages) => result,
+            ended = self.task.join_next() => Err(match ended {
+                Some(Ok(cause)) => classify_end(&cause),
+                _ => SendError::transient("connection closed"),
+            }),
+        }
+    }
+
+    async fn connect_to(endpoint: &Endpoint<'_>, host: &str, port: u16) -> Result<Self, SendError> {
         let id: String = "weft".chars().chain(random_name().chars().take(16)).collect();
-        let mut options = MqttOptions::new(id, (endpoint.host(), port));
+        let mut options = MqttOptions::new(id, (host, port));
         if let (Some(user), password) = endpoint.login() {
             options.set_credentials(user, password.unwrap_or_default());
         }
-        if endpoint.is_tls {
+        if endpoint.address.is_tls {
             let config = TlsConfiguration::Rustls(Arc::new(tls_config(endpoint.remote)?));
             options.set_transport(Transport::tls_with_config(config));
         }
         let (client, mut connection) =
             AsyncClient::builder(options).capacity(IN_FLIGHT_MAX).build();
-        let packet_max = match connection.poll().await.map_err(SendError::transient)? {
-            Event::Incoming(Packet::ConnAck(ack)) => {
-                ack.properties.and_then(|it| it.max_packet_size)
-            }
+        let limits = match connection.poll().await.map_err(SendError::transient)? {
+            Event::Incoming(Packet::ConnAck(ack)) => ack.properties,
             _ => None,
         };
+        if limits.as_ref().is_some_and(|limits| limits.max_qos == Some(0)) {
+            let cause = "the broker accepts only QoS 0, so it would acknowledge no message";
+            return Err(Failure::new(Exit::Refused, cause)
+                .next("allow QoS 1 at the broker")
+                .into());
+        }
+        let packet_max = limits.and_then(|limits| limits.max_packet_size);
         let mut task = JoinSet::new();
         task.spawn(async move {
             loop {
@@ -61,17 +85,8 @@ impl Mqtt {
                 }
             }
         });
-        Ok(Self { publisher: Publisher { client, prefix: endpoint.topic(), packet_max }, task })
-    }
-
-    pub(super) async fn send(&mut self, messages: &[Message]) -> Result<(), SendError> {
-        tokio::select! {
-            Some(result) = self.publisher.publish(messages) => result,
-            ended = self.task.join_next() => Err(match ended {
-                Some(Ok(cause)) => SendError::transient(cause),
-                _ => SendError::transient("connection closed"),
-            }),
-        }
+        let (prefix, network) = (endpoint.topic(), endpoint.network.clone());
+        Ok(Self { publisher: Publisher { client, prefix, network, packet_max }, task })
     }
 }
 
@@ -80,7 +95,7 @@ impl Publisher {
     async fn publish(&self, messages: &[Message]) -> Option<Result<(), SendError>> {
         let mut notices = Vec::with_capacity(messages.len());
         for message in messages {
-            let (topic, properties) = (self.topic(message), properties(message));
+            let (topic, properties) = (self.topic(message), properties(message, &self.network));
             if let Err(error) = self.check_size(message, &topic, &properties) {
                 return Some(Err(error));
             }
@@ -121,9 +136,12 @@ impl Publisher {
     }
 }
 
-fn properties(message: &Message) -> PublishProperties {
+fn properties(message: &Message, network: &str) -> PublishProperties {
     PublishProperties {
-        user_properties: vec![("weft-id".to_owned(), message.id.clone())],
+        user_properties: vec![
+            ("weft-id".to_owned(), message.id.clone()),
+            ("weft-network".to_owned(), network.to_owned()),
+        ],
         content_type: Some("application/json".to_owned()),
         ..PublishProperties::default()
     }
@@ -136,5 +154,27 @@ fn classify(message: &Message, error: &PublishNoticeError) -> SendError {
             reason @ (NotAuthorized | TopicNameInvalid | PayloadFormatInvalid),
         ) => SendError::refused(message, format!("{reason:?}")),
         _ => SendError::transient(error),
+    }
+}
+
+/// Classifies the cause of the end of a connection.
+fn classify_end(cause: &ConnectionError) -> SendError {
+    use DisconnectReasonCode::{PacketTooLarge, PayloadFormatInvalid, TopicNameInvalid};
+    let reason =
+        match cause {
+            // Mosquitto puts this code into a PUBACK, where the standard does not allow it.
+            ConnectionError::MqttState(StateError::Deserialization(InvalidConnectReturnCode(
+                code,
+            ))) if *code == PacketTooLarge as u8 => PacketTooLarge,
+            ConnectionError::MqttState(StateError::ServerDisconnect { reason_code, .. }) => {
+                *reason_code
+            }
+            _ => return SendError::transient(cause),
+        };
+    match reason {
+        PacketTooLarge | PayloadFormatInvalid | TopicNameInvalid => {
+            SendError::RefusedUnnamed(format!("{reason:?}"))
+        }
+        _ => SendError::transient(cause),
     }
 }

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
-use url::Url;
 use weft_job::Remote;
 
 use super::{
-    endpoint::{Endpoint, SendError},
+    address::{Protocol, TargetAddress},
+    endpoint::{Endpoint, SendError, Totals, in_time},
     kafka::Kafka,
     message::Message,
     mqtt::Mqtt,
@@ -18,7 +17,7 @@ use super::{
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    remote::check_plain,
+    remote::{CERTIFICATE, check_plain, variable},
     retry::Retry,
 };
 
@@ -27,19 +26,10 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Target<'a> {
     endpoint: Endpoint<'a>,
-    protocol: Protocol,
+    pub(super) totals: Totals,
     /// `None` after a failure.
     connection: Option<Connection>,
     output: Output,
-}
-
-#[derive(Clone, Copy)]
-enum Protocol {
-    Nats,
-    Kafka,
-    Mqtt,
-    Webhook,
-    Prometheus,
 }
 
 enum Connection {
@@ -50,48 +40,50 @@ enum Connection {
     Prometheus(Prometheus),
 }
 
+/// Parses the URL of a target, and applies the rule for TLS to each server.
+pub(super) fn address(remote: &Remote) -> Result<TargetAddress, Failure> {
+    let invalid = || Failure::usage("invalid URL of the target").next("see `weft forward --help`");
+    let address = TargetAddress::parse(&remote.url).ok_or_else(invalid)?;
+    if !address.is_tls {
+        address.hosts().try_for_each(|(host, _)| check_plain(remote, host))?;
+        if variable(remote, CERTIFICATE).is_some() {
+            return Err(Failure::usage("a client certificate needs TLS")
+                .next(format!("use a URL with TLS, or unset {CERTIFICATE}")));
+        }
+    }
+    Ok(address)
+}
+
 impl<'a> Target<'a> {
     /// Connects once, so that a wrong address is reported at the start.
-    pub(super) async fn open(remote: &'a Remote, output: Output) -> Result<Self, Failure> {
-        let invalid =
-            || Failure::usage("invalid URL of the target").next("see `weft forward --help`");
-        let url = Url::parse(&remote.url).ok().filter(Url::has_host).ok_or_else(invalid)?;
-        let (protocol, is_tls) = match url.scheme() {
-            scheme @ ("nats" | "nats+tls") => (Protocol::Nats, scheme != "nats"),
-            "kafka" => (Protocol::Kafka, false),
-            scheme @ ("mqtt" | "mqtts") => (Protocol::Mqtt, scheme != "mqtt"),
-            scheme @ ("http" | "https") => (Protocol::Webhook, scheme != "http"),
-            "prometheus+http" => (Protocol::Prometheus, false),
-            "prometheus+https" => (Protocol::Prometheus, true),
-            _ => return Err(invalid()),
-        };
-        if !is_tls {
-            check_plain(remote, &url)?;
-        }
-        let endpoint = Endpoint { remote, url, is_tls };
-        let mut target = Self { endpoint, protocol, connection: None, output };
+    pub(super) async fn open(endpoint: Endpoint<'a>, output: Output) -> Result<Self, Failure> {
+        let mut target = Self { endpoint, totals: Totals::default(), connection: None, output };
         target.connection = Some(target.connect().await.map_err(|error| target.failure(error))?);
         Ok(target)
     }
 
-    /// The URL without credentials. The path of a webhook can be a secret.
     pub(super) fn name(&self) -> String {
-        let url = &self.endpoint.url;
-        let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
-        let path = if matches!(self.protocol, Protocol::Webhook) { "" } else { url.path() };
-        format!("{}://{}{port}{path}", url.scheme(), url.host_str().unwrap_or_default())
+        self.endpoint.address.name()
     }
 
     /// Returns when the target has acknowledged all messages.
     pub(super) async fn deliver(&mut self, messages: &[Message]) -> Result<(), Failure> {
-        let mut retry = Retry::new(self.output);
-        loop {
-            match self.send(messages).await {
-                Ok(()) => return Ok(()),
+        let (mut retry, mut rest, mut count) = (Retry::new(self.output), messages, messages.len());
+        while let Some((part @ [first, ..], later)) = rest.split_at_checked(count) {
+            match self.send(part).await {
+                Ok(()) => (retry, rest) = (Retry::new(self.output), later),
+                Err(SendError::RefusedUnnamed(_)) if count > 1 => count = 1,
+                Err(SendError::RefusedUnnamed(cause)) => {
+                    return Err(self.failure(SendError::refused(first, cause)));
+                }
+                Err(SendError::Mismatch(failure)) if self.totals.accepted > 0 => {
+                    retry.wait(failure).await?
+                }
                 Err(error @ SendError::Transient(_)) => retry.wait(self.failure(error)).await?,
                 Err(error) => return Err(self.failure(error)),
             }
         }
+        Ok(())
     }
 
     async fn send(&mut self, messages: &[Message]) -> Result<(), SendError> {
@@ -99,24 +91,32 @@ impl<'a> Target<'a> {
             Some(connection) => connection,
             None => self.connect().await?,
         };
-        match &mut connection {
-            Connection::Nats(nats) => in_time(nats.send(messages)).await,
-            Connection::Kafka(kafka) => in_time(kafka.send(messages)).await,
-            Connection::Mqtt(mqtt) => in_time(mqtt.send(messages)).await,
-            // Each request has a timeout and is repeated alone.
-            Connection::Webhook(webhook) => webhook.send(messages).await,
+        let all = |()| Totals { accepted: messages.len(), ..Totals::default() };
+        let sent = match &mut connection {
+            Connection::Mqtt(mqtt) => in_time(BROKER_TIMEOUT, mqtt.send(messages)).await.map(all),
+            // Each request has a timeout of its own.
+            Connection::Nats(nats) => nats.send(messages).await.map(all),
+            Connection::Kafka(kafka) => kafka.send(&self.endpoint, messages).await.map(all),
+            Connection::Webhook(webhook) => webhook.send(messages).await.map(all),
             Connection::Prometheus(prometheus) => prometheus.send(messages).await,
         }?;
+        self.totals.accepted += sent.accepted;
+        self.totals.refused += sent.refused;
+        self.totals.skipped += sent.skipped;
         self.connection = Some(connection);
         Ok(())
     }
 
     async fn connect(&self) -> Result<Connection, SendError> {
         let (endpoint, output) = (&self.endpoint, self.output);
-        Ok(match self.protocol {
-            Protocol::Nats => Connection::Nats(Box::new(in_time(Nats::connect(endpoint)).await?)),
-            Protocol::Kafka => Connection::Kafka(in_time(Kafka::connect(endpoint)).await?),
-            Protocol::Mqtt => Connection::Mqtt(in_time(Mqtt::connect(endpoint)).await?),
+        Ok(match endpoint.address.protocol {
+            Protocol::Nats => {
+                Connection::Nats(Box::new(in_time(BROKER_TIMEOUT, Nats::connect(endpoint)).await?))
+            }
+            Protocol::Kafka => Connection::Kafka(Kafka::connect(endpoint).await?),
+            Protocol::Mqtt => {
+                Connection::Mqtt(in_time(BROKER_TIMEOUT, Mqtt::connect(endpoint)).await?)
+            }
             Protocol::Webhook => Connection::Webhook(Box::new(Webhook::new(endpoint, output)?)),
             Protocol::Prometheus => Connection::Prometheus(Prometheus::new(endpoint, output)?),
         })
@@ -124,20 +124,16 @@ impl<'a> Target<'a> {
 
     fn failure(&self, error: SendError) -> Failure {
         match error {
-            SendError::Transient(cause) => {
+            SendError::Transient(cause) | SendError::RefusedUnnamed(cause) => {
                 Failure::new(Exit::Unreachable, format!("cannot send to {}: {cause}", self.name()))
-                    .next("check that the target runs, its URL, and WEFT_TARGET_PASSWORD")
+                    .next("check that the target runs, its URL, and the variables WEFT_TARGET_*")
             }
             SendError::Refused { id, cause } => Failure::new(
                 Exit::Refused,
                 format!("{} refuses message {id}: {cause}", self.name()),
             )
             .next(format!("correct the target, or repeat the command with --skip {id}")),
-            SendError::Fatal(failure) => failure,
+            SendError::Mismatch(failure) | SendError::Fatal(failure) => failure,
         }
     }
-}
-
-async fn in_time<T>(work: impl Future<Output = Result<T, SendError>>) -> Result<T, SendError> {
-    timeout(BROKER_TIMEOUT, work).await.map_err(|_| SendError::transient("timeout"))?
 }

@@ -10,6 +10,7 @@ use weft_core::{
     outcome::Outcome,
     tx::{Payload, StreamName},
 };
+use weft_formats::Rules;
 
 use super::{BatchBuilder, Table, batch::Cell, readings, sorted::SortedReadings};
 use crate::source::{Content, Record, Transaction};
@@ -28,6 +29,7 @@ const CERTIFICATE_BYTES: usize = 12_288;
 pub(crate) struct RowBuffer {
     table: Table,
     kind: NetworkKind,
+    rules: Rules,
     /// Rows of the table `readings`.
     sorted: SortedReadings,
     /// Rows of other tables, in ledger order.
@@ -36,9 +38,9 @@ pub(crate) struct RowBuffer {
 }
 
 impl RowBuffer {
-    pub(crate) fn new(table: Table, kind: NetworkKind) -> Self {
+    pub(crate) fn new(table: Table, kind: NetworkKind, rules: Rules) -> Self {
         let (sorted, plain) = (SortedReadings::default(), BatchBuilder::new(table));
-        Self { table, kind, sorted, plain, plain_bytes: 0 }
+        Self { table, kind, rules, sorted, plain, plain_bytes: 0 }
     }
 
     pub(crate) const fn rows(&self) -> usize {
@@ -55,7 +57,7 @@ impl RowBuffer {
     pub(crate) fn add(&mut self, record: &Record) {
         match (self.table, &record.content) {
             (Table::Readings, _) => {
-                readings::for_each(record, self.kind, |row| self.sorted.push(row))
+                readings::for_each(record, self.kind, self.rules, |row| self.sorted.push(row))
             }
             (Table::Chunks, Content::Chunk(it)) => {
                 let content = it.chunk.to_bytes();
@@ -73,7 +75,7 @@ impl RowBuffer {
     /// Returns the rows in the order of the file, and empties the buffer.
     pub(crate) fn take(&mut self) -> impl Iterator<Item = RecordBatch> + use<> {
         let Self { sorted, mut plain, .. } =
-            std::mem::replace(self, Self::new(self.table, self.kind));
+            std::mem::replace(self, Self::new(self.table, self.kind, self.rules));
         sorted.into_batches().chain((plain.rows() > 0).then(|| plain.finish()))
     }
 

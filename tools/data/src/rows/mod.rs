@@ -1,7 +1,7 @@
 //! Rows: the schemas of the tables, and the conversion of records to rows.
 //!
 //! A change of a name, a type or a meaning needs a new table. A change of the conversion needs a
-//! new value of [`RULES`].
+//! new version of [`weft_formats::Rules`].
 
 mod batch;
 mod buffer;
@@ -14,9 +14,6 @@ use arrow_schema::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use serde_json::json;
 
 pub(crate) use self::{batch::BatchBuilder, buffer::RowBuffer};
-
-/// Version of the rules in docs/spec/tables.md: the table property `weft.rules`.
-pub(crate) const RULES: &str = "1";
 
 /// Partition column: the UTC day of `committed`. Its values are in the names of folders only.
 pub(crate) const PARTITION: &str = "commit_day";

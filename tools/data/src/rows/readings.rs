@@ -6,7 +6,7 @@ use weft_core::{
     outcome::Outcome,
     tx::{ContentType, Data},
 };
-use weft_formats::{CommitClock, Decoded, NamedValue, decode_final};
+use weft_formats::{CommitClock, Decoded, NamedValue, Rules};
 use weft_job::ExportedReading;
 use weft_market::access::FleetReading;
 
@@ -58,10 +58,15 @@ impl<'a> ReadingRow<'a> {
 }
 
 /// Calls `visit` with each row of a record, in the order of `item` and `part`.
-pub(crate) fn for_each(record: &Record, kind: NetworkKind, mut visit: impl FnMut(ReadingRow<'_>)) {
+pub(crate) fn for_each(
+    record: &Record,
+    kind: NetworkKind,
+    rules: Rules,
+    mut visit: impl FnMut(ReadingRow<'_>),
+) {
     let (issuer, readings) = match &record.content {
         Content::Empty => return,
-        Content::Chunk(opened) => (opened.issuer, decode_chunk(record, opened)),
+        Content::Chunk(opened) => (opened.issuer, decode_chunk(record, opened, rules)),
         Content::Transaction(found) => {
             let is_applied = found.ordered.leaf.outcome == Outcome::Applied;
             let Some(body) = found.ordered.body.as_ref().filter(|_| is_applied) else { return };
@@ -72,7 +77,7 @@ pub(crate) fn for_each(record: &Record, kind: NetworkKind, mut visit: impl FnMut
             };
             let confirmed = || found.confirmed.or(Some(record.committed));
             let clock = CommitClock { committed: record.committed, confirmed: &confirmed };
-            let decoded = decode_final(data, body.time, clock).unwrap_or_default();
+            let decoded = rules.decode_final(data, body.time, clock).unwrap_or_default();
             (body.issuer, vec![(data.stream.to_string(), decoded)])
         }
     };
@@ -125,7 +130,11 @@ pub(crate) fn rows<'a>(
 }
 
 /// Returns stream and decoded content of each reading of a chunk, without the blinding.
-fn decode_chunk(record: &Record, opened: &OpenedChunk) -> Vec<(String, Vec<Decoded>)> {
+fn decode_chunk(
+    record: &Record,
+    opened: &OpenedChunk,
+    rules: Rules,
+) -> Vec<(String, Vec<Decoded>)> {
     // The gateway has replaced impossible times, so its batch confirms the times up to its last.
     let confirmed = || Some(record.committed.max(opened.batch.last));
     let clock = CommitClock { committed: record.committed, confirmed: &confirmed };
@@ -136,7 +145,8 @@ fn decode_chunk(record: &Record, opened: &OpenedChunk) -> Vec<(String, Vec<Decod
             None => (opened.stream.clone(), reading.clone()),
         };
         let data = Data { stream, content_type: reading.content_type, bytes: reading.bytes.into() };
-        let (mut all, mut part) = (decode_final(&data, reading.time, clock).unwrap_or_default(), 0);
+        let (mut all, mut part) =
+            (rules.decode_final(&data, reading.time, clock).unwrap_or_default(), 0);
         // A reading can itself be a batch, whose rows need distinct keys too.
         for decoded in &mut all {
             (decoded.item, decoded.part) = (item, part);

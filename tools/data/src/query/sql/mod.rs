@@ -4,27 +4,20 @@
 
 mod print;
 mod recent;
+mod table;
 
 use std::sync::Arc;
 
-use arrow_array::RecordBatch;
-use arrow_schema::DataType;
 use datafusion::{
-    datasource::MemTable,
     error::DataFusionError,
     execution::runtime_env::RuntimeEnvBuilder,
-    prelude::{ParquetReadOptions, SQLOptions, SessionConfig, SessionContext, cast, col},
+    prelude::{SQLOptions, SessionConfig, SessionContext},
 };
 use url::Url;
 use weft_job::Sql;
 
-use crate::{
-    delta::DeltaLog,
-    failure::Failure,
-    output::Output,
-    rows::{PARTITION, Table},
-    store::HistoryStore,
-};
+use self::table::LoggedTable;
+use crate::{delta::DeltaLog, failure::Failure, output::Output, rows::Table, store::HistoryStore};
 
 /// Memory of a query, in bytes. Sorts and aggregations continue on disk above this size.
 const MEMORY_BYTES: usize = 1 << 30;
@@ -47,7 +40,7 @@ pub(crate) async fn run(job: &Sql, output: Output) -> Result<(), Failure> {
     }
     let recent = recent::read(job, &logs, output).await?;
     for (log, recent) in logs.iter().zip(recent) {
-        register(&context, log, &base, recent).await?;
+        context.register_table(log.table.name(), Arc::new(LoggedTable::new(log, &base, recent)))?;
     }
     let options = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false);
     let frame = context.sql_with_options(&job.query, options.with_allow_statements(false)).await;
@@ -56,30 +49,6 @@ pub(crate) async fn run(job: &Sql, output: Output) -> Result<(), Failure> {
         Failure::usage(error.strip_backtrace()).next(format!("write one query on {tables}"))
     })?;
     print::print(frame.execute_stream().await?, job.csv, output).await
-}
-
-async fn register(
-    context: &SessionContext,
-    log: &DeltaLog,
-    base: &Url,
-    recent: Vec<RecordBatch>,
-) -> Result<(), Failure> {
-    let schema = log.table.schema();
-    let mut frame =
-        context.read_table(Arc::new(MemTable::try_new(schema.clone(), vec![recent])?))?;
-    let url = |(name, _): (String, _)| {
-        let (mut url, path) = (base.clone(), log.store.path(&name));
-        url.path_segments_mut().expect("the URL has a host").extend(path.parts());
-        url.to_string()
-    };
-    let files = Vec::from_iter(log.files().map(url));
-    if !files.is_empty() {
-        let options = ParquetReadOptions::default().schema(&schema);
-        frame = context.read_parquet(files, options).await?.union(frame)?;
-    }
-    let frame = frame.with_column(PARTITION, cast(col("committed"), DataType::Date32))?;
-    context.register_table(log.table.name(), frame.into_view())?;
-    Ok(())
 }
 
 impl From<DataFusionError> for Failure {

@@ -48,7 +48,7 @@ async fn fetch(
         log.check_network(&source.genesis.id().to_string())?;
         tables.push((
             log.cursor(&Feed::Ledger.app_id()),
-            RowBuffer::new(log.table, source.genesis.kind),
+            RowBuffer::new(log.table, source.genesis.kind, log.rules()?),
         ));
     }
     // A table without this cursor has only sealed streams.

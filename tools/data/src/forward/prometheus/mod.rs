@@ -1,18 +1,20 @@
 //! Prometheus remote write 1.0: each number is a sample of the metric `weft_reading`.
 //!
-//! A server refuses a whole request for one late sample. The request is then split, so that only
-//! the refused samples are lost.
+//! Invariant: a sample counts as refused only if the server accepts the request without samples.
 
-use std::{collections::BTreeMap, time::Duration};
+mod isolate;
+
+use std::{collections::BTreeMap, mem, time::Duration};
 
 use prometheus_remote_write::{
     CONTENT_TYPE, HEADER_NAME_REMOTE_WRITE_VERSION, LABEL_NAME, Label, REMOTE_WRITE_VERSION_01,
     Sample, TimeSeries, WriteRequest,
 };
 use reqwest::{Client, header, redirect::Policy};
+use weft_client::host::machine_time;
 
 use super::{
-    endpoint::{Endpoint, SendError},
+    endpoint::{Endpoint, SendError, Totals},
     message::Message,
 };
 use crate::{
@@ -35,9 +37,11 @@ pub(super) struct Prometheus {
 impl Prometheus {
     pub(super) fn new(endpoint: &Endpoint<'_>, output: Output) -> Result<Self, Failure> {
         let builder = Client::builder().timeout(REQUEST_TIMEOUT).redirect(Policy::none());
+        let builder = builder.user_agent(format!("weft/{}", weft_job::VERSION));
         let builder = builder.tls_backend_preconfigured(tls_config(endpoint.remote)?);
-        let builder = if is_local(&endpoint.url) { builder.no_proxy() } else { builder };
-        let mut url = endpoint.url.clone();
+        let mut url = endpoint.address.url.clone();
+        let builder =
+            if url.host_str().is_some_and(is_local) { builder.no_proxy() } else { builder };
         url.set_username("").expect("the URL has a host");
         if url.path().len() <= 1 {
             url.set_path("/api/v1/write");
@@ -51,29 +55,44 @@ impl Prometheus {
         })
     }
 
-    pub(super) async fn send(&self, messages: &[Message]) -> Result<(), SendError> {
+    pub(super) async fn send(&self, messages: &[Message]) -> Result<Totals, SendError> {
         let mut numbers = Vec::from_iter(messages.iter().filter(|message| message.value.is_some()));
         numbers.sort_by_key(|message| message.time);
-        let (mut parts, mut refused, mut reason) = (vec![numbers.as_slice()], 0, String::new());
-        while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
-            let Some(cause) = self.write(part).await? else { continue };
-            if part.len() == 1 {
-                (refused, reason) = (refused + 1, cause);
-            } else {
-                let (earlier, later) = part.split_at(part.len() / 2);
-                parts.extend([later, earlier]);
+        let mut is_checked = false;
+        let write = async |part: &[&Message]| {
+            let refusal = self.write(part).await?;
+            if refusal.is_some() && !mem::replace(&mut is_checked, true) {
+                self.check_empty_request().await?;
             }
-        }
+            Ok::<_, SendError>(refusal)
+        };
+        let now_ms = machine_time().as_millis();
+        let (refused, reason) = isolate::write_all(&numbers, |it| it.time, now_ms, write).await?;
         if refused > 0 {
-            self.output.note(&format!(
-                "note: Prometheus refused {refused} samples ({reason}); its setting \
-                 out_of_order_time_window admits late samples"
-            ));
+            // The server can have changed since the first refusal.
+            self.check_empty_request().await?;
+            let is_late = isolate::is_too_old(&reason) || reason.contains("out of order");
+            let hint = if is_late {
+                "; its setting out_of_order_time_window admits late samples"
+            } else {
+                ""
+            };
+            self.output
+                .note(&format!("note: Prometheus refused {refused} samples ({reason}){hint}"));
         }
-        Ok(())
+        let skipped = messages.len() - numbers.len();
+        Ok(Totals { accepted: numbers.len() - refused, refused, skipped })
     }
 
-    /// Returns the reason if the server refuses a sample.
+    /// HTTP 400 is also the answer of a port with TLS, or of another service.
+    async fn check_empty_request(&self) -> Result<(), SendError> {
+        let Some(text) = self.write(&[]).await? else { return Ok(()) };
+        Err(Failure::new(Exit::Refused, format!("Prometheus refuses all requests: {text}"))
+            .next("check the URL; a server with TLS needs prometheus+https://")
+            .into())
+    }
+
+    /// Returns the reason if the server refuses the content.
     async fn write(&self, messages: &[&Message]) -> Result<Option<String>, SendError> {
         let request = self.client.post(&self.url).body(encode(messages)?);
         let request = request.header(header::CONTENT_TYPE, CONTENT_TYPE);
