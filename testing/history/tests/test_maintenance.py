@@ -1,0 +1,93 @@
+"""Tables that delta-rs has changed: constraints, a cleaned log, and other encodings."""
+
+from __future__ import annotations
+
+import json
+import shutil
+
+import deltalake
+import polars
+import pyarrow.parquet
+from support import NetworkTest
+
+
+class Maintenance(NetworkTest):
+    """A table with more than 400 entries, of which each test has a copy."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        """Export one file per reading."""
+        super().setUpClass()
+        cls.post("counter", [str(number) for number in range(410)])
+        cls.weft("export --to history --once --file-rows 1 --no-proofs")
+
+    def setUp(self) -> None:
+        """Copy the tables."""
+        shutil.copytree(self.folder / "history", self.folder / self.id())
+        self.export = f"export --to {self.id()} --once --no-proofs"
+        self.weft(self.export)
+        self.log = self.folder / self.id() / "readings/_delta_log"
+        self.table = deltalake.DeltaTable(self.log.parent)
+
+    def check_rows(self) -> None:
+        """Compare the table with the node."""
+        self.assertEqual(self.rows("counter", f"--history {self.id()}"), self.rows("counter"))
+
+    def check_export(self) -> None:
+        """Export a further reading. Weft and delta-rs then read all rows."""
+        self.post("counter", ["1"])
+        self.weft(self.export)
+        self.check_rows()
+        self.assertEqual(polars.read_delta(str(self.log.parent)).height, len(self.rows("counter")))
+
+    def test_two_checkpoints_stay(self) -> None:
+        """Time travel still reaches the versions of deleted checkpoints."""
+        versions = sorted(int(file.name[:20]) for file in self.log.glob("*.parquet"))
+        self.assertEqual(versions, [300, 400])
+        self.assertGreater(polars.read_delta(str(self.log.parent), version=150).height, 140)
+
+    def test_a_constraint_stops_only_the_exporter(self) -> None:
+        """The writer version stays 3 without the constraint."""
+        self.table.alter.add_constraint({"positive": "value >= 0"})
+        self.check_rows()
+        self.assertIn("constraint positive", self.weft(self.export, code=2))
+        self.table.alter.drop_constraint("positive")
+        self.assertEqual(self.table.protocol().min_writer_version, 3)
+        self.check_export()
+
+    def test_expiring_cursors_are_refused(self) -> None:
+        """The rows stay readable."""
+        name = "delta.setTransactionRetentionDuration"
+        self.table.alter.set_table_properties({name: "interval 1 day"})
+        self.assertIn(name, self.weft(self.export, code=2))
+        self.check_rows()
+
+    def test_a_cleaned_log_needs_no_pointer(self) -> None:
+        """`_last_checkpoint` is outdated, then missing."""
+        pointer = self.log / "_last_checkpoint"
+        outdated = pointer.read_text()
+        self.table.alter.set_table_properties({"delta.logRetentionDuration": "interval 0 days"})
+        self.table.create_checkpoint()
+        self.table.cleanup_metadata()
+        self.assertEqual(list(self.log.glob("*400.*")), [])
+        pointer.write_text(outdated)
+        self.check_export()
+        pointer.unlink()
+        self.check_export()
+
+    def test_times_of_the_type_int96(self) -> None:
+        """The newest file is written again, as Spark would write it."""
+        entry = max(file for file in self.log.glob("*.json") if '"add"' in file.read_text())
+        actions = [json.loads(line) for line in entry.read_text().splitlines()]
+        (add,) = [action["add"] for action in actions if "add" in action]
+        file = self.log.parent / add["path"]
+        rows = pyarrow.parquet.ParquetFile(file).read()
+        pyarrow.parquet.write_table(
+            rows, file, use_deprecated_int96_timestamps=True, store_schema=False
+        )
+        add["size"] = file.stat().st_size
+        entry.write_text("\n".join(map(json.dumps, actions)))
+        self.check_rows()
+        query = "select max(time) from readings where commit_day > '2000-01-01'"
+        newest = self.weft(f"sql --history {self.id()} --offline --csv", query)
+        self.assertIn(self.rows("counter")[-1]["time"][:19], newest)
