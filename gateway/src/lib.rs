@@ -39,6 +39,7 @@ mod send;
 mod supervise;
 mod upload;
 
+pub use agreements::derived;
 pub use clock::Clock;
 pub use config::Config;
 pub use decode::detect_content_type;

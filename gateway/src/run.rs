@@ -28,7 +28,7 @@ use crate::{
     },
     agreements::{self, ReportedStreams},
     clock::Clock,
-    config::{Config, QueueConfig, SealMode},
+    config::{Config, QueueConfig},
     control::Control,
     device::{DeviceDirectory, OperatorToken, RegistryError},
     front::{
@@ -158,7 +158,7 @@ impl Gateway {
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
         let account = Address::of(key.public_key().id());
-        let reported = Arc::new(ReportedStreams::open(&config.gateway.devices_file, account)?);
+        let reported = Arc::new(ReportedStreams::open(&config.gateway, account)?);
         let shared = Shared::open(&config, (&key, &node), &reported, clock)?;
         let (devices, claims) = (shared.ingest.devices.clone(), shared.ingest.devices.claims());
         let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
@@ -272,8 +272,9 @@ impl Shared {
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
         let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
         let (waiting, counted) = (backlog.clone(), metrics.clone());
-        let fleet = (config.queue.seal == SealMode::Fleet).then(|| reported.clone());
-        let ingest = Ingest::new(devices.clone(), fleet, queue, waiting, counted, clock.clone());
+        let (reported, seal) = (reported.clone(), config.queue.seal);
+        let ingest =
+            Ingest::new(devices.clone(), reported, seal, queue, waiting, counted, clock.clone());
         let ingest = Arc::new(ingest);
         let current = CurrentStore::open(config.gateway.data_dir.clone());
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);

@@ -1,7 +1,7 @@
-//! Step follower: publishes the steps of agreements to their devices, and ends reports.
+//! Step follower: publishes the steps of agreements to devices, and starts and ends reports.
 //!
 //! Invariant: the event stream begins at a commit before the reads of the reported agreements, so
-//! no end is missed.
+//! no start and no end is missed.
 //!
 //! Left out on purpose: storage. Steps are sent like receipts, to connected devices only.
 
@@ -20,13 +20,16 @@ use weft_client::host::{
 };
 use weft_core::{
     address::Address,
-    agreement::{Action, Spec},
+    agreement::{Action, Agreement, Event, Spec},
     digest::BodyId,
     epoch::PROTOCOL_AGREEMENTS,
     time::Time,
 };
 
-use super::ReportedStreams;
+use super::{
+    ActiveReport, ReportedStreams,
+    consent::{Owners, device_name},
+};
 use crate::{
     device::{DeviceDirectory, DeviceName},
     receipt::Downlink,
@@ -49,10 +52,15 @@ pub(crate) async fn follow(
     downlink: &dyn Downlink,
 ) {
     let follower = StepFollower { node, reported, devices, downlink };
-    let (mut cursor, mut audiences) = (None, HashMap::new());
+    let mut cursor = None;
     loop {
         let mut pause = PAUSE;
-        if let Err(error) = follower.follow_once(&mut cursor, &mut audiences).await {
+        let claims = devices.claims();
+        let followed = tokio::select! {
+            followed = follower.follow_once(&mut cursor) => followed,
+            _ = devices.claims_other_than(&claims) => continue,
+        };
+        if let Err(error) = followed {
             tracing::debug!(%error, "no events of agreements");
             if error.is_transient() {
                 pause = OUTAGE_PAUSE;
@@ -79,14 +87,13 @@ struct Audience {
     by_stream: Vec<DeviceName>,
     /// All accounts of the agreement, which can be those of claimed devices.
     accounts: Vec<Address>,
+    /// The streams to report from the start on, and the last time of the agreement. The lookup
+    /// precedes the start, so that no request delays the first report.
+    consented: Option<(Vec<String>, Time)>,
 }
 
 impl StepFollower<'_> {
-    async fn follow_once(
-        &self,
-        cursor: &mut Option<StepCursor>,
-        audiences: &mut HashMap<BodyId, Audience>,
-    ) -> Result<(), ClientError> {
+    async fn follow_once(&self, cursor: &mut Option<StepCursor>) -> Result<(), ClientError> {
         let network = self.node.network().await?;
         let newest = StepCursor::after_commit(network.last_commit.index);
         if network.config.protocol < PROTOCOL_AGREEMENTS {
@@ -94,40 +101,75 @@ impl StepFollower<'_> {
             return Ok(());
         }
         let after = *cursor.get_or_insert(newest);
-        for report in self.reported.open_reports() {
-            // A node that lags does not have the agreement yet.
-            let was_stored = Time::from_millis(network.last_commit.time) >= report.since;
-            let agreement = self.node.agreement(&report.agreement).await?;
-            if agreement.map_or(was_stored, |agreement| agreement.has_ended()) {
-                self.reported.handle_end(report.agreement);
-            }
-        }
+        let (kind, account) = (self.node.tips().await?.kind, self.reported.account);
+        let owners = Owners { node: self.node, kind, devices: self.devices, account };
+        self.read_agreements(&owners, Time::from_millis(network.last_commit.time)).await?;
+        let mut audiences = HashMap::new();
         let mut events = pin!(self.node.agreement_events(None, after).await?);
         while let Some(event) = events.try_next().await? {
             if let Some(step) = event.step {
-                self.handle_step(step, audiences).await?;
+                self.handle_step(step, &owners, &mut audiences).await?;
             }
             *cursor = Some(event.cursor);
         }
         Ok(())
     }
 
+    /// Compares the reports with the state of the ledger at `now`.
+    async fn read_agreements(&self, owners: &Owners<'_>, now: Time) -> Result<(), ClientError> {
+        let open = self.reported.open_reports();
+        // Devices need no reader token, so this part works at each node.
+        for (stream, report) in &open {
+            if owners.is_sold(stream, report.since).await? {
+                self.reported.stop(report.agreement, Some(stream)).await;
+            }
+        }
+        let mut running = self.node.agreements_of(&owners.account).await?;
+        running.retain(|agreement| !agreement.has_ended());
+        running.sort_by_key(|agreement| agreement.start);
+        let ids = BTreeSet::from_iter(running.iter().map(|agreement| agreement.id));
+        // A node that lags does not have the agreement yet.
+        for (_, report) in
+            open.iter().filter(|(_, one)| now >= one.since && !ids.contains(&one.agreement))
+        {
+            self.reported.stop(report.agreement, None).await;
+        }
+        let mut consented = Vec::new();
+        for Agreement { id, spec, start, .. } in &running {
+            let Some(start) = *start else { continue };
+            let report = ActiveReport::new(*id, start, spec.end);
+            consented
+                .extend(owners.consented(spec, start).await?.into_iter().map(|one| (one, report)));
+        }
+        self.reported.accept(consented, now).await;
+        Ok(())
+    }
+
     async fn handle_step(
         &self,
         FinalStep { agreement, ends, step, mut json, .. }: FinalStep,
+        owners: &Owners<'_>,
         audiences: &mut HashMap<BodyId, Audience>,
     ) -> Result<(), ClientError> {
         if ends {
-            self.reported.handle_end(agreement);
+            self.reported.stop(agreement, None).await;
         }
-        let audience = match (audiences.remove(&agreement), &step.action) {
+        let mut audience = match (audiences.remove(&agreement), &step.action) {
             (Some(cached), _) => cached,
-            (None, Action::Propose { spec, .. }) => self.audience(spec),
-            (None, _) => {
-                let stored = self.node.agreement(&agreement).await?;
-                stored.map(|stored| self.audience(&stored.spec)).unwrap_or_default()
-            }
+            (None, Action::Propose { spec, .. }) => audience(spec, step.time, owners).await?,
+            (None, _) => match self.node.agreement(&agreement).await? {
+                Some(stored) => audience(&stored.spec, step.time, owners).await?,
+                None => Audience::default(),
+            },
         };
+        if matches!(step.action, Action::Run { event: Event::Start, .. })
+            && !ends
+            && let Some((streams, end)) = audience.consented.take()
+        {
+            let report = ActiveReport::new(agreement, step.time, end);
+            let reports = streams.into_iter().map(|stream| (stream, report));
+            self.reported.accept(reports.collect(), Time::ZERO).await;
+        }
         let claimed = audience.accounts.iter().filter_map(|address| self.devices.name_of(address));
         let mut devices = BTreeSet::from_iter(claimed.chain(audience.by_stream.iter().cloned()));
         devices.retain(|device| self.downlink.has_subscriber(device));
@@ -148,10 +190,14 @@ impl StepFollower<'_> {
         }
         Ok(())
     }
+}
 
-    fn audience(&self, spec: &Spec) -> Audience {
-        let own = spec.sources.iter().filter(|source| source.account == self.reported.account);
-        let names = own.filter_map(|source| source.stream.as_str().split_once('/')?.0.parse().ok());
-        Audience { by_stream: names.collect(), accounts: spec.accounts().into_iter().collect() }
-    }
+async fn audience(spec: &Spec, now: Time, owners: &Owners<'_>) -> Result<Audience, ClientError> {
+    let own = spec.sources.iter().filter(|source| source.account == owners.account);
+    let streams = owners.consented(spec, now).await?;
+    Ok(Audience {
+        by_stream: own.filter_map(|source| device_name(source.stream.as_str())).collect(),
+        accounts: spec.accounts().into_iter().collect(),
+        consented: (!streams.is_empty()).then_some((streams, spec.end)),
+    })
 }

@@ -1,8 +1,9 @@
 //! Agreements: reports readings to them, and publishes their steps to devices.
 //!
 //! ```text
-//! reports.toml -> reported -> sender: payload 27, one body per device until it is final
-//! node: steps  -> follower -> dn/DEVICE/agree/ID, and the end of a report
+//! reports.toml, consent -> reported -> ingest: derived readings
+//!                                   -> sender: payload 27, one body per device until it is final
+//! node: steps -> follower -> dn/DEVICE/agree/ID, and the start and end of a report
 //! ```
 //!
 //! Invariant: a stream stays reported until the node shows that its agreement has ended, or its
@@ -10,6 +11,8 @@
 //!
 //! Left out on purpose: the execution of modules. The fuel of a body is an upper estimate.
 
+mod consent;
+pub mod derived;
 mod follower;
 mod reported;
 

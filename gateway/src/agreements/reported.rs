@@ -1,20 +1,29 @@
 //! Reported streams in force, and the fuel of their bodies.
+//!
+//! The operator lists reports in `reports.toml`. Those that owners accepted come from the ledger;
+//! their copy in the folder of the queue bridges a restart without a node.
 
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
+    fs, io,
+    ops::Bound,
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard},
 };
 
+use tokio::task::spawn_blocking;
 use weft_core::{
     address::Address,
     agreement::FUEL_MAX,
     digest::BodyId,
     time::Time,
-    tx::{AgreementCall, CallInput, Data, Payload},
+    tx::{AgreementCall, CallInput, ContentType, Data, Payload},
 };
 
+use super::derived::{DerivedStream, Field};
 use crate::{
+    config::GatewayConfig,
     device::{FileWatch, RegistryError, Reports, parse_address},
     lock::lock,
     queue::{Content, Entry},
@@ -26,22 +35,33 @@ const READING_FUEL: u32 = 3_000;
 /// Fuel per byte of a reading. The JSON scanner of the templates needs 250.
 const BYTE_FUEL: u32 = 400;
 
-/// The entries of `reports.toml` for the account of this gateway.
+/// Fuel of a body for an accepted report, beside the fuel for its readings.
+const BASE_FUEL: u32 = 40_000;
+
+const ACCEPTED_FILE: &str = "accepted-reports.json";
+
+type ReportsByStream = BTreeMap<String, ActiveReport>;
+
+/// The reports for the account of this gateway.
 pub(crate) struct ReportedStreams {
     registry: PathBuf,
+    accepted_file: PathBuf,
     pub(super) account: Address,
     state: Mutex<State>,
 }
 
 struct State {
     file: FileWatch,
-    streams: BTreeMap<String, ActiveReport>,
-    /// Agreements of `streams` that have ended.
-    ended: BTreeSet<BodyId>,
+    /// Time of the last check of the file for an incoming message.
+    checked: Time,
+    listed: ReportsByStream,
+    accepted: ReportsByStream,
+    /// Entries of `listed` whose agreement has ended, or whose device was sold.
+    stopped: BTreeSet<String>,
 }
 
-/// A checked entry of the file.
-#[derive(Clone, Copy, Debug)]
+/// The agreement that receives a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ActiveReport {
     pub(super) agreement: BodyId,
     /// A ledger time at which the agreement existed.
@@ -51,11 +71,59 @@ pub(crate) struct ActiveReport {
 }
 
 impl ReportedStreams {
-    /// Reads the file beside `registry`, for the gateway with `account`.
-    pub(crate) fn open(registry: &Path, account: Address) -> Result<Self, RegistryError> {
-        let file = FileWatch::new(Reports::path(registry));
-        let state = State { file, streams: load(registry, account)?, ended: BTreeSet::new() };
-        Ok(Self { registry: registry.to_owned(), account, state: Mutex::new(state) })
+    /// Reads both files, for the gateway with `account`.
+    pub(crate) fn open(config: &GatewayConfig, account: Address) -> Result<Self, RegistryError> {
+        let (registry, accepted_file) = (&config.devices_file, config.data_dir.join(ACCEPTED_FILE));
+        let state = State {
+            file: FileWatch::new(Reports::path(registry)),
+            checked: Time::ZERO,
+            listed: load(registry, account)?,
+            accepted: load_accepted(&accepted_file).unwrap_or_default(),
+            stopped: BTreeSet::new(),
+        };
+        Ok(Self { registry: registry.to_owned(), accepted_file, account, state: Mutex::new(state) })
+    }
+
+    /// Returns the readings that `content` adds to derived streams, at the network's time `now`.
+    pub(crate) fn derive(&self, content: &Content, now: Time) -> Vec<Content> {
+        let mut derived = Vec::new();
+        let Content::Reading { stream, content_type, time, bytes } = content else {
+            return derived;
+        };
+        let dated = if *time == Time::ZERO { now } else { *time }.as_millis();
+        let rows = LazyCell::new(|| weft_formats::decode(stream, *content_type, bytes, dated));
+        for (name, field) in self.fields_of(stream, now) {
+            derived.extend(rows.iter().filter_map(|row| {
+                let bytes = field.number(stream, row).ok()?.to_string().into_bytes();
+                let time = if row.time == dated { *time } else { Time::from_millis(row.time) };
+                Some(Content::Reading {
+                    stream: name.clone(),
+                    content_type: ContentType::TEXT,
+                    time,
+                    bytes,
+                })
+            }));
+        }
+        derived
+    }
+
+    /// Returns name and field of each reported stream that derives from `stream`.
+    fn fields_of(&self, stream: &str, now: Time) -> BTreeMap<String, Field> {
+        let mut state = lock(&self.state);
+        // One system call per ms, and not per message.
+        if std::mem::replace(&mut state.checked, now) != now {
+            self.reload(&mut state);
+        }
+        let device = stream.split_inclusive('/').next().unwrap_or_default();
+        let names = [&state.listed, &state.accepted].into_iter().flat_map(|reports| {
+            let later = reports.range::<str, _>((Bound::Included(device), Bound::Unbounded));
+            later.map(|(name, _)| name).take_while(|name| name.starts_with(device))
+        });
+        let fields = names.filter(|name| state.report(name, now).is_some()).filter_map(|name| {
+            let derived = DerivedStream::parse(name).filter(|one| one.derives_from(stream))?;
+            Some((name.clone(), derived.field))
+        });
+        fields.collect()
     }
 
     /// Returns index and report of the first reported message, at the network's time `now`.
@@ -70,54 +138,95 @@ impl ReportedStreams {
         self.current().report(stream, now).is_some()
     }
 
-    /// Returns the reports whose agreements are not known to have ended.
-    pub(super) fn open_reports(&self) -> Vec<ActiveReport> {
+    /// Returns the reports that were not stopped, with their streams.
+    pub(super) fn open_reports(&self) -> Vec<(String, ActiveReport)> {
         let state = self.current();
-        let reports = state.streams.values().copied();
-        reports.filter(|report| !state.ended.contains(&report.agreement)).collect()
+        let listed = state.listed.iter().filter(|(stream, _)| !state.stopped.contains(*stream));
+        listed.chain(&state.accepted).map(|(stream, report)| (stream.clone(), *report)).collect()
     }
 
-    /// Makes the streams of an ended agreement plain again.
-    pub(super) fn handle_end(&self, agreement: BodyId) {
-        let mut state = self.current();
-        let is_reported = state.streams.values().any(|report| report.agreement == agreement);
-        if is_reported && state.ended.insert(agreement) {
-            tracing::info!(%agreement, "an agreement has ended; its readings are plain again");
+    /// Adds accepted reports, in place of those that started before `replaced`. A stream keeps its
+    /// first agreement.
+    pub(super) async fn accept(&self, reports: Vec<(String, ActiveReport)>, replaced: Time) {
+        {
+            let accepted = &mut lock(&self.state).accepted;
+            accepted.retain(|_, report| report.since >= replaced);
+            for (stream, report) in reports {
+                accepted.entry(stream).or_insert(report);
+            }
+        }
+        self.store_accepted().await;
+    }
+
+    /// Stops the reports to `agreement`: that of one stream, or all.
+    pub(super) async fn stop(&self, agreement: BodyId, only: Option<&str>) {
+        let is_meant = |stream: &str, report: &ActiveReport| {
+            report.agreement == agreement && only.is_none_or(|only| only == stream)
+        };
+        let removed = {
+            let State { listed, accepted, stopped, .. } = &mut *self.current();
+            for (stream, _) in listed.iter().filter(|(stream, report)| is_meant(stream, report)) {
+                tracing::info!(%agreement, stream, "a report has ended");
+                stopped.insert(stream.clone());
+            }
+            let before = accepted.len();
+            accepted.retain(|stream, report| !is_meant(stream, report));
+            before - accepted.len()
+        };
+        if removed > 0 {
+            self.store_accepted().await;
+        }
+    }
+
+    async fn store_accepted(&self) {
+        let (file, reports) = (self.accepted_file.clone(), lock(&self.state).accepted.clone());
+        if let Ok(Err(error)) = spawn_blocking(move || write_accepted(&file, &reports)).await {
+            tracing::warn!(%error, "cannot store the accepted reports; a restart needs the node");
         }
     }
 
     /// Locks the state, and reads a changed file. So a change applies to the next reading.
     fn current(&self) -> MutexGuard<'_, State> {
         let mut state = lock(&self.state);
+        self.reload(&mut state);
+        state
+    }
+
+    fn reload(&self, state: &mut State) {
         if !state.file.has_changed() {
-            return state;
+            return;
         }
         match load(&self.registry, self.account) {
-            Ok(streams) => {
-                let named = BTreeSet::from_iter(streams.values().map(|report| report.agreement));
-                state.ended.retain(|agreement| named.contains(agreement));
-                state.streams = streams;
+            Ok(listed) => {
+                state.stopped.retain(|stream| listed.get(stream) == state.listed.get(stream));
+                state.listed = listed;
             }
             Err(error) => tracing::warn!(%error, "cannot reload the reports; keeping the old ones"),
         }
-        state
     }
 }
 
 impl State {
     fn report(&self, stream: &str, now: Time) -> Option<ActiveReport> {
-        let report = self.streams.get(stream)?;
-        (now <= report.end && !self.ended.contains(&report.agreement)).then_some(*report)
+        let listed = self.listed.get(stream).filter(|_| !self.stopped.contains(stream));
+        listed.into_iter().chain(self.accepted.get(stream)).find(|one| now <= one.end).copied()
     }
 }
 
 impl ActiveReport {
+    pub(super) const fn new(agreement: BodyId, since: Time, end: Time) -> Self {
+        Self { agreement, since, end, base_fuel: BASE_FUEL }
+    }
+
     /// Returns the first message, and the next ones of its stream for which the fuel suffices.
     pub(crate) fn select(&self, entries: Vec<Entry>) -> Vec<Entry> {
         let (mut selected, mut fuel) = (Vec::<Entry>::new(), self.base_fuel);
         for entry in entries {
             // Later messages stay behind a body that the device sealed.
-            let Some((stream, cost)) = parts(&entry) else { break };
+            if matches!(entry.content, Content::Sealed(_)) {
+                break;
+            }
+            let Some((stream, cost)) = parts(&entry) else { continue };
             if selected.first().and_then(parts).is_some_and(|(first, _)| first != stream) {
                 continue;
             }
@@ -146,7 +255,7 @@ fn parts(entry: &Entry) -> Option<(&str, u32)> {
     Some((stream, length.saturating_mul(BYTE_FUEL).saturating_add(READING_FUEL)))
 }
 
-fn load(registry: &Path, own: Address) -> Result<BTreeMap<String, ActiveReport>, RegistryError> {
+fn load(registry: &Path, own: Address) -> Result<ReportsByStream, RegistryError> {
     let mut streams = BTreeMap::new();
     for (stream, report) in Reports::load(registry)?.streams {
         let agreement = report.agreement.parse::<BodyId>().map_err(|error| {
@@ -162,4 +271,54 @@ fn load(registry: &Path, own: Address) -> Result<BTreeMap<String, ActiveReport>,
         streams.insert(stream, ActiveReport { agreement, since, end, base_fuel: report.fuel });
     }
     Ok(streams)
+}
+
+/// Reads agreement, start and end by stream. The ledger replaces a missing or damaged file.
+fn load_accepted(file: &Path) -> Option<ReportsByStream> {
+    let stored: BTreeMap<String, (String, u64, u64)> =
+        serde_json::from_slice(&fs::read(file).ok()?).ok()?;
+    let reports = stored.into_iter().map(|(stream, (agreement, since, end))| {
+        let [since, end] = [since, end].map(Time::from_millis);
+        Some((stream, ActiveReport::new(agreement.parse().ok()?, since, end)))
+    });
+    reports.collect()
+}
+
+fn write_accepted(file: &Path, reports: &ReportsByStream) -> io::Result<()> {
+    if load_accepted(file).unwrap_or_default() == *reports {
+        return Ok(());
+    }
+    let stored = reports.iter().map(|(stream, ActiveReport { agreement, since, end, .. })| {
+        (stream, (agreement.to_string(), since.as_millis(), end.as_millis()))
+    });
+    weft_durable::replace_file(file, &serde_json::to_vec(&BTreeMap::from_iter(stored))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::digest::KeyId;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_accepted_report_derives_readings_after_a_restart_until_it_stops() {
+        let (dir, now) = (tempfile::tempdir().unwrap(), Time::from_millis(5));
+        let (devices_file, data_dir) = (dir.path().join("devices.toml"), dir.path().into());
+        let config = GatewayConfig { devices_file, data_dir, ..Default::default() };
+        let restart = || ReportedStreams::open(&config, Address::of(KeyId([1; 32]))).unwrap();
+        let reading = |stream: &str, text: &str| Content::Reading {
+            stream: stream.into(),
+            content_type: ContentType::TEXT,
+            time: Time::ZERO,
+            bytes: text.into(),
+        };
+        let (name, sent) = ("box/env#temp", reading("box/env", r#"{"temp":3.5,"hum":61}"#));
+        let report = ActiveReport::new(BodyId::ZERO, now, now);
+        restart().accept(vec![(name.into(), report)], Time::ZERO).await;
+        assert_eq!(restart().derive(&sent, now), [reading(name, "3.5")]);
+        assert_eq!(restart().derive(&sent, Time::from_millis(6)), []);
+        assert_eq!(restart().derive(&reading("box/door", r#"{"temp":9}"#), now), []);
+        restart().stop(BodyId::ZERO, None).await;
+        assert_eq!(restart().derive(&sent, now), []);
+    }
 }

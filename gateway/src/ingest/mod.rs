@@ -29,6 +29,7 @@ use self::privacy::PrivacyFilter;
 use crate::{
     agreements::ReportedStreams,
     clock::Clock,
+    config::SealMode,
     device::{DeviceDirectory, DeviceName},
     lock::lock,
     metrics::Metrics,
@@ -50,6 +51,7 @@ const ROOM_PERIOD: Duration = Duration::from_millis(100);
 pub(crate) struct Ingest {
     pub(crate) devices: Arc<DeviceDirectory>,
     privacy: PrivacyFilter,
+    reported: Arc<ReportedStreams>,
     pub(crate) queue: mpsc::Sender<Incoming>,
     backlog: Arc<Mutex<Backlog>>,
     /// Held by the one sender that waits for space in the queue. The others wait for this lock, in
@@ -102,17 +104,19 @@ impl Reservation<'_> {
 }
 
 impl Ingest {
-    /// `fleet_except` is that of [`PrivacyFilter`].
     pub(crate) fn new(
         devices: Arc<DeviceDirectory>,
-        fleet_except: Option<Arc<ReportedStreams>>,
+        reported: Arc<ReportedStreams>,
+        seal: SealMode,
         queue: mpsc::Sender<Incoming>,
         backlog: Arc<Mutex<Backlog>>,
         metrics: Arc<Metrics>,
         clock: Clock,
     ) -> Self {
+        let fleet_except = (seal == SealMode::Fleet).then(|| reported.clone());
         Self {
             privacy: PrivacyFilter { devices: devices.clone(), fleet_except },
+            reported,
             devices,
             queue,
             backlog,

@@ -34,11 +34,21 @@ impl Ingest {
         let stream = stream_name(&upload.device, &secrets::mask_text(&stream, upload.token));
         let (content, delivery) = self.content(&upload, stream, input.as_deref())?;
         let (device, payload_bytes) = (upload.device, upload.payload.len() as u64);
-        let content = self.privacy.protect(&device, content, self.clock.date(self.clock.now()))?;
+        let now = self.clock.date(self.clock.now());
+        let derived = self.reported.derive(&content, now);
+        let content = self.privacy.protect(&device, content, now)?;
         let (answer, pending) = oneshot::channel();
         let (settings, is_admitted) = (Arc::new(settings), false);
-        let incoming =
-            Incoming { device, settings, content, payload_bytes, delivery, is_admitted, answer };
+        let incoming = Incoming {
+            device,
+            settings,
+            content,
+            derived,
+            payload_bytes,
+            delivery,
+            is_admitted,
+            answer,
+        };
         Ok(Some(Submission { incoming, pending: Pending(pending) }))
     }
 

@@ -97,6 +97,7 @@ impl Upkeep<'_> {
                 bytes,
             },
             is_admitted: false,
+            derived: Vec::new(),
             answer,
         };
         self.ingest.queue.send(incoming).await.is_ok() && matches!(stored.await, Ok(Ok(_)))

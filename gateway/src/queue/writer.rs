@@ -52,6 +52,8 @@ pub(crate) struct Incoming {
     pub(crate) device: DeviceName,
     pub(crate) settings: Arc<Device>,
     pub(crate) content: Content,
+    /// Readings for agreements, which are stored with the message and count towards no quota.
+    pub(crate) derived: Vec<Content>,
     /// Payload size, which counts towards the quota.
     pub(crate) payload_bytes: u64,
     pub(crate) delivery: Delivery,
@@ -148,6 +150,9 @@ impl Writer {
             let is_admitted = message.is_admitted;
             let admission = Admission { settings: &settings, payload_bytes, delivery, is_admitted };
             let result = self.admit(entry, admission, &mut group, &mut writes);
+            if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
+                self.add_derived(message.derived, &mut group, &mut writes);
+            }
             group.answers.push((message.answer, result));
         }
         for (device, DeviceUsage { usage, .. }) in &group.devices {
@@ -172,6 +177,27 @@ impl Writer {
             let result = if written.is_ok() { result } else { Err(Refusal::Storage) };
             // The sender may have disconnected. The message is stored anyway.
             let _ = answer.send(result);
+        }
+    }
+
+    /// Adds the readings that derive from the last message of `group`.
+    fn add_derived(
+        &mut self,
+        derived: Vec<Content>,
+        group: &mut Group,
+        writes: &mut WriteBatch<'_>,
+    ) {
+        for content in derived {
+            let Some(&(Entry { ref device, received, .. }, is_batched)) = group.entries.last()
+            else {
+                return;
+            };
+            let entry =
+                Entry { id: MessageId(self.next_id), device: device.clone(), received, content };
+            writes.add_message(&entry);
+            self.next_id += 1;
+            group.bytes += entry.bytes();
+            group.entries.push((entry, is_batched));
         }
     }
 
