@@ -2,5 +2,6 @@
 
 pub(crate) mod rules;
 pub(crate) mod saved;
+pub(crate) mod source;
 pub(crate) mod step_text;
 pub(crate) mod view;

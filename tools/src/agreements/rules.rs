@@ -14,7 +14,7 @@ use weft_core::{
     time::Time,
     units::{Amount, CommitIndex},
 };
-use weft_templates::{TEMPLATES, Template};
+use weft_templates::{SourceRules, Template};
 use weft_vm::{Entry, Module};
 
 use crate::failure::{Exit, Failure};
@@ -83,6 +83,11 @@ impl Rules {
     /// The same as JSON; null before the end.
     pub(crate) fn result_value(&self, agreement: &Agreement) -> Value {
         json!(self.result(agreement).map(|(code, text)| json!({ "code": code, "text": text })))
+    }
+
+    /// The rules of a template for the source with this index.
+    pub(crate) fn of_source(&self, spec: &Spec, index: usize) -> Option<SourceRules> {
+        self.template?.source_rules(&spec.terms, index)
     }
 
     /// A role such as `buyer`, `party 2` or `arbiter 0`.
@@ -175,7 +180,7 @@ const fn unposted(time: Time, action: Action) -> Step {
 }
 
 pub(crate) fn template_of(id: &ModuleId) -> Option<&'static Template> {
-    TEMPLATES.iter().find(|template| ModuleId::of(template.code) == *id)
+    Template::from_module(id.as_bytes())
 }
 
 /// The role of `member` in an agreement under `template`, or under another module.

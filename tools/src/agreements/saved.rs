@@ -63,7 +63,8 @@ pub(crate) fn verify(
     }
     let (agreement, kind, now) = (proven.agreement, trust.kind, proven.time);
     let (proposal, devices) = (Some(&proposal), Vec::new());
-    let overview = Overview { rules: &rules, agreement, proposal, devices, kind, now };
+    let overview =
+        Overview { rules: &rules, agreement, proposal, devices, sensors: Vec::new(), kind, now };
     let (commit, calls, mut value) = (proven.commit, proven.invocations.len(), overview.value());
     let verdict = json!({
         "ok": true, "commit": commit.0, "commit_time": now.as_millis(), "invocations": calls,

@@ -6,8 +6,9 @@ use serde::Serialize;
 use weft_client::host::content;
 use weft_core::{
     agreement::{Action, Agreement, Effect, Event, Level, Member, Origin, Step},
-    market::batch::Reading,
+    market::batch::{Chunk, Reading},
     time::Time,
+    tx::ContentType,
 };
 
 use super::rules::{Rules, clean};
@@ -107,7 +108,7 @@ impl Rules {
                 let source = agreement.spec.sources.get(usize::from(*source));
                 let stream = clean(source.map_or("", |source| source.stream.as_str()));
                 let kind = if *origin == Origin::Live { "reading" } else { "evidence" };
-                (kind, format!("{stream}: {}", readings_text(&stream, chunk.without_blinding())))
+                (kind, format!("{stream}: {}", readings_text(&stream, measured(chunk, *origin))))
             }
             _ => ("event", "unknown to this version".to_owned()),
         }
@@ -138,6 +139,18 @@ impl Rules {
 
     fn party(&self, index: u8) -> String {
         self.role(Member::Party(index))
+    }
+}
+
+/// The readings without the blinding, which in a private chunk is 32 raw bytes.
+pub(crate) fn measured(chunk: &Chunk, origin: Origin) -> &[Reading] {
+    match chunk.readings() {
+        [readings @ .., Reading { content_type: ContentType::RAW, bytes, .. }]
+            if origin != Origin::Live && bytes.len() == 32 && !readings.is_empty() =>
+        {
+            readings
+        }
+        _ => chunk.without_blinding(),
     }
 }
 

@@ -5,12 +5,15 @@ use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Agreement, Member, Source, Spec, Status, Topic},
     device::Device,
+    digest::ModuleId,
     time::Time,
 };
+use weft_gateway::derived::DerivedStream;
 use weft_templates::{Needs, Template};
 
 use super::{
     rules::{Rules, clean},
+    source::GatewaySensor,
     step_text::grouped,
 };
 use crate::{
@@ -27,6 +30,8 @@ pub(crate) struct Overview<'a> {
     pub(crate) proposal: Option<&'a Agreement>,
     /// The Device of each source's account. Empty without a node.
     pub(crate) devices: Vec<Option<Device>>,
+    /// The device of each source that a gateway signs. Empty without a node.
+    pub(crate) sensors: Vec<Option<GatewaySensor>>,
     pub(crate) kind: NetworkKind,
     pub(crate) now: Time,
 }
@@ -38,12 +43,21 @@ impl<'a> Overview<'a> {
         agreement: &'a Agreement,
         ledger: &Ledger,
     ) -> Result<Self, Failure> {
-        let mut devices = Vec::new();
+        let (mut devices, mut sensors) = (Vec::new(), Vec::new());
         for source in &agreement.spec.sources {
             devices.push(ledger.claimed_device(&source.account).await?);
+            sensors.push(GatewaySensor::find(source, &agreement.spec, ledger).await);
         }
         let proposal = Some(agreement).filter(|agreement| !agreement.has_ended());
-        Ok(Self { rules, agreement, proposal, devices, kind: ledger.kind, now: ledger.time })
+        Ok(Self {
+            rules,
+            agreement,
+            proposal,
+            devices,
+            sensors,
+            kind: ledger.kind,
+            now: ledger.time,
+        })
     }
 
     pub(crate) fn value(&self) -> Value {
@@ -148,13 +162,22 @@ impl<'a> Overview<'a> {
         let role = self.needs().and_then(|needs| needs.sources.get(index));
         let role = role.map_or_else(|| index.to_string(), |role| (*role).to_owned());
         let (stream, account) = (clean(source.stream.as_str()), self.named(&source.account));
-        let text = format!("{role}: {stream} of {account}");
+        let mut text = format!("{role}: {stream} of {account}");
+        if let Some(DerivedStream { field, .. }) = DerivedStream::parse(&stream) {
+            let path = if field.path.is_empty() { "the plain value" } else { &field.path };
+            text += &format!("\n           counts only {path}");
+            text.extend(field.unit.map(|unit| format!(", in {unit}")));
+            text.extend(field.sent_unit.map(|unit| format!(", sent in {unit}")));
+        }
+        if let Some(Some(GatewaySensor { name, device, .. })) = self.sensors.get(index) {
+            let owner = device.as_ref().map_or("not claimed".into(), |one| self.member(&one.owner));
+            return format!("{text}\n           key holder: the gateway of {name}; owner: {owner}");
+        }
         let Some(device) = self.devices.get(index).map(Option::as_ref) else { return text };
         let holder = key_holder(source, device);
         let holder = match (self.agreement.spec.member(&holder), device) {
             (Member::Other, None) => "this account, no claimed device".to_owned(),
-            (Member::Other, Some(_)) => self.named(&holder),
-            (member, _) => self.rules.role(member),
+            _ => self.member(&holder),
         };
         let origin = device.and_then(|device| device.origin.as_ref());
         let manufacturer = origin.map_or("not proved".to_owned(), |origin| {
@@ -195,7 +218,19 @@ impl<'a> Overview<'a> {
         let late = (template.needs)(&spec.terms, start.as_millis()).err();
         let late = late.map(|error| format!("at the deadline for acceptance: {error}"));
         let misfits = self.needs().map(|needs| misfits(spec, template, &needs));
-        late.into_iter().chain(misfits.into_iter().flatten()).collect()
+        let is_outdated =
+            self.agreement.status == Status::Proposed && spec.module != ModuleId::of(template.code);
+        let outdated = "the module is of an earlier release; a new proposal gets the corrected one";
+        let outdated = is_outdated.then(|| outdated.to_owned());
+        late.into_iter().chain(outdated).chain(misfits.into_iter().flatten()).collect()
+    }
+
+    /// The role of an account, or its name.
+    fn member(&self, address: &Address) -> String {
+        match self.agreement.spec.member(address) {
+            Member::Other => self.named(address),
+            member => self.rules.role(member),
+        }
     }
 
     fn named(&self, address: &Address) -> String {

@@ -134,6 +134,15 @@ fn try_reads_the_files_of_exports_and_spreadsheets() {
         attempt(" --time Zeit --zone UTC", &sheet).fails(2, &["--column", "rH"]);
         assert_eq!(result(attempt(" --time Zeit --zone UTC --column °C", &sheet)), expected);
     }
+    for (column, flags, value, expected) in [
+        ("Temp (°F)", "", 40, "fulfilled"),
+        ("Temp (°F)", " --column temp", 5, "violated"),
+        ("t", " --field-unit K", 278, "fulfilled"),
+    ] {
+        let text = format!("time,{column}\n1736946000,{value}\n");
+        assert_eq!(result(attempt(flags, text.as_bytes())), expected, "{text}");
+    }
+    attempt("", b"time,Energy (kWh)\n1736946000,4\n").fails(2, &["cannot convert", "kWh"]);
     let gap = b"time,t\n1736946000,4\n1736947801,4\n";
     assert_eq!(result(attempt("", gap)), "no data");
     assert_eq!(result(attempt(" --max-gap 31m", gap)), "fulfilled");

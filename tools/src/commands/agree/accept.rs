@@ -2,10 +2,10 @@
 
 use weft_core::{
     agreement::{Action, Member, Status},
-    tx::CallInput,
+    tx::{AgreementCall, CallInput, Payload},
 };
 
-use super::{AgreementId, session::AgreementSession};
+use super::{AgreementId, probe::ProbeArgs, session::AgreementSession};
 use crate::{
     agreements::{rules::LocalStep, view::Overview},
     devices::SignerArgs,
@@ -20,6 +20,8 @@ pub(super) struct Args {
     /// Do not ask, even after a warning
     #[arg(long, short)]
     yes: bool,
+    #[command(flatten)]
+    probe: ProbeArgs,
 }
 
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
@@ -42,8 +44,12 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         Status::Proposed => rules.start(&accepted.after, now)?.declared_fuel(),
         _ => 0,
     };
+    args.probe.run(rules, agreement, &session.ledger).await?;
+    let call = AgreementCall { agreement: agreement.id, fuel, input: CallInput::Acceptance };
+    let payload = Payload::AgreementCall(call.into());
+    session.announce(std::slice::from_ref(&payload)).await?;
     if !args.yes && !output.confirm(&format!("Accept as {role}?")) {
         return Err(Failure::usage("not confirmed").next("answer y, or add --yes"));
     }
-    open.call(CallInput::Acceptance, fuel).await
+    open.post(payload).await
 }

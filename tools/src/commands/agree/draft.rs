@@ -136,7 +136,10 @@ impl Draft {
     fn check(&self, accounts: &Accounts) -> Result<(), Failure> {
         if !may_expire(self.end, self.now) {
             let end = minute(self.end);
-            return Err(invalid(format!("the end, {end}, must be within the next 366 days")));
+            let failure = invalid(format!("the end, {end}, must be within the next 366 days"));
+            let next = "a template ends 15 days after its deadline, to leave time for a dispute; \
+                        write at most 350d, or an earlier --decide-by";
+            return Err(if self.needs.is_some() { failure.next(next) } else { failure });
         }
         if self.deadline < self.now {
             return Err(invalid("the deadline for acceptance has passed".to_owned()));

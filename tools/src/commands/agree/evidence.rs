@@ -26,6 +26,7 @@ use weft_core::{
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
+    agreements::source::carries,
     devices::{PAGE, SignerArgs},
     failure::{Exit, Failure},
     import::{parse_content_type, text::lines},
@@ -61,6 +62,11 @@ pub(super) struct Args {
 #[derive(Deserialize)]
 struct ChunkRow {
     blinding: Option<String>,
+    /// The encoded reading, if the other members do not give its exact bytes and time.
+    stored: Option<String>,
+    /// Above 0 in the further rows of a reading with several times.
+    #[serde(default)]
+    part: u16,
     #[serde(alias = "body")]
     batch: String,
     time: u64,
@@ -105,8 +111,9 @@ async fn find_transactions(args: &Args, open: &AgreementSession) -> Result<Vec<T
     let (since, until) = (parse(&args.since)?.or(open.agreement.start), parse(&args.until)?);
     let (ledger, mut seen, mut found) = (&open.session.ledger, BTreeSet::new(), BTreeMap::new());
     let sources = open.agreement.spec.sources.iter();
-    for source in sources.filter(|one| args.stream.as_ref().is_none_or(|name| *name == one.stream))
-    {
+    for source in sources.filter(|one| {
+        args.stream.as_ref().is_none_or(|name| carries(one.stream.as_str(), name.as_str()))
+    }) {
         let (issuer, limit) = (Some(source.account.text(ledger.kind)), Some(PAGE));
         let mut query = TimeQuery { since, until, issuer, limit, ..TimeQuery::default() };
         loop {
@@ -162,8 +169,15 @@ async fn present(id: &TxId, chunks: &Chunks, open: &mut AgreementSession) -> Res
 fn sealed_chunk(evidence: &ReadingEvidence, chunks: &Chunks) -> Result<Option<Chunk>, Failure> {
     let body = Body::from_bytes(&evidence.body).map_err(Failure::failed)?;
     let Some(batch) = body.payload.reading().and_then(Data::sealed_batch) else { return Ok(None) };
-    let chunk = chunks.get(&body.id()).and_then(|readings| Chunk::new(readings.clone()).ok());
-    chunk.filter(|chunk| chunk.root() == batch.plain_root).map(Some).ok_or_else(|| {
+    let readings = chunks.get(&body.id()).cloned().unwrap_or_default();
+    // A gateway blinds with raw bytes.
+    let as_raw = |one: &Reading| match one.content_type {
+        ContentType::BLINDING => Reading { content_type: ContentType::RAW, ..one.clone() },
+        _ => one.clone(),
+    };
+    let private = readings.iter().map(as_raw).collect();
+    let mut candidates = [readings, private].into_iter().filter_map(|all| Chunk::new(all).ok());
+    candidates.find(|chunk| chunk.root() == batch.plain_root).map(Some).ok_or_else(|| {
         let cause = format!("the exact readings of sealed chunk {} are missing", batch.chunk);
         Failure::usage(cause).next("pass them with --chunks FILE; evidence makes them public")
     })
@@ -173,11 +187,12 @@ fn read_chunks(file: &Path) -> Result<Chunks, Failure> {
     let (mut chunks, mut blindings) = (Chunks::new(), Vec::new());
     for (number, line) in (1..).zip(lines(file)?) {
         let line = line?;
-        if line.trim().is_empty() {
+        let row = serde_json::from_str::<ChunkRow>(&line).ok();
+        if line.trim().is_empty() || row.as_ref().is_some_and(|row| row.part > 0) {
             continue;
         }
         let (body, reading, blinding) =
-            parse_row(&line).filter(|_| number <= ITEMS_MAX).ok_or_else(|| {
+            row.and_then(parse_row).filter(|_| number <= ITEMS_MAX).ok_or_else(|| {
                 Failure::usage(format!("{}, line {number}: no reading of a chunk", file.display()))
                     .next(format!("save up to {ITEMS_MAX} lines of `weft grant read --json`"))
             })?;
@@ -192,19 +207,16 @@ fn read_chunks(file: &Path) -> Result<Chunks, Failure> {
     Ok(chunks)
 }
 
-fn parse_row(line: &str) -> Option<(BodyId, Reading, Option<Vec<u8>>)> {
-    let ChunkRow { batch, time, content_type, text, data, blinding } =
-        serde_json::from_str(line).ok()?;
-    let content_type = parse_content_type(content_type.to_string().trim_matches('"')).ok()?;
-    let bytes = match text {
-        Some(text) => text.into_bytes(),
-        None => HEXLOWER_PERMISSIVE.decode(data?.as_bytes()).ok()?,
+fn parse_row(row: ChunkRow) -> Option<(BodyId, Reading, Option<Vec<u8>>)> {
+    let ChunkRow { batch, time, content_type, text, data, blinding, stored, .. } = row;
+    let unhex = |digits: String| HEXLOWER_PERMISSIVE.decode(digits.as_bytes());
+    let reading = match stored {
+        Some(digits) => Reading::from_bytes(&unhex(digits).ok()?).ok()?,
+        None => Reading {
+            time: Time::from_millis(time),
+            content_type: parse_content_type(content_type.to_string().trim_matches('"')).ok()?,
+            bytes: text.map(String::into_bytes).or_else(|| unhex(data?).ok())?,
+        },
     };
-    let blinding =
-        blinding.map(|digits| HEXLOWER_PERMISSIVE.decode(digits.as_bytes())).transpose().ok()?;
-    Some((
-        batch.parse().ok()?,
-        Reading { time: Time::from_millis(time), content_type, bytes },
-        blinding,
-    ))
+    Some((batch.parse().ok()?, reading, blinding.map(unhex).transpose().ok()?))
 }

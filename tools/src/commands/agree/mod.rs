@@ -3,6 +3,7 @@
 //! ```text
 //! rules, step_text, view     a module with its texts; lines of a step; overview of an agreement
 //! terms, draft               flags in user units, and the proposal that they give
+//! field, probe, tally        the value of a source, its test, and the counted readings
 //! session                    finds an agreement, posts a payload, prints the resulting steps
 //! ```
 //! Invariant: each event runs locally before it is posted. The ledger stores no reason for a
@@ -14,7 +15,9 @@ mod demo;
 mod door_code;
 mod draft;
 mod evidence;
+mod field;
 mod module_terms;
+mod probe;
 mod propose;
 mod publish;
 mod reading_file;
@@ -24,6 +27,8 @@ mod say;
 mod session;
 mod settle;
 mod show;
+mod tally;
+mod term_values;
 mod terms;
 mod top_up;
 mod trial;
@@ -84,7 +89,7 @@ enum Action {
 /// Argument that selects an agreement.
 #[derive(Debug, clap::Args)]
 struct AgreementId {
-    /// Id of the agreement; the first digits suffice if the agreement names your account
+    /// Id of the agreement, or its first digits
     #[arg(value_parser = parse_prefix)]
     id: String,
 }

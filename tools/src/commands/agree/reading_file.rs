@@ -1,13 +1,17 @@
 //! Files of readings for agreements: one value and its time from each row of CSV or JSON Lines.
 //!
 //! Invariant: a file with several candidates for the value, or with several series, is refused.
+//! A value that states its unit is converted to the unit of the terms, or the file is refused.
 
 use std::{collections::BTreeMap, path::Path};
 
 use clap::{Arg, Id, builder::Resettable};
 use serde_json::value::RawValue;
+use weft_client::host::content::unit;
 use weft_core::{market::batch::Reading, params::PAYLOAD_BYTES_MAX};
+use weft_gateway::derived::FieldError;
 
+use super::field::Selection;
 use crate::{
     failure::Failure,
     import::{guess, options::FormatOptions, source::timed_rows},
@@ -52,12 +56,17 @@ fn adapt_option(arg: Arg) -> Arg {
 
 impl FileFormat {
     /// The readings of a file, by time. Rows with an empty value are no readings.
-    pub(super) fn read(&self, file: &Path, output: Output) -> Result<Vec<Reading>, Failure> {
+    pub(super) fn read(
+        &self,
+        file: &Path,
+        selection: &Selection,
+        output: Output,
+    ) -> Result<Vec<Reading>, Failure> {
         let (mut options, name) = (self.options.clone(), file.display());
         if options.time.is_empty() {
             options.time.push("time".to_owned());
         }
-        let (mut readings, mut first_series) = (Vec::new(), None);
+        let (mut readings, mut first_series, mut ignored) = (Vec::new(), None, 0);
         for item in timed_rows(file, &options, output)? {
             let item = item?;
             let invalid =
@@ -69,13 +78,23 @@ impl FileFormat {
                 return Err(invalid("another stream, issuer or name than before".to_owned())
                     .next("write one file per sensor"));
             }
-            let value = self.select(&row, &options.time).ok_or_else(|| {
-                let columns = Vec::from_iter(row.keys().map(String::as_str)).join(", ");
-                invalid("cannot find the value".to_owned())
-                    .next(format!("select it with --column; the columns are {columns}"))
-            })?;
-            let Some(time) = item.time.filter(|_| value != "null") else { continue };
-            let bytes = serde_json::from_str(&value).unwrap_or(value).into_bytes();
+            let value = self
+                .select(&row, &String::from_utf8_lossy(&item.bytes), &options.time, selection)
+                .ok_or_else(|| {
+                    let columns = Vec::from_iter(row.keys().map(String::as_str)).join(", ");
+                    invalid("cannot find the value".to_owned())
+                        .next(format!("select it with --column; the columns are {columns}"))
+                })?;
+            let (time, bytes) = match (item.time, value) {
+                (Some(time), Ok(value)) => (time, value.into_bytes()),
+                (_, Err(error @ FieldError::Unit(_))) => {
+                    return Err(invalid(error.to_string()).next("check --column and --field-unit"));
+                }
+                _ => {
+                    ignored += 1;
+                    continue;
+                }
+            };
             if readings.len() == READINGS_MAX || bytes.len() > VALUE_BYTES_MAX {
                 let cause =
                     format!("over {READINGS_MAX} readings, or {VALUE_BYTES_MAX} bytes in one");
@@ -84,26 +103,93 @@ impl FileFormat {
             readings.push(Reading { time, content_type: guess(&bytes), bytes });
         }
         if readings.is_empty() {
-            return Err(Failure::usage(format!("{name} has no readings")).next("check --column"));
+            return Err(
+                Failure::usage(format!("{name} has no readings")).next("check --column or --field")
+            );
+        }
+        if ignored > 0 {
+            output.note(&format!("note: {name}: ignored {ignored} rows without the value"));
         }
         readings.sort_by_key(|reading| reading.time);
         Ok(readings)
     }
 
-    /// The value of a row, as JSON.
-    fn select(&self, row: &Row, times: &[String]) -> Option<String> {
-        let find = |row: &Row, name: &str| {
-            let similar = || row.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
-            Some(row.get(name).or_else(|| Some(similar()?.1))?.get().to_owned())
-        };
-        if let Some(column) = &self.column {
-            let content = || serde_json::from_str::<Row>(row.get("content")?.get()).ok();
-            return find(row, column).or_else(|| find(&content()?, column));
+    /// The content for a row, whose JSON is `text`; `None` if the column of the value is unknown.
+    fn select(
+        &self,
+        row: &Row,
+        text: &str,
+        times: &[String],
+        selection: &Selection,
+    ) -> Option<Result<String, FieldError>> {
+        let content = row.get("content").map(|cell| unquote(cell));
+        match (&self.column, &content) {
+            (Some(column), _) => cell(row, text, column, selection).or_else(|| {
+                let content = content.as_ref()?;
+                cell(&serde_json::from_str(content).ok()?, content, column, selection)
+            }),
+            (None, Some(content)) if content == "null" => Some(Err(FieldError::Missing)),
+            (None, Some(content)) => {
+                // A bare number has the name of its stream.
+                let stream =
+                    selection.origin.as_ref().and(row.get("stream")).map(|cell| unquote(cell));
+                let origin = stream.or_else(|| selection.origin.clone());
+                Some(Selection { origin, field: selection.field.clone() }.content(content))
+            }
+            (None, None) if !selection.field.path.is_empty() => {
+                let path = column_name(row, &selection.field.path).unwrap_or(&selection.field.path);
+                Some(selection.at(path).content(text))
+            }
+            (None, None) => {
+                let is_time = |name: &str| times.iter().any(|time| time.eq_ignore_ascii_case(name));
+                let mut others = row.keys().filter(|name| {
+                    !is_time(name) && !name.ends_with("_unit") && !SERIES.contains(&name.as_str())
+                });
+                let only = others.next().filter(|_| others.next().is_none()).map(String::as_str);
+                ["content", "value"]
+                    .into_iter()
+                    .chain(only)
+                    .find_map(|name| cell(row, text, name, selection))
+            }
         }
-        let is_time = |name: &str| times.iter().any(|time| time.eq_ignore_ascii_case(name));
-        let mut others =
-            row.keys().filter(|name| !is_time(name) && !SERIES.contains(&name.as_str()));
-        let only = others.next().filter(|_| others.next().is_none()).map(String::as_str);
-        ["content", "value"].into_iter().chain(only).find_map(|name| find(row, name))
     }
+}
+
+/// The cell of a column, in the unit of the terms.
+fn cell(
+    row: &Row,
+    text: &str,
+    column: &str,
+    selection: &Selection,
+) -> Option<Result<String, FieldError>> {
+    let name = column_name(row, column)?;
+    let (sent, mut column) = (unquote(row.get(name)?), selection.at(name));
+    // A column such as `Wh` has no other name than its unit.
+    if name.len() > 1
+        && column.field.unit.as_ref().is_some_and(|to| unit::convert(0.0, name, to).is_ok())
+    {
+        column.field.sent_unit = Some(name.to_owned());
+    }
+    let is_whole = selection.origin.is_none() && sent != "null";
+    Some(match column.content(text) {
+        Ok(_) if is_whole && selection.field.unit.is_none() => Ok(sent),
+        Err(FieldError::Missing | FieldError::NoNumber) if is_whole => Ok(sent),
+        converted => converted,
+    })
+}
+
+/// The name of a column, which may differ in case, or have a unit after it.
+fn column_name<'a>(row: &'a Row, column: &str) -> Option<&'a str> {
+    let names = || row.keys().map(String::as_str);
+    let mut similar = names().filter(|name| {
+        let stem = name.split([',', '(', '[']).next().unwrap_or_default().trim_end();
+        [*name, stem].iter().any(|one| one.eq_ignore_ascii_case(column))
+    });
+    names()
+        .find(|name| *name == column)
+        .or_else(|| similar.next().filter(|_| similar.next().is_none()))
+}
+
+fn unquote(cell: &RawValue) -> String {
+    serde_json::from_str(cell.get()).unwrap_or_else(|_| cell.get().to_owned())
 }

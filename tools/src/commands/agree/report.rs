@@ -16,8 +16,9 @@ use weft_core::{
     tx::{CallInput, ContentType, Data, StreamName},
 };
 
-use super::{AgreementId, reading_file::FileFormat, session::AgreementSession};
+use super::{AgreementId, field::Selection, reading_file::FileFormat, session::AgreementSession};
 use crate::{
+    agreements::source::carries,
     devices::SignerArgs,
     failure::{Exit, Failure},
     import::guess,
@@ -52,14 +53,16 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
-    let from_file =
-        args.readings.as_ref().map(|file| args.format.read(file, output)).transpose()?;
     let mut open = AgreementSession::open(&args.agreement.id, signer, output).await?;
     let stream = select_stream(args.stream.as_ref(), &open)?;
-    let mut readings = from_file.unwrap_or_else(|| {
-        let bytes = args.value.clone().unwrap_or_default().into_bytes();
-        vec![Reading { time: open.now(), content_type: guess(&bytes), bytes }]
-    });
+    let index = open.agreement.spec.source(&open.session.account.address(), &stream);
+    let selection = Selection::of(&open.rules, &open.agreement.spec, index.unwrap_or(0).into());
+    let mut readings = match &args.readings {
+        Some(file) => args.format.read(file, &selection, output)?,
+        None => {
+            vec![one_reading(args.value.as_deref().unwrap_or_default(), selection, open.now())?]
+        }
+    };
     if let Some(text) = &args.since {
         let since = time_text::parse_past(text, open.now(), &TimeZone::UTC);
         let since = since.map_err(|error| Failure::usage(error).during("--since"))?;
@@ -82,6 +85,17 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     Ok(())
 }
 
+/// A bare number is the value of the field.
+fn one_reading(value: &str, selection: Selection, time: Time) -> Result<Reading, Failure> {
+    let is_bare = selection.origin.is_some() && value.parse::<f64>().is_ok();
+    let content = if is_bare { selection.at("") } else { selection }.content(value);
+    let content = content.map_err(|error| {
+        Failure::usage(error).next("send a number, or a payload with the field of the source")
+    });
+    let bytes = content?.into_bytes();
+    Ok(Reading { time, content_type: guess(&bytes), bytes })
+}
+
 fn select_stream(
     named: Option<&StreamName>,
     open: &AgreementSession,
@@ -89,7 +103,8 @@ fn select_stream(
     let own = open.session.account.address();
     let sources = open.agreement.spec.sources.iter().filter(|source| source.account == own);
     let streams = sources.map(|source| &source.stream);
-    let mut streams = streams.filter(|stream| named.is_none_or(|named| named == *stream));
+    let mut streams =
+        streams.filter(|stream| named.is_none_or(|named| carries(stream.as_str(), named.as_str())));
     match (streams.next(), streams.next()) {
         (Some(only), None) => Ok(only.clone()),
         (Some(first), Some(second)) => {

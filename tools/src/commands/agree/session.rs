@@ -21,7 +21,10 @@ use crate::{
         step_text::StepLine,
         view::status_name,
     },
-    args::prefix,
+    args::{
+        id::{IdKind, ShortId},
+        prefix,
+    },
     devices::{Applied, Ledger, Session, SignerArgs},
     failure::{Exit, Failure},
     output::Output,
@@ -29,7 +32,7 @@ use crate::{
 };
 
 /// Longest wait for the certificate of a committed step.
-const STEP_PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const STEP_PATIENCE: Duration = Duration::from_secs(20);
 
 /// Receives a step, its effects, and the agreement after the step.
 type StepVisitor<'a> = dyn FnMut(&Step, &[Effect], &Agreement) -> Result<(), Failure> + 'a;
@@ -62,7 +65,7 @@ pub(super) async fn connect(signer: &SignerArgs, output: Output) -> Result<Ledge
     signer.connect(("agreements", PROTOCOL_AGREEMENTS), None, output).await
 }
 
-/// Finds an agreement by its id, or by a prefix among the agreements of the signer.
+/// Finds an agreement by its id, or by its first digits. Those of the signer come first.
 pub(super) async fn find(
     id: &str,
     signer: &SignerArgs,
@@ -71,14 +74,20 @@ pub(super) async fn find(
     if let Ok(id) = id.parse() {
         return fetch(&ledger.node, &id).await;
     }
-    let all_digits = "write all 64 digits of the id, or select a party with --key";
-    let account = signer.address().map_err(|failure| failure.next(all_digits))?;
-    let own = ledger.node.agreements_of(&account).await?;
-    let found = prefix::find(id, own.iter().map(|agreement| agreement.id))?;
-    own.into_iter().find(|agreement| Some(agreement.id) == found).ok_or_else(|| {
-        let cause = format!("no agreement of {} begins with {id}", ledger.named(&account));
-        Failure::new(Exit::NotFound, cause).next(all_digits)
-    })
+    let own = match signer.address() {
+        Ok(account) => ledger.node.agreements_of(&account).await?,
+        Err(_) => Vec::new(),
+    };
+    let found = match prefix::find(id, own.iter().map(|agreement| agreement.id))? {
+        Some(found) => found,
+        None => {
+            id.parse::<ShortId>()
+                .map_err(Failure::usage)?
+                .resolve(&ledger.node, IdKind::Agreement)
+                .await?
+        }
+    };
+    fetch(&ledger.node, &found).await
 }
 
 pub(super) async fn fetch(node: &NodeClient, id: &BodyId) -> Result<Agreement, Failure> {
@@ -122,7 +131,7 @@ pub(super) async fn replay(
     Ok(())
 }
 
-fn missing_step(number: u64) -> Failure {
+pub(super) fn missing_step(number: u64) -> Failure {
     Failure::new(Exit::Refused, format!("step {number} of the agreement is not final in time"))
         .next("check `weft status`, and retry")
 }

@@ -7,6 +7,7 @@ use weft_templates::TEMPLATES;
 use super::{
     AgreementId,
     session::{connect, fetch_proposal, find, replay},
+    tally::Tally,
 };
 use crate::{
     agreements::{
@@ -98,5 +99,16 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     };
     let mut overview = Overview::fetch(&rules, &agreement, &ledger).await?;
     overview.proposal = overview.proposal.or(proposal.as_ref().map(|(proposal, _)| proposal));
-    output.show(&overview.value(), || format!("agreement  {id}\n{}", overview.text()))
+    let (mut value, mut text) = (overview.value(), format!("agreement  {id}\n{}", overview.text()));
+    let spec = &overview.proposal.unwrap_or(&agreement).spec;
+    match Tally::fetch(&rules, spec, &agreement, &ledger).await {
+        Ok(tally) => {
+            text += &tally.text();
+            if let Some(fields) = value.as_object_mut() {
+                fields.insert("readings".to_owned(), json!(tally));
+            }
+        }
+        Err(failure) => output.note(&format!("note: cannot count readings: {}", failure.cause())),
+    }
+    output.show(&value, || text)
 }

@@ -2,10 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::{
-    ArgGroup,
-    builder::{PossibleValuesParser, TypedValueParser as _},
-};
+use clap::ArgGroup;
 use weft_client::host::time_text::{self, TimeZone};
 use weft_core::{
     address::{Address, NetworkKind},
@@ -22,7 +19,14 @@ use weft_templates::{
     shock,
 };
 
-use super::{door_code::SealedCode, module_terms::ModuleArgs};
+use super::{
+    door_code::SealedCode,
+    module_terms::ModuleArgs,
+    term_values::{
+        OPEN_RANGE, parse_band, parse_degrees, parse_percent, parse_seconds, parse_thousandths,
+        profiles,
+    },
+};
 use crate::{args::parse_amount, devices::address_list::read_entries, failure::Failure};
 
 /// A template or an own module, with its terms.
@@ -51,12 +55,19 @@ pub(super) enum TemplateArgs {
 }
 
 #[derive(Debug, clap::Args)]
+#[command(group = ArgGroup::new("limits").required(true).multiple(true))]
 pub(super) struct ColdChainArgs {
-    /// Temperature limits
-    #[arg(long, value_parser = PossibleValuesParser::new(Profile::ALL.map(Profile::name))
-        .try_map(|name| Profile::from_name(&name).ok_or("unknown profile")))]
-    profile: Profile,
-    /// For the GDP profiles: permitted time outside of the range in total, such as 30m
+    /// Lowest permitted temperature, in °C
+    #[arg(long, group = "limits", allow_negative_numbers = true, value_parser = parse_degrees)]
+    min: Option<i32>,
+    /// Highest permitted temperature, in °C
+    #[arg(long, group = "limits", allow_negative_numbers = true, value_parser = parse_degrees)]
+    max: Option<i32>,
+    /// Preset limits. gdp: medicines in this range; who-1: vaccines that must not freeze; who-2:
+    /// vaccines that heat harms; usp-crt: room temperature; frozen: food at -18 °C
+    #[arg(long, group = "limits", conflicts_with_all = ["min", "max"], value_parser = profiles())]
+    profile: Option<Profile>,
+    /// For own limits and gdp: permitted time outside of the range in total, such as 30m
     #[arg(long, value_name = "SPAN", value_parser = parse_seconds)]
     allow: Option<u32>,
     #[command(flatten)]
@@ -86,6 +97,9 @@ struct ShipmentArgs {
     /// Latest arrival: 2027-01-15, "2027-01-15 14:00" (UTC), or a span such as 5d
     #[arg(long, value_name = "TIME")]
     arrival_by: String,
+    /// Start the trip when the seller says `loaded` [default: at the acceptance]
+    #[arg(long)]
+    start_at_loading: bool,
     /// Tolerated time without data in total, beyond --max-gap [default: none]
     #[arg(long, value_name = "SPAN", value_parser = parse_seconds)]
     tolerate: Option<u32>,
@@ -176,7 +190,7 @@ struct DataArgs {
     /// Longest time for which a reading is valid [default: 30m for goods, 2m for torque, else 24h]
     #[arg(long, value_name = "SPAN", value_parser = parse_seconds)]
     max_gap: Option<u32>,
-    /// SenML unit, such as kWh; a reading that states another unit does not count
+    /// Unit of the terms, such as kWh; a field or column in another unit is converted
     #[arg(long)]
     unit: Option<String>,
     /// Count readings that are posted more than 24 hours late, as those of a logger
@@ -204,6 +218,21 @@ pub(super) struct TemplateTerms {
     /// The agreement must start before this time.
     pub(super) until: Time,
     pub(super) door_code: Option<SealedCode>,
+}
+
+impl TermsArgs {
+    /// The unit in which the terms count the source `index`.
+    pub(super) fn unit(&self, index: usize) -> Option<&str> {
+        let Self::Template(template) = self else { return None };
+        match template {
+            TemplateArgs::ColdChain(_) => Some("Cel"),
+            TemplateArgs::Shock(args) => args.shipment.data.unit.as_deref(),
+            TemplateArgs::Metered(_) if index > 0 => Some("h"),
+            TemplateArgs::Metered(args) => args.service.data.unit.as_deref(),
+            TemplateArgs::Haul(args) => args.service.data.unit.as_deref(),
+            TemplateArgs::RentalDeposit(_) | TemplateArgs::Ballot(_) => None,
+        }
+    }
 }
 
 impl TemplateArgs {
@@ -240,12 +269,25 @@ impl ColdChainArgs {
     fn encode(&self, now: Time, goods: u8) -> Encoded {
         let ShipmentArgs { pay, arrival_by, data, .. } = &self.shipment;
         if data.unit.as_ref().is_some_and(|unit| unit != "Cel") {
-            return Err(Failure::usage("the limits of cold-chain are in °C").next("omit --unit"));
+            return Err(Failure::usage("the limits of cold-chain are in °C")
+                .next("omit --unit; name another unit of the sensor with --field-unit"));
         }
         let until = parse_time(arrival_by, now)?;
-        let mut terms = cold_chain::Terms::new(self.profile, *pay, until);
-        terms.allow_s = self.allow.unwrap_or(0);
-        self.shipment.apply(&mut terms.shipment, now, goods).map(|()| (terms.to_bytes(), until))
+        let profile = self.profile.unwrap_or(Profile::Gdp2To8);
+        let mut terms =
+            cold_chain::ExtendedTerms::from(cold_chain::Terms::new(profile, *pay, until));
+        terms.base.allow_s = self.allow.unwrap_or(0);
+        terms.options.starts_at_loading = self.shipment.start_at_loading;
+        if self.min.or(self.max).is_some() {
+            let (min, max) = (self.min.unwrap_or(OPEN_RANGE.0), self.max.unwrap_or(OPEN_RANGE.1));
+            if min >= max {
+                return Err(invalid(InvalidTerms("--min must be below --max")));
+            }
+            (terms.options.min, terms.options.max) = (min, max);
+        }
+        self.shipment
+            .apply(&mut terms.base.shipment, now, goods)
+            .map(|()| (terms.to_bytes(), until))
     }
 }
 
@@ -254,8 +296,12 @@ impl ShockArgs {
         let (price, until) = (self.shipment.pay, parse_time(&self.shipment.arrival_by, now)?);
         let reachable = self.refund.saturating_mul(shock::SHOCKS_MAX as u64);
         let refund_max = self.refund_max.unwrap_or(price.min(reachable));
-        let mut terms = shock::Terms::new(self.limit, self.refund, refund_max, price, until);
-        self.shipment.apply(&mut terms.shipment, now, goods).map(|()| (terms.to_bytes(), until))
+        let terms = shock::Terms::new(self.limit, self.refund, refund_max, price, until);
+        let mut terms = shock::ExtendedTerms::from(terms);
+        terms.options.starts_at_loading = self.shipment.start_at_loading;
+        self.shipment
+            .apply(&mut terms.base.shipment, now, goods)
+            .map(|()| (terms.to_bytes(), until))
     }
 }
 
@@ -350,32 +396,4 @@ pub(super) fn parse_time(text: &str, now: Time) -> Result<u64, Failure> {
 
 fn invalid(error: InvalidTerms) -> Failure {
     Failure::usage(error).next("`weft agree new TEMPLATE --help` lists the terms")
-}
-
-fn parse_seconds(text: &str) -> Result<u32, &'static str> {
-    let ms = time_text::parse_span(text.trim()).map(|span| span.as_millis());
-    let seconds = ms.filter(|ms| ms % 1_000 == 0).and_then(|ms| u32::try_from(ms / 1_000).ok());
-    seconds.ok_or("expected a span such as 90s, 30m, 48h or 7d")
-}
-
-/// Refuses a comma, which separates thousands in some countries.
-fn parse_thousandths(text: &str) -> Result<i64, &'static str> {
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let has_digits = whole.ends_with(|last: char| last.is_ascii_digit());
-    let number = format!("{whole}{fraction:0<3}").parse().ok();
-    let number = number.filter(|_| has_digits && fraction.len() <= 3);
-    number.ok_or("expected a number with a point and at most 3 decimals, such as 9.8")
-}
-
-/// Parses a percentage to hundredths of a percent.
-fn parse_percent(text: &str) -> Result<u16, &'static str> {
-    let exact = parse_thousandths(text.trim_end_matches('%')).ok().filter(|it| it % 10 == 0);
-    let hundredths = exact.and_then(|thousandths| u16::try_from(thousandths / 10).ok());
-    hundredths.ok_or("expected a percentage with at most 2 decimals, such as 0.5")
-}
-
-fn parse_band(text: &str) -> Result<Band, String> {
-    let (from, price) = text.split_once(':').ok_or("expected TORQUE:PRICE, such as 800:30")?;
-    let price = if price == "0" { 0 } else { parse_amount(price)? };
-    Ok(Band { from: parse_thousandths(from)?, price })
 }

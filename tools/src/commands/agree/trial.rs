@@ -14,9 +14,11 @@ use weft_core::{
     time::{Span, Time},
     tx::StreamName,
 };
+use weft_gateway::derived::Field;
 
 use super::{
     draft::{Accounts, Draft},
+    field::{FieldArgs, Selection},
     reading_file::FileFormat,
     session::{connect, find, require_open},
     terms::TermsArgs,
@@ -49,6 +51,8 @@ pub(super) struct Args {
     #[arg(long, global = true, value_name = "STATEMENT")]
     say: Vec<String>,
     #[command(flatten)]
+    fields: FieldArgs,
+    #[command(flatten)]
     format: FileFormat,
 }
 
@@ -71,22 +75,24 @@ enum Input {
 }
 
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
-    let files = args.readings.iter().map(|file| args.format.read(file, output));
-    let files = files.collect::<Result<Vec<_>, _>>()?;
-    let first = files.iter().flatten().map(|reading| reading.time).min();
-    let (rules, agreement, now) = match (&args.id, &args.terms) {
+    let first = |files: &[Vec<Reading>]| files.iter().flatten().map(|reading| reading.time).min();
+    let (rules, agreement, now, files) = match (&args.id, &args.terms) {
         (Some(id), None) => {
             let ledger = connect(signer, output).await?;
             let agreement = find(id, signer, &ledger).await?;
             let rules = Rules::fetch(&ledger.node, &agreement.spec.module).await?;
             require_open(&rules, &agreement)?;
-            (rules, agreement, ledger.time)
+            let files = args.read(|index| Selection::of(&rules, &agreement.spec, index), output)?;
+            (rules, agreement, ledger.time, files)
         }
         (None, Some(terms)) => {
-            let now = first.unwrap_or_else(machine_time);
+            let field = |index| Field::new("", None, terms.unit(index));
+            let files =
+                args.read(|index| Selection { field: field(index), origin: None }, output)?;
+            let now = first(&files).unwrap_or_else(machine_time);
             let draft = Draft::new(terms, (now, 0, NetworkKind::Test), signer, output).await?;
             let (proposal, _) = draft.propose(placeholders(&draft, files.len()))?;
-            (draft.rules, proposal, now)
+            (draft.rules, proposal, now, files)
         }
         _ => {
             return Err(Failure::usage("expected either the id of an agreement or a template")
@@ -95,8 +101,29 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     };
     let mut trial =
         Trial { rules, agreement, output, rejection: None, accepted: 0, rejected: 0, fuel_max: 0 };
+    let first = first(&files);
     let inputs = trial.schedule(files, &args.say, first.unwrap_or(now), now)?;
     trial.run(inputs, now)
+}
+
+impl Args {
+    /// Reads the file of each source. The field flags replace the selection of the terms.
+    fn read(
+        &self,
+        of_terms: impl Fn(usize) -> Selection,
+        output: Output,
+    ) -> Result<Vec<Vec<Reading>>, Failure> {
+        let read = |(index, file): (usize, &PathBuf)| {
+            let mut selection = of_terms(index);
+            if self.fields.is_given() {
+                let unit = selection.field.unit.as_deref();
+                selection.field = self.fields.field(index, self.readings.len(), unit)?;
+                selection.origin.get_or_insert_with(|| "value".to_owned());
+            }
+            self.format.read(file, &selection, output)
+        };
+        self.readings.iter().enumerate().map(read).collect()
+    }
 }
 
 /// Accounts without keys, as many as the draft needs.

@@ -21,6 +21,9 @@ use weft_gateway::{
 };
 
 use crate::{
+    agreements::source::carries,
+    args::id::{IdKind, ShortId},
+    devices::names,
     failure::{Exit, Failure},
     governance::progress::fetch,
     key_source,
@@ -29,17 +32,14 @@ use crate::{
     time::date,
 };
 
-/// Key files of a gateway beside its registry: the default, and that of `weft dev`.
-const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
-
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     /// Stream of a device at this gateway, such as box-7/temp
     #[arg(value_name = "DEVICE/STREAM", value_parser = parse_stream)]
     stream: DeviceStream,
-    /// Id of an agreement that has the stream as a source
+    /// Agreement that has the stream, or a field of the stream, as a source
     #[arg(required_unless_present = "stop")]
-    id: Option<BodyId>,
+    id: Option<ShortId>,
     /// Post plain readings again
     #[arg(long, conflicts_with = "id")]
     stop: bool,
@@ -76,6 +76,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let stream = args.stream.name.as_str();
     let Some(id) = args.id else { return stop(registry, stream, output) };
     let node = args.target.client()?;
+    let id: BodyId = id.resolve(&node, IdKind::Agreement).await?;
     let (kind, agreement) = (node.tips().await?.kind, node.agreement(&id).await?);
     let now = Time::from_millis(fetch(&node).await?.last_commit.time);
     let agreement = agreement.filter(|agreement| agreement.is_open(now)).ok_or_else(|| {
@@ -88,17 +89,19 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
 
     let registrar = Registrar::open(registry)?;
     let mut reports = Reports::load(registry)?;
-    if let Some(other) = reports.streams.get(stream).and_then(|old| old.agreement.parse().ok())
-        && other != id
-        && node.agreement(&other).await?.is_some_and(|other| other.is_open(now))
-    {
-        return Err(Failure::usage(format!("{stream} already reports to agreement {other}"))
-            .next(format!("end that report with `weft device report {stream} --stop`")));
+    let sources = agreement.spec.sources.iter().map(|source| source.stream.as_str());
+    let sources = Vec::from_iter(sources.filter(|source| carries(source, stream)));
+    let listed = sources.iter().filter_map(|source| reports.streams.get(*source));
+    for other in listed.filter_map(|old| old.agreement.parse::<BodyId>().ok()) {
+        if other != id && node.agreement(&other).await?.is_some_and(|other| other.is_open(now)) {
+            return Err(Failure::usage(format!("{stream} already reports to agreement {other}"))
+                .next(format!("end that report with `weft device report {stream} --stop`")));
+        }
     }
     let (since, end) = (now.as_millis(), agreement.spec.end.as_millis());
     reports.streams.retain(|_, report| report.end >= since);
     let report = Report { agreement: id.to_string(), accounts, since, end, fuel: args.fuel };
-    reports.streams.insert(stream.to_owned(), report.clone());
+    reports.streams.extend(sources.into_iter().map(|source| (source.to_owned(), report.clone())));
     registrar.store_reports(&reports).map_err(Failure::failed)?;
     let value = json!({ "stream": stream, "agreement": report.agreement, "end": end });
     output.show(&value, || {
@@ -119,26 +122,25 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
 fn stop(registry: &Path, stream: &str, output: Output) -> Result<(), Failure> {
     let registrar = Registrar::open(registry)?;
     let mut reports = Reports::load(registry)?;
-    let Some(report) = reports.streams.remove(stream) else {
+    let stopped = reports.streams.iter().filter(|(source, _)| carries(source, stream));
+    let stopped = Vec::from_iter(stopped.map(|(_, report)| report.agreement.as_str())).join(", ");
+    reports.streams.retain(|source, _| !carries(source, stream));
+    if stopped.is_empty() {
         let file = Reports::path(registry);
         let cause = format!("{} has no report of {stream}", file.display());
-        return Err(Failure::usage(cause).next("check the stream, and --devices FILE"));
-    };
+        let next = "check the stream, and --devices FILE; a report that the owner accepted ends \
+                    with its agreement, or by `weft device off`";
+        return Err(Failure::usage(cause).next(next));
+    }
     registrar.store_reports(&reports).map_err(Failure::failed)?;
     let value = json!({ "stream": stream, "agreement": null });
-    output.show(&value, || format!("stopped    {stream} to agreement {}", report.agreement))
+    output.show(&value, || format!("stopped    {stream} to agreement {stopped}"))
 }
 
 /// The account of the gateway; `None` if its key is not in a usual place.
 fn gateway_account(registry: &Path, named: Option<&Path>) -> Result<Option<Address>, Failure> {
-    let usual =
-        || KEY_FILES.iter().map(|name| registry.with_file_name(name)).find(|it| it.exists());
-    let key = match named {
-        Some(uri) => Some(key_source::open(uri)?),
-        // The file may belong to the user of the service.
-        None => usual().and_then(|file| key_source::open(&file).ok()),
-    };
-    Ok(key.map(|key| Address::of(key.public_key().id())))
+    let Some(uri) = named else { return Ok(names::gateway_account(registry)) };
+    Ok(Some(Address::of(key_source::open(uri)?.public_key().id())))
 }
 
 /// The addresses from which the agreement takes `stream`, of which the gateway must have one.
@@ -150,7 +152,8 @@ fn source_accounts(
 ) -> Result<Vec<String>, Failure> {
     let sources = &agreement.spec.sources;
     let matching = sources.iter().filter(|source| {
-        source.stream == *stream && gateway.is_none_or(|gateway| gateway == source.account)
+        carries(source.stream.as_str(), stream.as_str())
+            && gateway.is_none_or(|gateway| gateway == source.account)
     });
     let accounts = Vec::from_iter(matching.map(|source| source.account.text(kind)));
     if !accounts.is_empty() {

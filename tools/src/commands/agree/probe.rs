@@ -1,0 +1,208 @@
+//! Source probe: tests the device and the newest readings of each source before a party signs.
+//!
+//! Invariant: only a source that would never count is refused. Doubt gives a warning.
+
+use std::collections::BTreeSet;
+
+use weft_client::host::{TimeQuery, content::Decoded};
+use weft_core::{
+    agreement::{Agreement, Source, Status},
+    device::DeviceState,
+    tx::ContentType,
+};
+
+use super::field::Selection;
+use crate::{
+    agreements::{
+        rules::{Rules, clean},
+        source::{GatewaySensor, sent_readings},
+    },
+    args::prefix::short,
+    devices::Ledger,
+    failure::{Exit, Failure},
+};
+
+/// Number of tested readings. A sensor can send its fields in separate messages.
+const TESTED_MAX: u32 = 50;
+/// Maximum number of fields that an error lists.
+const LISTED_MAX: usize = 20;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ProbeArgs {
+    /// Continue although a source would not count now
+    #[arg(long, global = true)]
+    unchecked: bool,
+}
+
+struct Probe<'a> {
+    rules: &'a Rules,
+    agreement: &'a Agreement,
+    index: usize,
+    source: &'a Source,
+    selection: Selection,
+    ledger: &'a Ledger,
+}
+
+impl ProbeArgs {
+    /// Prints the result for each source.
+    pub(super) async fn run(
+        &self,
+        rules: &Rules,
+        agreement: &Agreement,
+        ledger: &Ledger,
+    ) -> Result<(), Failure> {
+        for (index, source) in agreement.spec.sources.iter().enumerate() {
+            let selection = Selection::of(rules, &agreement.spec, index);
+            let probe = Probe { rules, agreement, index, source, selection, ledger };
+            for result in [probe.check_device().await, probe.check_readings().await] {
+                match result {
+                    Err(failure) if self.unchecked => probe.warn(failure.cause()),
+                    result => result?,
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Probe<'_> {
+    async fn check_device(&self) -> Result<(), Failure> {
+        let Self { agreement, source, ledger, .. } = *self;
+        let sensor = GatewaySensor::find(source, &agreement.spec, ledger).await;
+        let own = ledger.claimed_device(&source.account).await?;
+        let device = sensor.as_ref().map_or(own.as_ref(), |sensor| sensor.device.as_ref());
+        if sensor.as_ref().is_some_and(|sensor| sensor.is_sold) {
+            return Err(self.refuse("its device was sold", "select a device of its new owner"));
+        }
+        if device.is_some_and(|device| device.state != DeviceState::Enabled) {
+            return Err(self.refuse("its device is disabled", "run `weft device on`"));
+        }
+        match sensor {
+            Some(sensor) if sensor.reports_to(&agreement.spec) => self.check_free(&sensor).await?,
+            Some(GatewaySensor { name, .. }) => self.warn(&format!(
+                "no party owns {name}, so its readings count only after \
+                 `weft device report {name}/STREAM ID` at its gateway"
+            )),
+            None if self.selection.origin.is_some() => self
+                .warn("the field counts only through `weft agree report`, or `weft device report`"),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// A gateway reports a stream to one agreement.
+    async fn check_free(&self, sensor: &GatewaySensor) -> Result<(), Failure> {
+        let others = self.ledger.node.agreements_of(&self.source.account).await?;
+        let taken = others.iter().find(|other| {
+            other.id != self.agreement.id
+                && other.status == Status::Active
+                && other.spec.sources.contains(self.source)
+                && sensor.reports_to(&other.spec)
+        });
+        let Some(other) = taken else { return Ok(()) };
+        let cause = format!("its gateway reports it to agreement {}", short(other.id));
+        Err(self.refuse(&cause, "propose again, with --field"))
+    }
+
+    async fn check_readings(&self) -> Result<(), Failure> {
+        let query = TimeQuery { last: Some(TESTED_MAX), ..TimeQuery::default() };
+        let (stream, readings) = sent_readings(self.source, query, self.ledger).await?;
+        let is_derived = self.selection.origin.is_some();
+        let is_sealed = |reading: &Decoded| reading.content_type == ContentType::SEALED_BATCH.0;
+        match readings.last().map(is_sealed) {
+            None => return self.check_silent(&stream).await,
+            Some(true) if is_derived => self.warn(&format!(
+                "{stream} is private, so the field is not tested; its values become public"
+            )),
+            Some(true) => self.warn(&format!("{stream} is private, and counts only as evidence")),
+            Some(false) if is_derived || self.rules.template.is_some() => {
+                return self.check_values(&stream, &readings);
+            }
+            Some(false) => {}
+        }
+        Ok(())
+    }
+
+    async fn check_silent(&self, stream: &str) -> Result<(), Failure> {
+        let named = self.ledger.resolver().sensor_at(&self.source.account).await?;
+        if let Some(sensor) = named.filter(|sensor| sensor.gateway.is_some())
+            && stream.starts_with(&format!("{}/", sensor.name))
+        {
+            let next = format!("propose again, with --sensor {stream}");
+            return Err(self.refuse("a gateway signs the readings of this device", &next));
+        }
+        self.warn(&format!("{stream} has no reading yet, so the source is not tested"));
+        if self.selection.origin.is_some() {
+            self.warn("the values of the field become public, also those of a private device");
+        }
+        Ok(())
+    }
+
+    fn check_values(&self, stream: &str, readings: &[Decoded]) -> Result<(), Failure> {
+        let numbers = readings.iter().rev().map(|reading| (reading, self.number(stream, reading)));
+        let Some((reading, number)) = numbers.min_by_key(|(_, number)| number.is_err()) else {
+            return Ok(());
+        };
+        let number = number.map_err(|cause| {
+            let values =
+                readings.iter().flat_map(Decoded::leaves).filter(|one| one.value.is_some());
+            let names = BTreeSet::from_iter(values.map(|value| value.name.as_str()));
+            let names = Vec::from_iter(names.into_iter().take(LISTED_MAX)).join(", ");
+            let next = format!("propose with --field and one of the numbers [{names}]");
+            self.refuse(&format!("in its newest readings, {cause}"), &next)
+        })?;
+        let unit = self.selection.field.unit.as_deref().unwrap_or_default();
+        let text = format!("tested     the newest reading of {stream} counts as {number} {unit}");
+        self.ledger.output.note(clean(&text).trim_end());
+        if self.selection.origin.is_none()
+            && reading.text.as_ref().is_some_and(|it| it.contains('{'))
+        {
+            self.warn("without --field, each message with one number counts, whatever its name");
+        }
+        self.check_limits(number);
+        Ok(())
+    }
+
+    fn number(&self, stream: &str, reading: &Decoded) -> Result<f64, String> {
+        if self.selection.origin.is_some() {
+            return self.selection.field.number(stream, reading).map_err(|error| error.to_string());
+        }
+        // The node shows SenML in CBOR as JSON.
+        let content_type = match ContentType(reading.content_type) {
+            ContentType::SENML_CBOR => ContentType::SENML_JSON,
+            other => other,
+        };
+        let input =
+            self.rules.of_source(&self.agreement.spec, self.index).zip(reading.text.as_ref());
+        let number = input.and_then(|(rules, text)| rules.number(content_type.0, text.as_bytes()));
+        number.map(in_units).ok_or_else(|| "the content is not one number in the unit".to_owned())
+    }
+
+    fn check_limits(&self, number: f64) {
+        let spec = &self.agreement.spec;
+        let (min, max) = self.rules.template.map(|one| one.limits(&spec.terms)).unwrap_or_default();
+        let is_outside = min.is_some_and(|min| number < in_units(min))
+            || max.is_some_and(|max| number > in_units(max));
+        if is_outside
+            && self.rules.of_source(spec, self.index).is_some_and(|one| !one.starts_at_loading)
+        {
+            self.warn(&format!(
+                "{number} is outside of the limits, and the trip starts at the acceptance; \
+                 a proposal with --start-at-loading waits for the seller"
+            ));
+        }
+    }
+
+    fn warn(&self, text: &str) {
+        self.ledger.output.note(&format!("warning    {}", clean(text)));
+    }
+
+    fn refuse(&self, cause: &str, next: &str) -> Failure {
+        let cause = format!("the source {} would never count: {cause}", self.source.stream);
+        Failure::new(Exit::Refused, clean(&cause)).next(clean(next) + "; or add --unchecked")
+    }
+}
+
+fn in_units(thousandths: i64) -> f64 {
+    thousandths as f64 / 1000.0
+}
