@@ -41,7 +41,7 @@ pub use self::{
     seller_service::{
         SellerService, SellerServiceError, SellerServiceEvent, SellerServiceSettings,
     },
-    terms_request::{SampleChunk, SellerTerms, TermsRequestError, request_terms},
+    terms_request::{SampleChunk, SellerTerms, TermsRequestError, request_quote, request_terms},
 };
 
 // Names of earlier versions.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use quinn::{Connection, SendStream};
 use tokio::time::timeout;
 use weft_core::{
     codec::Encode as _,
@@ -21,7 +22,7 @@ use super::{
 };
 use crate::{
     buyer::{EndReason, TermsRequest, TermsResponse},
-    frame::{Quote, ToBuyer},
+    frame::{Quote, ToBuyer, ToSeller},
 };
 
 /// Timeout for the whole response.
@@ -80,6 +81,28 @@ pub async fn request_terms(
     timeout(RESPONSE_TIMEOUT, response).await.map_err(|_| TermsRequestError::Late)?
 }
 
+/// Requests the terms of `listing` without samples, which needs no ledger. The caller limits the
+/// time.
+pub async fn request_quote(dial: &dyn Dial, listing: &Listing) -> Result<Quote, TermsRequestError> {
+    let mut request = TermsRequest::new(listing.clone(), SealLevel::Gateway);
+    let (_quic, _sender, mut receiver) = send_request(dial, listing, request.ask(false)).await?;
+    match request.handle_frame(receiver.next().await?.ok_or(LinkError::Ended)?)? {
+        TermsResponse::Quote(quote) => Ok(quote),
+        TermsResponse::Look(_) => Err(EndReason::Broken("a sample without a request").into()),
+    }
+}
+
+async fn send_request(
+    dial: &dyn Dial,
+    listing: &Listing,
+    frame: ToSeller,
+) -> Result<(Connection, SendStream, Receiver), TermsRequestError> {
+    let quic = dial::connect(dial, listing).await?;
+    let (mut sender, receiver) = quic.open_bi().await.map_err(LinkError::from)?;
+    sender.write_chunk(Bytes::from(frame.to_bytes())).await.map_err(LinkError::from)?;
+    Ok((quic, sender, Receiver::new(receiver)))
+}
+
 async fn exchange(
     ledger: &dyn Ledger,
     dial: &dyn Dial,
@@ -87,11 +110,7 @@ async fn exchange(
     mut request: TermsRequest,
     sample: bool,
 ) -> Result<SellerTerms, TermsRequestError> {
-    let quic = dial::connect(dial, listing).await?;
-    let (mut sender, receiver) = quic.open_bi().await.map_err(LinkError::from)?;
-    let frame = Bytes::from(request.ask(sample).to_bytes());
-    sender.write_chunk(frame).await.map_err(LinkError::from)?;
-    let mut receiver = Receiver::new(receiver);
+    let (quic, _sender, mut receiver) = send_request(dial, listing, request.ask(sample)).await?;
     let mut chunks = Vec::new();
     let quote = loop {
         let frame: ToBuyer = receiver.next().await?.ok_or(LinkError::Ended)?;

@@ -15,7 +15,7 @@ use weft_core::{
     keys::{HostKey, Scheme},
     market::{batch::Reading, terms::Sample},
     time::Time,
-    tx::ContentType,
+    tx::{ContentType, Payload},
 };
 use weft_market::drive::{Ledger as _, LedgerError, SellerServiceEvent};
 use weft_node::{Node, Seed};
@@ -100,6 +100,22 @@ async fn without_a_channel_the_response_is_402_with_the_terms() {
     let none = BodyId([9; 32]);
     let answer = api.get(&format!("/v1/market/streams/{none}/live")).await;
     assert_eq!(answer.code(), (404, "not_found"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_seller_is_reachable_only_for_the_offer_that_it_serves() {
+    let world = world();
+    let node = world.start("a", &[]).await;
+    let api = Api::of(&node);
+    let (selling, _) = shop(&world, &node, 0).await;
+    let copy = Payload::Offer(selling.listing().offer.clone());
+    let copy = api.settle(&Account::new(&world.genesis, BUYER).say(copy)).await;
+    for (offer, expected) in
+        [(&*selling.listing().id.to_string(), true), (copy.text("body"), false)]
+    {
+        let state = api.get(&format!("/v1/market/offers/{offer}/seller")).await;
+        assert_eq!(state.json["reachable"], expected);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,6 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
-use weft_client::host::market::SellerEndpoint;
 use weft_core::{
     digest::{BodyId, NodeId},
     market::{
@@ -200,26 +199,12 @@ async fn a_channel_is_available_before_and_after_its_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_seller_is_reachable_only_with_the_key_of_the_offer() {
-    let world = World::of_one(&[1]);
-    let node = world.start("a", &[]).await;
-    let (api, account) = (Api::of(&node), Account::new(&world.genesis, 1));
-    let seller =
-        SellerEndpoint::open(([127, 0, 0, 1], 0).into(), Vec::new(), [1; 32]).await.unwrap();
-    for endpoint in [seller.endpoint, NodeId([7; 32])] {
-        let Payload::Offer(terms) = offer("hall", &account, in_an_hour()) else { unreachable!() };
-        let terms = Offer { endpoint, addresses: seller.addresses.clone(), ..terms };
-        let id = applied(&api, &account.say(Payload::Offer(terms))).await;
-        let state = api.get(&format!("/v1/market/offers/{id}/seller")).await;
-        assert_eq!(state.json["reachable"], endpoint == seller.endpoint);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn short_ids_find_offers_and_transactions_page_by_page() {
     let world = World::of_one(&[1]);
     let node = world.start("a", &[]).await;
     let (api, account) = (Api::of(&node), Account::new(&world.genesis, 1));
+    // The ledger time follows the clocks from the second commit on.
+    applied(&api, &account.reading("s", "1")).await;
     let posted = api.settle(&account.say(offer("hall", &account, in_an_hour()))).await;
     for (kind, id) in [("offer", posted.text("body")), ("transaction", posted.text("id"))] {
         for digits in [4, 5, 64] {

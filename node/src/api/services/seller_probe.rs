@@ -1,8 +1,9 @@
-//! Seller probe: tests by a QUIC handshake whether the seller of an offer runs.
+//! Seller probe: tests by a request for its terms whether the seller of an offer runs.
 //!
 //! Any account chooses the addresses of an offer. Invariants:
 //!
-//! - The node sends a handshake and no data, to addresses that pass [`SellerProbe::may_dial`].
+//! - The node sends a QUIC handshake to addresses that pass [`SellerProbe::may_dial`], and the
+//!   request only to a program that proves the key of the offer.
 //! - Each failure takes [`TIMEOUT`], so a result reveals nothing about other programs.
 //! - At most [`PROBES_MAX`] probes start per [`RESULT_LIFETIME`], and one per offer.
 
@@ -17,15 +18,12 @@ use std::{
 use futures_util::future::{BoxFuture, FutureExt as _, Shared, select_all};
 use tokio::time::timeout;
 use weft_client::host::market::BuyerEndpoint;
-use weft_core::{
-    digest::{BodyId, NodeId},
-    market::objects::Listing,
-};
-use weft_market::drive::Dial as _;
+use weft_core::{digest::BodyId, market::objects::Listing};
+use weft_market::drive::request_quote;
 
 use crate::lock::lock;
 
-/// Time for a handshake, with one retransmission.
+/// Time for handshake and response, with one retransmission.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// Time from the start of a probe for which requests get its result.
 const RESULT_LIFETIME: Duration = Duration::from_secs(15);
@@ -50,26 +48,26 @@ impl SellerProbe {
         Self { is_local: listen.ip().is_loopback(), probes: Mutex::default() }
     }
 
-    /// Whether the seller proves the key of the offer; `None` if the node makes no test.
+    /// Whether the seller serves the offer; `None` if the node makes no test.
     pub(crate) async fn reaches(&self, listing: &Listing) -> Option<bool> {
         self.start(listing)?.await
     }
 
-    fn start(&self, Listing { id, offer, .. }: &Listing) -> Option<Probe> {
+    fn start(&self, listing: &Listing) -> Option<Probe> {
         let mut probes = lock(&self.probes);
         probes.retain(|_, (started, _)| started.elapsed() < RESULT_LIFETIME);
-        if let Some((_, probe)) = probes.get(id) {
+        if let Some((_, probe)) = probes.get(&listing.id) {
             return Some(probe.clone());
         }
-        let mut addresses = offer.addresses.clone();
+        let mut addresses = listing.offer.addresses.clone();
         addresses.retain(|address| self.may_dial(*address));
         if addresses.is_empty() || probes.len() == PROBES_MAX {
             return None;
         }
         // A task closes the socket in time, also if the client leaves.
-        let task = tokio::spawn(try_handshake(offer.endpoint, addresses));
+        let task = tokio::spawn(ask_seller(listing.clone(), addresses));
         let probe = task.map(|result| result.ok().flatten()).boxed().shared();
-        probes.insert(*id, (Instant::now(), probe.clone()));
+        probes.insert(listing.id, (Instant::now(), probe.clone()));
         Some(probe)
     }
 
@@ -83,11 +81,13 @@ impl SellerProbe {
     }
 }
 
-async fn try_handshake(seller: NodeId, addresses: Vec<SocketAddr>) -> Option<bool> {
-    let endpoint = &BuyerEndpoint::open().await.ok()?;
+async fn ask_seller(listing: Listing, addresses: Vec<SocketAddr>) -> Option<bool> {
+    let endpoint = &*BuyerEndpoint::open().await.ok()?;
     let connect = |address| {
+        let mut listing = listing.clone();
+        listing.offer.addresses = vec![address];
         Box::pin(async move {
-            if endpoint.dial(seller, address).await.is_err() {
+            if request_quote(endpoint, &listing).await.is_err() {
                 pending::<()>().await;
             }
         })

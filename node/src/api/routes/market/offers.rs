@@ -160,7 +160,7 @@ struct SellerState {
     reachable: Option<bool>,
 }
 
-/// Tests by a handshake whether the seller of an offer runs. A failed test takes 3 s.
+/// Tests whether the seller of an offer answers a request for its terms. A failed test takes 3 s.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/offers/{id}/seller", tag = "market", params(("id" = String,)),
     responses(
