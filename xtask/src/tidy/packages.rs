@@ -34,6 +34,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-storage",
             "weft-client",
             "weft-market",
+            "weft-templates",
             "weft-tls",
         ],
     ),

@@ -8,6 +8,7 @@ mod objects;
 mod proofs;
 mod step_view;
 mod steps;
+mod template_view;
 
 pub(super) use self::step_view::StepView;
 
@@ -28,11 +29,15 @@ pub(super) fn routes() -> Routes {
 
 /// Returns the specification of an agreement, from the ledger or else from its first step.
 pub(super) fn stored_spec(archive: Archive<'_>, id: &BodyId) -> Option<Spec> {
-    let proposed = || match archive.steps(id, 0, 1).pop()?.1.action {
+    archive.agreement(id).map(|agreement| agreement.spec).or_else(|| proposed_spec(archive, id))
+}
+
+/// Returns the specification in the first step, which always has the terms.
+fn proposed_spec(archive: Archive<'_>, id: &BodyId) -> Option<Spec> {
+    match archive.steps(id, 0, 1).pop()?.1.action {
         Action::Propose { spec, .. } => Some(*spec),
         _ => None,
-    };
-    archive.agreement(id).map(|agreement| agreement.spec).or_else(proposed)
+    }
 }
 
 /// Whether the stored step `number` ended its agreement.

@@ -12,7 +12,7 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{base64, no_agreement};
+use super::{base64, no_agreement, template_view::TemplateView};
 use crate::api::{
     context::{SharedApi, index_scan::IndexKey, ledger_state::LedgerState},
     http::{
@@ -39,6 +39,8 @@ struct AgreementView {
     id: String,
     /// Id of the module.
     module: String,
+    /// Template of the module; null for another module.
+    template: Option<TemplateView>,
     /// `proposed`, `active` or `ended`.
     status: &'static str,
     /// Result of an ended agreement: a code of the module, 65533 (not accepted), 65534 (settled) or
@@ -120,7 +122,8 @@ struct SourceView {
 }
 
 impl AgreementView {
-    fn of(agreement: &Agreement, LedgerState { kind, commit, time, .. }: LedgerState<'_>) -> Self {
+    fn of(agreement: &Agreement, ledger: LedgerState<'_>) -> Self {
+        let LedgerState { archive, kind, commit, time, .. } = ledger;
         let (status, result, ended) = match agreement.status {
             Status::Proposed => ("proposed", None, None),
             Status::Active => ("active", None, None),
@@ -140,6 +143,7 @@ impl AgreementView {
         Self {
             id: agreement.id.to_string(),
             module: spec.module.to_string(),
+            template: TemplateView::of(agreement, archive),
             status,
             result,
             parties: parties.map(|(party, left)| PartyView::of(party, *left, kind)).collect(),
