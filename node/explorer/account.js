@@ -3,18 +3,20 @@
 import { el, empty, facts, figure, panel, replace, table } from "./dom.js";
 import { nameForm, nameOf } from "./names.js";
 import { account as find, json } from "./node.js";
-import { agreementPanel, devicePanels } from "./owned.js";
+import { agreementPanel, devicePanels, lockPanel } from "./owned.js";
 import { summary } from "./said.js";
-import { accountLink, commitLink, fate, moment, pill, txLink, whole } from "./words.js";
+import { accountLink, amount, commitLink, fate, moment, pill, txLink, whole } from "./words.js";
 
 const PAGE = 50;
 
 /** Shows the view. */
 export async function account(main, address) {
   const found = await find(address);
-  const [devices, agreements] =
-    await Promise.all([devicePanels(found.address), agreementPanel(found.address)]);
-  const [balance, done, open] = ["Balance", "Transactions sent", "As of commit"].map(figure);
+  const [devices, agreements, locks] = await Promise.all([devicePanels(found.address),
+    agreementPanel(found.address), json(`/v1/accounts/${found.address}/locks`)]);
+  const figures = ["Balance", "Locked", "Transactions sent", "As of commit"].map(figure);
+  const [balance, locked, done, open] = figures;
+  locked.set(amount(locks.total), locks.complete ? "" : "or more");
   balance.set(BigInt(found.balance).toLocaleString("en-US"));
   const unused = found.gaps.reduce((sum, { first, end }) => sum + (end - first), 0);
   done.set(whole(found.consumed - unused));
@@ -28,7 +30,8 @@ export async function account(main, address) {
     el("div", { class: "title" }, heading, registered(found)),
     el("p", {}, el("code", {}, found.address)),
     nameForm(found.address, rename),
-    el("dl", { class: "figures" }, [balance, done, open].map(({ element }) => element)),
+    el("dl", { class: "figures" }, figures.map(({ element }) => element)),
+    lockPanel(locks),
     devices,
     agreements,
     panel("Key and sequences", null, el("div", { class: "inside" }, facts([

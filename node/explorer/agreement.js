@@ -4,11 +4,12 @@ import { el, empty, facts, panel, refresh, replace } from "./dom.js";
 import { saveFile } from "./download.js";
 import { Follower } from "./follower.js";
 import { memberPanels, partyPanels } from "./members.js";
-import { isDenied, often, Trouble } from "./node.js";
-import { Timeline, untrusted } from "./timeline.js";
+import { agreement as fetchAgreement, isDenied, often, Trouble } from "./node.js";
+import { outcome } from "./outcome.js";
+import { partyRole, sourceText, titleOf } from "./template.js";
+import { moduleText, Timeline } from "./timeline.js";
 import { freshness, trustPanel } from "./trust.js";
-import { agreementStatus, amount, bodyLink, commitLink, epochLink, moment, whole }
-  from "./words.js";
+import { amount, bodyLink, commitLink, epochLink, moment, whole } from "./words.js";
 // Indirect imports. Each level of imports that the browser must discover costs a round trip.
 import "./axes.js";
 import "./bytes.js";
@@ -24,12 +25,6 @@ import "./wasm.js";
 const REFRESH_MS = 2000;
 /** Lines of a text of the module; further lines are joined to the last one. */
 const LINES_MAX = 64;
-/** Results that the ledger gives without the module. @type {Record<number, string>} */
-const LEDGER_RESULTS = {
-  65533: "not accepted before the deadline; all deposits returned",
-  65534: "settled by the parties or the arbiters",
-  65535: "expired; all remaining deposits returned",
-};
 
 /**
  * @param {HTMLElement} main
@@ -65,25 +60,32 @@ const fileName = (id) => `${id.slice(0, 12)}.agreement`;
 function follow(view, id, committee, fail) {
   const follower = new Follower(id, committee);
   let isStopped = false;
+  /** @type {import("./template.js").Named | undefined} */
+  let stated;
   const stop = () => {
     isStopped = true;
     follower.stop();
     stopPolling();
   };
   const stopPolling = often(REFRESH_MS, async () => {
+    const request = stated ?? fetchAgreement(id).catch(() => undefined);
     const found = await follower.update((done, all) => {
       if (!isStopped) view.showProgress(done, all);
     }).catch((/** @type {Error} */ error) => error);
+    stated = await request;
     if (isStopped) return;
     if (found instanceof Trouble) return isDenied(found) ? fail(found) : view.showTrouble(found);
     if (found instanceof Error || found.proven.agreement.status === "ended") stop();
-    return found instanceof Error ? view.showFailure(found) : view.show(found);
+    if (found instanceof Error) return view.showFailure(found);
+    const agreement = { ...found.proven.agreement, template: stated?.template };
+    view.show({ ...found, proven: { ...found.proven, agreement } });
   });
   return stop;
 }
 
 class AgreementView {
   #title = el("div", { class: "title" }, el("h1", {}, "Agreement"));
+  #outcome = el("div", { class: "view" });
   #status = el("div", { class: "view" }, el("p", { class: "note" }, "Verifying the state …"));
   #texts = el("div", { class: "view" });
   #parties = el("div", { class: "view" });
@@ -104,8 +106,8 @@ class AgreementView {
     this.#root = root;
     this.#id = id;
     this.#restart = restart;
-    replace(root, this.#title, this.#status, this.#texts, this.#parties,
-      this.#timeline.elements, this.#details);
+    replace(root, this.#title, this.#outcome, this.#status, this.#timeline.readings, this.#texts,
+      this.#parties, this.#timeline.steps, this.#details);
   }
 
   /** @param {Finding} finding */
@@ -113,10 +115,14 @@ class AgreementView {
     const { agreement } = finding.proven;
     refresh(this.#status, verification(finding));
     const isUnchanged = agreement.steps === this.#shown?.proven.agreement.steps
+      && agreement.template === this.#shown.proven.agreement.template
       && !finding.summary === !this.#shown.summary;
     this.#shown = finding;
     if (isUnchanged) return;
-    refresh(this.#title, el("h1", {}, "Agreement"), agreementStatus(agreement.status));
+    refresh(this.#title, el("h1", {}, titleOf(agreement)), el("p", { class: "lead" },
+      agreement.sources.map(([, stream]) => `${sourceText(stream)} · `),
+      el("code", {}, this.#id.slice(0, 8))));
+    refresh(this.#outcome, outcome(finding));
     refresh(this.#texts, textPanels(finding));
     // The browser draws the first screen before it builds the other panels.
     requestAnimationFrame(() => setTimeout(() => {
@@ -163,17 +169,19 @@ class AgreementView {
 
   /** @param {Finding} finding */
   #ledgerPanel({ proven, summary, file }) {
-    const { status, module, deadline, start, end, until, timer, bond } = proven.agreement;
+    const { status, module, template, deadline, start, end, until, timer, bond } = proven.agreement;
     const save = () => this.#shown?.file && saveFile(fileName(this.#id), this.#shown.file);
     return panel("On the ledger", null, el("div", { class: "inside" }, facts([
       ["Agreement", bodyLink(this.#id, 16, 12)],
-      ["Module", el("code", {}, module)],
+      ["Module", el("code", {}, module), template
+        && `The node states that this is the template ${template.name}, and its roles and limits.`],
       status === "proposed" && ["Accept by", moment(deadline)],
       start !== null && ["Started", moment(start)],
       timer !== null && ["Next timer", moment(timer)],
       status === "ended" ? ["Ended", moment(end), `On the ledger until ${moment(until)}.`]
         : ["Latest end", moment(end), "All remaining deposits return then."],
-      ["Bond", amount(bond), "Returns to party 0, 30 days after the end."],
+      ["Bond", amount(bond),
+        `Returns to ${partyRole(proven.agreement, 0)}, 30 days after the end.`],
       ["Genesis", el("code", {}, proven.genesis), proven.label],
     ]), file && el("div", {},
       el("button", { class: "button", type: "button", onclick: save }, "Download proof")),
@@ -188,7 +196,7 @@ function verification({ proven: { agreement, time, commit, epoch }, summary, cal
   const state = agreement.status !== "ended" ? freshness(time, "agreement")
     : el("div", { class: "verdict good" },
       el("p", {}, "✓ Final state, verified in this page against the committee"));
-  return el("div", { class: "stack" }, state, summary
+  return el("div", { class: "stack checked" }, state, summary
     ? el("p", { class: "note" }, `All ${whole(agreement.steps)} steps up to commit `,
       commitLink(commit), " of ", epochLink(epoch), " are verified. Calls of the module that this"
       + ` browser repeated, with equal answer and fuel: ${whole(calls)}.`)
@@ -198,17 +206,12 @@ function verification({ proven: { agreement, time, commit, epoch }, summary, cal
 }
 
 /** @param {Finding} finding */
-function textPanels({ proven: { agreement: { status, result, start } }, texts, summary }) {
+function textPanels({ proven: { agreement: { status, start } }, texts, summary }) {
   const isEnded = status === "ended";
-  const ledgerResult = LEDGER_RESULTS[result ?? 0];
   const hasState = start !== null && (!isEnded || summary);
-  return [
-    isEnded && (ledgerResult ? textPanel("Result", ledgerResult, "given by the ledger")
-      : textPanel("Result", texts.result ?? `result ${result}`)),
-    el("div", { class: hasState ? "columns" : "view" },
-      (!isEnded || summary) && textPanel("Terms", texts.terms),
-      hasState && textPanel(isEnded ? "State before the last step" : "State", texts.state)),
-  ];
+  return el("div", { class: hasState ? "columns" : "view" },
+    (!isEnded || summary) && textPanel("Terms", texts.terms),
+    hasState && textPanel(isEnded ? "State before the last step" : "State", texts.state));
 }
 
 /**
@@ -216,14 +219,14 @@ function textPanels({ proven: { agreement: { status, result, start } }, texts, s
  * @param {string} heading
  * @param {string | null} text
  */
-function textPanel(heading, text, author = "text of the module") {
+function textPanel(heading, text) {
   const all = (text ?? "").split(/\r?\n/).filter((line) => line.trim());
   const lines = [...all.slice(0, LINES_MAX), all.slice(LINES_MAX).join("; ")].filter(Boolean);
   const item = (/** @type {string} */ line) => {
-    const [name, ...values] = line.trim().split(/\s{2,}|\t/).map(untrusted);
+    const [name, ...values] = line.trim().split(/\s{2,}|\t/).map(moduleText);
     return el("li", {}, name, values.map((value) => el("b", {}, value)));
   };
-  return panel(heading, author, el("div", { class: "inside" }, lines.length
+  return panel(heading, "text of the module", el("div", { class: "inside" }, lines.length
     ? el("ul", { class: "lines" }, lines.map(item))
     : el("p", { class: "note" }, "The module gives no text.")));
 }

@@ -12,6 +12,9 @@ import { short } from "./words.js";
 const VIEWS = {
   "": ["Live", "./dag.js", "live", "live"],
   streams: ["Streams", "./streams.js", "streams", "streams"],
+  devices: ["Devices", "./devices.js", "devices", "devices"],
+  agreements: ["Agreements", "./agreements.js", "agreements", "agreements"],
+  search: ["Search", "./matches.js", "matches"],
   network: ["Network", "./network.js", "network", "network"],
   committee: ["Committee", "./committee.js", "committee", "committee"],
   epoch: ["Epoch", "./epoch.js", "epoch", "committee"],
@@ -19,15 +22,15 @@ const VIEWS = {
   tx: ["Transaction", "./transaction.js", "transaction"],
   body: ["Body", "./transaction.js", "body"],
   account: ["Account", "./account.js", "account"],
-  device: ["Device", "./device.js", "device"],
-  agreement: ["Agreement", "./agreement.js", "agreement"],
+  device: ["Device", "./device.js", "device", "devices"],
+  agreement: ["Agreement", "./agreement.js", "agreement", "agreements"],
   stream: ["Stream", "./stream.js", "stream", "streams"],
   commit: ["Commit", "./commit.js", "commit"],
 };
 
 /** Views that need no token, and views that need a token for all content. */
-const PUBLIC = ["network", "committee", "epoch", "market", "device"];
-const RESTRICTED = ["live", "transaction", "body", "account", "commit", "agreement"];
+const PUBLIC = ["network", "committee", "epoch", "market", "device", "devices", "matches"];
+const RESTRICTED = ["live", "transaction", "body", "account", "commit", "agreement", "agreements"];
 
 /**
  * The first view loads only its own modules. The others follow after this time, so that a later

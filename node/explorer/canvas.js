@@ -18,6 +18,10 @@ const TIMES = 90;
 const FOOT = 36;
 /** Distance left of the picture up to which a parent still gets an edge. */
 const EDGE_REACH = 60;
+/** Distance between vertices below which they spread over their lane. */
+const CROWDED = 12;
+/** Greatest height of the arc between two vertices on one line. */
+const ARC_MAX = 36;
 const FLASH_MS = 500;
 
 const calm = matchMedia("(prefers-reduced-motion: reduce)");
@@ -75,7 +79,7 @@ export class Canvas {
       this.canvas.height = high;
       this.#lanes.resize(Math.max(3, Math.min(12, Math.floor((height - STRIP) / 40))));
     }
-    this.left = width < 640 ? LABELS_NARROW : LABELS;
+    this.left = width < 560 ? LABELS_NARROW : LABELS;
     this.right = 24;
     Object.assign(this, { width, height, ratio });
   }
@@ -90,7 +94,9 @@ export class Canvas {
     const room = this.height - STRIP - FOOT;
     if (this.layout === "Scattered") return STRIP + 8 + scatter(vertex.number) * room;
     const high = room / this.#lanes.count;
-    return STRIP + 8 + (vertex.lane + 0.5 + (scatter(vertex.number) - 0.5) * 0.6) * high;
+    // Only crowded vertices leave their line: a scattered chain looks like a curve of values.
+    const spread = Math.max(0, Math.min(0.6, 1 - (this.x(1) - this.x(0)) / CROWDED));
+    return STRIP + 8 + (vertex.lane + 0.5 + (scatter(vertex.number) - 0.5) * spread) * high;
   }
 
   /** Draws everything as it is now. */
@@ -182,7 +188,9 @@ export class Canvas {
       const middle = (vertex.x + parent.x) / 2;
       pen.moveTo(vertex.x, vertex.y);
       const y = parent.y ?? vertex.y;
-      pen.bezierCurveTo(middle, vertex.y, middle, y, parent.x, y);
+      const top = y - Math.min(ARC_MAX, vertex.x - parent.x);
+      if (y === vertex.y) pen.quadraticCurveTo(middle, top, parent.x, y);
+      else pen.bezierCurveTo(middle, vertex.y, middle, y, parent.x, y);
     }
   }
 

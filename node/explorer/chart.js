@@ -7,6 +7,7 @@ import { el, replace, svg } from "./dom.js";
 import { moment } from "./words.js";
 
 /** @typedef {{time: number, value: number, text: string}} Point */
+/** @typedef {{min?: number | null, max?: number | null}} Limits of the permitted values */
 
 /** Margins of the plot area and sizes of labels, in pixels. */
 const TOP = 10;
@@ -24,6 +25,8 @@ export class Chart {
   #positions = [];
   /** Index of the selected point; null selects the newest. @type {number | null} */
   #selected = null;
+  /** @type {Limits} */
+  #limits = {};
   #options;
   #readout = el("p", { class: "readout" });
   #cursor = svg("g");
@@ -51,8 +54,10 @@ export class Chart {
    * Replaces the points and keeps the selection. A chart without points is hidden.
    * @param {Point[]} points ascending by time
    * @param {string} label for screen readers
+   * @param {Limits} limits
    */
-  show(points, label) {
+  show(points, label, limits = {}) {
+    this.#limits = limits;
     const time = this.#selected === null ? Infinity : this.#points[this.#selected].time;
     const index = points.findIndex((point) => point.time >= time);
     this.#selected = index < 0 ? null : index;
@@ -67,7 +72,9 @@ export class Chart {
     const [points, width, { height, floor }] =
       [this.#points, this.#plot.clientWidth, this.#options];
     if (!points.length || !width) return;
-    const values = points.map(({ value }) => value).concat(floor ?? []);
+    const [min, max] = [this.#limits.min ?? -Infinity, this.#limits.max ?? Infinity];
+    const limits = [min, max].filter(Number.isFinite);
+    const values = points.map(({ value }) => value).concat(floor ?? [], limits);
     const levels = valueTicks(values, height < 200 ? 3 : 5);
     const [low, high] = [levels[0].at, levels[levels.length - 1].at];
     const left = 12 + CHAR_WIDTH * Math.max(...levels.map(({ label }) => label.length));
@@ -79,16 +86,22 @@ export class Chart {
     this.#positions = points.map(({ time, value }) => ({ x: x(time), y: y(value) }));
     const times = timeTicks(first, last, Math.max(1, wide / TIME_LABEL_WIDTH))
       .filter(({ at }) => x(at) > TIME_LABEL_WIDTH / 2 && x(at) < width - TIME_LABEL_WIDTH / 2);
+    const [top, bottom] = [y(Math.min(max, high)), y(Math.max(min, low))];
     replace(
       this.#plot,
+      limits.length > 0
+        && svg("path", { class: "band", d: `M${left} ${top}h${wide}V${bottom}H${left}z` }),
       levels.flatMap(({ at, label }) => [
         svg("line", { class: "grid", x1: left, x2: left + wide, y1: y(at), y2: y(at) }),
         svg("text", { x: left - 10, y: y(at) + 4, "text-anchor": "end" }, label)]),
       times.flatMap(({ at, label }) => [
         svg("path", { class: "grid", d: `M${x(at)} ${TOP + tall}v6` }),
         svg("text", { x: x(at), y: height - 6, "text-anchor": "middle" }, label)]),
+      limits.map((at) => svg("path", { class: "limit", d: `M${left} ${y(at)}h${wide}` })),
       curve(this.#positions, wide),
       this.#cursor,
+      this.#positions.filter((_, at) => points[at].value < min || points[at].value > max)
+        .map(({ x, y }) => svg("circle", { class: "outside", cx: x, cy: y, r: 4.5 })),
     );
     this.#select(this.#selected);
   }
@@ -122,19 +135,30 @@ export class Chart {
 }
 
 /**
- * Draws the line. An outage interrupts the line: a distance of more than 10 times the median, and
- * of more than 2 % of the width.
+ * Whether a line joins each point to the next. An outage has no line: a distance of more than 10
+ * times the median, and of more than 2 % of the width.
  * @param {{x: number, y: number}[]} positions
  * @param {number} width
  */
-function curve(positions, width) {
+function joints(positions, width) {
   const distances = positions.slice(1).map(({ x }, index) => x - positions[index].x);
   const median = distances.toSorted((a, b) => a - b)[distances.length >> 1];
-  const isJoined = distances.map((distance) => distance <= Math.max(10 * median, width / 50));
-  const steps = positions.map(({ x, y }, index) =>
-    `${isJoined[index - 1] ? "L" : "M"}${x.toFixed(1)} ${y.toFixed(1)}`);
+  return distances.map((distance) => distance <= Math.max(10 * median, width / 50));
+}
+
+/** @type {(positions: {x: number, y: number}[], width: number) => string} */
+export function linePath(positions, width) {
+  const isJoined = joints(positions, width);
+  // A line of no length shows a single point.
+  return positions.map(({ x, y }, index) =>
+    `${isJoined[index - 1] ? "L" : "M"}${x.toFixed(1)} ${y.toFixed(1)}h0`).join("");
+}
+
+/** @type {(positions: {x: number, y: number}[], width: number) => SVGElement[]} */
+function curve(positions, width) {
+  const isJoined = joints(positions, width);
   const marked = positions.filter((_, index) =>
     positions.length <= MARKED_MAX || !(isJoined[index - 1] || isJoined[index]));
-  return [svg("path", { class: "line", d: steps.join("") }),
+  return [svg("path", { class: "line", d: linePath(positions, width) }),
     ...marked.map(({ x, y }) => svg("circle", { class: "dot", cx: x, cy: y, r: 2.5 }))];
 }

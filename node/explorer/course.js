@@ -24,6 +24,10 @@ export class Course {
   curves = new Map();
   /** Sum of the payments of other parties to each party. @type {bigint[]} */
   received = [];
+  /** Sum of the returns of its own deposit to each party. @type {bigint[]} */
+  returned = [];
+  /** The first violation, or else the last warning. @type {{level: string, text: string} | null} */
+  alert = null;
   /** The last vote of each account. @type {Map<string, Effect[]>} */
   votes = new Map();
 
@@ -39,8 +43,12 @@ export class Course {
     }
     if (kind === "vote" && by) this.votes.set(by, step.settlement);
     for (const effect of effects) {
-      if (effect.kind !== "pay" || effect.from === effect.to) continue;
-      this.received[effect.to] = (this.received[effect.to] ?? 0n) + BigInt(effect.amount);
+      if (effect.kind === "pay") {
+        const sums = effect.from === effect.to ? this.returned : this.received;
+        sums[effect.to] = (sums[effect.to] ?? 0n) + BigInt(effect.amount);
+      } else if (effect.kind === "notify" && effect.level !== "info") {
+        if (this.alert?.level !== "violation") this.alert = effect;
+      }
     }
     for (const reading of readings) this.#addPoint(step, reading);
   }
@@ -50,7 +58,8 @@ export class Course {
     const curves = [...this.curves].map(([source, { points, count }]) =>
       ({ source, points: points.toSorted(byTime), count }));
     return { all: [...this.all], events: [...this.events], eventCount: this.eventCount, curves,
-      received: [...this.received], votes: new Map(this.votes) };
+      received: [...this.received], returned: [...this.returned], alert: this.alert,
+      votes: new Map(this.votes) };
   }
 
   /**

@@ -4,8 +4,9 @@ import { Canvas } from "./canvas.js";
 import { announce, choice, el, empty, facts, figure, panel, refresh, replace, table }
   from "./dom.js";
 import { access, isDenied, listen, often, status } from "./node.js";
+import { Overview } from "./overview.js";
 import { Picture } from "./picture.js";
-import { activeStreams, preview } from "./preview.js";
+import { preview } from "./preview.js";
 import { accountLink, age, commitLink, kind, moment, number, pill, span, streamLink, txLink, whole }
   from "./words.js";
 
@@ -26,6 +27,7 @@ export function live(main, _path, _query, fail) {
   const ends = [
     watch(picture, parts, fail),
     figures(parts.figures),
+    parts.overview.follow(picture),
     draw(canvas),
     pause,
   ];
@@ -54,41 +56,40 @@ function frame() {
     ["point", "commit: the validators made a group final"]];
   const shown = el(
     "section",
-    { class: "panel", "aria-label": "Live picture" },
-    el("header", {}, el("h2", {}, "Live transaction graph"), sample, tools),
+    { class: "panel graph", "aria-label": "Live picture" },
+    el("header", {}, el("h2", {}, "Transaction graph"), sample),
     stage,
     el("div", { class: "inside" }, el("div", { class: "legend" }, legend.map(([name, text]) =>
-      el("span", {}, el("i", { class: name }), text)))),
+      el("span", {}, el("i", { class: name }), text))),
+    el("p", { class: "note" }, "Each dot is a transaction, with lines to the earlier ones that it"
+      + " approves. Select a dot to see its content."), tools),
     el("p", { class: "hidden", id: "picture-help" }, "Arrow keys select a transaction, Enter"
       + " opens it, Escape clears the selection, space pauses. The table below has the same data."),
   );
   const commits = el("div", {});
-  const streams = el("div", {});
+  const overview = new Overview();
   const rows = el("div", {});
   const details = el("details", { class: "panel" }, el("summary", {}, "Table view"), rows);
   const all = [
     el("div", { class: "title" }, el("h1", {}, "Live"), el("p", { class: "lead" },
-      "Each dot is a transaction, the newest on the right. Lines lead to the earlier ones that it"
-      + " approves. Select a dot to see its content.")),
-    shown,
-    el("div", { class: "columns" },
-      panel("Active streams", el("a", { href: "#/streams" }, "All streams"), streams),
+      "Transactions and readings as they arrive.")),
+    el("div", { class: "columns" }, shown, overview.newest, overview.silent,
       panel("Newest commits", "empty commits are omitted", commits)),
     el("dl", { class: "figures" }, entries.map(([, { element }]) => element)),
     details,
   ];
-  return { all, figures, canvas, sample, tools, stage, none, commits, streams, details, rows };
+  return { all, figures, canvas, sample, tools, stage, none, commits, overview, details, rows };
 }
 
 function watch(picture, parts, fail) {
   const { sample, none } = parts;
   const phone = innerWidth < 640;
-  let listEnds;
+  let endLists;
   const end = listen(`/v1/dag?rate=${phone ? 20 : 80}&recent=${RECENT}`, {
     beat: (beat) => {
       picture.take(beat);
       none.hidden = picture.vertices.size > 0;
-      listEnds ??= [lists(picture, parts), activeStreams(parts.streams, picture.vertices)];
+      endLists ??= lists(picture, parts);
       const rates = picture.rates();
       if (rates) refresh(sample, said(rates, picture));
     },
@@ -98,7 +99,7 @@ function watch(picture, parts, fail) {
     // An event source does not tell the status of a refusal.
     access().catch((trouble) => isDenied(trouble) && fail(trouble));
   });
-  return () => [end, ...listEnds ?? []].forEach((end) => end());
+  return () => [end, endLists].forEach((end) => end?.());
 }
 
 /** How much of what happens is in the picture. */
@@ -237,7 +238,7 @@ function hands(canvas, { canvas: element, tools, stage }) {
 function detail(vertex, close) {
   const took = vertex.settled ? span(Math.max(0, vertex.settled - vertex.at)) : null;
   const content = el("div", {}, "Loading …");
-  preview(vertex, true).then((loaded) => replace(content, loaded));
+  preview(vertex).then((loaded) => replace(content, loaded));
   return el(
     "div",
     { class: "card", role: "group", "aria-label": "Selected transaction" },

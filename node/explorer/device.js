@@ -1,7 +1,9 @@
-// Label page of a device: its state from a proof that this browser verifies, and its history.
+// Label page of a device: its state from a proof that this browser verifies, readings, history.
 //
 // Only the state panel is verified. The other panels show statements of the node, and say so.
 
+import { agreementsOn, DeviceReadings } from "./activity.js";
+import { deviceName, deviceState } from "./devices.js";
 import { el, empty, facts, panel, refresh, replace, table } from "./dom.js";
 import { grantPanels, listGrants } from "./grants.js";
 import { commandPanel, labelPanel } from "./label.js";
@@ -10,10 +12,11 @@ import { receiptPanel } from "./receipts.js";
 import { lazyPanel } from "./section.js";
 import { FRESH_MS, freshness, trustPanel } from "./trust.js";
 import { readTrust, verifyState } from "./verifier.js";
-import { accountLink, agreementLink, commitLink, epochLink, moment, pill, short, txLink }
+import { accountLink, agreementLink, commitLink, epochLink, moment, short, txLink }
   from "./words.js";
 
-/** @import { Device, State, Trust } from "./verifier.js" */
+/** @import { NamedDevice as Device } from "./devices.js" */
+/** @import { State, Trust } from "./verifier.js" */
 /** @typedef {{device: Device, state?: State}} Finding */
 
 const REFRESH_MS = 5000;
@@ -28,11 +31,13 @@ const [HISTORY_PAGE, HISTORY_MAX] = [1000, 10_000];
  */
 export function device(main, text, query) {
   const address = text.trim().toLowerCase();
-  const [head, details] = [0, 1].map(() => el("div", { class: "view" }));
+  const [head, state, details] = [0, 1, 2].map(() => el("div", { class: "view" }));
+  const readings = new DeviceReadings();
+  const columns = el("div", { class: "columns", hidden: true }, readings.element, state);
   const file = el("input", { type: "file", onchange: () => update() });
   const trust = () => readTrust(file.files[0]);
   replace(head, el("h1", {}, "Device"), el("p", { class: "note" }, "Verifying the state …"));
-  replace(main, head, details, trustPanel(file,
+  replace(main, head, columns, details, trustPanel(file,
     `weft device show ${/^\w+$/.test(address) ? address : "ADDRESS"} --committee FILE`));
   let [shown, newest] = ["", 0];
   /** @type {string | undefined} */
@@ -42,20 +47,23 @@ export function device(main, text, query) {
     const trusted = trust();
     const found = await find(address, trusted).catch((/** @type {Error} */ error) => error);
     if (own !== newest) return;
-    refresh(head, found instanceof Error ? failure(found) : statePanel(found, maker));
+    refresh(head, found instanceof Error ? failure(found) : title(found));
+    refresh(state, !(found instanceof Error) && statePanel(found, maker));
+    columns.hidden = found instanceof Error;
     // The browser draws the state before it builds the other panels.
     await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
     if (own !== newest) return;
     // The commands and the Grants depend on these fields.
     const current = found instanceof Error ? undefined : found.device;
-    const { generation, reason, sale, lock } = current ?? {};
-    const key = JSON.stringify([generation, reason, sale, lock]);
+    const { generation, reason, sale, lock, signer } = current ?? {};
+    const key = JSON.stringify([generation, reason, sale, lock, signer]);
     if (key !== shown) replace(details, current ? detailPanels(current, trust, query) : []);
     shown = key;
     if (found instanceof Error) return;
     // The name needs a second proof, for which the state does not wait.
     const name = await findMaker(found, trusted).catch(() => undefined);
-    if (own === newest) refresh(head, statePanel(found, maker = name));
+    if (own === newest) refresh(state, statePanel(found, maker = name));
+    await readings.update(found.device);
   };
   return often(REFRESH_MS, update);
 }
@@ -68,6 +76,7 @@ export function device(main, text, query) {
  */
 async function find(address, trust) {
   const path = encodeURIComponent(address);
+  const stated = json(`/v1/devices/${path}`).catch(() => ({}));
   let verdict;
   try {
     verdict = await verifyState(trust, `device/${path}`);
@@ -79,7 +88,8 @@ async function find(address, trust) {
   if (!state) throw new Error(verdict.refused);
   const device = state.devices.find((one) => one.address === address);
   if (!device) throw new Error("the node sent the proof of another device");
-  return { device, state };
+  const { name, signer } = await stated;
+  return { device: { ...device, name, signer }, state };
 }
 
 /**
@@ -115,10 +125,9 @@ function failure(error) {
  * @param {string} [maker]
  */
 function statePanel({ device, state }, maker) {
-  const { address, owner, generation, since, enabled, reason, key, origin, sale, lock } = device;
-  const title = el("div", { class: "title" }, el("h1", {}, origin?.model ?? "Device"),
-    enabled ? pill("good", "enabled") : pill("bad", `disabled: ${reason}`));
-  return [title, panel("State", null, el("div", { class: "inside" }, verification(state), facts([
+  const { address, owner, generation, since, key, origin, sale, lock, signer } = device;
+  return panel("State", null, el("div", { class: "inside" }, facts([
+    origin && ["Model", origin.model],
     ["Made by", origin ? [maker ? `${maker}, ` : "", accountLink(origin.manufacturer)] : "unknown",
       origin && (maker ? "The organisation of this network confirms the name."
       : "No name is confirmed. Any account can publish a batch of any model.")],
@@ -129,12 +138,19 @@ function statePanel({ device, state }, maker) {
       : "not for sale"],
     lock && ["Locked by", ["agreement ", agreementLink(lock)],
       "The owner cannot sell or retire the device until the agreement ends."],
+    signer && signer !== address && ["Gateway", accountLink(signer),
+      "Signs the readings. The owner states name and gateway; the proof covers neither."],
     ["Account", accountLink(address)],
     ["Key", key ? el("code", { title: key }, short(key)) : "none"],
     state && ["Proof", ["commit ", commitLink(state.commit), ", ", epochLink(state.epoch)]],
     state && ["Genesis", el("code", {}, state.genesis), state.label],
-  ])))];
+  ])));
 }
+
+/** @param {Finding} finding */
+const title = ({ device, state }) => el("div", { class: "stack checked" },
+  el("div", { class: "title" }, el("h1", {}, deviceName(device)), deviceState(device)),
+  verification(state));
 
 /** @param {State} [state] */
 function verification(state) {
@@ -151,6 +167,7 @@ function verification(state) {
  * @param {URLSearchParams} query
  */
 const detailPanels = (device, trust, query) => [
+  lazyPanel("Agreements", () => agreementsOn(device)),
   el("div", { class: "columns" }, commandPanel(device), labelPanel(device.address)),
   lazyPanel("History", () => history(device.address)),
   grantPanels(device, trust),

@@ -60,7 +60,9 @@ export async function listGrants(party, address) {
 async function grantsOn({ address, owner }) {
   /** @param {Grant} grant */
   const covers = (grant) =>
-    ACTIONS.includes(grant.actions[0]) && (grant.device ?? address) === address;
+    ACTIONS.includes(grant.actions[0]) && (grant.device ?? address) === address
+    // A published name gives no access.
+    && !(grant.receiver === address && grant.scope.startsWith("name:"));
   const given = await listGrants("giver", owner);
   const roots = given.grants.filter((grant) => covers(grant) && !grant.parent);
   const parents = roots.filter((grant) => grant.may_delegate);

@@ -1,8 +1,9 @@
 // What is for sale: the offers that this node's ledger has.
 
 import { el, empty, panel, replace, table } from "./dom.js";
+import { growingTable, loadList } from "./lists.js";
 import { json, Trouble } from "./node.js";
-import { accountLink, bodyLink, moment, streamLink, whole } from "./words.js";
+import { accountLink, bodyLink, pill, relativeTime, streamLink, whole } from "./words.js";
 
 /** Shows all offers, or the offer `id`. */
 export async function market(main, id) {
@@ -25,23 +26,36 @@ export async function market(main, id) {
 async function offers() {
   let page;
   try {
-    page = await json("/v1/market/offers?limit=100");
+    page = await loadList("/v1/market/offers", "offers");
   } catch (trouble) {
     if (!(trouble instanceof Trouble) || trouble.status !== 404) throw trouble;
     return empty("No market", "The nodes of this network do not support offers yet.");
   }
-  if (!page.offers?.length) {
+  if (!page.items.length) {
     return empty("No offers", "Sell a stream with ",
       el("code", {}, "weft market sell STREAM --price 1 --per reading"));
   }
-  return offerTable(page.offers);
+  return growingTable(page.items, offerTable);
 }
 
 function offerTable(list) {
-  return table("Offers", [["Title", "wide"], ["Stream", ""], ["Price", ""], ["Sample", "number"],
-    ["Seller", ""], ["Until", ""], ["Offer", ""]], list.map((offer) => [
-    offer.title, streamLink(offer.stream, offer.seller), price(offer), sample(offer),
-    accountLink(offer.seller), moment(offer.expiry), bodyLink(offer.id)]));
+  return table("Offers", [["Title", "wide"], ["State", ""], ["Price", ""], ["Sample", "number"],
+    ["Seller", ""], ["Ends", ""], ["Offer", ""]], list.map((offer) => [
+    [offer.title, el("small", { class: "hint" }, streamLink(offer.stream, offer.source))],
+    sellerState(offer), price(offer), sample(offer), accountLink(offer.seller),
+    relativeTime(offer.expiry), bodyLink(offer.id)]));
+}
+
+/** An offer stays on the ledger when its seller stops, so the node asks the seller. */
+function sellerState({ id, addresses }) {
+  const state = el("span", {}, pill("", "asking the seller …"));
+  const at = addresses.join(", ");
+  json(`/v1/market/offers/${id}/seller`).then(({ reachable }) => {
+    if (reachable === null) throw new Error(`This node made no test of ${at}`);
+    replace(state, reachable ? pill("good", "seller online")
+      : pill("warn", "seller offline", `No seller answered this node at ${at}`));
+  }).catch((error) => replace(state, pill("", "not tested", error.message)));
+  return state;
 }
 
 export const price = (offer) => `${BigInt(offer.price).toLocaleString("en-US")} per ${offer.unit}`;

@@ -1,8 +1,9 @@
 // Tables of an agreement: parties with deposits, arbiters, votes, devices and sources.
 
 import { el, panel, table } from "./dom.js";
+import { partyRole, sourceLink } from "./template.js";
 import { settlementText } from "./timeline.js";
-import { accountLink, amount, deviceLink, pill, streamLink } from "./words.js";
+import { accountLink, amount, deviceLink, pill } from "./words.js";
 
 /** @import { Summary } from "./course.js" */
 /** @import { Agreement } from "./replay.js" */
@@ -15,7 +16,7 @@ export function partyPanels(agreement, summary) {
   /** @param {string} address */
   const vote = (address) => {
     const effects = summary?.votes.get(address);
-    return effects ? settlementText(effects) : "a settlement that this node cannot show";
+    return effects ? settlementText(effects, agreement) : "a settlement that this node cannot show";
   };
   return [partyPanel(agreement, summary),
     listPanel("Votes", "for a settlement", [["Account", ""], ["Vote", "wide"]],
@@ -23,17 +24,19 @@ export function partyPanels(agreement, summary) {
 }
 
 /** @param {Agreement} agreement */
-export function memberPanels({ status, arbiters, arbiters_required: required, devices, sources }) {
+export function memberPanels(agreement) {
+  const { status, arbiters, arbiters_required: required, devices, sources } = agreement;
   return [
     listPanel("Arbiters", `a settlement needs ${required} of ${arbiters.length}, or all parties`,
       [["Arbiter", ""], ["Account", ""]],
       arbiters.map((address, index) => [`${index}`, accountLink(address)])),
     listPanel("Devices", null, [["Device", ""], ["Account", ""], ["Owner", ""], ["Lock", ""]],
       devices.map(([address, party, isLocked], index) => [`${index}`, deviceLink(address),
-        `party ${party}`, status === "ended" ? "released" : isLocked ? "locked" : "not yet"])),
+        partyRole(agreement, party),
+        status === "ended" ? "released" : isLocked ? "locked" : "not yet"])),
     listPanel("Sources", null, [["Source", ""], ["Account", ""], ["Stream", "wide"]],
       sources.map(([account, stream], index) =>
-        [`${index}`, accountLink(account), streamLink(stream, account)])),
+        [`${index}`, accountLink(account), sourceLink({ account, stream })])),
   ];
 }
 
@@ -41,11 +44,12 @@ export function memberPanels({ status, arbiters, arbiters_required: required, de
  * @param {Agreement} agreement
  * @param {Summary} [summary]
  */
-function partyPanel({ parties, status }, summary) {
-  const columns = [["Party", ""], ["Account", ""], ["State", ""], ["Deposit", "number"],
+function partyPanel(agreement, summary) {
+  const { parties, status } = agreement;
+  const columns = [["Role", ""], ["Account", ""], ["State", ""], ["Deposit", "number"],
     ["Still locked", "number"], ["Received", "number", "Payments from other parties"]];
   const rows = parties.map(({ address, must_accept, deposit, remaining }, index) => [
-    `${index}`,
+    partyRole(agreement, index),
     accountLink(address),
     remaining !== null ? pill("good", "accepted")
       : pill("", must_accept && status === "proposed" ? "must accept" : "has not accepted"),

@@ -18,7 +18,8 @@ export const isDenied = (trouble) => trouble.status === 401 || trouble.status ==
 /** The address of `path` at this node, wherever a proxy has put the page. */
 export const at = (path) => new URL(path.slice(1), document.baseURI).href;
 
-async function ask(path) {
+/** The answer at `path`, before its body is read. */
+export async function ask(path) {
   let answer;
   try {
     const headers = { accept: "application/json, */*", ...authorization() };

@@ -1,57 +1,59 @@
-// Devices and agreements on the page of an account, with a link to its own label page.
+// Locks, devices and agreements on the page of an account, with a link to its own label page.
 
+import { agreementTable } from "./agreements.js";
+import { deviceTable } from "./devices.js";
 import { el, panel, table } from "./dom.js";
+import { growingTable, loadList } from "./lists.js";
 import { json } from "./node.js";
-import { agreementLink, agreementStatus, deviceLink, moment, pill } from "./words.js";
+import { agreementLink, amount, bodyLink, deviceLink, moment, short } from "./words.js";
 
-/** @import { Device } from "./verifier.js" */
-/**
- * @typedef {object} Listed
- * @property {string} id
- * @property {string} status
- * @property {{address: string}[]} parties
- * @property {{address: string}[]} devices
- * @property {string[]} arbiters
- * @property {number} end
- * @property {number | null} ended
- */
+/** @typedef {{kind: string, id: string, amount: string, until: ?number, name?: string}} Lock */
 
-const LISTED = 100;
+/** @param {string} id */
+const plainId = (id) => el("code", { title: id }, short(id));
+
+/** Purpose and link of each kind. @type {Record<string, [string, (id: string) => unknown]>} */
+const LOCKS = {
+  agreement_bond: ["Bond of an agreement", agreementLink],
+  agreement_deposit: ["Deposit in an agreement", agreementLink],
+  channel: ["Deposit in a payment channel", bodyLink],
+  device: ["Bond of a device", deviceLink],
+  grant: ["Bond of a Grant", bodyLink],
+  module: ["Bond of a module", plainId],
+  name: ["Bond of the name", bodyLink],
+  offer: ["Bond of the offer", bodyLink],
+  recovery: ["Bond of the recovery policy", plainId],
+};
+const LOCK_COLUMNS = [["Purpose", "wide"], ["Amount", "number"], ["Locked until", ""], ["Id", ""]];
+
+/** @param {{locks: Lock[], complete: boolean}} account */
+export const lockPanel = ({ locks, complete }) => locks.length > 0
+  && panel("Locks", complete ? "earliest end first" : "a part of the locks",
+    growingTable(locks, (shown) => table("Locks", LOCK_COLUMNS, shown.map(lockRow))));
+
+/** @param {Lock} lock */
+function lockRow({ kind, id, amount: locked, until, name = "" }) {
+  const [purpose, link] = LOCKS[kind] ?? [kind, plainId];
+  const release = kind === "device" ? "its retirement" : "its removal";
+  return [`${purpose} ${name}`, amount(locked),
+    until === null ? release : moment(until - until % 1000), link(id)];
+}
 
 /** @param {string} address */
 export async function devicePanels(address) {
-  /** @type {[{devices: Device[]}, {changes: unknown[]}]} */
-  const [{ devices }, { changes }] = await Promise.all([
-    json(`/v1/devices?owner=${address}&limit=${LISTED}`),
+  const [{ items, next }, { changes }] = await Promise.all([
+    loadList(`/v1/devices?owner=${address}`, "devices"),
     json(`/v1/devices/${address}/history?limit=1`),
   ]);
-  const rows = devices.map(({ address, origin, enabled, reason }) => [deviceLink(address),
-    origin?.model ?? "not proved", enabled ? pill("good", "enabled") : pill("bad", `${reason}`)]);
   return [
     changes.length > 0 && el("p", {}, "This account is the device ", deviceLink(address), "."),
-    rows.length > 0 && panel("Devices", rows.length === LISTED && `the first ${LISTED}`,
-      table("Devices", [["Device", ""], ["Model", "wide"], ["State", ""]], rows)),
+    items.length > 0 && panel("Devices", next && `the first ${items.length}`, deviceTable(items)),
   ];
 }
 
 /** @param {string} address */
 export async function agreementPanel(address) {
-  /** @type {{agreements: Listed[]}} */
-  const { agreements } = await json(`/v1/accounts/${address}/agreements?limit=${LISTED}`);
-  const rows = agreements.map((one) => [agreementLink(one.id), agreementStatus(one.status),
-    roleIn(one, address), moment(one.ended ?? one.end)]);
-  return rows.length > 0 && panel("Agreements",
-    rows.length === LISTED && `the first ${LISTED}; \`weft agree list\` has all`,
-    table("Agreements", [["Agreement", ""], ["State", ""], ["Role", ""], ["End", ""]], rows));
-}
-
-/**
- * @param {Listed} agreement
- * @param {string} account
- */
-function roleIn({ parties, arbiters, devices }, account) {
-  const party = parties.findIndex(({ address }) => address === account);
-  if (party >= 0) return `party ${party}`;
-  if (arbiters.includes(account)) return "arbiter";
-  return devices.some(({ address }) => address === account) ? "device" : "source";
+  const { items, next } = await loadList(`/v1/accounts/${address}/agreements`, "agreements");
+  return items.length > 0
+    && panel("Agreements", next && `the first ${items.length}`, agreementTable(items, address));
 }

@@ -26,17 +26,18 @@ export const NEWEST_COUNT = 20;
 /** Largest page of the API. */
 const PAGE_MAX = 1000;
 
+/** @param {object} query its undefined members are left out */
+export const parametersOf = (query) =>
+  new URLSearchParams(Object.entries(query).filter(([, value]) => value !== undefined));
+
 /**
  * Requests pages until `count` readings have arrived or the range ends.
  * @param {Query} query
  * @param {number} count
  * @returns {AsyncGenerator<Page>}
  */
-export async function* pages(query, count) {
-  const parameters = new URLSearchParams({ final: "1" });
-  for (const [name, value] of Object.entries(query)) {
-    if (value !== undefined) parameters.set(name, String(value));
-  }
+async function* pages(query, count) {
+  const parameters = parametersOf({ ...query, final: 1 });
   for (let missing = count; missing > 0;) {
     parameters.set("limit", String(Math.min(missing, PAGE_MAX)));
     const page = await json(`/v1/readings?${parameters}`);
@@ -64,8 +65,8 @@ async function collect(query, count) {
  * @param {Selection} selection
  * @returns {Promise<Series>}
  */
-export async function loadNewest(selection) {
-  const page = await collect({ ...selection, order: "desc" }, POINTS_MAX);
+export async function loadNewest(selection, count = POINTS_MAX) {
+  const page = await collect({ ...selection, order: "desc" }, count);
   return { ...page, readings: page.readings.reverse() };
 }
 

@@ -8,6 +8,7 @@ import { call } from "./module.js";
 /**
  * @typedef {object} Agreement
  * @property {string} module
+ * @property {import("./template.js").Template | null} [template] stated by the node, not proven
  * @property {"proposed" | "active" | "ended"} status
  * @property {number | null} result
  * @property {number} deadline

@@ -1,5 +1,4 @@
-// What somebody typed, and the view that shows it. The form of the text says what it is; only of 64
-// digits one has to ask the node whether they are a transaction, an agreement or a body.
+// The search field. The form of a text selects its view; names and short ids go to matches.js.
 
 import { announce } from "./dom.js";
 import { addressOf } from "./names.js";
@@ -11,10 +10,10 @@ export async function place(text) {
   const bare = query.toLowerCase();
   if (/^[0-9a-f]{64}$/.test(bare)) return `/${await which(bare)}/${bare}`;
   if (/^t?weft1[0-9a-z]{20,}$/.test(bare)) return `/account/${bare}`;
-  if (/^#?[0-9][0-9,]*$/.test(query)) return `/commit/${query.replace(/[#,]/g, "")}`;
+  if (/^(#[0-9,]+|\d+(,\d{3})+)$/.test(query)) return `/commit/${query.replace(/[#,]/g, "")}`;
   if (addressOf(query)) return `/account/${addressOf(query)}`;
   if (query.includes("*")) return `/streams?filter=${encodeURIComponent(query)}`;
-  return `/stream/${encodeURIComponent(query)}`;
+  return `/search/${encodeURIComponent(query)}`;
 }
 
 async function which(id) {

@@ -11,10 +11,13 @@ import { isDenied } from "./node.js";
 export function fill(parent, load) {
   const content = el("div", {}, el("p", { class: "empty" }, "Loading …"));
   replace(parent, content);
-  load().then((loaded) => replace(content, loaded), (error) => replace(content, isDenied(error)
-    ? empty("No access", "This node requires a reader token for this content.")
-    : empty("Not available", error.message)));
+  load().catch(unavailable).then((loaded) => replace(content, loaded));
 }
+
+/** @param {Error} error */
+export const unavailable = (error) => (isDenied(error)
+  ? empty("No access", "This node requires a reader token for this content.")
+  : empty("Not available", error.message));
 
 /**
  * @param {string} heading

@@ -104,7 +104,7 @@ export class SeriesView {
 }
 
 /** @param {import("./readings.js").Reading[]} readings */
-function pointsByField(readings) {
+export function pointsByField(readings) {
   /** @type {Map<string, Point[]>} */
   const fields = new Map();
   for (const { time, values } of readings) {

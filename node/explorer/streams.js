@@ -1,9 +1,11 @@
 // List of streams with their newest readings, filtered by a pattern, one page at a time.
 
 import { el, empty, refresh, replace, table } from "./dom.js";
+import { filterForm } from "./lists.js";
 import { isDenied, json, often } from "./node.js";
+import { lastHeard } from "./sensors.js";
 import { valueList } from "./values.js";
-import { accountLink, age, moment, number, streamLink, whole } from "./words.js";
+import { accountLink, moment, number, streamLink, whole } from "./words.js";
 
 /**
  * @typedef {object} Stream
@@ -35,7 +37,7 @@ export function streams(main, _path, query, fail) {
   const foot = el("div", { class: "row" });
   replace(main, el("div", { class: "title" }, el("h1", {}, "Streams"),
     el("p", { class: "lead" }, "A stream is a series of readings under one name.")),
-  filterForm(filter), list, foot);
+  filterForm("streams", "Name or pattern, such as hall/*", { filter }), list, foot);
   return often(POLL_MS, async () => {
     try {
       const page = await json(`/v1/streams?${parameters}`);
@@ -60,19 +62,6 @@ export const prunedNotice = (before) => before !== null && el("p", { class: "not
 /** @param {Record<string, string>} query */
 const link = (query) => `#/streams?${new URLSearchParams(query)}`;
 
-/** @param {string} filter */
-function filterForm(filter) {
-  const input = el("input", { value: filter, autocapitalize: "off" });
-  /** @param {Event} event */
-  const onsubmit = (event) => {
-    event.preventDefault();
-    location.hash = link({ filter: input.value.trim() });
-  };
-  return el("form", { class: "controls", onsubmit },
-    el("label", {}, "Name or pattern, such as hall/*", input),
-    el("button", { class: "button" }, "Filter"));
-}
-
 /**
  * @param {string} filter
  * @param {boolean} more
@@ -84,11 +73,12 @@ function noStreams(filter, more) {
 }
 
 /** @param {Stream} stream */
-function row({ name, issuer, issuer_count, readings, per_minute, last }) {
+function row(stream) {
+  const { name, issuer, issuer_count, readings, per_minute, last } = stream;
   return [
     streamLink(name),
     last ? valueList(last, 3) : "deleted",
-    last ? el("span", { title: moment(last.time) }, age(Date.now() - last.time)) : "–",
+    last ? lastHeard({ ...stream, last }) : "–",
     per_minute === null ? "–" : rate(per_minute),
     whole(readings),
     [accountLink(issuer), issuer_count > 1 && ` and ${whole(issuer_count - 1)} more`],

@@ -2,6 +2,7 @@
 
 import { Chart } from "./chart.js";
 import { choice, el, panel, refresh, replace, table } from "./dom.js";
+import { partyRole, sourceText, splitSource } from "./template.js";
 import { accountLink, amount, bodyLink, bytes, commitLink, moment, pill, whole }
   from "./words.js";
 
@@ -12,6 +13,8 @@ const PAGE = 25;
 const TEXT_CHARS_MAX = 200;
 const COLUMNS = [["Step", "number"], ["Ledger time", ""], ["Event", "wide"], ["Cause", ""]];
 const [ALL, EVENTS] = ["All steps", "Without plain readings"];
+/** @type {Record<string, string>} */
+const LEVEL_MOODS = { warning: "warn", violation: "bad" };
 /** Events that need no details. @type {Record<string, string>} */
 const PLAIN_EVENTS = {
   start: "the agreement starts",
@@ -37,17 +40,16 @@ export class Timeline {
   #curves = { names: "", selected: "" };
   /** @type {{agreement: Agreement, summary: Summary} | undefined} */
   #data;
-  #readings = panel("Readings", "times stated by the device",
+  readings = panel("Readings", "times stated by the device",
     el("div", { class: "inside" }, this.#sources, this.#chart.element, this.#caption));
-  #steps = panel("Time line", "newest first", el("div", { class: "inside" }, el("div", {},
+  steps = panel("Time line", "newest first", el("div", { class: "inside" }, el("div", {},
     choice("Steps", [ALL, EVENTS], ALL, (/** @type {string} */ filter) => {
       [this.#filter, this.#listed] = [filter, PAGE];
       this.#drawSteps();
     }))), this.#rows, this.#foot);
-  elements = [this.#readings, this.#steps];
 
   constructor() {
-    this.#readings.hidden = this.#steps.hidden = true;
+    this.readings.hidden = this.steps.hidden = true;
   }
 
   /**
@@ -56,17 +58,17 @@ export class Timeline {
    */
   show(agreement, summary) {
     this.#data = summary && { agreement, summary };
-    this.#readings.hidden = !summary?.curves.length;
-    this.#steps.hidden = !summary;
+    this.readings.hidden = !summary?.curves.length;
+    this.steps.hidden = !summary;
     this.#drawChart();
     this.#drawSteps();
   }
 
   #drawChart() {
     if (!this.#data?.summary.curves.length) return;
-    const { agreement: { sources }, summary: { curves } } = this.#data;
+    const { agreement: { sources, template }, summary: { curves } } = this.#data;
     const names = curves.map(({ source }) =>
-      sources[source][1] + (sources.length > 1 ? ` (source ${source})` : ""));
+      sourceText(sources[source][1]) + (sources.length > 1 ? ` (source ${source})` : ""));
     const index = Math.max(0, names.indexOf(this.#curves.selected));
     if (this.#curves.names !== JSON.stringify(names)) {
       this.#curves.names = JSON.stringify(names);
@@ -76,11 +78,18 @@ export class Timeline {
           this.#drawChart();
         }));
     }
-    const { points, count } = curves[index];
+    const { source, count } = curves[index];
+    const { unit } = splitSource(sources[source][1]);
+    const text = (/** @type {number} */ value) => (unit ? `${value} ${unit}` : `${value}`);
+    const points = curves[index].points.map((point) => ({ ...point, text: text(point.value) }));
+    const { min = null, max = null } = template ?? {};
+    const limits = [min !== null && `at least ${text(min)}`, max !== null && `at most ${text(max)}`]
+      .filter(Boolean).join(", ");
     const sorted = points.toSorted((a, b) => a.value - b.value);
-    this.#chart.show(points, `${names[index]} over time`);
+    this.#chart.show(points, `${names[index]} over time`, { min, max });
     replace(this.#caption, `${names[index]}: ${whole(count)} reading${count === 1 ? "" : "s"},`
       + ` lowest ${sorted[0].text}, highest ${sorted[sorted.length - 1].text}.`,
+    limits && ` Limits (dashed): ${limits}.`,
     count > points.length && " The chart has the lowest and the highest of each interval.");
   }
 
@@ -93,7 +102,7 @@ export class Timeline {
       whole(entry.number),
       moment(entry.time),
       el("div", { class: "stack" }, el("div", {}, eventText(entry, agreement)),
-        entry.effects.map((effect) => el("div", {}, effectLine(effect)))),
+        entry.effects.map((effect) => el("div", {}, effectLine(effect, agreement)))),
       entry.body ? bodyLink(entry.body) : el("span", {}, "commit ", commitLink(entry.commit)),
     ]);
     refresh(this.#rows, table("Time line", COLUMNS, rows));
@@ -113,6 +122,13 @@ export const untrusted = (text) =>
   el("bdi", {}, text.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, "\ufffd"));
 
 /**
+ * Text of a module, which writes statements between backticks.
+ * @param {string} text
+ */
+export const moduleText = (text) => text.split(/`([^`]+)`/)
+  .map((part, index) => (index % 2 ? el("code", {}, untrusted(part)) : untrusted(part)));
+
+/**
  * @param {Entry} entry
  * @param {Agreement} agreement
  */
@@ -124,7 +140,7 @@ function eventText(entry, agreement) {
     case "accept":
       return [actor, ` ${kind}s`];
     case "vote":
-      return [actor, ` votes to settle: ${settlementText(settlement)}`,
+      return [actor, ` votes to settle: ${settlementText(settlement, agreement)}`,
         ...expiry ? ["; valid until ", moment(Math.min(expiry, agreement.end))] : []];
     case "withdraw_vote":
       return [actor, " withdraws its vote"];
@@ -137,7 +153,7 @@ function eventText(entry, agreement) {
       return [
         ...kind === "evidence" ? [actor, " presents "] : [],
         count > 1 ? `${whole(count)} readings of ` : "reading of ",
-        agreement.sources[source ?? 0][1],
+        sourceText(agreement.sources[source ?? 0][1]),
         count > readings.length ? `, the last ${readings.length}:` : ": ",
         ...readings.map((reading) => el(count > 1 ? "div" : "span", {}, readingText(reading),
           el("span", { class: "note" }, ` at ${moment(reading.time)}`))),
@@ -161,17 +177,23 @@ function readingText({ thousandths, text, bytes: length }) {
  * @param {string | null} address
  * @param {Agreement} agreement
  */
-function roleOf(address, { parties, arbiters }) {
+function roleOf(address, agreement) {
+  const { parties, arbiters } = agreement;
   if (address === null) return "another account";
   const [party, arbiter] =
     [parties.findIndex((one) => one.address === address), arbiters.indexOf(address)];
-  return party >= 0 ? `party ${party}` : arbiter >= 0 ? `arbiter ${arbiter}` : accountLink(address);
+  if (party >= 0) return partyRole(agreement, party);
+  return arbiter >= 0 ? `arbiter ${arbiter}` : accountLink(address);
 }
 
-/** @param {Effect} effect */
-const effectLine = (effect) => (effect.kind === "notify"
-  ? [pill(effect.level === "info" ? "" : "bad", effect.level), " ", untrusted(effect.text)]
-  : el("b", {}, effectText(effect)));
+/** @type {(effect: Effect, agreement: Agreement) => unknown} */
+const effectLine = (effect, agreement) => (effect.kind === "notify"
+  ? [pill(LEVEL_MOODS[effect.level] ?? "", effect.level), " ", ...moduleText(effect.text)]
+  : el("b", {}, withRoles(effectText(effect), agreement)));
+
+/** @type {(text: string, agreement: Agreement) => string} */
+const withRoles = (text, agreement) =>
+  text.replace(/party (\d+)/g, (_, party) => partyRole(agreement, Number(party)));
 
 /** @param {Effect} effect */
 function effectText(effect) {
@@ -181,6 +203,6 @@ function effectText(effect) {
     : `pay ${amount(effect.amount)} from party ${effect.from} to party ${effect.to}`;
 }
 
-/** @param {Effect[]} effects */
-export const settlementText = (effects) =>
-  [...effects.map(effectText), "return all remainders"].join(", ");
+/** @type {(effects: Effect[], agreement: Agreement) => string} */
+export const settlementText = (effects, agreement) =>
+  withRoles([...effects.map(effectText), "return all remainders"].join(", "), agreement);

@@ -93,7 +93,8 @@ function said({ content, issuer, authentic, sequence, time, expires }) {
   return panel("Content", null, el("div", { class: "inside" }, facts([
     content.kind === "data" && ["Stream", streamLink(content.stream, issuer)],
     content.kind === "data" && ["As sent", el("details", { open: !content.decoded },
-      el("summary", {}, "Raw content"), el("pre", { tabindex: 0 }, pretty(content)))],
+      el("summary", {}, "Raw content"),
+      el("pre", { tabindex: 0 }, content.text ?? content.data))],
     content.kind === "data" && ["Format", content.content_type_name ?? `${content.content_type}`],
     content.kind === "transfer" && ["Sends", el("ul", {}, content.outputs.map(({ to, amount }) =>
       el("li", {}, `${BigInt(amount).toLocaleString("en-US")} to `, accountLink(to))))],
@@ -124,14 +125,4 @@ function place({ id, body, parents, position, size, scheme, key, nonce, attachme
     ["Signing key", el("code", {}, key)],
     ["Proof of work", el("code", {}, nonce), "The nonce. The work limits spam; it earns nothing."],
   ])));
-}
-
-/** JSON with its lines, all else as it is. */
-function pretty({ text, data }) {
-  if (text === undefined) return data;
-  try {
-    return JSON.stringify(JSON.parse(text), null, 2);
-  } catch {
-    return text;
-  }
 }

@@ -21,10 +21,11 @@ const TEXT_CHARS_MAX = 90;
 export const isSealed = (reading) => reading.content_type === SEALED_BATCH;
 
 /**
- * Name of a field with its unit, so that no chart and no column mixes units.
+ * Name of a field with its unit, so that no chart mixes units.
  * @param {Value} value
  */
-export const fieldName = ({ name, unit }) => (unit ? `${name} (${unit})` : name);
+export const fieldName = ({ name, unit }) =>
+  (unit && !name.includes(unit) ? `${name} (${unit})` : name);
 
 const DECIMAL = new Intl.NumberFormat("en-US", {
   useGrouping: false, maximumSignificantDigits: 17,
@@ -34,7 +35,7 @@ const DECIMAL = new Intl.NumberFormat("en-US", {
  * The text of a value, or its digits as sent; empty for null.
  * @param {Value} value
  */
-export const asSent = ({ value, text }) =>
+const asSent = ({ value, text }) =>
   text ?? (value === undefined ? "" : DECIMAL.format(value));
 
 /** @param {string} text */
@@ -54,7 +55,7 @@ export const valueText = (value) =>
  * @param {number} count
  */
 export function valueList(reading, count) {
-  const { values, text, data = "" } = reading;
+  const [{ text, data = "" }, values] = [reading, leaves(reading)];
   if (isSealed(reading)) return el("span", {}, "sealed readings");
   if (!values.length) {
     return el("span", {}, abridge(text ?? `${bytes(data.length / 2)} of binary data`));
@@ -63,4 +64,16 @@ export function valueList(reading, count) {
     values.slice(0, count).map((value) => el("span", {},
       el("small", {}, abridge(value.name)), " ", el("b", {}, valueText(value)), " ")),
     values.length > count && el("small", {}, `and ${values.length - count} more`));
+}
+
+/**
+ * The values without texts that other values repeat: arrays, the whole content, and units.
+ * @param {Decoded} reading
+ */
+function leaves({ values, text: content }) {
+  if (values.length < 2) return values;
+  const units = new Set(values.map(({ unit }) => unit));
+  return values.filter(({ name, text }) => text === undefined
+    || !(units.has(text) || text.trim() === content?.trim()
+      || (text.startsWith("[") && values.some((other) => other.name.startsWith(`${name}.`)))));
 }

@@ -68,6 +68,9 @@ export function ago(ms) {
   return since < 0 ? moment(ms) : `${moment(ms)} (${span(since)} ago)`;
 }
 
+/** The distance of a moment from now, with the moment as its tooltip. */
+export const relativeTime = (ms) => el("span", { title: moment(ms) }, age(Date.now() - ms));
+
 /** The start and the end of an id or an address. */
 export function short(id, start = 8, end = 6) {
   return id.length <= start + end + 1 ? id : `${id.slice(0, start)}…${id.slice(-end)}`;
@@ -134,9 +137,6 @@ const HINTS = {
   rejected: "The transaction is final, but the ledger did not apply it",
   stale: "The transaction refers to a commit that is too old",
 };
-
-/** The status of an agreement, as a pill. */
-export const agreementStatus = (status) => pill(status === "active" ? "good" : "", status);
 
 /** A short label in a colour; `hint` is its tooltip. */
 export const pill = (mood, text, hint) => el("span", { class: `pill ${mood}`, title: hint }, text);

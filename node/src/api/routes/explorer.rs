@@ -1,6 +1,6 @@
 //! Explorer: the web page of a node.
 //!
-//! JavaScript modules, a style sheet and a WebAssembly verifier are part of the program. They need
+//! JavaScript modules, style sheets and a WebAssembly verifier are part of the program. They need
 //! no build step, load nothing from other hosts, and use the public API.
 //!
 //! Invariant: the content security policy allows the page's own scripts and requests to its own
@@ -54,7 +54,9 @@ const PAGE: Asset =
 const ASSETS: &[Asset] = &assets![
     "access.js" SCRIPT,
     "account.js" SCRIPT,
+    "activity.js" SCRIPT,
     "agreement.js" SCRIPT,
+    "agreements.js" SCRIPT,
     "app.js" SCRIPT,
     "axes.js" SCRIPT,
     "bytes.js" SCRIPT,
@@ -66,6 +68,7 @@ const ASSETS: &[Asset] = &assets![
     "csv.js" SCRIPT,
     "dag.js" SCRIPT,
     "device.js" SCRIPT,
+    "devices.js" SCRIPT,
     "dom.js" SCRIPT,
     "download.js" SCRIPT,
     "epoch.js" SCRIPT,
@@ -76,12 +79,16 @@ const ASSETS: &[Asset] = &assets![
     "issuers.js" SCRIPT,
     "label.js" SCRIPT,
     "lanes.js" SCRIPT,
+    "lists.js" SCRIPT,
     "market.js" SCRIPT,
+    "matches.js" SCRIPT,
     "members.js" SCRIPT,
     "module.js" SCRIPT,
     "names.js" SCRIPT,
     "network.js" SCRIPT,
     "node.js" SCRIPT,
+    "outcome.js" SCRIPT,
+    "overview.js" SCRIPT,
     "owned.js" SCRIPT,
     "picture.js" SCRIPT,
     "preview.js" SCRIPT,
@@ -95,9 +102,13 @@ const ASSETS: &[Asset] = &assets![
     "sealed.js" SCRIPT,
     "search.js" SCRIPT,
     "section.js" SCRIPT,
+    "sensors.js" SCRIPT,
     "series.js" SCRIPT,
     "stream.js" SCRIPT,
     "streams.js" SCRIPT,
+    "summaries.css" STYLES,
+    "template.js" SCRIPT,
+    "tiles.js" SCRIPT,
     "timeline.js" SCRIPT,
     "token.js" SCRIPT,
     "transaction.js" SCRIPT,
