@@ -111,10 +111,10 @@ def check_start(screen: Screen, trip: Trip) -> None:
         expect_text(page, text)
     screen.done("agreement-proposed", (503,))
     trip.run("agree accept {id} --yes", "seller")
-    expect(page.locator(".title")).to_contain_text("active")
+    expect(page.locator(".outcome")).to_contain_text("Active")
     trip.report()
     trip.run("agree settle {id} --pay 0:1:60000", "buyer")
-    expect(rows(page, "Votes")).to_contain_text(["pay 60,000 from party 0 to party 1"])
+    expect(rows(page, "Votes")).to_contain_text(["pay 60,000 from buyer to seller"])
     screen.done("agreement-followed", (503,))
 
 
@@ -133,7 +133,7 @@ def check_active(screen: Screen, trip: Trip) -> None:
     expect(rows(page, "Arbiters")).to_have_count(1)
     expect(rows(page, "Sources")).to_contain_text(["box-7/temp"])
     press(page, "Show older")
-    expect(rows(page, "Time line").last).to_contain_text("party 0 proposes")
+    expect(rows(page, "Time line").last).to_contain_text("buyer proposes")
     press(page, "Without plain readings")
     events = ["votes to settle", "excursion: 9.5 °C", "<i>x</i>\ufffd", "starts", "accepts"]
     expect(rows(page, "Time line")).to_contain_text(events)
@@ -158,7 +158,7 @@ def check_links(screen: Screen, trip: Trip) -> None:
     page = screen.page
     link, heading = page.locator(f'a[href="#/agreement/{trip.id}"]'), page.locator("h1")
     screen.open(f"device/{trip.addresses['box']}")
-    expect(link).to_be_visible()
+    expect(link).to_have_count(2)
     expect(page.get_by_role("button", name="Sell")).to_have_count(0)
     screen.done("agreement-device", (503,))
     screen.open(f"account/{trip.addresses['lab']}")
@@ -176,7 +176,7 @@ def check_links(screen: Screen, trip: Trip) -> None:
     page.get_by_role("searchbox").fill(trip.proposal.upper())
     page.get_by_role("searchbox").press("Enter")
     expect_text(page, "must accept")
-    expect(heading).to_have_text("Agreement")
+    expect(heading).to_have_text("Cold chain")
     screen.done("agreement-search", (404, 503))
 
 
@@ -240,10 +240,10 @@ def check_ended(screen: Screen, trip: Trip) -> None:
     """An ended agreement has its result, its payments, and the terms from step 0."""
     page = screen.page
     screen.open(f"agreement/{trip.id}")
-    for text in ("Final state", "fulfilled", "120,000 to the seller", "released"):
+    for text in ("Final state", "Fulfilled", "120,000 to the seller", "released"):
         expect_text(page, text)
     last = rows(page, "Time line").first
-    for text in ("states arrived", "pay 120,000 from party 0 to party 1", "transfer device 0"):
+    for text in ("states arrived", "pay 120,000 from buyer to seller", "transfer device 0"):
         expect(last).to_contain_text(text)
     expect(rows(page, "Parties").locator("[data-label=Received]")).to_have_text(["0", "120,000"])
     screen.done("agreement-ended")

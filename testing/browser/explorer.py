@@ -25,6 +25,7 @@ import devices
 import epochs
 import layout
 import quiet
+import sensors
 from playwright.sync_api import expect, sync_playwright
 
 WIDTHS = {"phone": (390, 844), "desk": (1440, 900)}
@@ -296,7 +297,7 @@ def others(page, network):
     offer.get_by_role("link").last.click()
     expect(page.page.get_by_role("heading", level=1)).to_have_text("Offer")
     page.page.get_by_role("button", name="Verify in this browser").click()
-    expect(page.page.locator(".verdict.good")).to_contain_text("1 per reading")
+    expect(page.page.locator(".verdict.good")).to_contain_text("1 per chunk")
     page.done("offer")
     page.open("nothing")
     expect(page.page.locator("main")).to_contain_text("Unknown page")
@@ -347,7 +348,8 @@ def main():
     parser.add_argument("--files", type=pathlib.Path,
                         help="take the explorer's files from this folder, to work on them")
     parser.add_argument("--smooth", action="store_true", help="only measure frames")
-    parser.add_argument("--only", choices=["quiet", "epochs", "device", "agreement", "busy"],
+    parser.add_argument("--only",
+                        choices=["quiet", "epochs", "device", "agreement", "sensors", "busy"],
                         help="check one network only")
     options = parser.parse_args()
     if options.pictures:
@@ -355,7 +357,8 @@ def main():
     began = time.monotonic()
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        parts = {"quiet": quiet, "epochs": epochs, "device": devices, "agreement": agreements}
+        parts = {"quiet": quiet, "epochs": epochs, "device": devices, "agreement": agreements,
+                 "sensors": sensors}
         for name, part in parts.items():
             if options.only in (None, name) and not options.smooth:
                 part.check(pathlib.Path(options.weft), lambda base: screens(browser, base, options))

@@ -90,6 +90,8 @@ def check_empty(screen: Screen) -> None:
     for view, route, text in (
         ("live", "", "No transactions yet"),
         ("stream", ROOM, "No readings yet"),
+        ("devices", "devices", "No devices yet"),
+        ("agreements", "agreements", "No agreements yet"),
         ("streams", "streams", "No streams yet"),
     ):
         screen.open(route)
@@ -102,7 +104,7 @@ def check_live(screen: Screen) -> None:
     """The graph shows stored transactions on the first screen, and their values."""
     page = screen.page
     screen.open("")
-    expect(rows(page, "Active streams").filter(has_text="hall/door")).to_contain_text("12.5 deg")
+    expect(page.locator(".tile", has_text="hall/door")).to_contain_text("12.5 deg")
     expect(page.locator("canvas")).to_be_in_viewport(ratio=1)
     counts = rows(page, "Newest commits").locator("[data-label=Transactions]")
     expect(counts).to_have_text([re.compile("^[1-9]")] * 6)
@@ -212,8 +214,11 @@ def check_download(screen: Screen, network: QuietNetwork) -> None:
         return
     screen.open("stream/yard%2Fmeter?range=30d")
     expect_text(page, "a sample of")
+    assert download(page).count(b"\n") == METER_READINGS + 1
+    # A real range of this size would take minutes to post.
+    page.route("**/v1/readings.csv?*", lambda route: route.fulfill(body=bytes(33 << 20)), times=1)
     press(page, "Download CSV")
-    expect_text(page, "exceeds 50,000 rows")
+    expect_text(page, "exceeds 32 MiB")
     weft.run(*page.locator("pre").inner_text().split()[1:]).ok()
     assert (weft.folder / "readings.csv").read_text().count("\n") == METER_READINGS + 1
     screen.done("quiet-too-large")

@@ -14,7 +14,7 @@ from program import Server, Weft, ask
 STEP_S = 600
 WEEK_READINGS = 1008
 START_S = (int(time.time()) // 86_400 - 9) * 86_400
-# Readings of `yard/meter`: more than the explorer downloads.
+# Readings of `yard/meter`: a download of many pages.
 METER_READINGS = 50_200
 LONG_NAME = "yard/" + "W" * 50 + " ?#'&"
 # Texts that a spreadsheet executes or splits, and numbers that print in several ways.
