@@ -30,7 +30,7 @@ export async function account(main, address) {
     el("div", { class: "title" }, heading, registered(found)),
     el("p", {}, el("code", {}, found.address)),
     nameForm(found.address, rename),
-    el("dl", { class: "figures" }, figures.map(({ element }) => element)),
+    el("dl", { class: "figures amounts" }, figures.map(({ element }) => element)),
     lockPanel(locks),
     devices,
     agreements,

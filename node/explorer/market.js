@@ -41,7 +41,8 @@ async function offers() {
 function offerTable(list) {
   return table("Offers", [["Title", "wide"], ["State", ""], ["Price", ""], ["Sample", "number"],
     ["Seller", ""], ["Ends", ""], ["Offer", ""]], list.map((offer) => [
-    [offer.title, el("small", { class: "hint" }, streamLink(offer.stream, offer.source))],
+    [offer.title !== offer.stream && el("div", {}, offer.title),
+      streamLink(offer.stream, offer.source)],
     sellerState(offer), price(offer), sample(offer), accountLink(offer.seller),
     relativeTime(offer.expiry), bodyLink(offer.id)]));
 }
