@@ -217,11 +217,15 @@ impl<'a> Overview<'a> {
         let start = self.agreement.start.unwrap_or(spec.deadline);
         let late = (template.needs)(&spec.terms, start.as_millis()).err();
         let late = late.map(|error| format!("at the deadline for acceptance: {error}"));
-        let misfits = self.needs().map(|needs| misfits(spec, template, &needs));
-        let is_outdated =
-            self.agreement.status == Status::Proposed && spec.module != ModuleId::of(template.code);
+        let is_earlier = spec.module != ModuleId::of(template.code);
         let outdated = "the module is of an earlier release; a new proposal gets the corrected one";
-        let outdated = is_outdated.then(|| outdated.to_owned());
+        let outdated =
+            (is_earlier && self.agreement.status == Status::Proposed).then(|| outdated.to_owned());
+        let misfits = self.needs().map(|mut needs| {
+            // An earlier module has another state, whose length the start checks.
+            needs.state_limit = if is_earlier { 0 } else { needs.state_limit };
+            misfits(spec, template, &needs)
+        });
         late.into_iter().chain(outdated).chain(misfits.into_iter().flatten()).collect()
     }
 

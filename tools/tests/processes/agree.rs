@@ -21,7 +21,7 @@ fn warm_goods_are_refunded_and_a_dispute_is_settled() {
     dev.run(&new).fails(2, &["need 1 x --sensor"]);
     let new = format!("{new} --sensor {sensor}/box/temp");
     dev.run(&format!("{new} --arbiter {bob}")).fails(2, &["arbiters and devices differ"]);
-    dev.run(&new.replace("120000", "999000000000")).fails(4, &["weft balance"]);
+    dev.run(&new.replace("120000", "999000000000")).fails(4, &["needs 999,000,"]);
     let new = format!("{new} --arbiter {acme}");
     let first = dev.field(&new, "agreement");
     refund(&dev, &first);
@@ -149,6 +149,8 @@ fn try_reads_the_files_of_exports_and_spreadsheets() {
     attempt("", b"time,stream,t\n1736946000,a,4\n1736946001,b,4\n").fails(2, &["line 3"]);
     attempt(" --allow 31d", gap).fails(2, &["at most 30 days"]);
     attempt(" --unit degF", gap).fails(2, &["°C"]);
+    let year = "metered --price 1 --rated 1 --deposit 9 --until 365d";
+    try_with(dir.path(), year, gap).fails(2, &["15 days after its deadline"]);
     let shock = "shock --limit 3.99 --refund 100 --pay 1000 --arrival-by 1d --max-gap 1h";
     assert_eq!(result(try_with(dir.path(), shock, gap)), "reduced");
     try_with(dir.path(), &shock.replace('.', ","), gap).fails(2, &["with a point"]);
