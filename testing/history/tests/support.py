@@ -73,6 +73,7 @@ class NetworkTest(unittest.TestCase):
     folder: Path
     env: dict[str, str]
     node: subprocess.Popen[str]
+    init_flags = ""
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -90,7 +91,7 @@ class NetworkTest(unittest.TestCase):
             "WEFT_NODE": f"http://127.0.0.1:{port}",
             "WEFT_KEY": "net/demo0.key",
         }
-        cls.weft(f"init --nodes 1 --out net --work-bits 2 --base-port {port}")
+        cls.weft(f"init --nodes 1 --out net --work-bits 2 --base-port {port} {cls.init_flags}")
         cls.start_node()
 
     @classmethod

@@ -15,6 +15,9 @@ ROUNDS_BEFORE_SNAPSHOT = 1_700
 class Nodes(NetworkTest):
     """A validator, and a node that joins later."""
 
+    # Later protocols have shorter rounds, and a keep window of ten times as many.
+    init_flags = "--protocol 2"
+
     def status(self, url: str) -> Any:
         """Return the status of a node."""
         return json.loads(self.weft("status --json", WEFT_NODE=url))["status"]
