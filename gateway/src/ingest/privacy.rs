@@ -37,7 +37,7 @@ impl PrivacyFilter {
             ));
         };
         let device = self.devices.claim(name).ok_or(refuse(
-            "the device has no owner in claimed.toml; run `weft device claim` with --name",
+            "the device has no owner in claimed.toml; run `weft device claim NAME --plain`",
         ))?;
         let stream = StreamName::parse(&stream).expect("the ingest has checked the name");
         Ok(Content::Private { device, stream, reading: Reading { time, content_type, bytes } })

@@ -2,16 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_core::{address::Address, digest::BodyId, tx::StreamName};
+use weft_core::{digest::BodyId, tx::StreamName};
 use weft_job::{CREDENTIALS_FILE, Remote, SealedStream, Source, parse_credentials};
 use weft_market::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_node::config::FixedPeer;
 
 use crate::{
     account::{address_of, default_key_file},
-    args::resolve_endpoint,
+    args::{
+        id::{IdKind, ShortId},
+        resolve_endpoint,
+    },
+    devices::Resolver,
     failure::Failure,
-    files::{labels, text_file},
+    files::{contexts, text_file},
     target::Target,
 };
 
@@ -45,12 +49,12 @@ pub(crate) struct SourceArgs {
     key: Option<PathBuf>,
     /// Id of a grant to read; for fleet chunks, one of the gateway for all devices
     #[arg(long, value_name = "ID", requires = "gateway")]
-    grant: Option<BodyId>,
+    grant: Option<ShortId>,
     /// Read this private stream of the gateway, in place of its fleet chunks
     #[arg(long, value_name = "STREAM", value_parser = StreamName::parse)]
     #[arg(requires_all = ["gateway", "device"])]
     private: Option<StreamName>,
-    /// Address or label of the device of the private stream
+    /// Name, label or address of the device of the private stream
     #[arg(long, value_name = "ADDRESS", requires = "private")]
     device: Option<String>,
 }
@@ -89,14 +93,20 @@ impl SourceArgs {
     }
 
     async fn sealed(&self, gateway: &FixedPeer, target: &Target) -> Result<SealedStream, Failure> {
+        let node = target.client()?;
+        let grant: Option<BodyId> =
+            ShortId::resolve_some(self.grant.as_ref(), &node, IdKind::Grant).await?;
         let device = match &self.device {
             Some(text) => {
-                let kind = target.client()?.tips().await?.kind;
-                Address::parse(&labels::resolve(text)?, kind).map_err(Failure::usage)?
+                Resolver::connect(&node, self.key.as_deref()).await?.account(text).await?
             }
             None => FLEET_DEVICE,
         };
-        let file = self.key.clone().map_or_else(default_key_file, Ok)?;
+        let file = self
+            .key
+            .clone()
+            .or(contexts::active()?.key.clone())
+            .map_or_else(default_key_file, Ok)?;
         let account = address_of(Some(&file))?;
         let endpoint = resolve_endpoint(gateway).await?;
         Ok(SealedStream {
@@ -104,7 +114,7 @@ impl SourceArgs {
             address: endpoint.address,
             stream: self.private.as_ref().map_or(FLEET_STREAM, StreamName::as_str).to_owned(),
             device: device.first_key().0,
-            grant: self.grant.map(|grant| grant.0),
+            grant: grant.map(|grant| grant.0),
             account: account.first_key().0,
             key: file,
         })

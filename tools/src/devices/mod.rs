@@ -5,7 +5,6 @@ pub(crate) mod input;
 pub(crate) mod names;
 pub(crate) mod private;
 mod proofs;
-#[expect(dead_code, reason = "the commands adopt this one by one")]
 pub(crate) mod resolver;
 mod session;
 pub(crate) mod view;

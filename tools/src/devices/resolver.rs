@@ -82,7 +82,7 @@ pub(crate) async fn default_issuer(node: &NodeClient, stream: &str) -> Option<St
     Some(signer.text(resolver.kind))
 }
 
-/// The address of an address, a label or a device. The node validates a written address.
+/// The address of an address, a label or a device. The node validates all other text.
 pub(crate) async fn account(
     node: &NodeClient,
     text: &str,
@@ -92,6 +92,13 @@ pub(crate) async fn account(
         return Ok(address);
     }
     let resolver = Resolver::connect(node, key).await?;
+    let is_device = match text.parse() {
+        Ok(name) => resolver.find(&name).await?.is_some(),
+        Err(_) => text.contains('/'),
+    };
+    if !is_device {
+        return labels::resolve(text);
+    }
     Ok(resolver.account(text).await?.text(resolver.kind))
 }
 

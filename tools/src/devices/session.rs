@@ -18,7 +18,10 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 
-use super::{Resolver, names::DeviceNames};
+use super::{
+    Resolver,
+    names::{DeviceNames, resolve_offline},
+};
 use crate::{
     account::{Account, address_of},
     failure::{Exit, Failure},
@@ -142,10 +145,10 @@ impl Ledger {
 
     /// Parses an address, the name of a claimed device, or a label.
     pub(crate) fn address(&self, text: &str) -> Result<Address, Failure> {
-        let resolved = labels::resolve(self.names.address(text).unwrap_or(text))?;
+        let resolved = resolve_offline(self.names.address(text).unwrap_or(text))?;
         Address::parse(&resolved, self.kind).map_err(|error| {
             Failure::usage(format!("{text:?} is no name, label or address: {error}"))
-                .next("`weft device show` lists your devices, and `weft label` your labels")
+                .next("`weft device list` lists your devices, and `weft label` your labels")
         })
     }
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER_PERMISSIVE;
+use futures_util::future::try_join_all;
 use serde::Deserialize;
 use serde_json::Value;
 use weft_client::host::{
@@ -27,6 +28,7 @@ use weft_core::{
 use super::{AgreementId, session::AgreementSession};
 use crate::{
     agreements::source::carries,
+    args::id::{IdKind, ShortId},
     devices::{PAGE, SignerArgs},
     failure::{Exit, Failure},
     import::{parse_content_type, text::lines},
@@ -43,7 +45,7 @@ pub(super) struct Args {
     agreement: AgreementId,
     /// Transactions to present, in this order [default: those of all sources in the range]
     #[arg(value_name = "TRANSACTION", conflicts_with_all = ["since", "until", "stream"])]
-    transactions: Vec<TxId>,
+    transactions: Vec<ShortId>,
     /// Start of the range: 2027-01-15, or a span before now [default: start of the agreement]
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
@@ -84,7 +86,10 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     let mut open = AgreementSession::open(&args.agreement.id, signer, output).await?;
     let transactions = match args.transactions.as_slice() {
         [] => find_transactions(args, &open).await?,
-        named => named.to_vec(),
+        named => {
+            let node = &open.session.ledger.node;
+            try_join_all(named.iter().map(|id| id.resolve(node, IdKind::Transaction))).await?
+        }
     };
     let (mut presented, mut unchanged) = (0, 0);
     for id in &transactions {

@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 10] = [
+pub(super) const NAMES: [&str; 13] = [
     "gateway",
     "gateway.key",
     GATEWAY_FILE,
@@ -34,6 +34,9 @@ pub(super) const NAMES: [&str; 10] = [
     "devices.toml.lock",
     "devices.toml.new",
     "claimed.toml",
+    "inputs.toml",
+    "reports.toml",
+    "operator.token",
     "private.toml",
     "private.toml.new",
     TOKEN_FILE,

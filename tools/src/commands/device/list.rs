@@ -31,6 +31,9 @@ pub(super) struct Args {
     /// HTTP address of a running gateway, such as 127.0.0.1:4880
     #[arg(long, value_name = "URL")]
     gateway: Option<String>,
+    /// With --json: also list claimed devices without an entry at the gateway, as the text does
+    #[arg(long)]
+    all: bool,
     #[command(flatten)]
     signer: SignerArgs,
 }
@@ -55,11 +58,11 @@ pub(super) async fn run(file: &Path, args: Args, output: Output) -> Result<(), F
     };
     let entry = |name: &str| devices.get(&name.parse().ok()?);
     let claimed = claimed(file, &args.signer, |name| entry(name).is_some(), output).await?;
+    // Programs expect the devices of the gateway, which is a released interface.
+    let further = claimed.keys().map(String::as_str).filter(|_| args.all || !output.is_json());
     // The registry of the gateway may be on another machine.
     let names = devices.keys().chain(gateway.iter().flat_map(BTreeMap::keys));
-    let names = BTreeSet::from_iter(
-        names.map(DeviceName::as_str).chain(claimed.keys().map(String::as_str)),
-    );
+    let names = BTreeSet::from_iter(names.map(DeviceName::as_str).chain(further));
     if names.is_empty() {
         output.note(&format!(
             "no devices in {}; add one with `weft device new NAME`",

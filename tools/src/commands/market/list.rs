@@ -4,10 +4,7 @@ use weft_client::host::ListedOffer;
 
 use super::context::ContextArgs;
 use crate::{
-    failure::Failure,
-    files::labels::{self, labelled},
-    output::Output,
-    time::date,
+    devices::resolver, failure::Failure, files::labels::labelled, output::Output, time::date,
 };
 
 /// Number of offers per request.
@@ -27,7 +24,10 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.context.node()?;
-    let seller = args.seller.as_deref().map(labels::resolve).transpose()?;
+    let seller = match &args.seller {
+        Some(text) => Some(resolver::account(&node, text, None).await?),
+        None => None,
+    };
     let (stream, seller) = (args.stream.as_deref(), seller.as_deref());
     let (mut after, mut count) = (None, 0_u64);
     loop {
