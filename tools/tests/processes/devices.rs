@@ -1,5 +1,6 @@
 //! `weft device`, `weft grant` and `weft org` on `weft dev`: the life of one sensor.
 
+mod names;
 mod private;
 
 use std::{
@@ -78,9 +79,15 @@ impl Dev {
     /// Sends readings of the demo device until the gateway answers with `status`.
     #[track_caller]
     fn until_gateway_answers(&self, status: u16) {
-        let [url, token] = ["http", "token"].map(|field| self.gateway[field].as_str().unwrap());
-        let (address, start) = (url.trim_start_matches("http://"), Instant::now());
-        while http(address, "POST", "/up/thermo-1/temp", token, "21").unwrap().0 != status {
+        self.until_answer("thermo-1", self.gateway["token"].as_str().unwrap(), status);
+    }
+
+    /// Sends readings of `device` until the gateway answers with `status`.
+    #[track_caller]
+    fn until_answer(&self, device: &str, token: &str, status: u16) {
+        let address = self.gateway["http"].as_str().unwrap().trim_start_matches("http://");
+        let (path, start) = (format!("/up/{device}/temp"), Instant::now());
+        while http(address, "POST", &path, token, "21").unwrap().0 != status {
             assert!(start.elapsed() < DEADLINE, "no answer with status {status}");
             thread::sleep(Duration::from_millis(50));
         }
@@ -133,7 +140,7 @@ fn claim(dev: &Dev) -> String {
     dev.run(&batch).fails(2, &["line 2", "listed twice"]);
     fs::write(&births, format!("address,serial\n{},6\n{sensor},7\n", dev.address(BOB))).unwrap();
     dev.run(&batch).ok();
-    dev.run("device show sensor").fails(2, &["no name, label or address"]);
+    dev.run("device show sensor").fails(2, &["nor a known device"]);
     dev.run(&format!("device show {sensor}")).fails(5, &["not claimed"]);
     let claim = "device claim --device-key sensor.key --proof proofs.csv --name hall-2";
     dev.run(&format!("{claim} {ANN}")).ok();
@@ -149,7 +156,7 @@ fn claim(dev: &Dev) -> String {
 /// The gateway of the registry knows the sensor under the same name.
 fn steal(dev: &Dev) {
     dev.local("device new hall-2").ok();
-    let is_enabled = || json(&dev.local("device list --json").ok())["enabled"] == true;
+    let is_enabled = || dev.lines("device list")[0]["enabled"] == true;
     let unreachable = format!("device off hall-2 {ANN} --node 127.0.0.1:{}", base_port());
     dev.local(&unreachable).fails(3, &["at this gateway, but not on the ledger"]);
     assert!(!is_enabled());

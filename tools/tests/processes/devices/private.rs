@@ -55,7 +55,7 @@ fn wait_until(mut is_done: impl FnMut() -> bool) {
 fn a_private_stream_is_shared_audited_and_erased() {
     let (dev, address) = (Dev::start(), format!("127.0.0.1:{}", base_port()));
     let new = format!("device new hall-2 --batch --private --listen {address} --json");
-    let new = json(&dev.local(&new).ok());
+    let new = json(&dev.local(&format!("{new} --devices devices.toml")).ok());
     let [token, endpoint] = ["token", "gateway"].map(|field| new[field].as_str().unwrap().into());
     let story = Story { dev, address, token, endpoint };
     let (gateway, dev) = (story.start_gateway(), &story.dev);
