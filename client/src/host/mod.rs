@@ -82,7 +82,7 @@ pub use http::{
 pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, LedgerChannel, ListedOffer, MarketPage, OfferTerms,
 };
-pub use poster::{Attach, FinalOutcome, NewReading, PostError, Posted, Poster, Retry};
+pub use poster::{Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Poster, Retry};
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
 };

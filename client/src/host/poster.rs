@@ -13,6 +13,7 @@
 //! instead.
 
 mod batch;
+mod chain;
 mod finish;
 mod parents;
 mod seal;
@@ -39,6 +40,7 @@ use super::{
 };
 use crate::{Builder, Draft, DraftError};
 
+pub use chain::Chain;
 pub use finish::FinalOutcome;
 
 /// Time for which `unknown_key` is retried: the registration may reach this node through another.
@@ -66,6 +68,33 @@ pub struct Retry {
 impl Default for Retry {
     fn default() -> Self {
         Self { tries: 12, patience: Duration::from_secs(30) }
+    }
+}
+
+/// Tries of one submission.
+struct Tries {
+    policy: Retry,
+    start: Instant,
+    backoff: Backoff,
+    count: u32,
+}
+
+impl Tries {
+    fn new(policy: Retry) -> Self {
+        let backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
+        Self { policy, start: Instant::now(), backoff, count: 0 }
+    }
+
+    /// Waits for the next try. Returns `error` if the policy allows none.
+    async fn pause(&mut self, error: ClientError) -> Result<(), ClientError> {
+        self.count += 1;
+        let asked = error.problem().and_then(|problem| problem.retry_after);
+        let wait = asked.unwrap_or(self.backoff.next_pause());
+        if self.count >= self.policy.tries || self.start.elapsed() + wait > self.policy.patience {
+            return Err(error);
+        }
+        sleep(wait).await;
+        Ok(())
     }
 }
 
@@ -283,12 +312,8 @@ impl Poster {
     /// Sends a sealed body until it is acknowledged or the retry policy ends. Sending it again is
     /// safe.
     pub async fn send(&self, sealed: &SealedBody) -> Result<Posted, ClientError> {
-        let start = Instant::now();
-        let mut attached = None;
-        let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
-        let mut tries = 0;
+        let (mut attached, mut tries) = (None, Tries::new(self.retry));
         loop {
-            tries += 1;
             let error = match self.send_once(sealed, &mut attached).await {
                 Ok(submitted) => {
                     self.sent.insert(submitted.body, sealed);
@@ -310,16 +335,11 @@ impl Poster {
                     attached = None;
                     self.forget_tips();
                 }
-                codes::UNKNOWN_KEY if start.elapsed() < KEY_PATIENCE => {}
+                codes::UNKNOWN_KEY if tries.start.elapsed() < KEY_PATIENCE => {}
                 _ if error.is_transient() => {}
                 _ => return Err(error),
             }
-            let asked = error.problem().and_then(|problem| problem.retry_after);
-            let wait = asked.unwrap_or(backoff.next_pause());
-            if tries >= self.retry.tries || start.elapsed() + wait > self.retry.patience {
-                return Err(error);
-            }
-            sleep(wait).await;
+            tries.pause(error).await?;
         }
     }
 
