@@ -12,7 +12,7 @@ use super::{
     options::FormatOptions,
     table::{self, Table},
     text::{Text, TextFile},
-    timestamp::TimestampReader,
+    timestamp::{TimestampReader, zone_of_name},
 };
 use crate::failure::Failure;
 
@@ -54,7 +54,11 @@ impl ReadingFile {
             notes.extend(more);
             table
         });
-        let clock = TimestampReader::new(options.zone.clone(), options.time_format);
+        let named = options.time.iter().find_map(|name| zone_of_name(name));
+        if named.is_some() && options.zone.is_some() && named != options.zone {
+            notes.push("--zone replaces the zone in the name of the time column".to_owned());
+        }
+        let clock = timestamp_reader(options);
         let mut opened = Self { file, table, times: options.time.clone(), clock, count: 0 };
         let mut shapes = Shapes::default();
         for entry in opened.entries()? {
@@ -62,14 +66,14 @@ impl ReadingFile {
             if let Form::Lines(declared) = form {
                 shapes.add(entry.line, &entry.bytes, declared)?;
             }
-            if let Some(stamp) = &entry.stamp {
-                opened.clock.learn(entry.line, stamp)?;
+            match &entry.stamp {
+                Some(stamp) => opened.clock.learn(entry.line, stamp)?,
+                None => check(&Item::new(entry, None))?,
             }
-            check(&Item::new(entry, None))?;
             opened.count += 1;
         }
         shapes.check()?;
-        opened.check_times()?;
+        opened.check_times(check)?;
         Ok((opened, notes))
     }
 
@@ -93,13 +97,14 @@ impl ReadingFile {
         })
     }
 
-    fn check_times(&mut self) -> Result<(), Failure> {
+    fn check_times(&mut self, check: impl Fn(&Item) -> Result<(), Failure>) -> Result<(), Failure> {
         if self.times.is_empty() {
             return Ok(());
         }
         for entry in self.entries()? {
-            let Entry { line, stamp, .. } = entry?;
-            self.clock.time(line, &stamp.unwrap_or_default())?;
+            let entry = entry?;
+            let time = self.clock.time(entry.line, entry.stamp.as_deref().unwrap_or_default())?;
+            check(&Item::new(entry, Some(time)))?;
         }
         self.clock.check()
     }
@@ -121,7 +126,7 @@ pub(crate) fn live(
         }
     };
     let text = BufReader::new(Text::new(input, encoding));
-    let clock = TimestampReader::new(options.zone.clone(), options.time_format);
+    let clock = timestamp_reader(options);
     match form {
         Form::Table => Ok(Box::new(timed(table::live(text, options)?, clock))),
         Form::Lines(declared) => {
@@ -134,6 +139,11 @@ pub(crate) fn live(
             Ok(Box::new(timed(entries, clock)))
         }
     }
+}
+
+fn timestamp_reader(options: &FormatOptions) -> TimestampReader {
+    let named = || options.time.iter().find_map(|name| zone_of_name(name));
+    TimestampReader::new(options.zone.clone().or_else(named), options.time_format)
 }
 
 fn timed(

@@ -6,13 +6,13 @@
 use std::io::{BufRead, ErrorKind};
 
 use serde_json::Value;
+use weft_client::host::content::{NamedValue, decode};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
 
 use super::entry::Entry;
 use crate::failure::Failure;
 
-/// The readings of a text with `
-/// ` line ends. `times`: JSON members with the time.
+/// The readings of a text with `\n` line ends. `times`: JSON members with the time.
 pub(super) fn entries(
     mut text: impl BufRead,
     times: Vec<String>,
@@ -55,16 +55,36 @@ fn entry(line: u64, bytes: Vec<u8>, times: &[String]) -> Result<Entry, Failure> 
     if times.is_empty() {
         return Ok(Entry { line, bytes, stamp: None });
     }
-    let value: Value =
-        serde_json::from_slice(&bytes).map_err(|error| not_json(line, &cause(&error)))?;
-    let part = |name: &String| match value.get(name) {
-        Some(Value::String(text)) => Ok(text.clone()),
-        Some(Value::Number(number)) => Ok(number.to_string()),
-        _ => Err(Failure::usage(format!("line {line} has no time in the JSON member {name:?}"))
-            .next("set the member with the time: --time NAME")),
+    serde_json::from_slice::<serde::de::IgnoredAny>(&bytes)
+        .map_err(|error| not_json(line, &cause(&error)))?;
+    let rows = decode("line", ContentType::JSON, &bytes, 0);
+    let is_senml = rows
+        .first()
+        .is_some_and(|row| row.text.as_ref().is_some_and(|text| text.as_bytes() != bytes));
+    if is_senml {
+        return Err(Failure::usage(format!("line {line} is SenML, which has its own times"))
+            .next("leave out --time"));
+    }
+    let part = |name: &String| {
+        let found = rows.first().and_then(|row| row.find(name)).map(time_text);
+        found.filter(|text| !text.is_empty()).ok_or_else(|| {
+            Failure::usage(format!("line {line} has no time in the JSON member {name:?}")).next(
+                "set the member with the time: --time NAME, or a path such as --time rx.0.time",
+            )
+        })
     };
     let parts = times.iter().map(part).collect::<Result<Vec<_>, _>>()?;
     Ok(Entry { line, bytes, stamp: Some(parts.join(" ")) })
+}
+
+/// The text of a value; a number has no exponent.
+fn time_text(value: &NamedValue) -> String {
+    let text = value.to_string();
+    value.value.filter(|_| text.contains(['e', 'E'])).map_or(text, |number| number.to_string())
+}
+
+pub(super) fn is_json(content_type: ContentType) -> bool {
+    [ContentType::JSON, ContentType::SENML_JSON].contains(&content_type)
 }
 
 /// Checks whether all lines have the same format.
@@ -87,7 +107,6 @@ impl Shapes {
         bytes: &[u8],
         declared: Option<ContentType>,
     ) -> Result<(), Failure> {
-        let is_json = |declared| [ContentType::JSON, ContentType::SENML_JSON].contains(&declared);
         if declared.is_some_and(|declared| !is_json(declared)) {
             return Ok(());
         }

@@ -5,14 +5,20 @@
 //! text                   decodes any encoding to UTF-8
 //! table, lines           splits text into rows or lines; timestamp: their times
 //! file                   validates a whole file before its first reading is posted
+//! destination            decodes each reading as a node will
+//! known_rows             recognizes the rows of an earlier export
 //! ```
 
+pub(crate) mod destination;
 pub(crate) mod entry;
 pub(crate) mod file;
 pub(crate) mod fuzz;
+pub(crate) mod known_rows;
 mod line_limit;
 mod lines;
 pub(crate) mod options;
+#[cfg(test)]
+mod samples;
 pub(crate) mod source;
 mod table;
 pub(crate) mod telemetry;

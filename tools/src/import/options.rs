@@ -12,12 +12,14 @@ use super::{
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Options for --csv and --lines")]
 pub(crate) struct FormatOptions {
-    /// Column or JSON member with the time of each reading [default: the time of posting]. Use it
-    /// twice for a date column and a time column
+    /// Column or JSON member with the time of each reading, also as a path such as rx.0.time
+    /// [default: the time of posting]. Use it twice for a date column and a time column
     #[arg(long, value_name = "COLUMN", requires = "rows")]
     pub(crate) time: Vec<String>,
-    /// Time zone of times without one, such as Europe/Berlin, UTC or +01:00
+    /// Time zone of times without one, such as Europe/Berlin, UTC or -05:00 [default: an
+    /// offset in the name of the time column]
     #[arg(long, value_name = "ZONE", requires = "time", value_parser = parse_zone)]
+    #[arg(allow_hyphen_values = true)]
     pub(super) zone: Option<TimeZone>,
     /// Format of ambiguous times
     #[arg(long, value_name = "FORMAT", requires = "time")]

@@ -17,12 +17,13 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use tokio::sync::mpsc;
-use weft_core::params::PAYLOAD_BYTES_MAX;
+use weft_client::host::content::check::check_json;
+use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
 
 use super::{
     entry::Item,
     file::{self, Form, ReadingFile},
-    lines::next_line,
+    lines::{is_json, next_line},
     options::FormatOptions,
     text::{self, Text},
 };
@@ -43,13 +44,42 @@ pub(crate) enum Source {
 }
 
 /// The content of a file as one reading.
-pub(crate) fn whole_file(path: &Path) -> Result<Items, Failure> {
+pub(crate) fn whole_file(
+    path: &Path,
+    declared: Option<ContentType>,
+    output: Output,
+) -> Result<Items, Failure> {
     let mut bytes = Vec::new();
     // One byte above the limit shows that a file is too long, without reading all of it.
     let limit = PAYLOAD_BYTES_MAX as u64 + 1;
     let read = File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes));
     read.map_err(|error| unreadable(path, &error))?;
-    Ok(one(&path.display().to_string(), bytes))
+    let name = path.display().to_string();
+    if declared.is_none_or(is_json)
+        && bytes.len() <= PAYLOAD_BYTES_MAX
+        && let Some(json) = json_text(&bytes)
+    {
+        match check_json(&json) {
+            Ok(()) if json.as_bytes() != bytes => {
+                output.note(&format!(
+                    "{name}: posting the JSON as plain UTF-8; --content-type raw keeps the bytes"
+                ));
+                bytes = json.into_bytes();
+            }
+            Err(error) if declared.is_none() => {
+                output.note(&format!("{name} is not posted as JSON: {error}"))
+            }
+            _ => {}
+        }
+    }
+    Ok(one(&name, bytes))
+}
+
+/// Decodes UTF-8 or UTF-16 that begins as a JSON object or array, without its byte-order mark.
+fn json_text(bytes: &[u8]) -> Option<String> {
+    let (text, is_invalid) =
+        text::marked(bytes).ok()?.unwrap_or(UTF_8).decode_with_bom_removal(bytes);
+    (!is_invalid && text.trim_start().starts_with(['{', '['])).then(|| text.into_owned())
 }
 
 /// The rows of the table at `path`; `-` is standard input.
@@ -72,8 +102,8 @@ pub(crate) fn timed_rows(
     };
     let mut lines = path.is_file().then(|| text::lines(path)).ok_or_else(irregular)??;
     let first = lines.find(|line| !line.as_ref().is_ok_and(|line| line.trim().is_empty()));
-    let is_json = first.transpose()?.is_some_and(|line| line.trim_start().starts_with('{'));
-    let form = if is_json { Form::Lines(None) } else { Form::Table };
+    let has_objects = first.transpose()?.is_some_and(|line| line.trim_start().starts_with('{'));
+    let form = if has_objects { Form::Lines(None) } else { Form::Table };
     match readings(path, form, options, |_| Ok(()), output)? {
         Source::File(file) => file.items(),
         Source::Stream(_) => Err(irregular()),

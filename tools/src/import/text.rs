@@ -1,5 +1,4 @@
-//! Text decoding: converts files of any encoding to UTF-8 with `
-//! ` line ends.
+//! Text decoding: converts files of any encoding to UTF-8 with `\n` line ends.
 //!
 //! Invariant: bytes that are invalid in the encoding are an error, never a replacement character.
 
@@ -97,7 +96,7 @@ impl TextFile {
 }
 
 /// The encoding that a byte-order mark declares, or UTF-16 if every second byte is zero.
-fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
+pub(super) fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
     if let Some((_, what, next)) = BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
         return Err(Failure::usage(format!("the file is {what}, not text")).next(next));
     }
@@ -170,8 +169,7 @@ pub(crate) struct Text<R> {
     text: String,
     /// Number of bytes of `text` that are already read.
     given: usize,
-    /// Whether the last character was `\r`. A `
-    /// ` after it belongs to the same line end.
+    /// Whether the last character was `\r`. A `\n` after it belongs to the same line end.
     after_return: bool,
     /// Whether the last line has no line end yet.
     is_open: bool,

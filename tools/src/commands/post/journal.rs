@@ -47,6 +47,13 @@ pub(super) struct Progress {
     pub(super) digest: String,
 }
 
+impl Progress {
+    /// Readings up to the end of the last group.
+    pub(super) const fn end(&self) -> u64 {
+        self.posted.saturating_add(self.count)
+    }
+}
+
 /// The journal of one key.
 pub(super) struct Journal {
     path: PathBuf,

@@ -1,40 +1,41 @@
 //! `weft post`: posts a reading, the lines of standard input, or the readings of a file.
 //!
-//! `import` and `journal` post a file, and resume after an interruption.
+//! `import` and `journal` post a file, and resume after an interruption. `overlap` finds rows that
+//! the stream has, and `sender` keeps the order of the others.
 //!
 //! Invariant: ids are printed in the order of the readings, each after the node has stored its
 //! reading. The first error ends the command.
 
 mod import;
 mod journal;
+mod overlap;
+mod sender;
 
 use std::{fs, path::PathBuf};
 
 use clap::ArgGroup;
-use futures_util::{Stream, StreamExt as _};
-use serde_json::json;
-use weft_client::{
-    DraftError,
-    host::{Attach, ClientError, NewReading, Posted, Poster},
-};
+use futures_util::StreamExt as _;
+use weft_client::host::{Attach, Poster};
 use weft_core::{
     keys::Sign as _,
-    params::PAYLOAD_BYTES_MAX,
-    time::Time,
-    tx::{ContentType, Reading, StreamName},
+    tx::{ContentType, StreamName},
 };
 
-use self::{import::Importer, journal::Import};
+use self::{
+    import::Importer,
+    journal::Import,
+    overlap::Overlap,
+    sender::{Member, Sender},
+};
 use crate::{
     account::Account,
     failure::{Exit, Failure},
     import::{
-        entry::Item,
+        destination::Destination,
         file::Form,
-        guess,
         options::FormatOptions,
         parse_content_type,
-        source::{self, Source},
+        source::{self, Items, Source},
     },
     output::Output,
     session::key_check,
@@ -42,8 +43,8 @@ use crate::{
     time::clock_correction,
 };
 
-/// Readings in flight: the node syncs many of them to disk at once.
-const IN_FLIGHT_MAX: usize = 64;
+/// Readings of a pipe that are sent together: the node syncs them to disk at once.
+const CHUNK_MAX: usize = 64;
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -79,9 +80,7 @@ pub(crate) struct Args {
     /// Machine that does the proof of work: this one (self), or the node, if this one is slow
     #[arg(long, value_enum, default_value_t = AttachAt::Here)]
     attach: AttachAt,
-    /// Correction of this machine's clock, in milliseconds.
-    #[arg(skip)]
-    correction_ms: i64,
+
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
@@ -96,10 +95,13 @@ enum AttachAt {
     Node,
 }
 
-pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
-    let source = open_source(&args, output)?;
+    let correction_ms = clock_correction(&node, output).await;
+    let destination =
+        Destination { stream: &args.stream, content_type: args.content_type, correction_ms };
+    let source = open_source(&args, destination, output)?;
     if matches!(&source, Source::File(file) if file.count == 0) {
         return Ok(());
     }
@@ -111,16 +113,22 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
     let poster = account.poster(node.clone(), attach).await?;
     let (address, key) = (poster.address(), account.key().public_key().id());
     key_check::require_in_force(&node, &address, key).await?;
-    args.correction_ms = clock_correction(&node, output).await;
+    let mut sender = Sender::new(&account, &poster, &node, output);
+    let overlap = Overlap::new(&node, &poster, destination, &args.options.time, output).await;
     let posted = match source {
-        Source::Stream(items) => post_all(&args, &poster, items, output).await,
+        Source::Stream(items) => {
+            let overlap = (args.csv.is_some() || args.lines.is_some()).then_some(overlap);
+            let posted = post_all(items, destination, overlap, &mut sender, output).await;
+            posted.map_err(|failure| match sender.count {
+                0 => failure,
+                count => failure.during(format!("after {count} readings")),
+            })
+        }
         Source::File(file) => {
-            let key = account.stem().to_owned();
-            let (account, poster, node) = (&mut account, &poster, node.clone());
-            let importer = Importer { account, poster, node, key, output, is_unwritten: false };
-            let import = import_name(&args, poster);
-            let show = |posted: &Posted| show(posted, &args.stream, output);
-            importer.run(import, &file, |item| reading(&args, item), show).await
+            let account = &mut account;
+            let importer =
+                Importer { account, sender, overlap, destination, output, is_unwritten: false };
+            importer.run(import_name(&args, &poster), &file).await
         }
     };
     account.remember(&poster).await?;
@@ -133,27 +141,23 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Opens the input that the arguments select.
-fn open_source(args: &Args, output: Output) -> Result<Source, Failure> {
+fn open_source(
+    args: &Args,
+    destination: Destination<'_>,
+    output: Output,
+) -> Result<Source, Failure> {
     if let Some(text) = &args.data {
         return Ok(Source::Stream(source::one("--data", text.clone().into_bytes())));
     }
     let (path, form) = match (&args.file, &args.csv, &args.lines) {
-        (Some(path), ..) => return source::whole_file(path).map(Source::Stream),
+        (Some(path), ..) => {
+            return source::whole_file(path, args.content_type, output).map(Source::Stream);
+        }
         (_, Some(path), _) => (path, Form::Table),
         (.., Some(path)) => (path, Form::Lines(args.content_type)),
         _ => return Ok(Source::Stream(source::standard_input())),
     };
-    source::readings(path, form, &args.options, |item| check_length(args, item), output)
-}
-
-/// Refuses a reading above the maximum length before any reading is posted.
-fn check_length(args: &Args, item: &Item) -> Result<(), Failure> {
-    let (stream, content_type) = (args.stream.as_str(), ContentType::RAW);
-    let actual = Reading { stream, content_type, bytes: &item.bytes }.content_bytes();
-    if actual <= PAYLOAD_BYTES_MAX {
-        return Ok(());
-    }
-    Err(Failure::from(ClientError::from(DraftError::TooLong { actual })).during(&item.place))
+    source::readings(path, form, &args.options, |item| destination.check(item), output)
 }
 
 fn import_name(args: &Args, poster: &Poster) -> Import {
@@ -162,49 +166,42 @@ fn import_name(args: &Args, poster: &Poster) -> Import {
     Import { genesis: poster.genesis().to_string(), stream: args.stream.clone(), file }
 }
 
+/// Posts items as they arrive, up to the first invalid one.
 async fn post_all(
-    args: &Args,
-    poster: &Poster,
-    items: impl Stream<Item = Result<Item, Failure>>,
+    items: Items,
+    destination: Destination<'_>,
+    mut overlap: Option<Overlap<'_>>,
+    sender: &mut Sender<'_>,
     output: Output,
 ) -> Result<(), Failure> {
-    // Stops at the first item that cannot be read.
-    let items = items.scan(false, |failed, item| {
-        let item = (!*failed).then_some(item);
-        *failed = matches!(item, Some(Err(_)));
-        async { item }
-    });
-    let posts = items.map(async |item| {
-        let item = item?;
-        let place = item.place.clone();
-        let posted = poster.post(reading(args, item)).await;
-        posted.map_err(|error| Failure::from(error).during(place))
-    });
-    let mut results = std::pin::pin!(posts.buffered(IN_FLIGHT_MAX));
-    let mut count = 0_u64;
-    while let Some(result) = results.next().await {
-        match result {
-            Ok(posted) => show(&posted, &args.stream, output)?,
-            Err(failure) if count == 0 => return Err(failure),
-            Err(failure) => return Err(failure.during(format!("after {count} readings"))),
-        }
-        count += 1;
+    let (mut chunks, mut skipped) = (items.ready_chunks(CHUNK_MAX), 0);
+    while let Some(chunk) = chunks.next().await {
+        let mut members = Vec::new();
+        let collect = async {
+            for item in chunk {
+                let item = item?;
+                destination.check(&item)?;
+                if let Some(overlap) = &mut overlap
+                    && overlap.is_posted(&item).await?
+                {
+                    skipped += 1;
+                } else {
+                    let reading = destination.reading(&item, destination.now());
+                    members.push(Member { place: item.place, reading });
+                }
+            }
+            Ok::<_, Failure>(())
+        };
+        let collected = collect.await;
+        sender.post_next(&members).await?;
+        collected?;
     }
+    note_skipped(skipped, output);
     Ok(())
 }
 
-fn reading(args: &Args, item: Item) -> NewReading {
-    let content_type = args.content_type.unwrap_or_else(|| guess(&item.bytes));
-    let reading = NewReading::now(&args.stream, content_type, item.bytes);
-    let now = reading.time.as_millis().saturating_add_signed(args.correction_ms);
-    NewReading { time: item.time.unwrap_or(Time::from_millis(now)), ..reading }
-}
-
-fn show(posted: &Posted, stream: &str, output: Output) -> Result<(), Failure> {
-    let Posted { id, body, position, sequence } = posted;
-    let value = json!({
-        "id": id.to_string(), "body": body.to_string(), "position": position,
-        "sequence": sequence.0, "stream": stream,
-    });
-    output.show(&value, || id.to_string())
+fn note_skipped(count: u64, output: Output) {
+    if count > 0 {
+        output.note(&format!("rows skipped: {count}; the stream has their time and content"));
+    }
 }

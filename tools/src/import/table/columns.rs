@@ -1,13 +1,12 @@
-//! Columns of a table: decimal mark, row of units, and ambiguous values.
+//! Columns of a table: types, decimal mark, row of units, and ambiguous values.
 //!
 //! Invariant: an ambiguous value is refused with its line and the option that decides it.
 
-use serde_json::Value;
-
 use super::{
-    layout::{Layout, is_missing, is_value},
+    cell::{Cell, is_missing},
     number::{self, Decimal, Evidence},
     records::Record,
+    units::is_unit,
 };
 use crate::failure::Failure;
 
@@ -25,14 +24,27 @@ const TOTALS: [&str; 10] = [
     "totale",
 ];
 
+/// Maximum number of rows between names and readings: units, and remarks such as `Avg`.
+const LEADING_MAX: usize = 3;
+
 /// Properties of the columns, derived from all rows so far.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     marks: Marks,
     columns: Vec<Column>,
-    /// The row below the column names. It may contain units.
-    first: Option<Record>,
+    /// Rows without data directly below the column names. They may contain units.
+    leading: Vec<Record>,
     last: Option<Record>,
+}
+
+/// Type of a column, which decides the fields that can be a number or an identifier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ColumnType {
+    /// Some number has a sign or a mark, so `007` and `12E4` are numbers too.
+    Quantities,
+    /// All fields are texts.
+    Identifiers,
+    Other,
 }
 
 /// The first value for each possible decimal mark, with its line.
@@ -45,11 +57,17 @@ struct Marks {
     is_pointed: bool,
 }
 
-/// Statistics of a column without the row below the names.
+/// Statistics of a column without the leading rows.
 #[derive(Clone, Debug, Default)]
 struct Column {
     values: u64,
     texts: u64,
+    times: u64,
+    /// Number of texts that are one word with a digit, such as `A12`.
+    codes: u64,
+    has_quantity: bool,
+    has_identifier: bool,
+    first_text: Option<(u64, String)>,
     /// The first text with digits: possibly a number in an unknown format.
     odd: Option<(u64, String)>,
 }
@@ -62,8 +80,11 @@ impl Survey {
                 self.marks.add(row.line, field);
             }
         }
-        if self.first.is_none() {
-            self.first = Some(row.clone());
+        if self.last.is_none()
+            && self.leading.len() < LEADING_MAX
+            && !row.cells().any(Cell::is_data)
+        {
+            self.leading.push(row.clone());
             return;
         }
         self.columns.resize_with(self.columns.len().max(row.fields.len()), Column::default);
@@ -82,17 +103,56 @@ impl Survey {
         declared.map_or_else(|| self.marks.decimal(separator), Ok)
     }
 
-    /// The row of units, if there is one.
-    pub(super) fn units(&self) -> Option<&Record> {
-        let first = self.first.as_ref().filter(|_| self.columns.len() > 1)?;
-        let is_unit = |(field, column): (&str, &Column)| {
-            field.is_empty() || !is_value(field) && column.values > 0 && column.texts == 0
+    /// The row of units and the remarks below it, which are no readings.
+    pub(super) fn captions(&self) -> &[Record] {
+        let most = if self.time_column().is_some() { LEADING_MAX } else { 1 };
+        let count = self.leading.iter().take(most).take_while(|row| self.is_caption(row)).count();
+        self.leading.split_at(count).0
+    }
+
+    fn is_caption(&self, row: &Record) -> bool {
+        // A single letter can be a reading.
+        let has_unit = row.fields.iter().any(|field| field.len() > 1 && is_unit(field));
+        if self.last.is_none() {
+            // The first row of a pipe has no rows below it yet.
+            let are_units =
+                row.fields.iter().skip(1).all(|field| is_missing(field) || is_unit(field));
+            return has_unit && are_units && self.leading.len() == 1;
+        }
+        // Dashes stand for quantities without a unit, or underline the names.
+        if row.fields.as_slice().bytes().all(|byte| byte == b'-') {
+            return self.time_column().is_some();
+        }
+        let texts = || row.cells().zip(&self.columns).filter(|(cell, _)| *cell == Cell::Text);
+        let above_data = texts().filter(|(_, column)| column.values >= column.texts.max(1)).count();
+        above_data > 0
+            && (has_unit && self.time_column().is_some()
+                || above_data == texts().count() && (has_unit || self.columns.len() > 1))
+    }
+
+    pub(super) fn types(&self) -> Vec<ColumnType> {
+        self.columns.iter().map(Column::column_type).collect()
+    }
+
+    /// The first column with dates or times of day.
+    pub(super) fn time_column(&self) -> Option<usize> {
+        self.columns.iter().position(Column::has_times)
+    }
+
+    /// Refuses rows that are no readings: totals, and remarks in a first column of times.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        self.check_last()?;
+        let times = self.columns.first().filter(|column| column.has_times());
+        let Some((line, text)) = times.and_then(|column| column.first_text.as_ref()) else {
+            return Ok(());
         };
-        first.fields.iter().zip(&self.columns).all(is_unit).then_some(first)
+        let cause = format!("line {line} has {text:?} in a column of times");
+        let next = "correct the line, or set the line with the column names: --header LINE";
+        Err(Failure::usage(cause).next(next))
     }
 
     /// Refuses a last row with totals below a column of numbers or times.
-    pub(super) fn check_last(&self) -> Result<(), Failure> {
+    fn check_last(&self) -> Result<(), Failure> {
         let Some(last) = &self.last else { return Ok(()) };
         let Some((at, field)) = last.fields.iter().enumerate().find(|(_, f)| !f.is_empty()) else {
             return Ok(());
@@ -109,7 +169,7 @@ impl Survey {
     /// Notes on texts that may be numbers: in columns of numbers, and with the other decimal mark.
     pub(super) fn notes(&self, decimal: Decimal) -> Vec<String> {
         let mut columns = self.columns.clone();
-        if let (Some(first), None) = (&self.first, self.units()) {
+        for first in self.leading.iter().skip(self.captions().len()) {
             columns.resize_with(columns.len().max(first.fields.len()), Column::default);
             columns
                 .iter_mut()
@@ -120,7 +180,7 @@ impl Survey {
             Decimal::Point => &self.marks.comma,
             Decimal::Comma => &self.marks.point,
         };
-        let odd = columns.into_iter().filter(|column| column.values > column.texts);
+        let odd = columns.into_iter().filter(Column::may_have_numbers);
         let texts = odd.filter_map(|column| column.odd).chain(other.clone());
         texts.map(|(line, text)| format!("line {line}: {text:?} is posted as text")).collect()
     }
@@ -128,23 +188,47 @@ impl Survey {
 
 impl Column {
     fn add(&mut self, line: u64, field: &str) {
-        if field.is_empty() || is_missing(field) {
-            return;
+        let cell = Cell::of(field);
+        self.values += u64::from(cell.is_data());
+        match cell {
+            Cell::Time => self.times += 1,
+            Cell::Quantity => self.has_quantity = true,
+            Cell::Identifier => self.has_identifier = true,
+            Cell::Text => {
+                self.texts += 1;
+                self.first_text.get_or_insert_with(|| (line, field.to_owned()));
+                if field.contains(char::is_numeric) {
+                    self.codes += u64::from(field.bytes().all(|byte| byte.is_ascii_alphanumeric()));
+                    self.odd.get_or_insert_with(|| (line, field.to_owned()));
+                }
+            }
+            Cell::Missing | Cell::Boolean | Cell::Integer => {}
         }
-        let is_number = number::evidence(field) != Evidence::None
-            || number::json(field, Decimal::Point).is_some()
-            || field.bytes().all(|byte| byte.is_ascii_digit());
-        let is_time = is_value(field)
-            && (field.contains([':', '/'])
-                || ["-", "."].iter().any(|s| field.matches(s).count() > 1));
-        if is_number || is_time || is_scalar(field).is_some() {
-            self.values += 1;
-            return;
+    }
+
+    const fn has_times(&self) -> bool {
+        self.times * 2 > self.values + self.texts
+    }
+
+    const fn column_type(&self) -> ColumnType {
+        if self.has_quantity {
+            ColumnType::Quantities
+        } else if self.has_identifier || self.codes > 1 && self.codes >= self.values {
+            ColumnType::Identifiers
+        } else {
+            ColumnType::Other
         }
-        self.texts += 1;
-        if self.odd.is_none() && field.contains(char::is_numeric) {
-            self.odd = Some((line, field.to_owned()));
-        }
+    }
+
+    /// Whether the texts are among numbers, or are numbers with a unit, such as `21.4 °C`.
+    fn may_have_numbers(&self) -> bool {
+        let has_unit = |text: &str| {
+            is_unit(
+                text.trim_start_matches(|one: char| one.is_ascii_digit() || "+-.,".contains(one)),
+            )
+        };
+        self.values > self.texts && self.column_type() != ColumnType::Identifiers
+            || self.odd.as_ref().is_some_and(|(_, text)| has_unit(text))
     }
 }
 
@@ -194,44 +278,13 @@ impl Marks {
     }
 }
 
-/// Converts `true`, `false` and `null` to JSON. Spreadsheets write `TRUE`.
-fn is_scalar(field: &str) -> Option<&'static str> {
-    match field {
-        "true" | "True" | "TRUE" => Some("true"),
-        "false" | "False" | "FALSE" => Some("false"),
-        "null" => Some("null"),
-        _ => None,
-    }
-}
-
-/// Converts a row to a JSON object with its members in column order. An empty field becomes null;
-/// an empty field without a column name is omitted.
-pub(super) fn object(layout: &Layout, decimal: Decimal, row: &Record) -> Result<String, Failure> {
-    let mut members = Vec::with_capacity(layout.names.len());
-    let mut nameless = 0;
-    for (name, field) in layout.names.iter().zip(&row.fields) {
-        if name.is_empty() && field.is_empty() {
-            continue;
-        }
-        nameless += u32::from(name.is_empty());
-        let value = match is_scalar(field) {
-            _ if field.is_empty() => "null".to_owned(),
-            Some(scalar) => scalar.to_owned(),
-            None => number::json(field, decimal).unwrap_or_else(|| Value::from(field).to_string()),
-        };
-        members.push(format!("{}:{value}", Value::from(name.as_str())));
-    }
-    if nameless > 1 {
-        let cause = format!("line {} has values in {nameless} columns without a name", row.line);
-        return Err(Failure::usage(cause).next("name the columns in the first row"));
-    }
-    Ok(format!("{{{}}}", members.join(",")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::{options::FormatOptions, table::records::Records};
+    use crate::import::{
+        options::FormatOptions,
+        table::{Table, layout::Layout, records::Records},
+    };
 
     struct Surveyed {
         layout: Layout,
@@ -254,8 +307,9 @@ mod tests {
     fn objects(text: &str) -> Result<Vec<String>, String> {
         let Surveyed { layout, rows, survey } = survey(text);
         let made = survey.decimal(layout.separator, None).and_then(|decimal| {
-            survey.check_last()?;
-            rows.iter().map(|row| object(&layout, decimal, row)).collect()
+            survey.check()?;
+            let table = Table::new(layout, Vec::new(), &survey, decimal)?;
+            rows.iter().map(|row| table.object(row)).collect()
         });
         made.map_err(|failure: Failure| format!("{failure:?}"))
     }
@@ -294,7 +348,7 @@ mod tests {
 
     #[test]
     fn skips_units_and_refuses_totals() {
-        let units = |text: &str| survey(text).survey.units().map(|row| row.line);
+        let units = |text: &str| survey(text).survey.captions().first().map(|row| row.line);
         assert_eq!(units("t,v,room\n,C,\n7:00,1,hall\n"), Some(2));
         assert_eq!(units("t,v\nhh:mm,%\n7:00,1\n"), Some(2));
         for none in ["t,v\n7:00,off\n8:00,1\n", "room,is\nhall,on\nattic,off\n", "v\nC\n1\n"] {

@@ -5,6 +5,7 @@
 //! have a format that programs write there.
 
 use super::{
+    header::{self, Header},
     number::{self, Evidence},
     records::{Record, Records},
 };
@@ -12,9 +13,6 @@ use crate::{failure::Failure, import::options::FormatOptions};
 
 /// Separators to try if the arguments do not set one.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
-
-/// Maximum number of records above the column names.
-const ABOVE_MAX: usize = 100;
 
 /// Position of the rows, and names of the columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,11 +26,17 @@ pub(super) struct Layout {
     pub(super) names: Vec<String>,
     /// Number of columns up to the last one with a name.
     pub(super) width: usize,
+    /// The names as written, which joined files repeat.
+    fields: csv::StringRecord,
 }
 
 impl Layout {
     /// Finds the layout of a table by its beginning `head`. `is_cut`: more text follows.
     pub(super) fn find(head: &str, is_cut: bool, options: &FormatOptions) -> Result<Self, Failure> {
+        if head.trim_start_matches(['[', ' ', '\n']).starts_with("{\"") {
+            return Err(Failure::usage("the text is JSON, not a table")
+                .next("post it with --lines or --file"));
+        }
         let (declared, skipped) = match declared_separator(head) {
             Some(separator) => (Some(separator), 1),
             None => (None, 0),
@@ -61,6 +65,11 @@ impl Layout {
         let above = usize::try_from(self.header).unwrap_or(usize::MAX).saturating_sub(1);
         let is_text = |line: &str| line.contains(char::is_alphanumeric);
         head.lines().take(above).skip(skipped).any(is_text)
+    }
+
+    /// Whether a row repeats the column names.
+    pub(super) fn is_repeated_by(&self, row: &Record) -> bool {
+        row.fields.iter().map(|field| field.trim_start_matches('\u{feff}')).eq(&self.fields)
     }
 
     /// Refuses a row that does not have one field per name.
@@ -97,11 +106,17 @@ struct Candidate {
     layout: Option<Layout>,
     /// Whether the rows contain no other separators, except in numbers.
     is_plain: bool,
+    /// Whether the text is a table without column names.
+    is_nameless: bool,
     /// The first row that does not match the names, and the number of rows before it.
     misfit: Option<(Layout, Record, usize)>,
 }
 
 impl Candidate {
+    fn is_plain_table(&self) -> bool {
+        self.is_plain && self.layout.as_ref().is_some_and(|table| table.width > 1)
+    }
+
     fn new(separator: u8, records: &[Record], declared: Option<u64>) -> Self {
         let layout = |record: &Record| Layout {
             separator,
@@ -109,6 +124,7 @@ impl Candidate {
             before: record.end - 1,
             names: unique(record),
             width: record.width(),
+            fields: record.fields.clone(),
         };
         let misfit = |at: usize| {
             let (header, rows) = records.get(at..)?.split_first()?;
@@ -116,30 +132,33 @@ impl Candidate {
             let first = rows.iter().position(row)?;
             Some((layout(header), rows.get(first)?.clone(), first))
         };
-        let header = match declared {
-            Some(line) => records.iter().position(|record| record.line == line),
-            None => (0..records.len().min(ABOVE_MAX))
-                .find(|at| is_header(records, *at) && misfit(*at).is_none()),
+        let place = match declared {
+            Some(line) => records
+                .iter()
+                .position(|record| record.line == line)
+                .map_or(Header::Unknown, Header::At),
+            None => header::find(records, |at| misfit(at).is_none()),
         };
+        let header = if let Header::At(at) = place { Some(at) } else { None };
         let misfit = misfit(header.unwrap_or(0));
         let found = header.filter(|_| misfit.is_none()).and_then(|at| records.get(at));
         let is_plain = |row: &Record| {
             let has_separator = |field: &str| field.bytes().any(|byte| SEPARATORS.contains(&byte));
             row.fields.iter().all(|f| !has_separator(f) || number::evidence(f) != Evidence::None)
         };
-        let is_plain = records.iter().skip(header.unwrap_or(0)).all(is_plain);
-        Self { layout: found.map(layout), is_plain, misfit }
+        let is_plain = records.iter().skip(header.map_or(0, |at| at + 1)).all(is_plain);
+        Self { layout: found.map(layout), is_plain, is_nameless: place == Header::Missing, misfit }
     }
 }
 
 fn choose(found: &[Candidate]) -> Result<Layout, Failure> {
     let is_agreed = found.iter().all(|found| found.layout.is_some());
-    let tables = |is_wide: bool| {
-        let tables = found.iter().filter(move |found| is_wide || is_agreed || found.is_plain);
-        let tables = tables.filter_map(|found| found.layout.as_ref());
-        tables.filter(move |table| (table.width > 1) == is_wide)
-    };
-    let mut wide = tables(true);
+    let narrow = found.iter().filter(|found| is_agreed || found.is_plain);
+    let narrow = narrow.filter_map(|found| found.layout.as_ref()).find(|table| table.width < 2);
+    // `Temp, °C;Time` over `21,4;7:00` also has two columns by commas, but with semicolons in them.
+    let has_plain = found.iter().any(Candidate::is_plain_table);
+    let wide = found.iter().filter(|found| found.is_plain || !has_plain);
+    let mut wide = wide.filter_map(|found| found.layout.as_ref()).filter(|table| table.width > 1);
     match (wide.next(), wide.next()) {
         (Some(table), None) => return Ok(table.clone()),
         (Some(first), Some(second)) => {
@@ -147,12 +166,13 @@ fn choose(found: &[Candidate]) -> Result<Layout, Failure> {
             let cause = format!("the columns may be separated by {first} or by {second}");
             return Err(Failure::usage(cause).next(format!("select one: --separator {first}")));
         }
+        _ if found.iter().any(|found| found.is_nameless) => return Err(nameless()),
         _ => {}
     }
     // Reports the separator with the longest match.
     let misfits = found.iter().filter_map(|found| found.misfit.as_ref());
     let best = misfits.max_by_key(|(layout, _, fitting)| (layout.width > 1, *fitting));
-    match (tables(false).next(), best) {
+    match (narrow, best) {
         (Some(table), None) => Ok(table.clone()),
         (Some(table), Some((other, ..))) if other.width < 2 => Ok(table.clone()),
         (_, Some((layout, row, _))) => Err(layout.check(row).err().unwrap_or_else(nameless)),
@@ -170,73 +190,6 @@ pub(super) fn shown(separator: u8) -> String {
     match separator {
         b'\t' => "tab".to_owned(),
         other => format!("\"{}\"", char::from(other)),
-    }
-}
-
-/// Whether a field is a number, a time or a date, not a name or a unit.
-pub(super) fn is_value(field: &str) -> bool {
-    let field = field.trim_start_matches(['+', '-', '\u{2212}', '.', ',']);
-    field.starts_with(|c: char| c.is_ascii_digit())
-        || field.eq_ignore_ascii_case("true")
-        || field.eq_ignore_ascii_case("false")
-}
-
-/// Whether a field marks a missing value.
-pub(super) fn is_missing(field: &str) -> bool {
-    const WORDS: [&str; 7] = ["nan", "na", "n/a", "null", "none", "nil", "missing"];
-    field.chars().all(|c| "-?*.\u{2013}\u{2014}".contains(c))
-        || field.starts_with('#')
-        || WORDS.iter().any(|word| field.eq_ignore_ascii_case(word))
-}
-
-/// Whether the record at `at` contains the column names, and the records above it have a format
-/// that programs write above a table.
-fn is_header(records: &[Record], at: usize) -> bool {
-    let (above, rest) = records.split_at(at);
-    let Some((header, rows)) = rest.split_first() else { return false };
-    let mut fields = header.fields.iter().filter(|field| !field.is_empty());
-    let has_names = match above {
-        [] => !fields.all(is_value),
-        _ => !fields.any(is_value),
-    };
-    // `# a comment`, but not `#time,value`.
-    let is_comment = header.width() == 1 && header.fields.iter().any(|f| f.starts_with('#'));
-    let is_apart = above.last().is_some_and(|last| last.end < header.line);
-    let may_be_above = |record| is_above(record, header, is_apart);
-    let is_other = is_comment || is_title(header, rows) || is_group(header, rows);
-    has_names && !is_other && above.iter().all(may_be_above)
-}
-
-/// Whether a record is a title: one field, an empty line, and the names of columns.
-fn is_title(record: &Record, below: &[Record]) -> bool {
-    let has_values = |row: &Record| row.fields.iter().any(is_value);
-    let [names, rows @ ..] = below else { return false };
-    record.width() == 1
-        && names.line > record.end
-        && !has_values(names)
-        && (record.fields.len() > 1 || rows.first().is_some_and(has_values))
-}
-
-/// Whether a record contains names of column groups: it has gaps where the next record has names.
-fn is_group(record: &Record, below: &[Record]) -> bool {
-    let has_gaps = record.fields.iter().any(str::is_empty);
-    let is_name = |field: &str| !is_value(field) && !is_missing(field);
-    let [names, rows @ ..] = below else { return false };
-    has_gaps
-        && names.fields.iter().all(is_name)
-        && rows.first().is_some_and(|row| row.fields.iter().any(is_value))
-}
-
-/// Whether a record may be above `header`: a comment, a title, a setting such as `Device:,TL-30`,
-/// or names of column groups. `is_apart`: an empty line separates the records above from the table.
-fn is_above(record: &Record, header: &Record, is_apart: bool) -> bool {
-    let fields: Vec<_> = record.fields.iter().filter(|field| !field.is_empty()).collect();
-    let has_gaps = record.fields.iter().any(str::is_empty);
-    match fields.as_slice() {
-        [first, ..] if first.starts_with('#') => true,
-        [_] => is_apart || header.width() > 1,
-        [name, _] if !is_value(name) && (is_apart || name.ends_with(':')) => true,
-        fields => has_gaps && !fields.iter().any(|field| is_value(field)),
     }
 }
 
@@ -314,9 +267,10 @@ mod tests {
             ("t,v\n1,2\n3\n4,5\n", "line 3 has 1 fields, line 1 has 2 names"),
             ("t,v\n1,2\n3,4,5\n6,7\n", "line 3 has 3 fields, line 1 has 2 names"),
             ("room,is\nhall,on\nattic,off,late\ncellar,on,early\n", "line 3 has 3 fields"),
-            ("```csv\nt,v\n1,2\n```\n", "line 2 has 2 fields"),
+            ("```csv\nt,v\n1,2\n```\n", "line 4 has 1 fields"),
             ("1,2\n3,4\n", "no row with column names"),
             ("", "no row with column names"),
+            ("{\"t\":1,\"v\":2}\n{\"t\":2,\"v\":3}\n", "JSON"),
         ] {
             let failure = find(text).unwrap_err();
             assert!(failure.cause().contains(part), "{text:?}: {failure:?}");

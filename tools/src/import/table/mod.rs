@@ -2,27 +2,34 @@
 //!
 //! ```text
 //! records   fields of each row, with line numbers
-//! layout    separator, column names, lines above the table
-//! columns   decimal mark, units, totals; rows as JSON
-//! number    number formats
+//! layout    separator and column names; header: the line of the names
+//! columns   types, decimal mark, totals; units: the unit of each column
+//! object    rows as JSON
+//! cell      kinds of fields; number: number formats
 //! ```
 
+mod cell;
 mod columns;
+mod header;
 mod layout;
 mod number;
+mod object;
 mod records;
+mod units;
 
 use std::io::{BufRead, BufReader, Read};
 
 use self::{
-    columns::{Survey, object},
+    columns::{ColumnType, Survey},
     layout::{Layout, declared_separator},
     records::{Record, Records},
+    units::Units,
 };
 use super::{entry::Entry, options::FormatOptions, text::TextFile};
 use crate::failure::Failure;
 
 pub(super) use number::Decimal;
+pub(super) use units::UNIT_SUFFIX;
 
 /// Size of the text that is examined to find the layout.
 const HEAD_BYTES: u64 = 64 * 1024;
@@ -32,8 +39,10 @@ const HEAD_BYTES: u64 = 64 * 1024;
 pub(super) struct Table {
     layout: Layout,
     decimal: Decimal,
-    /// Line with the units, which is not a reading.
-    units: Option<u64>,
+    types: Vec<ColumnType>,
+    units: Units,
+    /// Rows below the names that are no readings, such as the units.
+    captions: Vec<Record>,
     /// Columns with the time.
     times: Vec<usize>,
 }
@@ -51,20 +60,41 @@ impl Table {
         for row in rows(BufReader::new(file.text()?), &layout)? {
             let row = row?;
             layout.check(&row)?;
-            survey.add(&row, &times);
+            if is_reading(&layout, survey.captions(), &row) {
+                survey.add(&row, &times);
+            }
         }
-        survey.check_last()?;
+        survey.check()?;
         let decimal = survey.decimal(layout.separator, options.decimal)?;
         let mut notes = survey.notes(decimal);
         if layout.has_lines_above(&head) {
             let line = layout.header;
             notes.push(format!("the table begins on line {line}; the lines above are not posted"));
         }
-        let units = survey.units().map(|row| row.line);
-        if let Some(line) = units {
-            notes.push(format!("line {line} holds units and is not posted"));
+        for (at, Record { line, .. }) in survey.captions().iter().enumerate() {
+            notes.push(match at {
+                0 => format!("line {line} holds units, which are posted with their numbers"),
+                _ => format!("line {line} holds no reading and is not posted"),
+            });
         }
-        Ok((Self { layout, decimal, units, times }, notes))
+        if times.is_empty()
+            && let Some(name) = survey.time_column().and_then(|at| layout.names.get(at))
+        {
+            notes
+                .push(format!("readings get the time of posting, not that of the column {name:?}"));
+        }
+        Ok((Self::new(layout, times, &survey, decimal)?, notes))
+    }
+
+    fn new(
+        layout: Layout,
+        times: Vec<usize>,
+        survey: &Survey,
+        decimal: Decimal,
+    ) -> Result<Self, Failure> {
+        let captions = survey.captions().to_vec();
+        let units = Units::new(&layout, captions.first())?;
+        Ok(Self { layout, decimal, types: survey.types(), units, captions, times })
     }
 
     /// The readings of the examined file.
@@ -74,22 +104,26 @@ impl Table {
     ) -> Result<impl Iterator<Item = Result<Entry, Failure>> + use<>, Failure> {
         let table = self.clone();
         let rows = rows(BufReader::new(file.text()?), &self.layout)?;
-        let is_reading = move |row: &Result<Record, Failure>| {
-            !row.as_ref().is_ok_and(|row| table.units == Some(row.line))
-        };
-        let table = self.clone();
-        let entry = move |row: Result<Record, Failure>| table.entry(&row?);
-        Ok(rows.filter(is_reading).map(entry))
+        Ok(rows.filter_map(move |row| row.and_then(|row| table.entry(&row)).transpose()))
     }
 
-    fn entry(&self, row: &Record) -> Result<Entry, Failure> {
+    /// `None` for a row that is no reading.
+    fn entry(&self, row: &Record) -> Result<Option<Entry>, Failure> {
+        if !is_reading(&self.layout, &self.captions, row) {
+            return Ok(None);
+        }
         let parts = self.times.iter().filter_map(|column| row.fields.get(*column));
-        Ok(Entry {
+        Ok(Some(Entry {
             line: row.line,
-            bytes: object(&self.layout, self.decimal, row)?.into_bytes(),
+            bytes: self.object(row)?.into_bytes(),
             stamp: (!self.times.is_empty()).then(|| parts.collect::<Vec<_>>().join(" ")),
-        })
+        }))
     }
+}
+
+/// Joined files and restarted loggers repeat names and units between the readings.
+fn is_reading(layout: &Layout, captions: &[Record], row: &Record) -> bool {
+    !layout.is_repeated_by(row) && captions.iter().all(|caption| caption.fields != row.fields)
 }
 
 /// Rows of a table that is still being written, each as soon as it arrives. Its first line has the
@@ -115,14 +149,19 @@ pub(super) fn live<R: BufRead>(
     let declared = options.decimal;
     let records = Records::new(text, layout.separator, layout.before);
     let mut survey = Survey::default();
-    let mut table = Table { layout, decimal: Decimal::Point, units: None, times };
-    Ok(records.map(move |row| {
-        let row = row?;
+    let mut table = Table::new(layout, times, &survey, Decimal::Point)?;
+    let mut entry = move |row: Record| {
         table.layout.check(&row)?;
         survey.add(&row, &table.times);
+        if survey.captions().first() == Some(&row) {
+            table.units = Units::new(&table.layout, Some(&row))?;
+            table.captions.push(row.clone());
+        }
         table.decimal = survey.decimal(table.layout.separator, declared)?;
+        table.types = survey.types();
         table.entry(&row)
-    }))
+    };
+    Ok(records.filter_map(move |row| row.and_then(&mut entry).transpose()))
 }
 
 /// Whether the first lines of a table include all column names.

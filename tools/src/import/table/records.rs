@@ -2,6 +2,7 @@
 
 use std::io::{self, Read};
 
+use super::cell::Cell;
 use crate::{
     failure::Failure,
     import::line_limit::{LINE_BYTES_MAX, too_long},
@@ -22,6 +23,15 @@ impl Record {
         self.fields.iter().all(str::is_empty)
     }
 
+    pub(super) fn cells(&self) -> impl Iterator<Item = Cell> {
+        self.fields.iter().map(Cell::of)
+    }
+
+    /// Number of fields that are not empty.
+    pub(super) fn filled(&self) -> usize {
+        self.fields.iter().filter(|field| !field.is_empty()).count()
+    }
+
     /// Number of fields without empty ones at the end.
     pub(super) fn width(&self) -> usize {
         self.fields
@@ -33,8 +43,7 @@ impl Record {
     }
 }
 
-/// Iterator over the records of a text with `
-/// ` line ends. Skips empty records.
+/// Iterator over the records of a text with `\n` line ends. Skips empty records.
 pub(super) struct Records<R> {
     reader: csv::Reader<Unpadded<R>>,
     /// Number of lines before the text.

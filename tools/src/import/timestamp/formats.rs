@@ -7,6 +7,10 @@ use jiff::{
     tz::Offset,
 };
 
+use super::clock::{
+    is_day_end, is_digits, split_abbreviation, split_offset, time_of_day, without_remark,
+};
+
 /// Format of ambiguous times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum TimeFormat {
@@ -14,7 +18,7 @@ pub(crate) enum TimeFormat {
     DayFirst,
     /// 12/31/2026
     MonthFirst,
-    /// 26/12/31
+    /// 26/12/31, or 2026123121 with the hour
     YearFirst,
     /// Seconds since 1970, with or without a fraction
     Unix,
@@ -30,6 +34,10 @@ pub(super) struct ParsedTimestamp {
     pub(super) time: Time,
     /// `None`: a local time.
     pub(super) offset: Option<Offset>,
+    /// A zone such as `CET`.
+    pub(super) abbreviation: Option<String>,
+    /// Whether the time is `24:00`: midnight after the date.
+    pub(super) is_day_end: bool,
 }
 
 /// Why a text is not a timestamp.
@@ -66,18 +74,27 @@ impl ParsedTimestamp {
         if let Some((whole, fraction)) = number(text) {
             return from_number(whole, fraction, format);
         }
-        let (date, time) = split(text)?;
+        let text = with_year_in_date(without_remark(text));
+        let (date, time) = split(&text)?;
+        let (time, abbreviation) = split_abbreviation(time);
         let (time, offset) = split_offset(time).ok_or(ParseError::Unknown)?;
-        let time = time_of_day(time).ok_or(ParseError::Unknown)?;
+        let is_day_end = is_day_end(time);
+        let time = time_of_day(if is_day_end { "" } else { time }).ok_or(ParseError::Unknown)?;
         let dates = dates(date);
         if dates.is_empty() {
             return Err(ParseError::Unknown);
         }
-        Ok(Self { dates, time, offset })
+        Ok(Self { dates, time, offset, abbreviation: abbreviation.map(str::to_owned), is_day_end })
     }
 
     fn certain(moment: DateTime, offset: Option<Offset>) -> Self {
-        Self { dates: certain(moment.date()), time: moment.time(), offset }
+        Self {
+            dates: certain(moment.date()),
+            time: moment.time(),
+            offset,
+            abbreviation: None,
+            is_day_end: false,
+        }
     }
 }
 
@@ -88,19 +105,16 @@ fn number(text: &str) -> Option<(&str, &str)> {
     is_number.then_some((whole, fraction))
 }
 
-fn is_digits(text: &str) -> bool {
-    text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
 fn from_number(
     whole: &str,
     fraction: &str,
     format: Option<TimeFormat>,
 ) -> Result<ParsedTimestamp, ParseError> {
-    // 20261231 and 20261231235959.
-    if let (None, Some((date, time))) = (format, whole.split_at_checked(8))
-        && [0, 4, 6].contains(&time.len())
-        && let ([(_, date), ..], Some(time)) = (dates(date).as_slice(), time_of_day(time))
+    // 20261231 and 20261231235959. Ten digits can also be seconds since 1970.
+    if let (None | Some(YearFirst), Some((date, time))) = (format, whole.split_at_checked(8))
+        && ([0, 4, 6].contains(&time.len()) || time.len() == 2 && format.is_some())
+        && let ([(_, date), ..], Some(time)) =
+            (dates(date).as_slice(), time_of_day(&format!("{time:0<6}.{fraction}")))
     {
         return Ok(ParsedTimestamp::certain(date.to_datetime(time), None));
     }
@@ -141,70 +155,36 @@ fn split(text: &str) -> Result<(&str, &str), ParseError> {
     let is_digit = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_digit);
     let bytes = text.as_bytes();
     let is_mark = |at: &usize| {
-        bytes.get(*at).is_some_and(|byte| matches!(byte, b'T' | b't'))
+        bytes.get(*at).is_some_and(|byte| matches!(byte, b'T' | b't' | b'_'))
             && is_digit(at.checked_sub(1).and_then(|before| bytes.get(before)))
             && is_digit(bytes.get(at + 1))
     };
     if let Some(at) = (0..bytes.len()).find(is_mark) {
         let (date, time) = text.split_at_checked(at).ok_or(ParseError::Unknown)?;
-        return Ok((date, time.trim_start_matches(['T', 't'])));
+        return Ok((date, time.trim_start_matches(['T', 't', '_'])));
     }
-    let Some((before, _)) = text.split_once(':') else { return Ok((text, "")) };
+    let Some((before, _)) = text.split_once(':') else {
+        // 9.12.2026 21.00 and 20261209 2100.
+        let parts = text.split_once(' ').filter(|(date, _)| !dates(date).is_empty());
+        return Ok(parts.unwrap_or((text, "")));
+    };
     let space = before.trim_end().rfind(char::is_whitespace);
     let space =
         space.ok_or(if is_digits(before) { ParseError::NoDate } else { ParseError::Unknown })?;
     text.split_at_checked(space).ok_or(ParseError::Unknown)
 }
 
-/// Splits the offset from UTC off a time of day.
-fn split_offset(time: &str) -> Option<(&str, Option<Offset>)> {
-    for name in ["Z", "z", "UTC", "GMT"] {
-        if let Some(time) = time.strip_suffix(name) {
-            return Some((time.trim_end(), Some(Offset::UTC)));
+/// Moves the year of `Wed Dec 9 21:00:00 CET 2026`, as `date` prints it, in front of the time.
+fn with_year_in_date(text: &str) -> String {
+    let words: Vec<_> = text.split_whitespace().collect();
+    match words.as_slice() {
+        [_, name, day, clock @ .., year]
+            if month(name).is_some() && day.len() <= 2 && year.len() == 4 && is_digits(year) =>
+        {
+            format!("{name} {day} {year} {}", clock.join(" "))
         }
+        _ => words.join(" "),
     }
-    let Some(at) = time.find(['+', '-', '\u{2212}']) else { return Some((time, None)) };
-    let (time, offset) = time.split_at_checked(at)?;
-    let digits: String = offset.chars().skip(1).filter(|c| *c != ':').collect();
-    let value: i32 = digits.parse().ok().filter(|_| is_digits(&digits))?;
-    let minutes = match digits.len() {
-        1 | 2 => value * 60,
-        4 => value / 100 * 60 + value % 100,
-        _ => return None,
-    };
-    let seconds = if offset.starts_with('+') { minutes * 60 } else { -minutes * 60 };
-    Some((time.trim_end(), Some(Offset::from_seconds(seconds).ok()?)))
-}
-
-/// Parses `21:00`, `9:00:00.5 PM` or `210000`. An empty text is midnight.
-fn time_of_day(text: &str) -> Option<Time> {
-    let lower = text.trim().to_lowercase().replace("a.m.", "am").replace("p.m.", "pm");
-    if lower.is_empty() {
-        return Some(Time::midnight());
-    }
-    let (clock, half) = match (lower.strip_suffix("am"), lower.strip_suffix("pm")) {
-        (Some(clock), _) => (clock.trim_end(), Some(0)),
-        (_, Some(clock)) => (clock.trim_end(), Some(12)),
-        _ => (lower.as_str(), None),
-    };
-    let (clock, fraction) = clock.split_once(['.', ',']).unwrap_or((clock, ""));
-    let parts: Vec<&str> = match clock.contains(':') {
-        true => clock.split(':').collect(),
-        false => vec![clock.get(..2)?, clock.get(2..4)?, clock.get(4..)?],
-    };
-    let (hour, minute, second) = match parts.as_slice() {
-        [hour, minute] | [hour, minute, ""] => (hour, minute, "0"),
-        [hour, minute, second] => (hour, minute, *second),
-        _ => return None,
-    };
-    let part = |text: &str| text.parse::<i8>().ok().filter(|_| is_digits(text));
-    let hour = match (part(hour)?, half) {
-        (hour, None) => hour,
-        (hour @ 1..=12, Some(half)) => hour % 12 + half,
-        _ => return None,
-    };
-    let nanos = format!("{fraction:0<9}").get(..9).filter(|_| is_digits(fraction))?.parse().ok()?;
-    Time::new(hour, part(minute)?, part(second)?, nanos).ok()
 }
 
 /// All possible dates of a text.
@@ -315,7 +295,7 @@ mod tests {
             ("Total", "Unknown"),
             ("30/02/2026", "Unknown"),
             ("2026-12-09 25:00", "Unknown"),
-            ("2026-12-09 08:00 CET", "Unknown"),
+            ("2026-12-09 24:01", "Unknown"),
             ("1.7968E+09", "Unknown"),
             ("192.168.1.1", "Unknown"),
         ] {

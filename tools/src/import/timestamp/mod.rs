@@ -4,23 +4,26 @@
 //! lines may decide the order of day and month, and which of two equal hours is meant when clocks
 //! are set back.
 
+mod clock;
+mod folds;
 mod formats;
+mod zone;
 
 use jiff::{
-    SignedDuration, Timestamp,
-    civil::{Date, DateTime},
-    tz::{AmbiguousOffset, Offset, TimeZone},
+    Timestamp,
+    civil::DateTime,
+    tz::{AmbiguousOffset, TimeZone},
 };
 use weft_core::time::Time;
 
-use self::formats::{ParseError, ParsedTimestamp};
+use self::{
+    folds::Folds,
+    formats::{ParseError, ParsedTimestamp},
+};
 use crate::failure::Failure;
 
 pub(crate) use formats::TimeFormat;
-
-/// Minimum backward step of local times that shows that clocks were set back by an hour. Rows that
-/// are slightly out of order step back less.
-const STEP_BACK_MIN: SignedDuration = SignedDuration::from_mins(30);
+pub(crate) use zone::{parse_zone, zone_of_name};
 
 const ORDERS: [TimeFormat; 3] =
     [TimeFormat::DayFirst, TimeFormat::MonthFirst, TimeFormat::YearFirst];
@@ -32,18 +35,7 @@ pub(super) struct TimestampReader {
     format: Option<TimeFormat>,
     /// Orders of day, month and year that are valid for all lines so far.
     orders: Vec<TimeFormat>,
-    folds: Vec<Fold>,
-}
-
-/// A local hour that occurs twice because clocks were set back.
-#[derive(Clone, Debug)]
-struct Fold {
-    date: Date,
-    /// The first line in this hour.
-    line: u64,
-    last: DateTime,
-    /// The first line of the second hour.
-    stepped: Option<u64>,
+    folds: Folds,
 }
 
 impl TimestampReader {
@@ -52,7 +44,7 @@ impl TimestampReader {
             Some(order) if ORDERS.contains(&order) => vec![order],
             _ => ORDERS.to_vec(),
         };
-        Self { zone, format, orders, folds: Vec::new() }
+        Self { zone, format, orders, folds: Folds::default() }
     }
 
     /// Narrows the order of day and month by one line.
@@ -81,10 +73,18 @@ impl TimestampReader {
             let next = "set the order: --time-format day-first, month-first or year-first";
             return Err(Failure::usage(cause).next(next));
         }
+        let date = if parsed.is_day_end { date.tomorrow().unwrap_or(*date) } else { *date };
         let moment = date.to_datetime(parsed.time);
-        let moment = match parsed.offset {
-            Some(offset) => offset.to_timestamp(moment).ok(),
-            None => Some(self.local(line, text, moment)?),
+        let moment = match (parsed.offset, parsed.abbreviation) {
+            (Some(offset), _) => offset.to_timestamp(moment).ok(),
+            (None, Some(name)) => {
+                let offset = zone::resolve(&name, moment, self.zone.as_ref()).ok_or_else(|| {
+                    Failure::usage(format!("line {line}: the zone {name} in {text:?} is ambiguous"))
+                        .next("set the zone that uses it, such as --zone America/Chicago")
+                })?;
+                offset.to_timestamp(moment).ok()
+            }
+            (None, None) => Some(self.local(line, text, moment)?),
         };
         let ms = moment.and_then(|moment| u64::try_from(moment.as_millisecond()).ok());
         // Zero means that a reading has no time.
@@ -95,16 +95,7 @@ impl TimestampReader {
 
     /// Refuses a file with a repeated local hour if it does not show which of the two is meant.
     pub(super) fn check(&self) -> Result<(), Failure> {
-        let Some(Fold { date, line, .. }) = self.folds.iter().find(|fold| fold.stepped.is_none())
-        else {
-            return Ok(());
-        };
-        let cause = format!(
-            "line {line}: clocks were set back on {date}, so this hour occurred twice, and the \
-            lines do not show which one is meant"
-        );
-        let next = "add the UTC offset to the times of this hour, such as 02:30+01:00";
-        Err(Failure::usage(cause).next(next))
+        self.folds.check()
     }
 
     fn parse(&self, line: u64, text: &str) -> Result<ParsedTimestamp, Failure> {
@@ -117,6 +108,7 @@ impl TimestampReader {
             return Err(Failure::usage(cause).next("set it: --zone Europe/Berlin, or --zone UTC"));
         };
         let ambiguous = zone.to_ambiguous_timestamp(moment);
+        self.folds.add(line, moment, matches!(ambiguous.offset(), AmbiguousOffset::Fold { .. }));
         let found = match ambiguous.offset() {
             AmbiguousOffset::Gap { .. } => {
                 let cause =
@@ -125,25 +117,10 @@ impl TimestampReader {
                 return Err(Failure::usage(cause).next(next));
             }
             AmbiguousOffset::Unambiguous { .. } => ambiguous.unambiguous(),
-            AmbiguousOffset::Fold { .. } if self.is_second(line, moment) => ambiguous.later(),
+            AmbiguousOffset::Fold { .. } if self.folds.is_later(line) => ambiguous.later(),
             AmbiguousOffset::Fold { .. } => ambiguous.earlier(),
         };
         found.map_err(|error| Failure::usage(format!("line {line}: {text:?}: {error}")))
-    }
-
-    /// Whether a line in a repeated local hour belongs to the second one.
-    fn is_second(&mut self, line: u64, moment: DateTime) -> bool {
-        let date = moment.date();
-        let Some(fold) = self.folds.iter_mut().find(|fold| fold.date == date) else {
-            self.folds.push(Fold { date, line, last: moment, stepped: None });
-            return false;
-        };
-        if fold.stepped.is_none() {
-            let steps_back = fold.last.duration_since(moment) >= STEP_BACK_MIN;
-            fold.stepped = steps_back.then_some(line);
-            fold.last = moment;
-        }
-        fold.stepped.is_some_and(|stepped| line >= stepped)
     }
 }
 
@@ -160,21 +137,9 @@ fn unreadable(line: u64, text: &str, error: ParseError) -> Failure {
     }
 }
 
-/// Parses the name of a time zone or an offset from UTC.
-pub(crate) fn parse_zone(text: &str) -> Result<TimeZone, String> {
-    let offset = || {
-        let digits = text.strip_prefix(['+', '-'])?.replace(':', "");
-        let (hours, minutes) = digits.split_at_checked(2)?;
-        let hours: i32 = hours.parse().ok()?;
-        let minutes: i32 = if minutes.is_empty() { 0 } else { minutes.parse().ok()? };
-        let seconds = (hours * 60 + minutes) * 60;
-        Offset::from_seconds(if text.starts_with('-') { -seconds } else { seconds }).ok()
-    };
-    if let Some(offset) = offset() {
-        return Ok(TimeZone::fixed(offset));
-    }
-    let unknown = |_| "expected a time zone such as Europe/Berlin, UTC or +01:00".to_owned();
-    TimeZone::get(text).map_err(unknown)
+/// Whether a text is a date or a time of day, in any order of day and month.
+pub(super) fn is_time(text: &str) -> bool {
+    ParsedTimestamp::parse(text, None).is_ok() || text.contains(':') && clock::is_clock(text)
 }
 
 #[cfg(test)]
@@ -234,6 +199,6 @@ mod tests {
             assert_eq!(clock.time(1, text).unwrap().as_millis(), 1_796_803_200_000);
         }
         assert!(clock.time(1, "1969-12-31T23:00Z").is_err());
-        assert!(parse_zone("+1").is_err() && parse_zone("Berlin").is_err());
+        assert!(parse_zone("+1:75").is_err() && parse_zone("Berlin").is_err());
     }
 }

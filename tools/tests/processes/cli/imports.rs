@@ -45,7 +45,7 @@ fn posts_a_table_with_detected_format() {
         format!(r#"{{"Datum":"{date}","Uhrzeit":"{clock}","Wasser °C":{water},"Pegel":{level}}}"#)
     };
     let expected = [
-        (1_767_480_600_000, row("03.01.2026", "23:50", "4.25", "1204.5")),
+        (1_767_480_600_000, row("03.01.2026", "23:50", "4.25", r#"1204.5,"Pegel_unit":"cm""#)),
         (1_767_481_200_000, row("04.01.2026", "00:00", "-0.5", "null")),
     ];
     assert_eq!(node.timed("pegel", 2), expected);
@@ -133,6 +133,38 @@ fn repeated_import_posts_only_new_rows() {
     // Another file with the same name, as after a log rotation.
     node.write("log.csv", b"t,v\n2026-01-02T00:00Z,1\n");
     assert_eq!(node.post(&args).len(), 1);
+    // An equal row that the logger appends is a reading of its own.
+    node.write("log.csv", b"t,v\n2026-01-02T00:00Z,1\n2026-01-02T00:00Z,1\n");
+    assert_eq!(node.post(&args).len(), 1);
+
+    // Another export in another form, with the newest row first.
+    let export =
+        "v;t\n1,0;3.1.2026 0:00Z\n1,0;2.1.2026 0:00Z\n2,0;1.1.2026 0:20Z\n1,0;1.1.2026 0:00Z";
+    node.write("export.csv", export.as_bytes());
+    let posted = node.run(&["post", "s", "--csv", "export.csv", "--time", "t"]);
+    for note in ["rows skipped: 2", "line 4: the stream has other content"] {
+        assert!(posted.err.contains(note), "{posted:?}");
+    }
+    assert_eq!(posted.ok().lines().count(), 2);
+    let args = ["--json", "post", "s", "--csv", "-", "--time", "t", "--node", &node.url];
+    let mut pipe = Process::start(node.nodes.dir(), "pipe", &args);
+    pipe.write(export);
+    pipe.end_input();
+    assert!(pipe.wait().success());
+    assert_eq!(node.run(&["export", "s", "--jsonl"]).ok().lines().count(), 7);
+}
+
+#[test]
+fn rows_without_times_keep_their_order() {
+    let node = SingleNode::start();
+    let rows: Vec<_> = (0..150).map(|row| row.to_string()).collect();
+    node.write("rows.csv", format!("n\n{}", rows.join("\n")).as_bytes());
+    for attach in ["self", "node"] {
+        let ids = node.post(&[attach, "--csv", "rows.csv", "--attach", attach]);
+        node.await_final(ids.last().unwrap());
+        let export = node.run(&["export", attach, "--columns", "n"]).ok();
+        assert_eq!(export.lines().skip(1).collect::<Vec<_>>(), rows);
+    }
 }
 
 #[test]
@@ -167,10 +199,12 @@ fn tail_prints_the_readings_of_a_batch() {
         content_type: ContentType::TEXT,
         bytes: text.into(),
     };
-    let chunk = Chunk::new(vec![reading(1_000, "21.4"), reading(2_000, "21.5")]).unwrap();
+    let chunk =
+        Chunk::new(vec![reading(1_767_480_601_000, "21.4"), reading(1_767_480_602_000, "21.5")])
+            .unwrap();
     node.write("batch", &chunk.to_bytes());
     node.post(&["s", "--file", "batch", "--content-type", &ContentType::BATCH.0.to_string()]);
-    let texts = [(1_000, "21.4".to_owned()), (2_000, "21.5".to_owned())];
+    let texts = [(1_767_480_601_000, "21.4".to_owned()), (1_767_480_602_000, "21.5".to_owned())];
     assert_eq!(node.timed("s", 1), texts, "a batch is not divided");
     let line = node.run(&["tail", "s", "--from", "0", "--limit", "2"]).ok();
     let first: Value = serde_json::from_str(line.lines().next().unwrap()).unwrap();

@@ -58,13 +58,16 @@ fn posts_arguments_files_tables_and_lines() {
     assert!(first.err.contains("created a key in"), "{first:?}");
     assert_eq!(first.ok().trim().len(), 64);
     node.post(&["a", "--data", "{\"v\":1}"]);
-    node.post(&["a", "--data", "{\"v\":1}", "--content-type", "senml-json"]);
+    let pack = r#"[{"n":"a","v":1}]"#;
+    node.write("pack.json", format!("\u{feff}{pack}").as_bytes());
+    node.post(&["a", "--file", "pack.json", "--content-type", "senml-json"]);
+    node.run(&["post", "a", "--data", "{", "--content-type", "json"]).fails(2, &["invalid JSON"]);
     node.post(&["a", "--data", "x", "--content-type", "40000"]);
     node.post(&["frost", "--data", "-5.5"]);
     assert_eq!(node.stream("frost", 1), [of(0, "-5.5")]);
     assert_eq!(
         node.stream("a", 4),
-        [of(0, "21.4"), of(50, "{\"v\":1}"), of(110, "{\"v\":1}"), of(40_000, "x")]
+        [of(0, "21.4"), of(50, "{\"v\":1}"), of(110, pack), of(40_000, "x")]
     );
 
     node.write("raw.bin", b"\xff\x00\x01");

@@ -29,7 +29,7 @@ impl SingleNode {
     }
 
     /// Waits until the body with this id is final.
-    fn await_final(&self, id: &str) {
+    pub(super) fn await_final(&self, id: &str) {
         while json(&self.run(&["get", id, "--json"]).ok())["outcome"].is_null() {}
     }
 }
