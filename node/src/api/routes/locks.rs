@@ -5,7 +5,10 @@
 use std::collections::BTreeSet;
 
 use axum::{Extension, Json, extract::State};
-use weft_client::host::locks::{AccountLocks, Lock, LockKind};
+use weft_client::host::{
+    locks::{AccountLocks, Lock, LockKind},
+    names::PublishedName,
+};
 use weft_core::{
     address::Address,
     agreement::{Member, RESULT_LIFETIME},
@@ -118,8 +121,19 @@ impl LockSearch<'_> {
         for (ids, is_giver) in [(given, true), (received, false)] {
             let grants = ids.iter().filter_map(|id| archive.grant(id));
             for grant in grants.filter(|grant| (grant.state == GrantState::Given) == is_giver) {
-                self.locks.push(Lock::new(LockKind::Grant, &grant.id, grant.bond, grant.due()));
+                let published = PublishedName::of(&grant);
+                let kind = if published.is_some() { LockKind::Name } else { LockKind::Grant };
+                published.iter().for_each(|name| self.name_device(name));
+                let lock = Lock::new(kind, &grant.id, grant.bond, grant.due());
+                self.locks.push(lock.named(published.map(|one| one.name)));
             }
+        }
+    }
+
+    fn name_device(&mut self, published: &PublishedName) {
+        let address = published.device.address.text(self.ledger.kind);
+        if let Some(lock) = self.locks.iter_mut().find(|lock| lock.id == address) {
+            lock.name = Some(published.name.clone());
         }
     }
 
