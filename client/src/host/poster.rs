@@ -297,7 +297,7 @@ impl Poster {
         let sent = self.send(&sealed).await;
         match &sent {
             Ok(posted) => {
-                *count = Count { next: Sequence(1), registration: None };
+                *count = Count { next: count.next.max(Sequence(1)), registration: None };
                 *self.root.lock().unwrap_or_else(PoisonError::into_inner) = Some(posted.id);
             }
             // The body was not stored, so the next reading may register the account instead.

@@ -40,13 +40,24 @@ pub struct HttpLedger {
     kind: NetworkKind,
     /// Committee that must certify batches; `None` to trust the node.
     prover: Option<Arc<BatchProver>>,
+    guard: Option<Arc<dyn SealGuard>>,
+}
+
+/// Code around each signature of an [`HttpLedger`], such as a lock of a key that programs share.
+pub trait SealGuard: Send + Sync {
+    /// Refuses `payload`, or awaits `seal`, which signs the payload with the next sequence.
+    fn guard<'a>(
+        &'a self,
+        payload: &'a Payload,
+        seal: LedgerFuture<'a, SealedBody>,
+    ) -> LedgerFuture<'a, SealedBody>;
 }
 
 impl HttpLedger {
     /// Reads from `node` and posts through `poster`.
     pub async fn open(node: NodeClient, poster: Arc<Poster>) -> Result<Self, ClientError> {
         let kind = node.tips().await?.kind;
-        Ok(Self { node, poster, kind, prover: None })
+        Ok(Self { node, poster, kind, prover: None, guard: None })
     }
 
     /// Requires a proof by the committee of `genesis` for each batch, instead of trusting the node.
@@ -60,6 +71,12 @@ impl HttpLedger {
     #[must_use]
     pub fn trusting(self, trust: Trust) -> Self {
         Self { prover: Some(Arc::new(BatchProver::new(trust))), ..self }
+    }
+
+    /// Signs through `guard`.
+    #[must_use]
+    pub fn guarded(self, guard: Arc<dyn SealGuard>) -> Self {
+        Self { guard: Some(guard), ..self }
     }
 
     /// Returns the poster.
@@ -126,7 +143,11 @@ impl Ledger for HttpLedger {
                 let draft = builder.payload(sequence, payload.clone())?;
                 Ok(draft.time(machine_time()))
             });
-            sealed.await.map_err(|error| ledger_error(error.error))
+            let seal = async { sealed.await.map_err(|error| ledger_error(error.error)) };
+            match &self.guard {
+                Some(guard) => guard.guard(&payload, Box::pin(seal)).await,
+                None => seal.await,
+            }
         })
     }
 

@@ -41,7 +41,7 @@ pub use self::{
     buy::{Budget, PurchaseEvent, PurchasedReading, StreamPurchase, sample},
     claims::{ClaimResult, claim, close},
     endpoint::{BuyerEndpoint, SellerEndpoint},
-    ledger::HttpLedger,
+    ledger::{HttpLedger, SealGuard},
     prove::BatchProver,
     sell::{SaleSettings, StreamSale},
 };
