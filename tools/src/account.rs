@@ -127,7 +127,7 @@ pub struct Account {
     address: Address,
     /// The path to which the files of the key append their endings.
     stem: PathBuf,
-    /// `KEYFILE.next`, locked as long as this value exists. `None` if the folder is not writable.
+    /// `KEYFILE.next`, locked until `unlock` or the drop. `None` if the folder is not writable.
     counts: Option<File>,
     output: Output,
 }
@@ -282,6 +282,22 @@ impl Account {
         })
     }
 
+    /// Lets other commands use the key. No body may be signed until [`Self::try_lock`] succeeds.
+    pub(crate) fn unlock(&self) -> Result<(), Failure> {
+        self.counts.iter().try_for_each(File::unlock).map_err(Failure::failed)
+    }
+
+    /// Locks the key if it is free, and skips the sequences that other commands have used.
+    pub(crate) async fn try_lock(&mut self, poster: &Poster) -> Result<bool, Failure> {
+        match self.counts.iter().try_for_each(File::try_lock) {
+            Err(TryLockError::WouldBlock) => return Ok(false),
+            locked => locked.map_err(Failure::failed)?,
+        }
+        let counted = self.read_counts().remove(&poster.genesis().to_string());
+        poster.count_from(Sequence(counted.unwrap_or(0))).await;
+        Ok(true)
+    }
+
     /// The stored sequence numbers. Empty if the file is unreadable: the node knows most of them.
     fn read_counts(&mut self) -> BTreeMap<String, u64> {
         let Some(file) = &mut self.counts else { return BTreeMap::new() };
@@ -311,8 +327,8 @@ fn lock_counts(key: &Path, output: Output) -> Result<Option<File>, Failure> {
         Ok(()) => Ok(()),
         Err(TryLockError::WouldBlock) => {
             output.note(
-                "waiting for another command that uses this key. `weft post -` and `weft market \
-                 sell` lock their key while they run: select another one with --key FILE",
+                "waiting for another command that uses this key. `weft post -` locks its key while \
+                 it runs: select another one with --key FILE",
             );
             file.lock()
         }
@@ -321,16 +337,6 @@ fn lock_counts(key: &Path, output: Output) -> Result<Option<File>, Failure> {
     let path = path.display();
     locked.map_err(|error| Failure::failed(format!("cannot lock {path}: {error}")))?;
     Ok(Some(file))
-}
-
-/// Whether another command has locked the key `named`, or the default key file.
-pub(crate) fn is_held(named: Option<&Path>) -> Result<bool, Failure> {
-    let stem = match named {
-        Some(uri) => key_source::stem(uri, &*key_source::open(uri)?)?,
-        None => default_key_file()?,
-    };
-    let file = File::open(beside(&stem, ".next"));
-    Ok(file.is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock))))
 }
 
 /// Whether a file, a folder or a broken link exists at `path`.

@@ -28,6 +28,7 @@ pub mod network;
 pub mod output;
 pub mod ports;
 mod print;
+mod private;
 pub mod program;
 mod query;
 mod service;

@@ -69,6 +69,14 @@ pub(crate) fn parse_scope(text: &str) -> Result<Scope, String> {
     Scope::parse(text).map_err(|error| error.to_string())
 }
 
+/// Parses a pattern of streams or commands, in which a last level `#` means `*`, as in MQTT.
+pub(crate) fn parse_pattern(text: &str) -> Result<Scope, String> {
+    match text.strip_suffix('#').filter(|rest| rest.is_empty() || rest.ends_with('/')) {
+        Some(prefix) => parse_scope(&format!("{prefix}*")),
+        None => parse_scope(text),
+    }
+}
+
 /// Revokes any number of Grants, with as few bodies as possible.
 pub(crate) async fn revoke(session: &mut Session, grants: BTreeSet<BodyId>) -> Result<(), Failure> {
     for ids in Vec::from_iter(grants).chunks(GrantUpdate::GRANTS_MAX) {

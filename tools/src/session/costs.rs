@@ -49,8 +49,12 @@ impl Payer {
                 vec![(LockKind::Device, self.device_bond(&claim.device).await?)]
             }
             Payload::GrantRequest(_) => vec![(LockKind::Grant, self.bond().await?)],
-            Payload::GrantIssuance(issuance) if matches!(**issuance, GrantIssuance::New { .. }) => {
-                vec![(LockKind::Grant, self.bond().await?)]
+            Payload::GrantIssuance(issuance)
+                if let GrantIssuance::New { rights, .. } = &**issuance =>
+            {
+                // Only a published name has the device itself as its receiver.
+                let is_name = rights.device.is_some() && rights.device == rights.receiver.account();
+                vec![(if is_name { LockKind::Name } else { LockKind::Grant }, self.bond().await?)]
             }
             Payload::RecoveryPolicyUpdate(RecoveryPolicyUpdate::Set(_)) => {
                 vec![(LockKind::Recovery, self.recovery_bond().await?)]

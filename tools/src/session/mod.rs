@@ -6,6 +6,7 @@ mod costs;
 pub(crate) mod funds;
 pub(crate) mod key_check;
 pub(crate) mod payment;
+pub(crate) mod shared_key;
 
 use std::time::Duration;
 

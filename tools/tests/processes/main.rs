@@ -50,6 +50,7 @@ mod gateway;
 mod join;
 mod keys;
 mod market;
+mod money;
 mod network;
 mod pairing;
 mod peers;

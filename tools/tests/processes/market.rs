@@ -112,16 +112,12 @@ async fn payments_and_refund_add_up_to_the_deposit() {
         assert_eq!(event(&seller, "published")["chunk"], chunk);
     }
 
-    // A seller locks its key, so a second stream needs another one.
-    let url = market.nodes.url(3);
-    let second = ["market", "sell", "hall/other", "--price", "1", "--dir", "other"];
-    let more = ["--key", "net/demo1.key", "--listen", "127.0.0.1:0", "--node", &url];
-    run(market.dir(), &[&second[..], &more].concat()).fails(1, &["key of its own", "weft key new"]);
     let small = market.buy_args(&offer, 40, &[]);
     let small: Vec<_> = small.iter().map(String::as_str).collect();
     run(market.dir(), &small).fails(4, &["raise --max to at least 1000"]);
 
     // A buyer finds the offer, reads a free sample, and buys.
+    let url = market.nodes.url(3);
     let listed = run(market.dir(), &["market", "list", "--json", "--node", &url]).ok();
     assert_eq!(json(&listed)["id"].as_str(), Some(offer.as_str()));
     let desk = ["--key", "net/demo0.key", "--dir", "buyer", "--node", &url];
@@ -273,7 +269,7 @@ async fn market_errors_state_the_next_step() {
     let desk = ["--key", "net/demo0.key", "--node", &url];
     let on = |args: &[&str]| run(market.dir(), &[args, &desk].concat());
     on(&["market", "buy", &none, "--max", "1000"]).fails(5, &["offer not found", "market list"]);
-    on(&["market", "buy", "xyz", "--max", "1000"]).fails(2, &["64 hexadecimal digits"]);
+    on(&["market", "buy", "xyz", "--max", "1000"]).fails(2, &["4 hexadecimal digits"]);
     on(&["market", "buy", &none, "--max", "0"]).fails(2, &["--max"]);
     on(&["market", "withdraw", &none]).fails(4, &["channel is not open", "market channels"]);
     on(&["market", "close", &none]).fails(5, &["channel"]);

@@ -11,8 +11,10 @@ use weft_core::{
     tx::{GrantIssuance, GrantRequest, Payload},
 };
 
+use super::advice;
 use crate::{
-    devices::{Applied, SignerArgs, parse_expiry, parse_scope, view},
+    args::id::{IdKind, ShortId},
+    devices::{Applied, SignerArgs, parse_expiry, parse_pattern, view},
     failure::Failure,
     output::Output,
 };
@@ -21,11 +23,11 @@ use crate::{
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 struct ActionArgs {
-    /// Read the streams with this name; a final `*` matches any suffix
-    #[arg(long, value_name = "PATTERN", value_parser = parse_scope, conflicts_with = "command")]
+    /// Read the streams with this name; a final `*` or `/#` matches any suffix
+    #[arg(long, value_name = "PATTERN", value_parser = parse_pattern, conflicts_with = "command")]
     read: Option<Scope>,
-    /// Send the commands with this name; a final `*` matches any suffix
-    #[arg(long, value_name = "PATTERN", value_parser = parse_scope)]
+    /// Send the commands with this name; a final `*` or `/#` matches any suffix
+    #[arg(long, value_name = "PATTERN", value_parser = parse_pattern)]
     command: Option<Scope>,
     /// Disable the device
     #[arg(long)]
@@ -70,7 +72,7 @@ pub(super) struct RequestArgs {
 pub(super) struct ApproveArgs {
     /// Id of the request; `weft grant list` shows the requests to your account
     #[arg(value_name = "ID")]
-    request: BodyId,
+    request: ShortId,
     /// Expiry: a span from now (7d), or a date or time in UTC [default: as requested]
     #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
     until: Option<Time>,
@@ -94,7 +96,7 @@ pub(super) struct CreateArgs {
     delegate: bool,
     /// Derive the grant from one that you received with --delegate
     #[arg(long, value_name = "ID")]
-    parent: Option<BodyId>,
+    parent: Option<ShortId>,
     #[command(flatten)]
     content: TermArgs,
     #[command(flatten)]
@@ -132,6 +134,22 @@ impl Applied {
         let text = format!("{grant}, {}", view::until(expiry));
         self.show(verb, &text, &[("grant", grant.to_string())])
     }
+
+    /// As [`Self::show_grant`], with the command `line` for the receiver.
+    fn show_shared(
+        mut self,
+        verb: &str,
+        (grant, expiry): (BodyId, Option<Time>),
+        line: Option<String>,
+        output: Output,
+    ) -> Result<(), Failure> {
+        if let Some(fields) = self.value.as_object_mut() {
+            fields.insert("read".to_owned(), line.clone().into());
+        }
+        self.show_grant(verb, grant, expiry)?;
+        let Some(line) = line.filter(|_| !output.is_json()) else { return Ok(()) };
+        output.line(&format!("send this line to the receiver; it is no secret:\n  {line}"))
+    }
 }
 
 pub(super) async fn request(
@@ -143,6 +161,7 @@ pub(super) async fn request(
     let (actions, scope) = actions.into_parts()?;
     let mut session = args.signer.open(Some(registry), output).await?;
     let device = session.ledger.device(&args.device).await?;
+    advice::warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
     let (giver, device) = (device.owner, Some(device.id));
     let (purpose, terms) = (purpose.unwrap_or(Purpose::SERVICE), terms.unwrap_or_default());
     let request = GrantRequest { giver, device, actions, scope, purpose, terms, expiry };
@@ -151,13 +170,20 @@ pub(super) async fn request(
     applied.show_grant("requested", grant, expiry)
 }
 
-pub(super) async fn approve(args: ApproveArgs, output: Output) -> Result<(), Failure> {
-    let (mut session, request) = (args.signer.open(None, output).await?, args.request);
+pub(super) async fn approve(
+    registry: &Path,
+    args: ApproveArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut session = args.signer.open(Some(registry), output).await?;
+    let request = args.request.resolve(&session.ledger.node, IdKind::Grant).await?;
     let requested = session.ledger.node.grant(request).await?;
     let expiry = args.until.or(requested.decoded().expiry);
     let approval = GrantIssuance::Approval { request, expiry };
     let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
-    applied.show_grant("approved", request, expiry)
+    let line =
+        advice::reader_line(&session.ledger, registry, request, &requested.decoded().rights).await;
+    applied.show_shared("approved", (request, expiry), line, output)
 }
 
 pub(super) async fn create(
@@ -177,17 +203,19 @@ pub(super) async fn create(
     if let Some(device) = &args.device {
         rights.device = Some(ledger.device(device).await?.reference());
     }
-    if let Some(parent) = args.parent {
+    let device = rights.device.map(|device| device.address);
+    advice::warn_of_no_match(ledger, device, actions, &rights.scope).await;
+    let parent = ShortId::resolve_some(args.parent.as_ref(), &ledger.node, IdKind::Grant).await?;
+    if let Some(parent) = parent {
         let parent = ledger.node.grant(parent).await?;
         (rights.purpose, expiry) =
             (parent.decoded().rights.purpose, until.or(parent.decoded().expiry));
     }
     let (purpose, terms) = (purpose.unwrap_or(rights.purpose), terms.unwrap_or_default());
-    let rights =
-        Rights { purpose, terms, may_delegate: args.delegate, parent: args.parent, ..rights };
-    let applied =
-        session.apply(Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry })));
-    let applied = applied.await?;
+    let rights = Rights { purpose, terms, may_delegate: args.delegate, parent, ..rights };
+    let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
+    let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
     let grant = applied.body;
-    applied.show_grant("granted", grant, expiry)
+    let line = advice::reader_line(&session.ledger, registry, grant, &rights).await;
+    applied.show_shared("granted", (grant, expiry), line, output)
 }

@@ -1,17 +1,19 @@
 //! `weft grant`: requests, gives, lists and revokes access rights to devices.
 
-mod gateway;
+mod advice;
 mod give;
 mod read;
 mod receipts;
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
-use weft_core::{digest::BodyId, time::Time};
+use weft_client::host::names::PublishedName;
+use weft_core::{address::Address, time::Time};
 
 use crate::{
     account::open_unlocked,
-    devices::{PAGE, SignerArgs, for_each, names::RegistryArgs, revoke, view},
+    args::id::{IdKind, ShortId},
+    devices::{Ledger, PAGE, SignerArgs, for_each, names::RegistryArgs, revoke, view},
     failure::Failure,
     output::Output,
 };
@@ -38,7 +40,7 @@ enum Action {
     Revoke {
         /// Ids of the grants
         #[arg(required = true, value_name = "ID")]
-        grants: Vec<BodyId>,
+        grants: Vec<ShortId>,
         #[command(flatten)]
         signer: SignerArgs,
     },
@@ -46,14 +48,14 @@ enum Action {
     Token {
         /// Id of the grant
         #[arg(value_name = "ID")]
-        grant: BodyId,
+        grant: ShortId,
         /// Name or address of the device [default: the device of the grant]
         #[arg(long)]
         device: Option<String>,
         #[command(flatten)]
         signer: SignerArgs,
     },
-    /// Read a private stream at its gateway, with a grant or as the owner
+    /// Read or follow a private stream by chunks; `weft read` and `weft export` select by time
     Read(read::Args),
     /// Show who read the private streams of your device, and prove it against the ledger
     Receipts(receipts::Args),
@@ -63,18 +65,21 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let registry = args.registry.devices.as_path();
     match args.action {
         Action::Request(args) => give::request(registry, args, output).await,
-        Action::Approve(args) => give::approve(args, output).await,
+        Action::Approve(args) => give::approve(registry, args, output).await,
         Action::Create(args) => give::create(registry, args, output).await,
         Action::Read(args) => read::run(registry, args, output).await,
         Action::Receipts(args) => receipts::run(registry, args, output).await,
         Action::List(signer) => list(registry, &signer, output).await,
         Action::Revoke { grants, signer } => {
             let mut session = signer.open(None, output).await?;
-            // The ledger skips an unknown id, which would hide a typing error.
+            let mut ids = BTreeSet::new();
             for id in &grants {
-                session.ledger.node.grant(*id).await?;
+                let id = id.resolve(&session.ledger.node, IdKind::Grant).await?;
+                // The ledger skips an unknown id, which would hide a typing error.
+                session.ledger.node.grant(id).await?;
+                ids.insert(id);
             }
-            revoke(&mut session, grants.into_iter().collect()).await
+            revoke(&mut session, ids).await
         }
         Action::Token { grant, device, signer } => {
             token(registry, grant, device, &signer, output).await
@@ -82,11 +87,19 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
 }
 
+/// Resolves a device, also by its name before a sale: an earlier owner keeps its access receipts.
+async fn known_device(ledger: &Ledger, text: &str) -> Result<Address, Failure> {
+    ledger.account(ledger.names.address(text).unwrap_or(text)).await
+}
+
 async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let (ledger, own) = (signer.read(Some(registry), output).await?, signer.address()?);
     let (node, address, mut count) = (&ledger.node, &own.text(ledger.kind), 0);
     let given = async |after: Option<&str>| node.grants_by(address, after, PAGE).await;
     for_each(given, |info| {
+        if PublishedName::of(info.decoded()).is_some() {
+            return Ok(());
+        }
         count += 1;
         ledger.show_grant(&info)
     })
@@ -105,14 +118,18 @@ async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<()
 
 async fn token(
     registry: &Path,
-    grant: BodyId,
+    grant: ShortId,
     device: Option<String>,
     signer: &SignerArgs,
     output: Output,
 ) -> Result<(), Failure> {
     let ledger = signer.read(Some(registry), output).await?;
+    let grant = grant.resolve(&ledger.node, IdKind::Grant).await?;
     let named = ledger.node.grant(grant).await?.decoded().rights.device.map(|one| one.address);
-    let device = device.map(|text| ledger.address(&text)).transpose()?.or(named);
+    let device = match device {
+        Some(text) => Some(ledger.account(&text).await?),
+        None => named,
+    };
     let device = device.ok_or_else(|| {
         Failure::usage("the grant names no single device").next("select one with --device")
     })?;

@@ -20,11 +20,12 @@ use weft_market::access::{
     ReceiptLog, ReceiptRoot,
 };
 
-use super::gateway::{GatewayArgs, RemoteGateway};
+use super::known_device;
 use crate::{
     devices::{Ledger, PAGE},
     failure::{Exit, Failure},
     output::{Output, hex},
+    private::gateway::{GatewayArgs, RemoteGateway},
     time::date,
 };
 
@@ -47,7 +48,7 @@ struct PostedRoot {
 pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
     let ledger = args.gateway.signer.read(Some(registry), output).await?;
     let is_fleet = args.device == FLEET_STREAM && ledger.names.address(FLEET_STREAM).is_none();
-    let device = if is_fleet { FLEET_DEVICE } else { ledger.address(&args.device)? };
+    let device = if is_fleet { FLEET_DEVICE } else { known_device(&ledger, &args.device).await? };
     let gateway = args.gateway.open(registry, &ledger).await?;
     let streams = stream_names(&ledger, device).await?;
     // A root of a later commit can cover receipts that the gateway writes after the request.

@@ -28,13 +28,13 @@ use weft_market::{
 };
 
 use super::{
-    ReadingRow,
-    context::{ContextArgs, parse_id},
-    errors::from_end,
-    trust::TrustArgs,
+    ReadingRow, context::ContextArgs, end::is_unlisted, errors::from_end, trust::TrustArgs,
 };
 use crate::{
-    failure::Failure, governance::progress::params_in_force, output::Output,
+    args::id::{IdKind, ShortId},
+    failure::Failure,
+    governance::progress::params_in_force,
+    output::Output,
     signals::shutdown_signal,
 };
 
@@ -44,8 +44,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Id of the offer, as shown by `weft market list`
-    #[arg(value_parser = parse_id)]
-    offer: BodyId,
+    offer: ShortId,
     /// Maximum amount to spend on this offer, in base units, over all runs in one directory
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
     max: u64,
@@ -90,22 +89,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         readings: args.limit,
         ..Budget::of(args.max)
     };
-    let mut context = args.context.open(output).await?;
-    let (key, dir) = (context.key(), args.context.buyer_dir(args.offer));
-    let genesis_file = args.context.genesis_file(args.offer);
+    let offer = args.context.resolve(&args.offer, IdKind::Offer).await?;
+    let context = args.context.open(output).await?;
+    let (key, dir) = (context.key.clone(), args.context.buyer_dir(offer));
+    let genesis_file = args.context.genesis_file(offer);
     let trust = args.trust.load(&context.node, &genesis_file).await?;
     let ledger = match trust {
         Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
         None => context.ledger.clone(),
     };
-    let purchase = StreamPurchase::open(args.offer, budget, &dir, key, ledger).await;
-    context.save_sequence().await?;
-    let node = context.node.clone();
-    // A buyer posts nothing from here on, so other commands can use the key.
-    drop(context);
+    let purchase = StreamPurchase::open(offer, budget, &dir, key, ledger).await;
+    context.lock.share().await?;
     let mut purchase = match purchase {
         Ok(purchase) => purchase,
-        Err(error) => return Err(describe_opening_error(error, &node).await),
+        Err(error) => return Err(describe_opening_error(error, &context.node).await),
     };
     output.note(&format!("channel {}", purchase.channel()));
     let stream = purchase.listing().offer.stream.as_str().to_owned();
@@ -140,12 +137,21 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                     to - 1
                 ));
             }
-            Some(PurchaseEvent::Waiting(cause)) => output.note(&format!("waiting: {cause}")),
+            Some(PurchaseEvent::Waiting(cause)) => {
+                report_wait(&cause, &context.node, offer, output).await
+            }
             // The loop continues until the received readings are recorded.
             Some(PurchaseEvent::Ended(end)) => reason = Some(end),
         }
     }
     report_end(reason, output)
+}
+
+async fn report_wait(cause: &str, node: &NodeClient, offer: BodyId, output: Output) {
+    output.note(&format!("waiting: {cause}"));
+    if is_unlisted(node, offer).await {
+        output.note("the offer has ended; `weft balance` shows when the deposit returns");
+    }
 }
 
 fn report_end(reason: Option<EndReason>, output: Output) -> Result<(), Failure> {

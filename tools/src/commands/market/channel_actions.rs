@@ -15,11 +15,9 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{
-    context::{ContextArgs, parse_id},
-    sell::DAYS_MAX,
-};
+use super::{context::ContextArgs, sell::DAYS_MAX};
 use crate::{
+    args::id::{IdKind, ShortId},
     failure::{Exit, Failure},
     files::labels::labelled,
     output::Output,
@@ -29,8 +27,7 @@ use crate::{
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClaimArgs {
     /// Id of the channel [default: all channels]
-    #[arg(value_parser = parse_id)]
-    channel: Option<BodyId>,
+    channel: Option<ShortId>,
     #[command(flatten)]
     context: ContextArgs,
 }
@@ -38,8 +35,7 @@ pub(crate) struct ClaimArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct CloseArgs {
     /// Id of the channel, as shown by `weft market channels`
-    #[arg(value_parser = parse_id)]
-    channel: BodyId,
+    channel: ShortId,
     #[command(flatten)]
     context: ContextArgs,
 }
@@ -47,8 +43,7 @@ pub(crate) struct CloseArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct WithdrawArgs {
     /// Id of the channel, as shown by `weft market channels`
-    #[arg(value_parser = parse_id)]
-    channel: BodyId,
+    channel: ShortId,
     #[command(flatten)]
     context: ContextArgs,
 }
@@ -56,8 +51,7 @@ pub(crate) struct WithdrawArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct TopUpArgs {
     /// Id of the channel, as shown by `weft market channels`
-    #[arg(value_parser = parse_id)]
-    channel: BodyId,
+    channel: ShortId,
     /// Amount to add, in base units
     amount: u64,
     /// Time until the new expiry, in hours. An earlier expiry than the current one has no effect
@@ -73,11 +67,11 @@ pub(crate) struct TopUpArgs {
 }
 
 pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure> {
-    ContextArgs::check_unlocked(&args.context.seller_dirs())?;
-    let mut context = args.context.open(output).await?;
+    let context = args.context.open(output).await?;
+    let only = ShortId::resolve_some(args.channel.as_ref(), &context.node, IdKind::Channel).await?;
     let mut count = 0_u64;
     for dir in args.context.seller_dirs() {
-        for claimed in claim_from(&dir, args.channel, &context.ledger).await? {
+        for claimed in claim_from(&dir, only, &context.ledger).await? {
             count += 1;
             let (channel, index) = (claimed.channel, claimed.index);
             let paid_out = claimed.paid_out.map(|amount| amount.to_string());
@@ -91,7 +85,6 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
             })?;
         }
     }
-    context.save_sequence().await?;
     if count == 0 {
         output.note("no payments found in this directory; --dir DIR selects another");
     }
@@ -101,23 +94,21 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
 pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure> {
     // The payments are in one directory of the seller. A close without them would lose them.
     let node = args.context.node()?;
-    let channel = node.channel(args.channel).await?;
+    let channel = node.channel(args.context.resolve(&args.channel, IdKind::Channel).await?).await?;
     let offer = node.offer(channel.terms.offer).await;
     let stream = offer.ok().and_then(|offer| StreamName::parse(&offer.offer.stream).ok());
-    let dirs = match stream {
-        Some(stream) => vec![args.context.seller_dir(&stream)],
-        None => args.context.seller_dirs(),
+    let dir = match stream {
+        Some(stream) => Some(args.context.seller_dir(&stream)),
+        None => args.context.seller_dir_of(&channel)?,
     };
-    let Some(dir) = dirs.first().filter(|dir| dirs.len() == 1 && dir.exists()) else {
+    let Some(dir) = dir.filter(|dir| dir.exists()) else {
         let cause = "the payments of this channel are not in this directory";
         return Err(Failure::new(Exit::NotFound, cause)
             .next("name the seller's directory with --dir DIR; otherwise its payments are lost"));
     };
-    ContextArgs::check_unlocked(std::slice::from_ref(dir))?;
-    let mut context = args.context.open(output).await?;
-    close_from(dir, args.channel, &context.ledger).await?;
-    context.save_sequence().await?;
-    let closed = context.node.channel(args.channel).await?;
+    let context = args.context.open(output).await?;
+    close_from(&dir, channel.id, &context.ledger).await?;
+    let closed = context.node.channel(channel.id).await?;
     output.show(&closed, || {
         let (id, paid_out, rest) = (closed.id, closed.paid_out, closed.rest);
         format!("{id}  closed: {paid_out} paid out, {rest} refunded to {}", labelled(&closed.payer))
@@ -125,21 +116,19 @@ pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure
 }
 
 pub(crate) async fn withdraw(args: WithdrawArgs, output: Output) -> Result<(), Failure> {
-    let mut context = args.context.open(output).await?;
-    let channel = args.channel;
+    let context = args.context.open(output).await?;
+    let channel = args.context.resolve(&args.channel, IdKind::Channel).await?;
     post(&context.ledger, Payload::ChannelWithdraw(ChannelWithdraw { channel })).await?;
-    context.save_sequence().await?;
     show(&context.node, channel, output).await
 }
 
 pub(crate) async fn top_up(args: TopUpArgs, output: Output) -> Result<(), Failure> {
-    let mut context = args.context.open(output).await?;
-    let channel = args.channel;
+    let context = args.context.open(output).await?;
+    let channel = args.context.resolve(&args.channel, IdKind::Channel).await?;
     let hours = Span::from_secs(u64::from(args.hours) * 3_600);
     let expiry = Time::from_millis(now_ms()) + hours;
     let top_up = ChannelTopUp { channel, amount: Amount(args.amount), expiry };
     post(&context.ledger, Payload::ChannelTopUp(top_up)).await?;
-    context.save_sequence().await?;
     show(&context.node, channel, output).await
 }
 

@@ -6,17 +6,19 @@ use std::{
 };
 
 use weft_client::host::{
-    Attach, NodeClient,
+    Attach, LedgerChannel, NodeClient,
     market::{HttpLedger, MarketError},
 };
 use weft_core::{digest::BodyId, keys::Scheme, tx::StreamName};
 use weft_keys::{Key, Seed};
-use weft_market::store::FjallStore;
+use weft_market::store::{FjallStore, SellerRecords, StoreError};
 
 use crate::{
-    account::{Account, is_held, is_taken},
+    account::{Account, is_taken},
+    args::id::{IdKind, ShortId},
     failure::Failure,
     output::Output,
+    session::{funds::Funds, shared_key::SharedKey},
     target::Target,
 };
 
@@ -28,14 +30,16 @@ pub(super) struct ContextArgs {
     dir: PathBuf,
     /// Key file of the account [default: ~/.config/weft/key, created when first needed]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
-    key: Option<PathBuf>,
+    pub(super) key: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
 }
 
-/// Account that can post to the ledger. Holds the lock of its key file.
+/// Account that can post to the ledger. Holds the lock of its key until the key is shared.
 pub(super) struct AccountContext {
-    account: Account,
+    /// Key of the account, which signs for its channels.
+    pub(super) key: Arc<Key>,
+    pub(super) lock: Arc<SharedKey>,
     pub(super) node: NodeClient,
     pub(super) ledger: Arc<HttpLedger>,
 }
@@ -46,18 +50,15 @@ impl ContextArgs {
         let node = self.target.client()?;
         let mut account = Account::open(self.key.as_deref(), output)?;
         let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
-        let ledger = Arc::new(HttpLedger::open(node.clone(), poster).await?);
-        Ok(AccountContext { account, node, ledger })
+        let (key, funds) = (account.signer(), Funds::new(&node, account.address(), output));
+        let lock = Arc::new(SharedKey::new(account, poster.clone(), funds, output));
+        let ledger = Arc::new(HttpLedger::open(node.clone(), poster).await?.guarded(lock.clone()));
+        Ok(AccountContext { key, lock, node, ledger })
     }
 
-    /// Fails if another command uses the key. A seller holds the lock of its key as long as it
-    /// runs, so a second one would wait forever.
-    pub(super) fn check_key_is_free(&self) -> Result<(), Failure> {
-        if !is_held(self.key.as_deref())? {
-            return Ok(());
-        }
-        Err(Failure::failed("another command uses this key, and a seller needs a key of its own")
-            .next("create one with `weft key new FILE`, and sell this stream with --key FILE"))
+    /// Completes the id of an offer or a channel.
+    pub(super) async fn resolve(&self, id: &ShortId, kind: IdKind) -> Result<BodyId, Failure> {
+        id.resolve(&self.node()?, kind).await
     }
 
     /// Connects to the node without an account.
@@ -82,11 +83,27 @@ impl ContextArgs {
         dirs
     }
 
-    /// Fails if another command sells from one of `dirs`. That command also holds the key of the
-    /// account, so this check must come before the key is opened.
-    pub(super) fn check_unlocked(dirs: &[PathBuf]) -> Result<(), Failure> {
-        dirs.iter()
-            .try_for_each(|dir| Ok(FjallStore::open(dir).map(drop).map_err(MarketError::from)?))
+    /// The directory with the records of `channel`, whose offer may have ended.
+    pub(super) fn seller_dir_of(
+        &self,
+        channel: &LedgerChannel,
+    ) -> Result<Option<PathBuf>, MarketError> {
+        let mut dirs = self.seller_dirs();
+        if dirs.len() == 1 {
+            return Ok(dirs.pop());
+        }
+        for dir in dirs {
+            let records = match FjallStore::open(&dir) {
+                Err(StoreError::Locked { .. }) => continue,
+                store => SellerRecords::new(Arc::new(store?)),
+            };
+            if records.offer()?.is_some_and(|offer| offer.body.id() == channel.terms.offer)
+                || !records.claims(Some(&channel.id))?.is_empty()
+            {
+                return Ok(Some(dir));
+            }
+        }
+        Ok(None)
     }
 
     /// Directory for the records of a purchase.
@@ -113,32 +130,7 @@ fn load_endpoint_seed(dir: &Path) -> Result<[u8; 32], Failure> {
     Ok(Seed::load(&file)?.bytes)
 }
 
-impl AccountContext {
-    /// Key of the account, which signs for its channels.
-    pub(super) fn key(&self) -> Arc<Key> {
-        self.account.signer()
-    }
-
-    /// Saves the account's sequence, and unlocks its key file.
-    pub(super) async fn close(mut self) -> Result<Arc<HttpLedger>, Failure> {
-        self.account.remember(self.ledger.poster()).await?;
-        Ok(self.ledger)
-    }
-
-    /// Saves the account's sequence.
-    pub(super) async fn save_sequence(&mut self) -> Result<(), Failure> {
-        self.account.remember(self.ledger.poster()).await
-    }
-}
-
 /// First 16 digits of an id, for a file name.
 fn file_prefix(id: &str) -> &str {
     id.get(..16).unwrap_or(id)
-}
-
-/// Parses the id of an offer or a channel.
-pub(super) fn parse_id(text: &str) -> Result<BodyId, String> {
-    text.parse().map_err(|_| {
-        "expected 64 hexadecimal digits, as shown by `weft market list` or `channels`".to_owned()
-    })
 }

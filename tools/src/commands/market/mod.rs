@@ -9,12 +9,15 @@ mod buy;
 mod channel_actions;
 mod channels;
 mod context;
+mod end;
 mod errors;
 mod list;
+mod private_source;
 mod reading_row;
 mod revenue;
 mod sample;
 mod sell;
+mod source_choice;
 mod trust;
 
 use clap::Subcommand;
@@ -39,8 +42,10 @@ pub(crate) struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Seller: sell a stream from standard input, from a CSV file, or this machine's telemetry
-    Sell(sell::Args),
+    /// Seller: sell a private stream, standard input, a CSV file, or this machine's telemetry
+    Sell(Box<sell::Args>),
+    /// Seller: end an offer; its bond returns, and its running seller stops
+    End(end::Args),
     /// List all offers
     List(list::Args),
     /// Buyer: show free sample readings of an offer
@@ -70,7 +75,8 @@ fn withdraw_about() -> String {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.command {
-        Command::Sell(args) => sell::run(args, output).await,
+        Command::Sell(args) => sell::run(*args, output).await,
+        Command::End(args) => end::run(args, output).await,
         Command::List(args) => list::run(args, output).await,
         Command::Sample(args) => sample::run(args, output).await,
         Command::Buy(args) => buy::run(args, output).await,

@@ -1,28 +1,28 @@
 //! `weft market sample`: shows free sample readings of an offer. Needs no payment channel.
 
 use weft_client::host::market::sample;
-use weft_core::digest::BodyId;
 
-use super::{
-    ReadingRow,
-    context::{ContextArgs, parse_id},
+use super::{ReadingRow, context::ContextArgs};
+use crate::{
+    args::id::{IdKind, ShortId},
+    failure::Failure,
+    output::Output,
 };
-use crate::{failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Id of the offer, as shown by `weft market list`
-    #[arg(value_parser = parse_id)]
-    offer: BodyId,
+    offer: ShortId,
     #[command(flatten)]
     context: ContextArgs,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let offer = args.context.resolve(&args.offer, IdKind::Offer).await?;
     let context = args.context.open(output).await?;
-    let stream = context.node.offer(args.offer).await?.offer.stream;
-    let ledger = context.close().await?;
-    let terms = sample(args.offer, &ledger).await?;
+    let stream = context.node.offer(offer).await?.offer.stream;
+    context.lock.share().await?;
+    let terms = sample(offer, &context.ledger).await?;
     for sample in &terms.chunks {
         let blinding = sample.chunk.readings().get(sample.chunk.without_blinding().len());
         for (place, reading) in sample.chunk.without_blinding().iter().enumerate() {

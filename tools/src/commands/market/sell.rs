@@ -21,7 +21,10 @@ use weft_core::{
 };
 use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
 
-use super::context::ContextArgs;
+use super::{
+    context::ContextArgs, end::wait_for_end, private_source::PrivateSource,
+    source_choice::StreamArgs,
+};
 use crate::{
     failure::Failure,
     import::{guess, parse_content_type, source, telemetry::Gauges},
@@ -45,9 +48,9 @@ const _: () = assert!(offer_bond(Amount(1)).0 == 10);
 const _: () = assert!((DAYS_MAX as u64 + 1) * DAY_SECS * 1_000 == EXPIRY_AHEAD_MAX.as_millis());
 
 #[derive(Debug, clap::Args)]
-#[command(group = ArgGroup::new("source").args(["csv", "telemetry", "stdin"]))]
+#[command(group = ArgGroup::new("source").args(["csv", "telemetry", "stdin", "from_stream"]))]
 pub(crate) struct Args {
-    /// Name of the stream: 1 to 64 bytes of UTF-8
+    /// A private stream of your device, such as box-7/temp, or a new name of 1 to 64 bytes
     stream: String,
     /// Price of one reading, or of what --per names, in base units (the smallest amount)
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
@@ -59,6 +62,8 @@ pub(crate) struct Args {
     /// Title of the offer [default: the name of the stream]
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
+    #[command(flatten)]
+    private: StreamArgs,
     /// Sell each row of a CSV file as a JSON object, with names from the first row; `-` = standard
     /// input
     #[arg(long, value_name = "FILE")]
@@ -66,7 +71,7 @@ pub(crate) struct Args {
     /// Sell this machine's telemetry, one reading per second
     #[arg(long)]
     telemetry: bool,
-    /// `-`: sell each line of standard input (default)
+    /// `-`: sell each line of standard input (default for a new name)
     #[arg(value_name = "-", value_parser = ["-"])]
     stdin: Option<String>,
     /// Content type: text, raw, json, cbor, senml-json, senml-cbor or a number [default: detected
@@ -85,9 +90,10 @@ pub(crate) struct Args {
     /// Maximum time to fill a chunk, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 1)]
     every: u32,
-    /// Maximum number of readings in a free sample; 0 = no sample
-    #[arg(long, value_name = "COUNT", default_value_t = 10)]
-    sample: u16,
+    /// Maximum number of readings in a free sample; 0 = no sample [default: 10, and 0 for a private
+    /// stream]
+    #[arg(long, value_name = "COUNT")]
+    sample: Option<u16>,
     /// Minimum age of sample readings, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     sample_delay: u32,
@@ -126,21 +132,44 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let cause = format!("buyers cannot connect to the unspecified address {}", args.listen);
         return Err(Failure::usage(cause).next("name a public address: --advertise HOST:PORT"));
     }
-    args.context.check_key_is_free()?;
-    let mut context = args.context.open(output).await?;
+    let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
+    let private = args.private.select(&stream, names_input, &args.context, output).await?;
+    let (private, mut reader) = (private.as_ref(), None);
+    match private {
+        Some(source) => reader = Some(source.connect().await?),
+        None if names_input => {}
+        None => output.note("reading standard input; --from-stream NAME sells a private stream"),
+    }
+    let context = args.context.open(output).await?;
     let seed = args.context.endpoint_seed()?;
     let endpoint = SellerEndpoint::open(args.listen, args.advertise.clone(), seed).await?;
     let dir = args.context.seller_dir(&stream);
-    let sale =
-        StreamSale::open(args.sale_settings(), &dir, endpoint, context.ledger.clone()).await?;
-    show_offer(&sale, output)?;
-    let served = serve(&args, &sale, output).await;
-    if args.once {
+    let sale = StreamSale::open(
+        args.sale_settings(private.is_some()),
+        &dir,
+        endpoint,
+        context.ledger.clone(),
+    )
+    .await?;
+    context.lock.share().await?;
+    show_offer(&sale, private.is_some(), output)?;
+    let publishing = async {
+        match private.zip(reader) {
+            Some((source, reader)) => source.publish(reader, &sale).await,
+            None => publish(&args, &sale, output).await,
+        }
+    };
+    let (served, has_ended) = tokio::select! {
+        served = serve(&sale, publishing, private, output) => (served, false),
+        () = wait_for_end(&context.node, sale.listing()) => (Ok(()), true),
+    };
+    if has_ended {
+        output.note("the offer has ended");
+    } else if args.once {
         sale.end_offer().await?;
     }
     let revenue = sale.revenue().await?;
     sale.stop().await?;
-    context.save_sequence().await?;
     let ticks: u64 = revenue.iter().map(|one| u64::from(one.paid)).sum();
     let value =
         json!({ "event": "summary", "channels": revenue.len(), "ticks": ticks.to_string() });
@@ -151,18 +180,21 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 impl Args {
-    fn sale_settings(&self) -> SaleSettings {
+    fn sale_settings(&self, is_private: bool) -> SaleSettings {
+        let defaults = SaleSettings::per_reading(&self.stream, self.price);
+        // Repeated samples would disclose a whole private stream.
+        let readings = self.sample.unwrap_or(if is_private { 0 } else { defaults.sample.readings });
         let title = self.title.clone().unwrap_or_else(|| self.stream.clone());
         let cut =
             ChunkLimits { count: self.count.into(), within: Span::from_secs(self.every.into()) };
         SaleSettings {
             title,
             unit: self.per,
-            sample: Sample { readings: self.sample, delay_s: self.sample_delay },
+            sample: Sample { readings, delay_s: self.sample_delay },
             cut,
             lasts: Duration::from_secs(u64::from(self.days) * DAY_SECS),
             retention_bytes: u64::from(self.keep) << 20,
-            ..SaleSettings::per_reading(&self.stream, self.price)
+            ..defaults
         }
     }
 
@@ -172,7 +204,7 @@ impl Args {
     }
 }
 
-fn show_offer(sale: &StreamSale, output: Output) -> Result<(), Failure> {
+fn show_offer(sale: &StreamSale, has_history: bool, output: Output) -> Result<(), Failure> {
     let listing = sale.listing();
     let (id, offer) = (listing.id, &listing.offer);
     if !sale.is_blinded() {
@@ -184,7 +216,9 @@ fn show_offer(sale: &StreamSale, output: Output) -> Result<(), Failure> {
         output.note("each chunk ends with 32 random bytes, which buyers pay for as a reading");
     }
     let weft = std::env::args().next().unwrap_or_else(|| "weft".to_owned());
-    let buy = format!("{weft} market buy {id} --max 1000");
+    let (max, from) =
+        (offer.price.0.saturating_mul(10).max(1_000), if has_history { " --from 0" } else { "" });
+    let buy = format!("{weft} market buy {id} --max {max}{from}");
     let value = json!({ "event": "open", "offer": id.to_string(), "stream": offer.stream.as_str(),
         "price": offer.price.to_string(), "unit": offer.unit.name(),
         "endpoint": offer.endpoint.to_string(), "addresses": offer.addresses, "buy": buy });
@@ -195,10 +229,15 @@ fn show_offer(sale: &StreamSale, output: Output) -> Result<(), Failure> {
 }
 
 /// Publishes readings and prints events until an interrupt.
-async fn serve(args: &Args, sale: &StreamSale, output: Output) -> Result<(), Failure> {
+async fn serve(
+    sale: &StreamSale,
+    publishing: impl Future<Output = Result<(), Failure>>,
+    private: Option<&PrivateSource>,
+    output: Output,
+) -> Result<(), Failure> {
     let mut events = sale.events();
     let mut asked = std::pin::pin!(shutdown_signal());
-    let mut publishing = std::pin::pin!(publish(args, sale, output));
+    let mut publishing = std::pin::pin!(publishing);
     let mut has_ended = false;
     loop {
         tokio::select! {
@@ -209,7 +248,14 @@ async fn serve(args: &Args, sale: &StreamSale, output: Output) -> Result<(), Fai
                 output.note("end of input: stored chunks stay for sale; stop with Ctrl-C");
             }
             event = events.recv() => match event {
-                Ok(event) => show_event(&event, output)?,
+                Ok(event) => {
+                    if let SellerServiceEvent::Published { sequence, readings, .. } = event
+                        && let Some(source) = private
+                    {
+                        source.handle_published(sequence, readings)?;
+                    }
+                    show_event(&event, output)?;
+                }
                 Err(RecvError::Lagged(missed)) => {
                     output.note(&format!("{missed} events skipped"));
                 }

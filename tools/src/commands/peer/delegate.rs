@@ -16,7 +16,7 @@ use weft_core::{
 use super::{DeviceArgs, files::TokenFile, parse_positive_span, uri};
 use crate::{
     args::prefix::{self, parse_prefix},
-    devices::{parse_scope, view},
+    devices::{parse_pattern, view},
     failure::{Exit, Failure},
     files::{labels::labelled, text_file},
     output::Output,
@@ -35,11 +35,11 @@ pub(super) struct Args {
     /// Generation of the receiving device: 1 plus the number of its sales [default: ask a node]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     generation: Option<u32>,
-    /// Read the values with this name; a final `*` matches any suffix
-    #[arg(long, value_name = "PATTERN", value_parser = parse_scope, group = "action")]
+    /// Read the values with this name; a final `*` or `/#` matches any suffix
+    #[arg(long, value_name = "PATTERN", value_parser = parse_pattern, group = "action")]
     read: Option<Scope>,
-    /// Send the commands with this name; a final `*` matches any suffix
-    #[arg(long, value_name = "PATTERN", value_parser = parse_scope, group = "action")]
+    /// Send the commands with this name; a final `*` or `/#` matches any suffix
+    #[arg(long, value_name = "PATTERN", value_parser = parse_pattern, group = "action")]
     command: Option<Scope>,
     /// Lifetime of the token, at most 31d; the token ends earlier with the grant
     #[arg(long = "for", value_name = "SPAN", default_value = "1d")]

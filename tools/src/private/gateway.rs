@@ -29,7 +29,7 @@ use crate::{
 
 /// Arguments that select a gateway, an account, a node and the trusted committee.
 #[derive(Debug, clap::Args)]
-pub(super) struct GatewayArgs {
+pub(crate) struct GatewayArgs {
     /// Endpoint of the gateway, as `weft device new --private` prints it [default: that of
     /// private.toml beside the registry]
     #[arg(long, value_name = "ID@HOST:PORT")]
@@ -39,12 +39,12 @@ pub(super) struct GatewayArgs {
     #[arg(long, value_name = "FILE")]
     committee: Option<PathBuf>,
     #[command(flatten)]
-    pub(super) signer: SignerArgs,
+    pub(crate) signer: SignerArgs,
 }
 
 /// A gateway, with the account that asks it and the node that proves its answers.
-pub(super) struct RemoteGateway {
-    pub(super) account: Address,
+pub(crate) struct RemoteGateway {
+    pub(crate) account: Address,
     key: Arc<Key>,
     endpoint: PeerAddress,
     socket: Arc<BuyerEndpoint>,
@@ -53,29 +53,43 @@ pub(super) struct RemoteGateway {
 }
 
 impl GatewayArgs {
-    pub(super) async fn open(
+    pub(crate) async fn open(
         &self,
         registry: &Path,
         ledger: &Ledger,
     ) -> Result<RemoteGateway, Failure> {
-        let endpoint = match &self.gateway {
-            Some(peer) => resolve_endpoint(peer).await?,
-            None => local_endpoint(registry)?,
-        };
-        let trust = match &self.committee {
-            Some(file) => committee_file::load(file)?,
-            None => Trust::from(&ledger.node.genesis().await?),
-        };
-        let (account, key) = open_unlocked(self.signer.key.as_deref(), ledger.output)?;
-        let socket = BuyerEndpoint::open().await?;
-        let (node, prover) = (ledger.node.clone(), BatchProver::new(trust));
-        Ok(RemoteGateway { account, key, endpoint, socket, node, prover })
+        let peer = self.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
+        let trust = self.committee.as_deref().map(committee_file::load).transpose()?;
+        let reader = open_unlocked(self.signer.key.as_deref(), ledger.output)?;
+        RemoteGateway::open(&ledger.node, &peer, reader, trust).await
     }
 }
 
 impl RemoteGateway {
+    /// Opens a socket. The default of `trust` is the genesis that the node reports.
+    pub(super) async fn open(
+        node: &NodeClient,
+        peer: &FixedPeer,
+        (account, key): (Address, Arc<Key>),
+        trust: Option<Trust>,
+    ) -> Result<Self, Failure> {
+        let trust = match trust {
+            Some(trust) => trust,
+            None => Trust::from(&node.genesis().await?),
+        };
+        let (endpoint, socket) = (resolve_endpoint(peer).await?, BuyerEndpoint::open().await?);
+        Ok(Self {
+            account,
+            key,
+            endpoint,
+            socket,
+            node: node.clone(),
+            prover: BatchProver::new(trust),
+        })
+    }
+
     /// Opens a session about `device`.
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         &self,
         device: Address,
         query: Query,
@@ -86,7 +100,7 @@ impl RemoteGateway {
 
     /// Returns whether the committee proves that `issuer` posted `expected` in `body`. False if the
     /// node has no proof, or withholds it. Fails if the body has another content.
-    pub(super) async fn prove(
+    pub(crate) async fn prove(
         &self,
         body: BodyId,
         issuer: Address,
@@ -113,7 +127,8 @@ impl RemoteGateway {
     }
 }
 
-fn local_endpoint(registry: &Path) -> Result<PeerAddress, Failure> {
+/// The endpoint of the gateway that reads `registry`, for a reader on this machine.
+pub(super) fn local_endpoint(registry: &Path) -> Result<FixedPeer, Failure> {
     let private = PrivateDevices::load(registry)?.ok_or_else(|| {
         let path = PrivateDevices::path(registry);
         Failure::usage(format!("no gateway is selected, and {} does not exist", path.display()))
@@ -123,15 +138,16 @@ fn local_endpoint(registry: &Path) -> Result<PeerAddress, Failure> {
     if endpoint.address.ip().is_unspecified() {
         endpoint.address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
-    Ok(endpoint)
+    format!("{}@{}", endpoint.id, endpoint.address).parse().map_err(Failure::usage)
 }
 
 impl From<AccessClientError> for Failure {
     fn from(error: AccessClientError) -> Self {
         let (exit, next) = match &error {
-            AccessClientError::Unreachable(_) => {
-                (Exit::Unreachable, "check that the gateway runs, and id and address in --gateway")
-            }
+            AccessClientError::Unreachable(_) => (
+                Exit::Unreachable,
+                "check that the gateway runs, and id and address of its endpoint",
+            ),
             AccessClientError::Denied(Denial::NoStream) => {
                 (Exit::NotFound, "`weft streams` lists the streams, such as DEVICE/temp")
             }

@@ -1,0 +1,91 @@
+//! `weft market end`: ends an offer, which returns its bond.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::sleep;
+use weft_client::host::{ListedOffer, NodeClient, codes, market::post};
+use weft_core::{
+    digest::BodyId,
+    market::objects::Listing,
+    tx::{OfferEnd, Payload},
+    units::Amount,
+};
+
+use super::context::ContextArgs;
+use crate::{
+    args::id::{IdKind, ShortId},
+    devices::{PAGE, for_each},
+    failure::{Exit, Failure},
+    output::Output,
+    print::money::grouped,
+};
+
+/// Pause between two requests of a running seller for its offer.
+const POLL_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Id of your offer, or the name of a stream for all your offers of that stream
+    offer: String,
+    #[command(flatten)]
+    context: ContextArgs,
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let context = args.context.open(output).await?;
+    let seller = context.ledger.poster().address();
+    for ListedOffer { id, bond, offer, .. } in select(&context.node, &seller, &args.offer).await? {
+        post(&context.ledger, Payload::OfferEnd(OfferEnd { offer: id })).await?;
+        let value =
+            json!({ "offer": id.to_string(), "stream": offer.stream, "bond": bond.to_string() });
+        output.show(&value, || {
+            let (stream, bond) = (&offer.stream, grouped(Amount(bond)));
+            format!("ended      {id}, the offer of {stream:?}; its bond of {bond} has returned")
+        })?;
+    }
+    Ok(())
+}
+
+/// Waits until a transaction has ended the offer. After an expiry, open channels continue.
+pub(super) async fn wait_for_end(node: &NodeClient, listing: &Listing) {
+    loop {
+        sleep(POLL_PAUSE).await;
+        if is_unlisted(node, listing.id).await
+            && node
+                .commit(None)
+                .await
+                .is_ok_and(|commit| commit.time <= listing.offer.expiry.as_millis())
+        {
+            return;
+        }
+    }
+}
+
+/// Whether the node answers that it has no such offer.
+pub(super) async fn is_unlisted(node: &NodeClient, offer: BodyId) -> bool {
+    node.offer(offer).await.is_err_and(|error| error.has_code(codes::NOT_FOUND))
+}
+
+async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Failure> {
+    let mut offers = Vec::new();
+    let own = async |after: Option<&str>| node.offers(after, PAGE, None, Some(seller)).await;
+    for_each(own, |listed| {
+        offers.extend((listed.offer.stream == text).then_some(listed));
+        Ok(())
+    })
+    .await?;
+    if !offers.is_empty() {
+        return Ok(offers);
+    }
+    let next = "check --key and `weft market list`";
+    let id: ShortId = text.parse().map_err(|_| {
+        Failure::new(Exit::NotFound, format!("{seller} has no offer of stream {text:?}")).next(next)
+    })?;
+    let listed = node.offer(id.resolve(node, IdKind::Offer).await?).await?;
+    if listed.seller != seller {
+        let cause = format!("offer {id} belongs to {}", listed.seller);
+        return Err(Failure::new(Exit::Refused, cause).next(next));
+    }
+    Ok(vec![listed])
+}

@@ -1,0 +1,203 @@
+//! Access to a private stream: from its name to the device, the gateway and the user's Grant.
+//!
+//! Invariant: only the registry of this machine and a share that the user passed select a device.
+//! A received Grant selects none, because each account can give one.
+
+use std::path::Path;
+
+use weft_client::host::{
+    NodeClient,
+    market::{MarketError, ledger_view},
+};
+use weft_core::{
+    address::{Address, NetworkKind},
+    device::{AccessError, Actions, Device, check_access},
+    digest::BodyId,
+    tx::StreamName,
+};
+use weft_gateway::{PrivateDevices, device::DeviceName};
+use weft_market::access::{AccessClientError, ChunkQuery, Query, Request};
+use weft_node::config::FixedPeer;
+
+use super::{
+    chunks::ChunkReader,
+    gateway::{RemoteGateway, local_endpoint},
+    share::{SavedShare, Share},
+};
+use crate::{
+    account::{address_of, open_unlocked},
+    args::id::{IdKind, ShortId},
+    devices::{PAGE, Resolver, for_each, names::DeviceNames},
+    failure::{Exit, Failure},
+    output::Output,
+};
+
+/// The arguments of a command that may read a private stream.
+pub(crate) struct AccessSearch<'a> {
+    pub(crate) node: &'a NodeClient,
+    pub(crate) registry: &'a Path,
+    pub(crate) key: Option<&'a Path>,
+    pub(crate) share: Option<&'a Share>,
+    pub(crate) output: Output,
+}
+
+/// A private stream that the user may read.
+pub(crate) struct StreamAccess {
+    pub(crate) device: Device,
+    pub(crate) stream: StreamName,
+    /// `None` for the owner.
+    pub(crate) grant: Option<BodyId>,
+    gateway: RemoteGateway,
+    output: Output,
+}
+
+/// The endpoint for the readers of the device `name`, if this machine knows the device as private.
+pub(crate) fn known_gateway(
+    registry: &Path,
+    name: &DeviceName,
+) -> Result<Option<FixedPeer>, Failure> {
+    if is_private(registry, name) {
+        return local_endpoint(registry).map(Some);
+    }
+    Ok(SavedShare::find(name.as_str())?.map(|share| share.gateway))
+}
+
+/// The file may belong to the user of the service. Other users then need a share.
+fn is_private(registry: &Path, name: &DeviceName) -> bool {
+    matches!(PrivateDevices::load(registry), Ok(Some(file)) if file.devices.contains(name))
+}
+
+impl AccessSearch<'_> {
+    /// `None` if `stream` is of no known private device, or the user never had access to it.
+    pub(crate) async fn find(&self, stream: &StreamName) -> Result<Option<StreamAccess>, Failure> {
+        let first = stream.as_str().split('/').next().unwrap_or_default();
+        let Ok(name) = first.parse::<DeviceName>() else { return Ok(None) };
+        let Some((share, is_shared)) = self.locate(&name).await? else { return Ok(None) };
+        let device = match self.node.device(&share.device).await {
+            Ok(device) => device,
+            // The device is retired, or of another network.
+            Err(error)
+                if self.share.is_none() && error.problem().is_some() && !error.is_transient() =>
+            {
+                return Ok(None);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let reader = match address_of(self.key) {
+            Err(_) if self.key.is_none() && !is_shared => return Ok(None),
+            reader => reader?,
+        };
+        let mut grant = None;
+        if reader != device.owner {
+            let kind = self.node.tips().await?.kind;
+            grant = self.find_grant((reader, kind), &device, stream, &share).await?;
+            if grant.is_none() {
+                let cause = format!("no grant in force lets {} read {stream}", reader.text(kind));
+                let refusal = Failure::new(Exit::Refused, cause)
+                    .next("check --key and `weft grant list`, or ask the owner");
+                return if is_shared { Err(refusal) } else { Ok(None) };
+            }
+        }
+        let (reader, output) = (open_unlocked(self.key, self.output)?, self.output);
+        let gateway = RemoteGateway::open(self.node, &share.gateway, reader, None).await?;
+        if self.share.is_some()
+            && let Err(failure) = share.save(first)
+        {
+            output.note(&format!("note: the next command needs --share too: {}", failure.cause()));
+        }
+        Ok(Some(StreamAccess { device, stream: stream.clone(), grant, gateway, output }))
+    }
+
+    /// The place of the device `name`, and whether a share names that place.
+    async fn locate(&self, name: &DeviceName) -> Result<Option<(SavedShare, bool)>, Failure> {
+        if let Some(share) = self.share {
+            return Ok(Some((self.resolve(share, name).await?, true)));
+        }
+        let names = DeviceNames::load(self.registry).unwrap_or_default();
+        let claimed = names.address(name.as_str());
+        let saved = SavedShare::find(name.as_str())?
+            .filter(|saved| claimed.is_none_or(|own| own == saved.device));
+        let Some(device) = claimed.filter(|_| is_private(self.registry, name)) else {
+            return Ok(saved.map(|saved| (saved, true)));
+        };
+        let (gateway, is_shared) = (local_endpoint(self.registry)?, saved.is_some());
+        let grant = saved.and_then(|saved| saved.grant);
+        Ok(Some((SavedShare { device: device.to_owned(), grant, gateway }, is_shared)))
+    }
+
+    async fn resolve(&self, share: &Share, name: &DeviceName) -> Result<SavedShare, Failure> {
+        let kind = self.node.tips().await?.kind;
+        let id: Option<BodyId> =
+            ShortId::resolve_some(share.grant.as_ref(), self.node, IdKind::Grant).await?;
+        let mut resolver = Resolver::new(self.node, kind, Some(self.registry), self.key);
+        let mut named = None;
+        if let Some(id) = id {
+            let grant = self.node.grant(id).await?;
+            resolver = resolver.with_owners(&[grant.decoded().giver]);
+            named = grant.decoded().rights.device;
+        }
+        let device = match named {
+            Some(device) => device.address,
+            None => resolver.account(name.as_str()).await?,
+        };
+        Ok(SavedShare {
+            device: device.text(kind),
+            grant: id.map(|id| id.to_string()),
+            gateway: share.gateway.clone(),
+        })
+    }
+
+    /// The Grant of the share, or another one to `reader`, that passes the check of the gateway.
+    async fn find_grant(
+        &self,
+        (reader, kind): (Address, NetworkKind),
+        device: &Device,
+        stream: &StreamName,
+        share: &SavedShare,
+    ) -> Result<Option<BodyId>, Failure> {
+        let mut ids = Vec::from_iter(share.grant.as_ref().and_then(|id| id.parse().ok()));
+        let (node, address) = (self.node, &reader.text(kind));
+        let received = async |after: Option<&str>| node.grants_to(address, after, PAGE).await;
+        for_each(received, |info| {
+            let grant = info.decoded();
+            let may_cover = grant.rights.device.is_none_or(|one| one == device.reference());
+            ids.extend(
+                (may_cover && grant.rights.scope.matches(stream.as_str())).then_some(grant.id),
+            );
+            Ok(())
+        })
+        .await?;
+        for id in ids {
+            let query =
+                ChunkQuery { grant: Some(id), stream: stream.clone(), next: 0, follow: false };
+            let request =
+                Request { account: reader, device: device.id, query: Query::Chunks(query) };
+            let view = ledger_view(node, kind, &request).await.map_err(MarketError::from)?;
+            let verdict = check_access(
+                device,
+                &view.chain,
+                &reader,
+                Actions::READ,
+                stream.as_str(),
+                view.committed,
+            );
+            // The gateway explains a disabled device.
+            if matches!(verdict, Ok(()) | Err(AccessError::Disabled)) {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl StreamAccess {
+    /// Reads from chunk `next` on.
+    pub(crate) async fn read(
+        &self,
+        next: u64,
+        follow: bool,
+    ) -> Result<ChunkReader<'_>, AccessClientError> {
+        let query = ChunkQuery { grant: self.grant, stream: self.stream.clone(), next, follow };
+        ChunkReader::open(&self.gateway, self.device.id, query, self.output).await
+    }
+}

@@ -1,0 +1,150 @@
+//! Chunk reader: receives the chunks of a private stream or a fleet from a gateway.
+//!
+//! Invariant: each chunk is returned once and in order, also across reconnections.
+
+use std::{mem, time::Duration};
+
+use tokio::time::sleep;
+use weft_client::host::content::{self, Decoded};
+use weft_core::{
+    address::Address,
+    codec::Encode as _,
+    digest::BodyId,
+    market::batch::{Reading, SealedBatch},
+    tx::{ContentType, Data, StreamName},
+};
+use weft_market::access::{
+    AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream, Query,
+};
+
+use super::gateway::RemoteGateway;
+use crate::{failure::Failure, output::Output};
+
+/// Pause before a new connection of a reader that follows.
+const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
+
+/// A session that reads chunks.
+pub(crate) struct ChunkReader<'a> {
+    gateway: &'a RemoteGateway,
+    device: Address,
+    query: ChunkQuery,
+    client: AccessClient,
+    has_warned: bool,
+    output: Output,
+}
+
+/// The batch of a chunk, as the gateway claims to have posted it.
+#[derive(Clone)]
+pub(crate) struct PostedBatch {
+    pub(crate) body: BodyId,
+    pub(crate) batch: SealedBatch,
+    is_fleet: bool,
+}
+
+/// A reading of a chunk, as its device sent it.
+pub(crate) struct OpenedReading {
+    /// Index in the chunk.
+    pub(crate) item: u16,
+    pub(crate) stream: StreamName,
+    pub(crate) reading: Reading,
+}
+
+impl OpenedReading {
+    pub(crate) fn decode(&self) -> Vec<Decoded> {
+        let Reading { time, content_type, bytes } = &self.reading;
+        let mut rows =
+            content::decode(self.stream.as_str(), *content_type, bytes, time.as_millis());
+        rows.iter_mut().for_each(|row| row.item = self.item);
+        rows
+    }
+}
+
+impl<'a> ChunkReader<'a> {
+    pub(crate) async fn open(
+        gateway: &'a RemoteGateway,
+        device: Address,
+        query: ChunkQuery,
+        output: Output,
+    ) -> Result<Self, AccessClientError> {
+        let client = gateway.connect(device, Query::Chunks(query.clone())).await?;
+        Ok(Self { gateway, device, query, client, has_warned: false, output })
+    }
+
+    /// The account that posts the batches.
+    pub(crate) const fn issuer(&self) -> Address {
+        self.client.gateway()
+    }
+
+    /// The next chunk with readings; `None` after the stored chunks, unless the query follows.
+    pub(crate) async fn next(
+        &mut self,
+    ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Failure> {
+        let mut readings = Vec::new();
+        loop {
+            let (body, batch) = match self.client.next_event().await {
+                Ok(ChunkEvent::Chunk(chunk, all)) => {
+                    readings = (0..).zip(all).collect();
+                    (chunk.body, chunk.batch)
+                }
+                Ok(ChunkEvent::Excerpt(excerpt)) => {
+                    readings
+                        .extend(excerpt.readings.into_iter().map(|one| (one.item, one.reading)));
+                    if !excerpt.is_last {
+                        continue;
+                    }
+                    (excerpt.body, excerpt.batch)
+                }
+                Ok(ChunkEvent::Pruned(first)) => {
+                    self.output
+                        .note(&format!("note: the gateway has deleted the chunks before {first}"));
+                    self.query.next = first;
+                    continue;
+                }
+                Ok(_) if self.query.follow => continue,
+                Ok(_) => return Ok(None),
+                Err(error) if self.query.follow && error.is_transient() => {
+                    self.output.note(&format!("{error}; reconnecting"));
+                    readings.clear();
+                    self.client = self.reconnect().await?;
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+            self.query.next += 1;
+            let Some((_, first)) = readings.first() else { continue };
+            let is_fleet = first.content_type == FleetReading::CONTENT_TYPE;
+            let opened =
+                readings.into_iter().map(|(item, reading)| match FleetReading::parse(&reading) {
+                    Some(FleetReading { stream, reading, .. }) => {
+                        OpenedReading { item, stream, reading }
+                    }
+                    None => OpenedReading { item, stream: self.query.stream.clone(), reading },
+                });
+            return Ok(Some((PostedBatch { body, batch, is_fleet }, opened.collect())));
+        }
+    }
+
+    /// Returns whether the committee proves `posted`. The first missing proof gives a note.
+    pub(crate) async fn prove(&mut self, posted: &PostedBatch) -> Result<bool, Failure> {
+        let stream =
+            if posted.is_fleet { PrivateStream::fleet().name } else { self.query.stream.clone() };
+        let bytes = posted.batch.to_bytes().into();
+        let batch = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };
+        let is_proved = self.gateway.prove(posted.body, self.issuer(), batch).await?;
+        if !is_proved && !mem::replace(&mut self.has_warned, true) {
+            self.output
+                .note("note: some readings are not proved: the node lacks or withholds a proof");
+        }
+        Ok(is_proved)
+    }
+
+    async fn reconnect(&self) -> Result<AccessClient, AccessClientError> {
+        loop {
+            sleep(RECONNECT_PAUSE).await;
+            match self.gateway.connect(self.device, Query::Chunks(self.query.clone())).await {
+                Err(error) if error.is_transient() => {}
+                result => return result,
+            }
+        }
+    }
+}

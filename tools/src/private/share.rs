@@ -1,0 +1,80 @@
+//! Shares: the gateway and the Grant for a private device of another machine.
+//!
+//! `shares.toml` beside the default key keeps the last share of each device name. A share is no
+//! secret: its Grant works only with the key of the receiver.
+
+use std::{collections::BTreeMap, fmt, fs, path::PathBuf, str::FromStr};
+
+use serde::{Deserialize, Serialize};
+use weft_node::config::FixedPeer;
+
+use crate::{account::default_key_file, args::id::ShortId, failure::Failure, files::private_file};
+
+/// The value of `--share`: `[GRANT@]ID@HOST:PORT`.
+#[derive(Clone, Debug)]
+pub(crate) struct Share {
+    /// `None` for the owner.
+    pub(crate) grant: Option<ShortId>,
+    pub(crate) gateway: FixedPeer,
+}
+
+/// An entry of `shares.toml`.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct SavedShare {
+    /// Address of the device.
+    pub(super) device: String,
+    /// Id of the Grant. A reader also finds a later Grant to its account.
+    pub(super) grant: Option<String>,
+    pub(super) gateway: FixedPeer,
+}
+
+impl FromStr for Share {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (grant, gateway) = match text.split_once('@') {
+            Some((grant, gateway)) if gateway.contains('@') => (Some(grant.parse()?), gateway),
+            _ => (None, text),
+        };
+        let expected = |_| "expected GRANT@ID@HOST:PORT, as `weft grant create` prints it";
+        Ok(Self { grant, gateway: gateway.parse().map_err(expected)? })
+    }
+}
+
+impl fmt::Display for Share {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.grant.iter().try_for_each(|grant| write!(f, "{grant}@"))?;
+        self.gateway.fmt(f)
+    }
+}
+
+impl SavedShare {
+    pub(super) fn find(name: &str) -> Result<Option<Self>, Failure> {
+        Ok(load()?.remove(name))
+    }
+
+    pub(super) fn save(self, name: &str) -> Result<(), Failure> {
+        let (mut shares, file) = (load()?, file()?);
+        shares.insert(name.to_owned(), self);
+        file.parent().map(fs::create_dir_all).transpose().map_err(Failure::failed)?;
+        private_file::replace(&file, &toml::to_string(&shares).map_err(Failure::failed)?)
+    }
+}
+
+fn file() -> Result<PathBuf, Failure> {
+    Ok(default_key_file()?.with_file_name("shares.toml"))
+}
+
+/// A user without a home folder has no shares.
+fn load() -> Result<BTreeMap<String, SavedShare>, Failure> {
+    let Ok(file) = file() else { return Ok(BTreeMap::new()) };
+    let unreadable = |error: &dyn fmt::Display| {
+        Failure::usage(format!("cannot read {}: {error}", file.display()))
+            .next("remove the file, and pass --share again")
+    };
+    match weft_durable::read_text(&file) {
+        Ok(text) => toml::from_str(&text).map_err(|error| unreadable(&error)),
+        Err(_) if !file.exists() => Ok(BTreeMap::new()),
+        Err(error) => Err(unreadable(&error)),
+    }
+}
