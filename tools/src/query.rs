@@ -18,6 +18,7 @@ use crate::{
     failure::{Exit, Failure},
     files::labels::labelled,
     output::Output,
+    private::page::PrivateArgs,
     target::Target,
 };
 
@@ -57,6 +58,8 @@ pub(crate) struct QueryArgs {
     #[arg(long)]
     pattern: bool,
     #[command(flatten)]
+    private: Box<PrivateArgs>,
+    #[command(flatten)]
     pub(crate) target: Target,
 }
 
@@ -69,6 +72,7 @@ pub(crate) struct Query {
     prefix: String,
     pub(crate) zone: TimeZone,
     pub(crate) selection: TimeQuery,
+    pub(crate) private: PrivateArgs,
     received: usize,
     is_complete: bool,
 }
@@ -106,13 +110,20 @@ impl Query {
                 Failure::usage(cause).next("set --until after --since; --until is exclusive")
             );
         }
-        Ok(Self { node, stream, prefix, zone, selection, received: 0, is_complete: false })
+        let private = PrivateArgs::clone(&args.private);
+        Ok(Self { node, stream, prefix, zone, selection, private, received: 0, is_complete: false })
     }
 
     /// Fetches the next page. The first call returns a page, or fails for an unknown stream.
     pub(crate) async fn next_page(&mut self, output: Output) -> Result<Option<TimePage>, Failure> {
         if self.is_complete {
             return Ok(None);
+        }
+        if let Some(page) =
+            self.private.page(&self.node, &self.stream, &self.selection, output).await?
+        {
+            self.is_complete = true;
+            return Ok(Some(page));
         }
         let has_begun = self.selection.after.is_some();
         let request =

@@ -20,6 +20,7 @@ mod locks;
 mod market;
 mod names;
 mod network;
+mod opened;
 mod streams;
 
 use std::{sync::Arc, time::Duration};

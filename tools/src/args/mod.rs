@@ -1,6 +1,5 @@
 //! Parsers of arguments that several commands share.
 
-#[expect(dead_code, reason = "the commands adopt this one by one")]
 pub(crate) mod id;
 pub(crate) mod prefix;
 

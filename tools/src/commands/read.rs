@@ -1,5 +1,7 @@
 //! `weft read`: prints the final readings of streams at a time or in a range.
 
+use std::path::PathBuf;
+
 use weft_client::host::{TimeQuery, content::foreign};
 use weft_core::tx::StreamName;
 
@@ -20,12 +22,16 @@ pub(crate) struct Args {
     /// The newest reading at or before this time, such as "2026-12-15 14:00"
     #[arg(long, value_name = "TIME", conflicts_with = "until", allow_hyphen_values = true)]
     at: Option<String>,
+    /// Key file that opens a private stream [default: ~/.config/weft/key]
+    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
+    key: Option<PathBuf>,
     #[command(flatten)]
     query: QueryArgs,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut query = Query::new(args.stream, &args.query, args.at.as_deref()).await?;
+    query.private.key = args.key;
     let TimeQuery { at, since, until, .. } = query.selection;
     if at.is_some() || (since.is_none() && until.is_none()) {
         query.selection.last.get_or_insert(1);

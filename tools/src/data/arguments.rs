@@ -45,8 +45,8 @@ pub(crate) struct SourceArgs {
     #[arg(long, value_name = "ID@HOST:PORT")]
     gateway: Option<FixedPeer>,
     /// Key file of the gateway, or of the account that has the grant [default: ~/.config/weft/key]
-    #[arg(long, value_name = "FILE", requires = "gateway")]
-    key: Option<PathBuf>,
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key: Option<PathBuf>,
     /// Id of a grant to read; for fleet chunks, one of the gateway for all devices
     #[arg(long, value_name = "ID", requires = "gateway")]
     grant: Option<ShortId>,

@@ -3,4 +3,5 @@
 pub(crate) mod access;
 pub(crate) mod chunks;
 pub(crate) mod gateway;
+pub(crate) mod page;
 pub(crate) mod share;

@@ -2,6 +2,7 @@
 
 mod names;
 mod private;
+mod sharing;
 
 use std::{
     fs,

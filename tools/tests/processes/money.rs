@@ -34,7 +34,12 @@ fn stated_locks_equal_those_of_the_ledger() {
     dev.run(&format!("faucet {own}")).ok();
 
     // The second policy has its bond already.
-    for line in [&policy, &policy, "device claim --device-key box.key --name box"] {
+    for line in [
+        &policy,
+        &policy,
+        "device claim --device-key box.key --name box",
+        "device new plain --claim",
+    ] {
         run_locking(&dev, line, own);
     }
     run_locking(&dev, &format!("grant create box --disable --to {bob} --until 7d"), own);

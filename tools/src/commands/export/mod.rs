@@ -21,7 +21,7 @@ use weft_client::host::{
     FinalReading,
     content::table::{self, CellStyle},
 };
-use weft_core::tx::StreamName;
+use weft_core::tx::{ContentType, StreamName};
 use weft_job::ExportedReading;
 
 use self::{
@@ -34,6 +34,7 @@ use self::{
 use crate::{
     data::{self, RemoteArgs, SourceArgs},
     failure::{Exit, Failure},
+    files::contexts,
     output::Output,
     query::{MergedQuery, Query, QueryArgs},
 };
@@ -73,7 +74,8 @@ pub(crate) struct Args {
     #[arg(long)]
     partial: bool,
     /// Read from the tables of --to, in place of a node; includes all issuers
-    #[arg(long, value_name = "URL", conflicts_with_all = ["last", "jsonl", "partial", "pattern"])]
+    #[arg(long, value_name = "URL")]
+    #[arg(conflicts_with_all = ["last", "jsonl", "partial", "share", "pattern"])]
     history: Option<String>,
     /// Write all streams into tables, in a folder or at s3://BUCKET/PREFIX; continues after the
     /// last exported transaction
@@ -88,7 +90,9 @@ pub(crate) struct Args {
 }
 
 /// Arguments that have no meaning for the tables of `--to`.
-const SINGLE_FILE_ARGS: [&str; 16] = [
+const SINGLE_FILE_ARGS: [&str; 18] = [
+    "share",
+    "sealed",
     "stream",
     "pattern",
     "since",
@@ -144,7 +148,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<(), Failure> {
     let format = Format::select(args, output)?;
-    let query = Query::new(stream.clone(), &args.query, None).await?;
+    let mut query = Query::new(stream.clone(), &args.query, None).await?;
+    query.private.key = args.source.key.clone().or_else(|| contexts::path("WEFT_KEY"));
     let (destination, writer) = Destination::open(args.out.clone())?;
     let failed = |error| destination.failure(&error);
     let style = match (args.raw, args.spreadsheet) {
@@ -155,7 +160,12 @@ async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<
     let cells = CellFormat { zone: query.zone.clone(), style };
     let mut encoder = format.encoder(writer, &destination, cells)?;
     let mut summary = Summary::default();
+    let (mut sealed, skips_sealed) = (0_u64, !query.private.sealed);
     let mut write = |reading: &ExportedReading| {
+        if skips_sealed && reading.decoded.content_type == ContentType::SEALED_BATCH.0 {
+            sealed += 1;
+            return Ok(());
+        }
         let time = reading.decoded.time;
         summary.rows += encoder.write(reading).map_err(failed)?;
         summary.times.get_or_insert((time, time)).1 = time;
@@ -168,6 +178,7 @@ async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<
         }
         None => read_node(&query, args, output, &mut write).await?,
     };
+    report_sealed(sealed, summary.rows, output)?;
     encoder.finish(output).map_err(failed)?;
     let Some(file) = destination.complete()? else { return Ok(()) };
     let (file, Summary { rows, times }) = (file.display().to_string(), summary);
@@ -180,6 +191,18 @@ async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<
     let noun = if rows == 1 { "row" } else { "rows" };
     let range = times.map(range).unwrap_or_default();
     output.show(&value, || format!("wrote {file}: {rows} {noun}{range}"))
+}
+
+/// Reports skipped batches of private or paid streams. Fails if the export has no other row.
+fn report_sealed(sealed: u64, rows: u64, output: Output) -> Result<(), Failure> {
+    let next = "open them with --key, or with --share from the owner's `weft grant create`; \
+                --sealed exports the batches";
+    match (sealed, rows) {
+        (0, _) => {}
+        (_, 0) => return Err(Failure::new(Exit::Refused, "the readings are sealed").next(next)),
+        _ => output.note(&format!("note: skipped {sealed} sealed batches; {next}")),
+    }
+    Ok(())
 }
 
 /// Passes each reading of `query` at the node to `write`. Returns the node's `pruned_before`.

@@ -43,7 +43,7 @@ impl Story {
 }
 
 #[track_caller]
-fn wait_until(mut is_done: impl FnMut() -> bool) {
+pub(super) fn wait_until(mut is_done: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_done() {
         assert!(start.elapsed() < DEADLINE, "timeout");

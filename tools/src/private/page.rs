@@ -1,0 +1,211 @@
+//! Queries by time on a private stream: selects and sorts the opened readings as a node would.
+//!
+//! A gateway releases chunks in the order of arrival, so a query keeps its readings in memory.
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+use data_encoding::HEXLOWER;
+use weft_client::host::{
+    FinalReading, NodeClient, TimePage, TimeQuery,
+    content::{CLOCK_AHEAD_MAX, Decoded},
+    machine_time,
+};
+use weft_core::{
+    address::NetworkKind, codec::Decode as _, market::batch::SealedBatch, time::Time,
+    tx::StreamName,
+};
+use weft_market::access::{AccessClientError, Denial};
+
+use super::{
+    access::{AccessSearch, StreamAccess},
+    chunks::{ChunkReader, PostedBatch},
+    share::Share,
+};
+use crate::{devices::names::default_registry, failure::Failure, output::Output};
+
+/// Readings of one query. A query with more fails, and asks for a shorter range.
+const READINGS_MAX: usize = 500_000;
+
+/// Time before the end of the range in which a query for the newest readings searches first, in ms.
+const RECENT_MS: u64 = 3_600_000;
+
+/// Usual limit of the time from a reading to the commit of its batch, in ms.
+const COMMIT_MS: u64 = 60_000;
+
+/// Arguments that open private streams.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct PrivateArgs {
+    /// Grant and gateway of a private device, as `weft grant create` prints them; needed once. An
+    /// owner omits the grant
+    #[arg(long, value_name = "GRANT@ID@HOST:PORT", conflicts_with_all = ["sealed", "all_issuers"])]
+    share: Option<Share>,
+    /// For a private or paid stream: select the sealed batches on the ledger
+    #[arg(long)]
+    pub(crate) sealed: bool,
+    /// The `--key` of the command.
+    #[arg(skip)]
+    pub(crate) key: Option<PathBuf>,
+}
+
+/// The rows that a query selects, by time and then by arrival.
+struct Selection<T> {
+    query: TimeQuery,
+    rows: BTreeMap<(u64, u64), T>,
+    offered: u64,
+}
+
+impl PrivateArgs {
+    /// All readings of `query` as one page; `None` if the node must answer the query.
+    pub(crate) async fn page(
+        &self,
+        node: &NodeClient,
+        stream: &StreamName,
+        query: &TimeQuery,
+        output: Output,
+    ) -> Result<Option<TimePage>, Failure> {
+        if self.sealed || query.after.is_some() || query.issuer.as_deref() == Some("all") {
+            return Ok(None);
+        }
+        let (registry, key, share) =
+            (&default_registry(), self.key.as_deref(), self.share.as_ref());
+        let search = AccessSearch { node, registry, key, share, output };
+        let Some(access) = search.find(stream).await? else { return Ok(None) };
+        let (kind, since) = (node.tips().await?.kind, query.since.unwrap_or_default());
+        let end = query.at.or(query.until).unwrap_or_else(machine_time);
+        let recent =
+            query.last.map(|_| Time::from_millis(end.as_millis().saturating_sub(RECENT_MS)));
+        let mut start = recent.unwrap_or_default().max(since);
+        loop {
+            let first = first_chunk((node, kind), &access, start).await.unwrap_or(0);
+            start = if first == 0 { since } else { start };
+            let mut reader = match access.read(first, false).await {
+                Err(AccessClientError::Denied(Denial::NoStream)) => return Ok(None),
+                reader => reader?,
+            };
+            let issuer = reader.issuer().text(kind);
+            if share.is_none() && query.issuer.as_ref().is_some_and(|wanted| *wanted != issuer) {
+                return Ok(None);
+            }
+            let mut selection = Selection::new(TimeQuery { since: Some(start), ..query.clone() });
+            selection.receive(&mut reader).await?;
+            if start == since || selection.is_full() {
+                return selection.into_page(node, &mut reader, stream, issuer).await.map(Some);
+            }
+            start = since;
+        }
+    }
+}
+
+/// A chunk before which all readings are older than `since`: a gateway refuses a time that is far
+/// ahead of the arrival. `None` if the node shows no such batch.
+async fn first_chunk(
+    (node, kind): (&NodeClient, NetworkKind),
+    access: &StreamAccess,
+    since: Time,
+) -> Option<u64> {
+    let before = since.as_millis().checked_sub(CLOCK_AHEAD_MAX.as_millis())?;
+    let gateway = node.name_of(&access.device.id.text(kind)).await.ok()??.signer;
+    let (at, issuer) =
+        (Some(Time::from_millis(before.checked_sub(COMMIT_MS)?)), Some(gateway.text(kind)));
+    let query = TimeQuery { at, issuer, ..TimeQuery::default() };
+    let posted =
+        node.readings_by_time(access.stream.as_str(), &query).await.ok()?.readings.pop()?;
+    let batch = SealedBatch::from_bytes(&HEXLOWER.decode(posted.decoded.data?.as_bytes()).ok()?);
+    // The chunks of each owner count from 0.
+    (access.device.since.as_millis()..before)
+        .contains(&posted.committed)
+        .then_some(batch.ok()?.chunk)
+}
+
+impl<T> Selection<T> {
+    const fn new(query: TimeQuery) -> Self {
+        Self { query, rows: BTreeMap::new(), offered: 0 }
+    }
+
+    fn is_full(&self) -> bool {
+        self.query.last.is_some_and(|last| self.rows.len() >= last as usize)
+    }
+
+    fn offer(&mut self, time_ms: u64, row: T) -> Result<(), Failure> {
+        let (TimeQuery { at, since, until, .. }, time) = (&self.query, Time::from_millis(time_ms));
+        if since.is_some_and(|since| time < since)
+            || until.is_some_and(|until| time >= until)
+            || at.is_some_and(|at| time > at)
+        {
+            return Ok(());
+        }
+        let was_full = self.is_full();
+        self.offered += 1;
+        self.rows.insert((time_ms, self.offered), row);
+        if was_full {
+            self.rows.pop_first();
+        }
+        if self.rows.len() > READINGS_MAX {
+            return Err(Failure::usage(format!(
+                "the range has more than {READINGS_MAX} private readings"
+            ))
+            .next("split it with --since and --until, or use `weft grant read`"));
+        }
+        Ok(())
+    }
+}
+
+impl Selection<(Arc<PostedBatch>, Decoded)> {
+    async fn receive(&mut self, reader: &mut ChunkReader<'_>) -> Result<(), Failure> {
+        while let Some((posted, readings)) = reader.next().await? {
+            let posted = Arc::new(posted);
+            for row in readings.iter().flat_map(|reading| reading.decode()) {
+                self.offer(row.time, (posted.clone(), row))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Proves the batch of each row, and adds its position in the ledger.
+    async fn into_page(
+        self,
+        node: &NodeClient,
+        reader: &mut ChunkReader<'_>,
+        stream: &StreamName,
+        issuer: String,
+    ) -> Result<TimePage, Failure> {
+        let mut readings: Vec<FinalReading> = Vec::new();
+        for (posted, decoded) in self.rows.into_values() {
+            let reading = match readings.last().filter(|last| last.body == posted.body) {
+                Some(last) => {
+                    let mut next = last.clone();
+                    next.decoded = decoded;
+                    next
+                }
+                None => {
+                    reader.prove(&posted).await?;
+                    node.locate_reading(decoded, stream.as_str(), &issuer, posted.body).await?
+                }
+            };
+            readings.push(reading);
+        }
+        Ok(TimePage::complete(issuer, readings))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn readings_in_any_order_are_selected_by_time_and_then_by_arrival() {
+        let select = |[since, until, at]: [Option<u64>; 3], last| {
+            let [since, until, at] = [since, until, at].map(|time| time.map(Time::from_millis));
+            let mut selection =
+                Selection::new(TimeQuery { at, since, until, last, ..TimeQuery::default() });
+            for (time, row) in [(30, 'd'), (20, 'b'), (40, 'e'), (20, 'c'), (10, 'a')] {
+                selection.offer(time, row).unwrap();
+            }
+            String::from_iter(selection.rows.into_values())
+        };
+        assert_eq!(select([None; 3], None), "abcde");
+        assert_eq!(select([None; 3], Some(3)), "cde");
+        assert_eq!(select([Some(20), Some(40), None], None), "bcd");
+        assert_eq!(select([None, None, Some(20)], Some(1)), "c");
+    }
+}

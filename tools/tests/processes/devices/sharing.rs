@@ -1,0 +1,95 @@
+//! A private stream is shared with one line, and sold while its owner uses the same key.
+
+use std::{ops::Range, process::Command};
+
+use super::{private::wait_until, *};
+use crate::money::run_locking;
+
+#[test]
+fn a_private_stream_is_read_by_a_colleague_and_sold() {
+    let dev = Dev::start();
+    let new = format!("device new lab --claim --private --listen 127.0.0.1:{}", base_port());
+    let token = dev.field(&format!("{new} {ANN}"), "token");
+    let address = dev.gateway["http"].as_str().unwrap().trim_start_matches("http://");
+    let send = |values: Range<u32>| {
+        for value in values.map(|value| value.to_string()) {
+            wait_until(|| http(address, "POST", "/up/lab/ppm", &token, &value).unwrap().0 == 201);
+        }
+    };
+    send(640..650);
+    wait_until(|| dev.run(&format!("read lab/ppm {ANN}")).out.ends_with(" 649\n"));
+    share_one_line(&dev);
+    sell_across_a_crash(&dev, send);
+}
+
+fn share_one_line(dev: &Dev) {
+    let home = tempfile::tempdir().unwrap();
+    let colleague = |line: &str| run(home.path(), &Vec::from_iter(line.split(' ')));
+    colleague("key new own.key").ok();
+    let address = colleague("address --key own.key").ok();
+    let create = |pattern| {
+        dev.run(&format!(
+            "grant create lab --read {pattern} --to {} --until 7d {ANN}",
+            address.trim()
+        ))
+    };
+    assert!(create("ppm").err.contains("matches no stream"));
+    let export = format!("export lab/ppm --since 1h --key own.key --node {}", dev.url);
+    colleague(&export).fails(4, &["sealed", "--share"]);
+
+    let created = create("lab/#");
+    assert!(!created.err.contains("warning"), "{created:?}");
+    let line = created.out.split_once("  weft ").unwrap().1.trim().replace('\'', "");
+    assert!(colleague(&format!("{line} --key own.key")).ok().ends_with(" 649\n"));
+    let table = colleague(&export).ok();
+    let values = table.lines().skip(1).map(|row| row.rsplit(',').next().unwrap().parse());
+    assert!(values.eq((640..650).map(Ok::<u32, _>)), "{table}");
+    assert!(dev.run(&format!("grant receipts lab {ANN}")).ok().contains(address.trim()));
+
+    let grant = created.out.split_whitespace().nth(1).unwrap();
+    dev.run(&format!("grant revoke {grant:.8} {ANN}")).ok();
+    colleague(&export).fails(4, &["no grant in force"]);
+}
+
+fn sell_across_a_crash(dev: &Dev, send: impl Fn(Range<u32>)) {
+    dev.run(&format!("market sell thermo-1/temp --price 2 {ANN}")).fails(2, &["no private stream"]);
+    dev.run(&format!("market sell lab/ppm --price 2 {BOB}")).fails(2, &["of your device"]);
+    let sell = format!(
+        "exec \"$0\" market sell lab/ppm --price 2 --listen 127.0.0.1:{} --json --node {} {ANN} \
+         < /dev/null",
+        base_port(),
+        dev.url
+    );
+    let start = || {
+        let mut shell = Command::new("/bin/sh");
+        shell.current_dir(dev.dir.path()).env_clear().args([
+            "-c",
+            &sell,
+            env!("CARGO_BIN_EXE_weft"),
+        ]);
+        Process::spawn(dev.dir.path(), "seller", shell)
+    };
+    let seller = start();
+    let offer = seller.json()["offer"].as_str().unwrap().to_owned();
+    // The stored cursor lags behind this chunk.
+    seller.line_with("\"chunk\":9");
+    assert!(seller.errors().contains("10,000: bond of the offer"));
+    seller.kill();
+    let seller = start();
+    assert_eq!(seller.json()["offer"], offer);
+    let bob = dev.address(BOB);
+    for value in 650..652 {
+        send(value..value + 1);
+        dev.run(&format!("send {bob} 1 {ANN}")).ok();
+    }
+    run_locking(dev, &format!("market buy {offer:.8} --max 1000 --from 0 --limit 0"), BOB);
+    let bought = dev.lines(&format!("market buy {offer:.8} --max 1000 --limit 12 {BOB}"));
+    let values = bought.iter().map(|row| row["text"].as_str().unwrap().parse());
+    assert!(values.eq((640..652).map(Ok::<u32, _>)), "{bought:?}");
+
+    dev.run(&format!("market end {offer} {BOB}")).fails(4, &["belongs to"]);
+    assert!(dev.run(&format!("balance {ANN}")).ok().contains("bond of the offer lab/ppm"));
+    assert_eq!(dev.field(&format!("market end lab/ppm {ANN}"), "offer"), offer);
+    assert!(seller.wait().success());
+    assert!(!dev.run(&format!("balance {ANN}")).ok().contains("bond of the offer"));
+}
