@@ -8,6 +8,11 @@ pub fn without_final_nul(bytes: &[u8]) -> &[u8] {
     bytes.strip_suffix(&[0]).filter(|rest| str::from_utf8(rest).is_ok_and(is_text)).unwrap_or(bytes)
 }
 
+/// Binary data can be valid UTF-8, and then mostly has control characters.
+pub(crate) fn is_printable(text: &str) -> bool {
+    !text.contains(|one: char| one.is_control() && !one.is_ascii_whitespace())
+}
+
 fn is_text(text: &str) -> bool {
     match text.len() {
         0 | 1 => false,
@@ -15,7 +20,7 @@ fn is_text(text: &str) -> bool {
             let is_word = |word: &&str| word.eq_ignore_ascii_case(text);
             crate::plain_number(text).is_some() || SHORT_WORDS.iter().any(is_word)
         }
-        _ => !text.contains(|one: char| one.is_control() && !one.is_ascii_whitespace()),
+        _ => is_printable(text),
     }
 }
 

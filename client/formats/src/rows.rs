@@ -7,6 +7,7 @@ use weft_core::{codec::Decode as _, market::batch::Chunk, time::Time, tx::Conten
 
 use crate::{
     Rules,
+    c_string::is_printable,
     line_protocol::{self, Point},
     senml::{Pack, Resolved, has_known_fields_only},
 };
@@ -97,10 +98,13 @@ fn parse_points(rules: Rules, content_type: ContentType, bytes: &[u8]) -> Option
     line_protocol::detect(str::from_utf8(bytes).ok()?)
 }
 
-fn trim_nul(content_type: ContentType, bytes: &[u8]) -> &[u8] {
+pub(crate) fn trim_nul(content_type: ContentType, bytes: &[u8]) -> &[u8] {
     let is_text =
         matches!(content_type, ContentType::TEXT | ContentType::JSON | ContentType::SENML_JSON);
-    bytes.strip_suffix(&[0]).filter(|text| is_text && str::from_utf8(text).is_ok()).unwrap_or(bytes)
+    bytes
+        .strip_suffix(&[0])
+        .filter(|text| is_text && str::from_utf8(text).is_ok_and(is_printable))
+        .unwrap_or(bytes)
 }
 
 fn count_values(record: &Resolved) -> usize {

@@ -67,6 +67,7 @@ pub fn check_content(
     bytes: &[u8],
     now: Time,
 ) -> Result<(), ContentError> {
+    let bytes = crate::rows::trim_nul(content_type, bytes);
     let text =
         || str::from_utf8(bytes).map_err(|error| ContentError::Text(error.valid_up_to() + 1));
     match content_type {

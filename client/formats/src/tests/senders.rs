@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use weft_core::tx::ContentType;
+use weft_core::{time::Time, tx::ContentType};
 
 use crate::{
     Decoded, NamedValue, Rules, decode, form,
@@ -64,6 +64,8 @@ fn identifiers_sentences_and_bytes_stay_as_they_are() {
     for binary in [&b"1\0"[..], b"k@!\0", b"21.5\0\0", b"\x01\x67ab\0", b"\xff123\0"] {
         assert_eq!(without_final_nul(binary), binary);
     }
+    assert!(crate::check::check_content(ContentType::JSON, b"[1]\0", Time::ZERO).is_ok());
+    assert_eq!(rows("\x01g\0")[0].text.as_deref(), Some("\x01g\0"));
     for text in ["ON", "42", "open\r\n", "21 °C"] {
         assert_eq!(without_final_nul(format!("{text}\0").as_bytes()), text.as_bytes());
     }
