@@ -13,8 +13,11 @@ use weft_core::{
     market::batch::{Reading, SealedBatch},
     tx::{ContentType, Data, StreamName},
 };
-use weft_market::access::{
-    AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream, Query,
+use weft_market::{
+    access::{
+        AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream, Query,
+    },
+    seal,
 };
 
 use super::gateway::RemoteGateway;
@@ -38,6 +41,8 @@ pub(crate) struct ChunkReader<'a> {
 pub(crate) struct PostedBatch {
     pub(crate) body: BodyId,
     pub(crate) batch: SealedBatch,
+    /// The random last reading, which evidence needs; `None` for an excerpt.
+    pub(crate) blinding: Option<Reading>,
     is_fleet: bool,
 }
 
@@ -81,10 +86,11 @@ impl<'a> ChunkReader<'a> {
     ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Failure> {
         let mut readings = Vec::new();
         loop {
-            let (body, batch) = match self.client.next_event().await {
+            let (body, batch, blinding) = match self.client.next_event().await {
                 Ok(ChunkEvent::Chunk(chunk, all)) => {
                     readings = (0..).zip(all).collect();
-                    (chunk.body, chunk.batch)
+                    let whole = seal::open(&chunk.batch, &chunk.key, &chunk.ciphertext).ok();
+                    (chunk.body, chunk.batch, whole.and_then(|all| all.into_readings().pop()))
                 }
                 Ok(ChunkEvent::Excerpt(excerpt)) => {
                     readings
@@ -92,7 +98,7 @@ impl<'a> ChunkReader<'a> {
                     if !excerpt.is_last {
                         continue;
                     }
-                    (excerpt.body, excerpt.batch)
+                    (excerpt.body, excerpt.batch, None)
                 }
                 Ok(ChunkEvent::Pruned(first)) => {
                     self.output
@@ -120,7 +126,7 @@ impl<'a> ChunkReader<'a> {
                     }
                     None => OpenedReading { item, stream: self.query.stream.clone(), reading },
                 });
-            return Ok(Some((PostedBatch { body, batch, is_fleet }, opened.collect())));
+            return Ok(Some((PostedBatch { body, batch, blinding, is_fleet }, opened.collect())));
         }
     }
 

@@ -7,7 +7,7 @@ use weft_client::host::{
     content::Decoded,
     time_text::{self, TimeZone},
 };
-use weft_core::{address::Address, digest::BodyId, time::Time, tx::StreamName};
+use weft_core::{address::Address, codec::Encode as _, digest::BodyId, time::Time, tx::StreamName};
 use weft_market::access::{ChunkQuery, FLEET_DEVICE, FLEET_STREAM};
 
 use super::known_device;
@@ -15,7 +15,7 @@ use crate::{
     args::id::{IdKind, ShortId},
     devices::Ledger,
     failure::Failure,
-    output::Output,
+    output::{Output, hex},
     print::describe,
     private::{
         chunks::{ChunkReader, OpenedReading, PostedBatch},
@@ -56,6 +56,12 @@ struct Row<'a> {
     body: String,
     /// Whether the committee's proof of the batch was verified.
     proved: bool,
+    /// For evidence: the blinding in hexadecimal, in the first row of a chunk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blinding: Option<String>,
+    /// For evidence: the encoded reading in hexadecimal, if the row shows another text or time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stored: Option<String>,
 }
 
 pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
@@ -110,7 +116,13 @@ fn show(
     let stream = opened.stream.as_str();
     let label = if opened.stream == *requested { String::new() } else { format!("{stream}  ") };
     for decoded in opened.decode() {
+        let (reading, is_first) = (&opened.reading, decoded.part == 0);
+        let is_exact = decoded.time == reading.time.as_millis()
+            && decoded.text.as_ref().is_none_or(|text| text.as_bytes() == reading.bytes);
+        let blinding = posted.blinding.as_ref().filter(|_| is_first && opened.item == 0);
         let row = Row {
+            blinding: blinding.map(|blinding| hex(&blinding.bytes)),
+            stored: (is_first && !is_exact).then(|| hex(&reading.to_bytes())),
             decoded,
             stream,
             chunk: posted.batch.chunk,

@@ -2,6 +2,7 @@
 //! killed.
 
 mod gateway;
+mod sensors;
 mod webhooks;
 
 use serde_json::Value;

@@ -1,0 +1,124 @@
+//! Agreements on the JSON payloads of claimed sensors, which a gateway reports by itself.
+
+use std::{
+    fs, thread,
+    time::{Duration, Instant},
+};
+
+use serde_json::Value;
+
+use crate::{
+    devices::{ACME, ANN, BOB, Dev},
+    support::{DEADLINE, http},
+};
+
+const COLD: &str = "cold-chain --min 0 --max 4 --pay 5000 --arrival-by 3d";
+
+/// A sensor of Bob.
+struct Sensor<'a> {
+    dev: &'a Dev,
+    name: &'a str,
+    token: String,
+}
+
+#[track_caller]
+fn until(mut is_done: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !is_done() {
+        assert!(start.elapsed() < DEADLINE);
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+impl<'a> Sensor<'a> {
+    fn claim(dev: &'a Dev, name: &'a str, flags: &str) -> Self {
+        Self { dev, name, token: dev.field(&format!("device new {name} {flags} {BOB}"), "token") }
+    }
+
+    fn post(&self, stream: &str, payload: &str) {
+        let address = self.dev.gateway["http"].as_str().unwrap().trim_start_matches("http://");
+        let path = format!("/up/{}/{stream}", self.name);
+        until(|| http(address, "POST", &path, &self.token, payload).unwrap().0 == 201);
+    }
+
+    /// Repeats a reading until the gateway has seen the start of the agreement.
+    fn post_first(&self, id: &str, stream: &str, payload: &str) {
+        until(|| {
+            self.post(stream, payload);
+            tally(self.dev, id)["counted"].as_u64() > Some(0)
+        });
+    }
+}
+
+fn start(dev: &Dev, terms: &str, payee: &str) -> String {
+    let id =
+        dev.field(&format!("agree new {terms} --to {} {ANN}", dev.address(payee)), "agreement");
+    dev.run(&format!("agree accept {id} --yes {payee}")).ok();
+    id
+}
+
+fn show(dev: &Dev, id: &str) -> Value {
+    dev.lines(&format!("agree show {}", &id[..8])).remove(0)
+}
+
+fn tally(dev: &Dev, id: &str) -> Value {
+    show(dev, id)["readings"]["sources"][0].take()
+}
+
+#[test]
+fn only_the_accepted_field_of_a_sensor_decides() {
+    let dev = Dev::start();
+    let sensor = Sensor::claim(&dev, "box", "--claim");
+    ship(&dev, &sensor);
+    bill(&dev, &sensor);
+    present_private(&dev);
+}
+
+fn ship(dev: &Dev, sensor: &Sensor<'_>) {
+    let terms = format!("{COLD} --sensor box/env --field temp");
+    let [foreign, paid, refunded] = [ACME, BOB, BOB].map(|seller| start(dev, &terms, seller));
+    sensor.post_first(&refunded, "env", r#"{"temp":3.1,"hum":61}"#);
+    sensor.post("env", r#"{"battery":97}"#);
+    until(|| tally(dev, &paid)["ignored"]["the field is missing"] == 1);
+    dev.run(&format!("agree new {terms}erature --to {} {ANN}", dev.address(BOB)))
+        .fails(4, &["would never count", "battery, hum, temp"]);
+    until(|| tally(dev, &paid)["counted"] != 0);
+    assert!(dev.run(&format!("agree say {paid} arrived {ANN}")).ok().contains("fulfilled"));
+    sensor.post("env", r#"{"temp":14.2,"hum":61}"#);
+    until(|| show(dev, &refunded)["result"]["text"] == "violated");
+    assert_eq!(tally(dev, &foreign)["counted"], 0, "the owner is no party");
+
+    until(|| dev.run("export box/env").ok().contains("14.2"));
+    for format in ["", " --jsonl"] {
+        fs::write(dev.path("trip"), dev.run(&format!("export box/env{format}")).ok()).unwrap();
+        let trial = dev.local(&format!("agree try {COLD} --field temp --readings trip")).ok();
+        assert!(trial.contains("violated   14.2 °C, limit 4.0 °C"), "{trial}");
+    }
+}
+
+fn bill(dev: &Dev, sensor: &Sensor<'_>) {
+    let stream = "shellyplus1pm-0123456789ab/status/switch:0";
+    let terms = "metered --price 30 --unit kWh --rated 3.6 --deposit 5000 --until 30d";
+    let id = start(dev, &format!("{terms} --sensor box/{stream} --field aenergy.total"), BOB);
+    let payload = |total: u32| format!(r#"{{"apower":1840.5,"aenergy":{{"total":{total}}}}}"#);
+    sensor.post_first(&id, stream, &payload(5_200));
+    sensor.post(stream, &payload(900_000));
+    until(|| tally(dev, &id)["jumps"] == 1);
+    sensor.post(stream, &payload(901_000));
+    until(|| show(dev, &id)["parties"][0]["remaining"] == "4970");
+}
+
+/// A field of a private stream is reported, and its whole readings are evidence.
+fn present_private(dev: &Dev) {
+    let sensor = Sensor::claim(dev, "safe", "--claim --private");
+    let gateway = dev.address("--key weft-dev/gateway.key");
+    let whole = start(dev, &format!("{COLD} --sensor {gateway}/safe/temp"), BOB);
+    sensor.post("temp", r#"[{"n":"temp","u":"Cel","v":3.5}]"#);
+    let read = || dev.run(&format!("grant read safe/temp --json {BOB}")).out;
+    until(|| read().contains("3.5"));
+    fs::write(dev.path("chunks"), read()).unwrap();
+    until(|| tally(dev, &whole)["ignored"].to_string().contains("evidence"));
+    let lines = dev.run(&format!("agree evidence {whole} --chunks chunks {BOB}")).ok();
+    assert!(lines.contains("3.5") && !lines.contains("ignored"), "{lines}");
+    sensor.post_first(&start(dev, &format!("{COLD} --sensor safe/temp"), BOB), "temp", "3.6");
+}
