@@ -35,6 +35,12 @@ const SUFFIXES: [&str; 20] = [
     "dBm",
 ];
 
+/// Words after which a unit is only the end of another unit, as in `Kilowatt hours`.
+const FIRST_HALVES: [&str; 7] = ["kilo", "mega", "milli", "watt", "kilowatt", "amp", "ampere"];
+
+/// Numerators of prices, as in `ct / kWh`.
+const CURRENCIES: [&str; 8] = ["price", "cost", "eur", "usd", "ct", "cent", "€", "$"];
+
 /// Two units that have no conversion.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot convert the unit {from:?} to {to:?}")]
@@ -79,6 +85,16 @@ pub fn of_name(name: &str) -> Option<&str> {
         .or_else(|| parts().skip(1).filter(is_unit).max_by_key(|part| part.len() > 1))
         .or_else(|| parts().find_map(last_word))
         .or(declared)
+        .or_else(|| whole_name(name))
+}
+
+/// The unit of a column that meters name by its unit alone. `KW` is a calendar week.
+fn whole_name(name: &str) -> Option<&'static str> {
+    let letters = name.bytes().filter(|byte| *byte != b' ').map(|byte| byte.to_ascii_lowercase());
+    if letters.eq("kwh".bytes()) {
+        return Some("kWh");
+    }
+    ["Wh", "MWh", "kW"].into_iter().find(|unit| *unit == name)
 }
 
 fn is_plausible(unit: &str) -> bool {
@@ -88,14 +104,28 @@ fn is_plausible(unit: &str) -> bool {
 
 /// The unit at the end of a name without brackets.
 fn last_word(name: &str) -> Option<&str> {
-    let signed = name.find(['°', 'º', '℃', '℉', '%']).map(|at| name.split_at(at).1);
+    let signed = name.find(['°', 'º', '℃', '℉', '%']).map(|at| name.split_at(at));
     let spaced = name.rsplit_once(' ').filter(|(start, word)| {
         start.ends_with(" in")
             || start.ends_with('/')
             || word.len() > 1 && !word.eq_ignore_ascii_case("min") && !start.ends_with(" per")
     });
-    let stated = signed.into_iter().chain(spaced.map(|(_, word)| word)).find(|unit| is_known(unit));
-    stated.or_else(|| suffix(name)).or_else(|| temperature_suffix(name))
+    let mut found = signed.into_iter().chain(spaced);
+    let stated = found.find(|(start, unit)| is_known(unit) && !is_modified(start, unit));
+    stated.map(|(_, unit)| unit).or_else(|| suffix(name)).or_else(|| temperature_suffix(name))
+}
+
+/// Whether the text before a unit changes its meaning: `0.1 °C`, `k Wh`, `km / h`.
+fn is_modified(start: &str, unit: &str) -> bool {
+    let start = start.trim_end();
+    let before = start.trim_end_matches(['/', ' ']).rsplit([' ', '_', '-']).next().unwrap_or("");
+    let is_among = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(before));
+    if start.ends_with('/') {
+        return is_among(&CURRENCIES) || is_known(&format!("{before}/{unit}"));
+    }
+    start.trim_start_matches(['x', '×']).parse::<f64>().is_ok()
+        || is_among(&FIRST_HALVES)
+        || (before.len() == 1 && is_known(&format!("{before}{unit}")))
 }
 
 fn suffix(name: &str) -> Option<&'static str> {
@@ -105,7 +135,8 @@ fn suffix(name: &str) -> Option<&'static str> {
     let is_rate = ["per", "price", "cost", "eur", "usd", "ct", "g", "mg", "ug", "kg"]
         .iter()
         .any(|one| one.eq_ignore_ascii_case(before));
-    SUFFIXES.into_iter().find(|unit| !is_rate && unit.eq_ignore_ascii_case(word))
+    let unit = SUFFIXES.into_iter().find(|unit| unit.eq_ignore_ascii_case(word))?;
+    (!is_rate && !is_modified(start, unit)).then_some(unit)
 }
 
 /// Reads the last letter of `tempf`, `temp2f`, `Temperature_C` and `temperature.tF`.
