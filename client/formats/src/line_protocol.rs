@@ -130,6 +130,9 @@ pub fn detect(text: &str) -> Option<Vec<Point<'_>>> {
     (!points.is_empty()).then_some(points)
 }
 
+/// Maximum number of tags, and of fields, of a point. A parsed field needs 30 times its bytes.
+const PARTS_MAX: usize = 65_536;
+
 const BLANKS: [char; 3] = [' ', '\t', '\r'];
 
 /// Characters that a backslash escapes in a name.
@@ -144,10 +147,16 @@ impl<'a> Scanner<'a> {
         let measurement = self.name().ok_or("the line must begin with a measurement")?;
         let (mut tags, mut fields) = (Vec::new(), Vec::new());
         while self.skip(',') {
+            if tags.len() == PARTS_MAX {
+                return Err("too many tags; omit some");
+            }
             tags.push(self.key().zip(self.name()).ok_or("write each tag as name=value")?);
         }
         self.0 = self.0.trim_start_matches(BLANKS);
         while fields.is_empty() || self.skip(',') {
+            if fields.len() == PARTS_MAX {
+                return Err("too many fields; split the point");
+            }
             let name = self
                 .key()
                 .ok_or("write each field as name=value, and a space in a name as \"\\ \"")?;

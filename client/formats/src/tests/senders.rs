@@ -93,6 +93,14 @@ fn invalid_points_name_their_line_and_spare_the_others() {
 }
 
 #[test]
+fn a_point_has_a_limited_number_of_tags_and_fields() {
+    let parts = ",a=1".repeat(70_000);
+    let text = format!("m{parts} v=1\nm v=1{parts}\nm v=1");
+    let are_valid = Vec::from_iter(line_protocol::parse(&text, None).map(|point| point.is_ok()));
+    assert_eq!(are_valid, [false, false, true]);
+}
+
+#[test]
 fn units_of_real_names_and_siblings_are_found() {
     for (name, expected) in [
         ("Temp, °F (LGR S/N: 7, SEN S/N: 7)", Some("°F")),
