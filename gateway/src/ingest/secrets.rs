@@ -61,10 +61,11 @@ pub(crate) fn is_credential(Field { name, value, .. }: &Field<'_>) -> bool {
         letters.map(|byte| byte.to_ascii_lowercase()).take(ending.len()).eq(ending.bytes().rev())
     };
     let is_secret = |bytes_min| value.len() >= bytes_min && value.parse::<f64>().is_err();
-    (!value.is_empty() && ENDINGS.into_iter().any(ends_with))
-|| AMBIGUOUS_ENDINGS.into_iter().any(|(ending, min)| ends_with(ending) && is_secret(min))
-// Not an ending, because of `bypass` and `compass`.
-|| (name.eq_ignore_ascii_case("pass") && is_secret("false".len() + 1))
+    // Not an ending, because of `bypass` and `compass`.
+    let is_pass = name.eq_ignore_ascii_case("pass") && is_secret("false".len() + 1);
+    is_pass
+        || (!value.is_empty() && ENDINGS.into_iter().any(ends_with))
+        || AMBIGUOUS_ENDINGS.into_iter().any(|(ending, min)| ends_with(ending) && is_secret(min))
 }
 
 /// Returns the position of `token` in upper or lower case.
@@ -115,14 +116,16 @@ fn without_credentials(bytes: &[u8]) -> Option<Vec<u8>> {
     Some(kept)
 }
 
-/// Firmware often omits percent-encoding, so any text with `&` counts that has no other format.
+/// Firmware often omits percent-encoding, so any text counts that has no other format, if it has
+/// `&` or begins with a field.
 fn is_form(text: &str, is_query: bool) -> bool {
     let is_other = || {
         text.trim_start().starts_with(['{', '[', '<'])
             || text.trim_end_matches('\0').contains(|it: char| it < ' ' && !it.is_whitespace())
             || line_protocol::detect(text).is_some()
     };
-    form::parse(text).is_some() || (is_query && !is_other())
+    let first = text.trim_start().split([',', ';', ' ', '\t', '\n']).next().unwrap_or("");
+    form::parse(text).is_some() || ((is_query || first.contains('=')) && !is_other())
 }
 
 #[cfg(test)]
@@ -157,6 +160,8 @@ mod tests {
                 "air temp=3&at=2025-10-09 8:00",
             ),
             ("GSM logger", "id=4;pass=garden1;level=2.5", "id=4;level=2.5"),
+            ("Base64", "id=4;password=cA==;t=1", "id=4;t=1"),
+            ("empty field", "pwd=a,t=,at=2025-10-09 8:00", "t=,at=2025-10-09 8:00"),
         ] {
             assert_eq!(String::from_utf8(stored(form.as_bytes())).unwrap(), kept, "{sender}");
         }
