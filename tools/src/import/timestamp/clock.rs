@@ -52,6 +52,10 @@ pub(super) fn time_of_day(text: &str) -> Option<Time> {
         _ => (lower.as_str(), None),
     };
     let has_points = !clock.contains(':') && clock.find('.').is_some_and(|at| at <= 2);
+    // `21.5` is half past nine, or `21.50` after a spreadsheet has saved it.
+    if has_points && clock.split_once('.').is_some_and(|(_, minute)| minute.len() == 1) {
+        return None;
+    }
     let clock = &clock.replacen('.', ":", if has_points { 2 } else { 0 });
     let (clock, fraction) = clock.split_once(['.', ',']).unwrap_or((clock, ""));
     let parts: Vec<&str> = match clock.contains(':') {
@@ -75,4 +79,15 @@ pub(super) fn time_of_day(text: &str) -> Option<Time> {
 
 pub(super) fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn minutes_after_a_point_need_two_digits() {
+        assert_eq!(time_of_day("21.05"), Time::new(21, 5, 0, 0).ok());
+        assert_eq!(time_of_day("21.5"), None);
+    }
 }
