@@ -272,9 +272,9 @@ impl Shared {
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
         let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
         let (waiting, counted) = (backlog.clone(), metrics.clone());
-        let (reported, seal) = (reported.clone(), config.queue.seal);
+        let (streams, seal) = (reported.clone(), config.queue.seal);
         let ingest =
-            Ingest::new(devices.clone(), reported, seal, queue, waiting, counted, clock.clone());
+            Ingest::new(devices.clone(), streams, seal, queue, waiting, counted, clock.clone());
         let ingest = Arc::new(ingest);
         let current = CurrentStore::open(config.gateway.data_dir.clone());
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
@@ -285,8 +285,14 @@ impl Shared {
         let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers);
         let mqtt = Arc::new(mqtt);
         let (account, devices) = ((key.clone(), node.clone()), (devices, metrics.clone()));
-        let logins =
-            LoginService::open(&config.devices, account, devices, current.clone(), clock.clone());
+        let logins = LoginService::open(
+            &config.devices,
+            account,
+            devices,
+            reported.clone(),
+            current.clone(),
+            clock.clone(),
+        );
         let logins = Arc::new(logins.map_err(|error| not_opened(config, &error))?);
         Ok(Self {
             ingest,

@@ -35,6 +35,7 @@ use weft_core::{
 };
 
 use crate::{
+    agreements::ReportedStreams,
     clock::Clock,
     config::DevicesConfig,
     device::{DeviceDirectory, DeviceName, Login, Logins, Token},
@@ -75,6 +76,7 @@ pub(crate) struct LoginService {
     key: Arc<dyn Sign>,
     node: NodeClient,
     devices: Arc<DeviceDirectory>,
+    reported: Arc<ReportedStreams>,
     metrics: Arc<Metrics>,
     current: Arc<CurrentStore>,
     clock: Clock,
@@ -112,6 +114,7 @@ impl LoginService {
         config: &DevicesConfig,
         (key, node): (Arc<dyn Sign>, NodeClient),
         (devices, metrics): (Arc<DeviceDirectory>, Arc<Metrics>),
+        reported: Arc<ReportedStreams>,
         current: Arc<CurrentStore>,
         clock: Clock,
     ) -> Result<Self, StoreError> {
@@ -127,7 +130,19 @@ impl LoginService {
             }
         }
         let (trust, handshakes, writing) = Default::default();
-        Ok(Self { owners, key, node, devices, metrics, current, clock, trust, handshakes, writing })
+        Ok(Self {
+            owners,
+            key,
+            node,
+            devices,
+            reported,
+            metrics,
+            current,
+            clock,
+            trust,
+            handshakes,
+            writing,
+        })
     }
 
     /// Whether any owner is admitted.
@@ -301,6 +316,7 @@ impl LoginService {
             generation: device.generation,
             key,
         };
+        self.reported.stop_sold(&name, device).await;
         let is_stored = self.set(device.id, Some(login.clone())).await;
         // The ledger follower ignored each change of the device before this login existed.
         if is_stored && self.node.device(address).await.is_ok_and(|now| login.is_current(&now)) {

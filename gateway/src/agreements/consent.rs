@@ -62,6 +62,6 @@ pub(super) fn device_name(stream: &str) -> Option<DeviceName> {
     stream.split_once('/')?.0.parse().ok()
 }
 
-fn is_sold_since(device: &Device, time: Time) -> bool {
+pub(super) fn is_sold_since(device: &Device, time: Time) -> bool {
     device.generation > 1 && device.since >= time
 }

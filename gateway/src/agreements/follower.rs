@@ -154,7 +154,12 @@ impl StepFollower<'_> {
         if ends {
             self.reported.stop(agreement, None).await;
         }
-        let mut audience = match (audiences.remove(&agreement), &step.action) {
+        let is_start = matches!(step.action, Action::Run { event: Event::Start, .. });
+        // A sale blocks a claimed name. The name of a login can have a new owner by the start.
+        let is_claimed = |name: &DeviceName| self.devices.claim(name).is_some();
+        let cached = audiences.remove(&agreement);
+        let cached = cached.filter(|one| !is_start || one.by_stream.iter().all(is_claimed));
+        let mut audience = match (cached, &step.action) {
             (Some(cached), _) => cached,
             (None, Action::Propose { spec, .. }) => audience(spec, step.time, owners).await?,
             (None, _) => match self.node.agreement(&agreement).await? {
@@ -162,7 +167,7 @@ impl StepFollower<'_> {
                 None => Audience::default(),
             },
         };
-        if matches!(step.action, Action::Run { event: Event::Start, .. })
+        if is_start
             && !ends
             && let Some((streams, end)) = audience.consented.take()
         {

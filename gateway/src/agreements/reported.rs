@@ -16,15 +16,19 @@ use tokio::task::spawn_blocking;
 use weft_core::{
     address::Address,
     agreement::FUEL_MAX,
+    device::Device,
     digest::BodyId,
     time::Time,
     tx::{AgreementCall, CallInput, ContentType, Data, Payload},
 };
 
-use super::derived::{DerivedStream, Field};
+use super::{
+    consent::{device_name, is_sold_since},
+    derived::{DerivedStream, Field},
+};
 use crate::{
     config::GatewayConfig,
-    device::{FileWatch, RegistryError, Reports, parse_address},
+    device::{DeviceName, FileWatch, RegistryError, Reports, parse_address},
     lock::lock,
     queue::{Content, Entry},
 };
@@ -85,14 +89,15 @@ impl ReportedStreams {
     }
 
     /// Returns the readings that `content` adds to derived streams, at the network's time `now`.
-    pub(crate) fn derive(&self, content: &Content, now: Time) -> Vec<Content> {
+    /// A private device has only the streams that its owner accepted.
+    pub(crate) fn derive(&self, content: &Content, is_private: bool, now: Time) -> Vec<Content> {
         let mut derived = Vec::new();
         let Content::Reading { stream, content_type, time, bytes } = content else {
             return derived;
         };
         let dated = if *time == Time::ZERO { now } else { *time }.as_millis();
         let rows = LazyCell::new(|| weft_formats::decode(stream, *content_type, bytes, dated));
-        for (name, field) in self.fields_of(stream, now) {
+        for (name, field) in self.fields_of(stream, is_private, now) {
             derived.extend(rows.iter().filter_map(|row| {
                 let bytes = field.number(stream, row).ok()?.to_string().into_bytes();
                 let time = if row.time == dated { *time } else { Time::from_millis(row.time) };
@@ -108,14 +113,15 @@ impl ReportedStreams {
     }
 
     /// Returns name and field of each reported stream that derives from `stream`.
-    fn fields_of(&self, stream: &str, now: Time) -> BTreeMap<String, Field> {
+    fn fields_of(&self, stream: &str, is_private: bool, now: Time) -> BTreeMap<String, Field> {
         let mut state = lock(&self.state);
         // One system call per ms, and not per message.
         if std::mem::replace(&mut state.checked, now) != now {
             self.reload(&mut state);
         }
         let device = stream.split_inclusive('/').next().unwrap_or_default();
-        let names = [&state.listed, &state.accepted].into_iter().flat_map(|reports| {
+        let listed = (!is_private).then_some(&state.listed);
+        let names = listed.into_iter().chain([&state.accepted]).flat_map(|reports| {
             let later = reports.range::<str, _>((Bound::Included(device), Bound::Unbounded));
             later.map(|(name, _)| name).take_while(|name| name.starts_with(device))
         });
@@ -175,6 +181,15 @@ impl ReportedStreams {
         };
         if removed > 0 {
             self.store_accepted().await;
+        }
+    }
+
+    /// Stops the reports of `name` that began under an earlier owner of `device`.
+    pub(crate) async fn stop_sold(&self, name: &DeviceName, device: &Device) {
+        for (stream, report) in self.open_reports() {
+            if is_sold_since(device, report.since) && device_name(&stream).as_ref() == Some(name) {
+                self.stop(report.agreement, Some(&stream)).await;
+            }
         }
     }
 
@@ -296,7 +311,7 @@ fn write_accepted(file: &Path, reports: &ReportsByStream) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use weft_core::digest::KeyId;
+    use weft_core::{digest::KeyId, units::Amount};
 
     use super::*;
 
@@ -315,10 +330,34 @@ mod tests {
         let (name, sent) = ("box/env#temp", reading("box/env", r#"{"temp":3.5,"hum":61}"#));
         let report = ActiveReport::new(BodyId::ZERO, now, now);
         restart().accept(vec![(name.into(), report)], Time::ZERO).await;
-        assert_eq!(restart().derive(&sent, now), [reading(name, "3.5")]);
-        assert_eq!(restart().derive(&sent, Time::from_millis(6)), []);
-        assert_eq!(restart().derive(&reading("box/door", r#"{"temp":9}"#), now), []);
+        assert_eq!(restart().derive(&sent, true, now), [reading(name, "3.5")]);
+        assert_eq!(restart().derive(&sent, true, Time::from_millis(6)), []);
+        assert_eq!(restart().derive(&reading("box/door", r#"{"temp":9}"#), true, now), []);
         restart().stop(BodyId::ZERO, None).await;
-        assert_eq!(restart().derive(&sent, now), []);
+        assert_eq!(restart().derive(&sent, true, now), []);
+
+        let by_operator = restart();
+        by_operator.current().listed.insert(name.into(), report);
+        assert_eq!(by_operator.derive(&sent, false, now), [reading(name, "3.5")]);
+        assert_eq!(by_operator.derive(&sent, true, now), []);
+    }
+
+    #[tokio::test]
+    async fn a_sale_stops_only_the_earlier_reports_of_its_device() {
+        let (dir, account) = (tempfile::tempdir().unwrap(), Address::of(KeyId([1; 32])));
+        let (devices_file, data_dir) = (dir.path().join("devices.toml"), dir.path().into());
+        let config = GatewayConfig { devices_file, data_dir, ..Default::default() };
+        let reported = ReportedStreams::open(&config, account).unwrap();
+        let [before, sale, now] = [1, 2, 3].map(Time::from_millis);
+        let streams = [("box/old", before), ("box/new", now), ("box-2/old", before)];
+        let reports = streams
+            .map(|(stream, since)| (stream.into(), ActiveReport::new(BodyId::ZERO, since, now)));
+        reported.accept(reports.into(), Time::ZERO).await;
+        let mut device = Device::new(account, account, KeyId([2; 32]), sale, Amount::ZERO);
+        for (generation, expected) in [(1, [true; 3]), (2, [false, true, true])] {
+            device.generation = generation;
+            reported.stop_sold(&"box".parse().unwrap(), &device).await;
+            assert_eq!(streams.map(|(stream, _)| reported.contains(stream, now)), expected);
+        }
     }
 }

@@ -35,7 +35,7 @@ impl Ingest {
         let (content, delivery) = self.content(&upload, stream, input.as_deref())?;
         let (device, payload_bytes) = (upload.device, upload.payload.len() as u64);
         let now = self.clock.date(self.clock.now());
-        let derived = self.reported.derive(&content, now);
+        let derived = self.reported.derive(&content, self.devices.is_private(device.as_str()), now);
         let content = self.privacy.protect(&device, content, now)?;
         let (answer, pending) = oneshot::channel();
         let (settings, is_admitted) = (Arc::new(settings), false);

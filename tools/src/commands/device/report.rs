@@ -89,7 +89,12 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
 
     let registrar = Registrar::open(registry)?;
     let mut reports = Reports::load(registry)?;
-    let sources = agreement.spec.sources.iter().map(|source| source.stream.as_str());
+    let sources = agreement
+        .spec
+        .sources
+        .iter()
+        .filter(|source| accounts.contains(&source.account.text(kind)));
+    let sources = sources.map(|source| source.stream.as_str());
     let sources = Vec::from_iter(sources.filter(|source| carries(source, stream)));
     let listed = sources.iter().filter_map(|source| reports.streams.get(*source));
     for other in listed.filter_map(|old| old.agreement.parse::<BodyId>().ok()) {
