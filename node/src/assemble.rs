@@ -307,7 +307,7 @@ impl Components {
             authenticator: self.authenticator.clone(),
             operator: OperatorAuth::new(self.key.public_key().clone(), secret()?),
             purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
-            sellers: SellerProbe::new(self.config.p2p.listen),
+            sellers: SellerProbe::new(&self.config),
             stopping: stopping.clone(),
             cause: cause.subscribe(),
             config,

@@ -4,6 +4,8 @@
 //!
 //! - The node sends a QUIC handshake to addresses that pass [`SellerProbe::may_dial`], and the
 //!   request only to a program that proves the key of the offer.
+//! - A node dials only in the [`Scope`] in which it listens, so a public one dials no LAN host.
+//!   The listen addresses decide, because each client of a proxy appears to be local.
 //! - Each failure takes [`TIMEOUT`], so a result reveals nothing about other programs.
 //! - At most [`PROBES_MAX`] probes start per [`RESULT_LIFETIME`], and one per offer.
 
@@ -21,7 +23,7 @@ use weft_client::host::market::BuyerEndpoint;
 use weft_core::{digest::BodyId, market::objects::Listing};
 use weft_market::drive::request_quote;
 
-use crate::lock::lock;
+use crate::{lock::lock, ops::config::Config};
 
 /// Time for handshake and response, with one retransmission.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -35,17 +37,40 @@ const USER_PORT_MIN: u16 = 1024;
 
 type Probe = Shared<BoxFuture<'static, Option<bool>>>;
 
+/// The hosts that can reach an address.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Scope {
+    Machine,
+    Private,
+    Public,
+}
+
 /// The recent probes of a node.
 pub(crate) struct SellerProbe {
-    /// Whether the whole network runs on this machine.
-    is_local: bool,
+    /// The widest scope in which the node listens.
+    scope: Scope,
     probes: Mutex<HashMap<BodyId, (Instant, Probe)>>,
 }
 
+impl Scope {
+    const fn of(address: SocketAddr) -> Self {
+        match address.ip() {
+            ip if ip.is_loopback() => Self::Machine,
+            // Carriers and overlay networks use 100.64.0.0/10 (RFC 6598).
+            IpAddr::V4(ip) if ip.is_private() || matches!(ip.octets(), [100, 64..128, ..]) => {
+                Self::Private
+            }
+            _ => Self::Public,
+        }
+    }
+}
+
 impl SellerProbe {
-    /// `listen` is the address at which the node accepts peers.
-    pub(crate) fn new(listen: SocketAddr) -> Self {
-        Self { is_local: listen.ip().is_loopback(), probes: Mutex::default() }
+    pub(crate) fn new(config: &Config) -> Self {
+        let secure = config.tls.is_on().then_some(config.api.tls_listen);
+        let listeners = [config.p2p.listen, config.api.listen].into_iter().chain(secure);
+        let scope = listeners.map(Scope::of).fold(Scope::Machine, Scope::max);
+        Self { scope, probes: Mutex::default() }
     }
 
     /// Whether the seller serves the offer; `None` if the node makes no test.
@@ -74,8 +99,8 @@ impl SellerProbe {
     fn may_dial(&self, address: SocketAddr) -> bool {
         // The socket of a buyer has IPv4 only.
         let IpAddr::V4(ip) = address.ip() else { return false };
-        let is_this_machine = ip.is_loopback() || ip.is_unspecified();
-        is_this_machine == self.is_local
+        Scope::of(address) == self.scope
+            && !ip.is_unspecified()
             && !(ip.is_multicast() || ip.is_broadcast() || ip.is_link_local())
             && (address.port() >= USER_PORT_MIN || address.port() == HTTPS_PORT)
     }
@@ -101,16 +126,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_local_network_dials_this_machine_and_none_dials_groups_or_system_ports() {
-        let probes = ["127.0.0.1:1", "0.0.0.0:1"].map(|at| SellerProbe::new(at.parse().unwrap()));
+    fn a_node_dials_only_in_its_scope_and_never_groups_or_system_ports() {
+        let (local, private, any) = ("127.0.0.1:1", "10.0.0.1:1", "0.0.0.0:1");
+        let probes =
+            [(local, local), (private, local), (any, local), (local, any)].map(|(peers, api)| {
+                let mut config = Config::default();
+                config.p2p.listen = peers.parse().unwrap();
+                config.api.listen = api.parse().unwrap();
+                SellerProbe::new(&config)
+            });
         for (address, expected) in [
-            ("127.0.0.2:4810", [true, false]),
-            ("192.0.2.1:4810", [false, true]),
-            ("192.0.2.1:443", [false, true]),
-            ("192.0.2.1:53", [false, false]),
-            ("169.254.1.1:4810", [false, false]),
-            ("233.252.0.1:4810", [false, false]),
-            ("[::ffff:127.0.0.1]:4810", [false, false]),
+            ("127.0.0.2:4810", [true, false, false, false]),
+            ("192.168.1.2:4810", [false, true, false, false]),
+            ("100.64.0.1:4810", [false, true, false, false]),
+            ("192.0.2.1:4810", [false, false, true, true]),
+            ("192.0.2.1:443", [false, false, true, true]),
+            ("192.0.2.1:53", [false; 4]),
+            ("0.0.0.0:4810", [false; 4]),
+            ("169.254.1.1:4810", [false; 4]),
+            ("233.252.0.1:4810", [false; 4]),
+            ("[::ffff:127.0.0.1]:4810", [false; 4]),
         ] {
             let allowed = probes.each_ref().map(|probe| probe.may_dial(address.parse().unwrap()));
             assert_eq!(allowed, expected, "{address}");
