@@ -1,6 +1,7 @@
 //! Source probe: tests the device and the newest readings of each source before a party signs.
 //!
-//! Invariant: only a source that would never count is refused. Doubt gives a warning.
+//! Invariant: only a source that would never count, or would mix quantities, is refused. Doubt
+//! gives a warning.
 
 use std::collections::BTreeSet;
 
@@ -144,13 +145,13 @@ impl Probe<'_> {
             return Ok(());
         };
         let number = number.map_err(|cause| {
-            let values =
-                readings.iter().flat_map(Decoded::leaves).filter(|one| one.value.is_some());
-            let names = BTreeSet::from_iter(values.map(|value| value.name.as_str()));
-            let names = Vec::from_iter(names.into_iter().take(LISTED_MAX)).join(", ");
-            let next = format!("propose with --field and one of the numbers [{names}]");
-            self.refuse(&format!("in its newest readings, {cause}"), &next)
+            self.refuse(&format!("in its newest readings, {cause}"), &field_advice(readings))
         })?;
+        if self.selection.origin.is_none() && has_mixed_objects(readings) {
+            let cause =
+                format!("{stream} has objects with differing members, so a wrong number can count");
+            return Err(refusal(&cause, &field_advice(readings)));
+        }
         let unit = self.selection.field.unit.as_deref().unwrap_or_default();
         let text = format!("tested     the newest reading of {stream} counts as {number} {unit}");
         self.ledger.output.note(clean(&text).trim_end());
@@ -199,10 +200,53 @@ impl Probe<'_> {
 
     fn refuse(&self, cause: &str, next: &str) -> Failure {
         let cause = format!("the source {} would never count: {cause}", self.source.stream);
-        Failure::new(Exit::Refused, clean(&cause)).next(clean(next) + "; or add --unchecked")
+        refusal(&cause, next)
     }
+}
+
+fn refusal(cause: &str, next: &str) -> Failure {
+    Failure::new(Exit::Refused, clean(cause)).next(clean(next) + "; or add --unchecked")
+}
+
+fn number_names(reading: &Decoded) -> BTreeSet<&str> {
+    reading.leaves().filter(|one| one.value.is_some()).map(|one| one.name.as_str()).collect()
+}
+
+fn field_advice(readings: &[Decoded]) -> String {
+    let names = BTreeSet::from_iter(readings.iter().flat_map(number_names));
+    let names = Vec::from_iter(names.into_iter().take(LISTED_MAX)).join(", ");
+    format!("propose with --field and one of the numbers [{names}]")
+}
+
+/// Whether two JSON objects have numbers under different names.
+fn has_mixed_objects(readings: &[Decoded]) -> bool {
+    let is_object = |text: &str| text.trim_start().starts_with('{');
+    let objects = readings.iter().filter(|one| one.text.as_deref().is_some_and(is_object));
+    BTreeSet::from_iter(objects.map(number_names).filter(|names| !names.is_empty())).len() > 1
 }
 
 fn in_units(thousandths: i64) -> f64 {
     thousandths as f64 / 1000.0
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_client::host::content::decode;
+
+    use super::*;
+
+    #[test]
+    fn objects_are_mixed_if_the_names_of_their_numbers_differ() {
+        for (texts, expected) in [
+            ([r#"{"temp":3,"hum":61}"#, r#"{"battery":97}"#], true),
+            ([r#"{"temp":3}"#, r#" {"battery":97}"#], true),
+            ([r#"{"v":3,"hum":61}"#, r#"{"hum":60,"v":4}"#], false),
+            ([r#"{"temp":3}"#, r#"{"state":"online"}"#], false),
+            ([r#"{"temp":3}"#, "4"], false),
+        ] {
+            let readings =
+                texts.map(|text| decode("box/env", ContentType::JSON, text.as_bytes(), 0));
+            assert_eq!(has_mixed_objects(&readings.concat()), expected, "{texts:?}");
+        }
+    }
 }
