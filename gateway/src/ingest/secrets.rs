@@ -78,7 +78,7 @@ pub(super) fn find_token(bytes: &[u8], token: &[u8]) -> Option<usize> {
 }
 
 /// Masks `token` in a topic.
-pub(super) fn mask_text<'a>(text: &'a str, token: &[u8]) -> Cow<'a, str> {
+pub(crate) fn mask_text<'a>(text: &'a str, token: &[u8]) -> Cow<'a, str> {
     if find_token(text.as_bytes(), token).is_none() {
         return text.into();
     }
@@ -101,18 +101,22 @@ fn without_credentials(bytes: &[u8]) -> Option<Vec<u8>> {
         return None;
     }
     let is_query = bytes.contains(&b'&');
-    let separators: &[u8] = if is_query { b"&?\n" } else { b"?,; \t\r\n" };
+    let separators: &[u8] = if is_query { b"&\n" } else { b",; \t\r\n" };
     let is_separator = |byte: &u8| separators.contains(byte);
-    let is_secret = |part: &[u8]| {
-        let part = part.split(is_separator).next().unwrap_or(part).trim_ascii();
-        form::fields(&String::from_utf8_lossy(part)).any(|field| is_credential(&field))
+    let is_secret = |piece: &[u8]| {
+        let piece = piece.split(is_separator).next().unwrap_or(piece).trim_ascii();
+        form::fields(&String::from_utf8_lossy(piece)).any(|field| is_credential(&field))
     };
-    let parts = bytes.split_inclusive(is_separator);
-    if !parts.clone().any(is_secret) || !is_form(&String::from_utf8_lossy(bytes), is_query) {
+    // A field can begin after `?`, but does not end there: passwords contain that character.
+    let pieces = bytes.split_inclusive(is_separator).flat_map(|part| {
+        part.split_inclusive(|byte| *byte == b'?').take_while(|piece| !is_secret(piece))
+    });
+    let is_whole = pieces.clone().map(<[u8]>::len).sum::<usize>() == bytes.len();
+    if is_whole || !is_form(&String::from_utf8_lossy(bytes), is_query) {
         return None;
     }
-    let mut kept: Vec<u8> = parts.filter(|part| !is_secret(part)).flatten().copied().collect();
-    kept.pop_if(|last| is_separator(last));
+    let mut kept: Vec<u8> = pieces.flatten().copied().collect();
+    kept.pop_if(|last| is_separator(last) || *last == b'?');
     Some(kept)
 }
 
@@ -160,6 +164,7 @@ mod tests {
                 "air temp=3&at=2025-10-09 8:00",
             ),
             ("GSM logger", "id=4;pass=garden1;level=2.5", "id=4;level=2.5"),
+            ("question mark", "/up?pwd=who?me&t=1", "/up?t=1"),
             ("Base64", "id=4;password=cA==;t=1", "id=4;t=1"),
             ("empty field", "pwd=a,t=,at=2025-10-09 8:00", "t=,at=2025-10-09 8:00"),
         ] {

@@ -17,7 +17,7 @@ use crate::{
         topics,
         window::{PublishHead, PublishResult, Step},
     },
-    ingest::Submission,
+    ingest::{Submission, secrets::mask_text},
     receipt::Downlink as _,
     upload::{ControlError, Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };
@@ -137,6 +137,7 @@ impl Session<'_> {
         if self.logged < LOGGED_MAX {
             self.logged += 1;
             let (device, client) = (self.device.as_str(), self.client.as_str());
+            let topic = &*mask_text(topic, &self.password);
             tracing::warn!(device, client, topic, %refusal, "message refused");
         }
     }
