@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weft_simulations::dst::{CampaignKind, Plan};
 
 /// Seeds that together have all of [`EVENTS`].
-const SEEDS: [u64; 5] = [6, 7, 8, 10, 16];
+const SEEDS: [u64; 6] = [0, 6, 7, 8, 10, 16];
 
 /// Events that must occur in some run; otherwise the campaign does not test them.
 const EVENTS: [&str; 38] = [
