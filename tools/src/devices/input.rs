@@ -25,8 +25,8 @@ pub(crate) struct InputArgs {
     /// receipt]
     #[arg(long, value_name = "TEXT")]
     reply: Option<String>,
-    /// Map topics to streams, as in `tele/{name}/SENSOR` or `tele/{name}/+={name}/state`. Can be
-    /// repeated; the first matching rule applies
+    /// Map topics to streams, as in `tele/+/SENSOR=energy` for the stream DEVICE/energy, or
+    /// `tele/{name}/SENSOR` for DEVICE/{name}. Can be repeated; the first matching rule applies
     #[arg(long, value_name = "RULE")]
     topic: Vec<TopicRule>,
     /// Acknowledge, but do not store, the topics of a filter such as `homeassistant/#`. Can be

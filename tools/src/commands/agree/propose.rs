@@ -33,7 +33,8 @@ const MODULE_TIME: Span = Span::from_secs(3_600);
 pub(super) struct Args {
     #[command(subcommand)]
     terms: TermsArgs,
-    /// Address or label of the other party; an own module can have up to 7
+    /// Address or label of the other party, which must have received money or posted; an own
+    /// module can have up to 7
     #[arg(long, global = true, value_name = "ADDRESS")]
     to: Vec<String>,
     /// Stream of a device, such as box-7/temp, or ADDRESS/STREAM; once for each source

@@ -113,7 +113,8 @@ pub(super) struct MeteredArgs {
     /// Price per full unit of the meter
     #[arg(long, value_name = "AMOUNT", value_parser = parse_amount, requires = "rated")]
     price: Option<u64>,
-    /// Largest increase of the meter per hour, such as 9.8 for a plant of 9.8 kW
+    /// Largest increase of the meter per hour, such as 9.8 for a plant of 9.8 kW; required with
+    /// --price
     #[arg(long, value_name = "NUMBER", value_parser = parse_thousandths, conflicts_with = "band")]
     rated: Option<i64>,
     /// Lowest torque of a band and its price per minute, such as 800:30; up to 4, ascending

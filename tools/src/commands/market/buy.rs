@@ -45,7 +45,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) struct Args {
     /// Id of the offer, as shown by `weft market list`
     offer: ShortId,
-    /// Maximum amount to spend on this offer, in base units, over all runs in one directory
+    /// Maximum amount to spend on this offer, in base units, over all runs in one directory. It is
+    /// deposited, so it must reach the minimum balance of an account: 1000 on `weft dev`
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
     max: u64,
     /// Most that you can lose to a dishonest seller, in base units [default: price of one chunk]
