@@ -77,13 +77,33 @@ pub(super) async fn reader_line(
     let gateway = known_gateway(registry, &name).ok()?.filter(|_| streams.starts_with(&prefix))?;
     let share = Share { grant: format!("{:.16}", grant.to_string()).parse().ok(), gateway };
     let mut line = format!("weft read '{}' --share {share}", streams.replace('\'', r"'\''"));
-    let node = ledger.node.url().trim_end_matches('/');
+    let node = without_login(ledger.node.url());
     if !DEFAULT_NODES.split(',').any(|default| default == node) {
         line += &format!(" --node {node}");
     }
     Some(line)
 }
 
+/// Removes user name and password from a normalized URL.
+fn without_login(url: &str) -> String {
+    let parts = url.splitn(4, '/').enumerate().map(|(index, part)| match part.rsplit_once('@') {
+        Some((_, host)) if index == 2 => host,
+        _ => part,
+    });
+    Vec::from_iter(parts).join("/")
+}
+
 async fn name_of(ledger: &Ledger, device: Option<Address>) -> Option<DeviceName> {
     Some(ledger.resolver().sensor_at(&device?).await.ok()??.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_url_for_a_receiver_has_no_password() {
+        assert_eq!(without_login("https://user:secret@node.example"), "https://node.example");
+        assert_eq!(without_login("http://node.example/a@b/c"), "http://node.example/a@b/c");
+    }
 }
