@@ -48,8 +48,10 @@ enum Action {
     /// List your devices with their state; with --gateway also their last message
     List(list::Args),
     /// Enable a device; a claimed device also on the ledger
+    #[command(alias = "enable")]
     On(switch::Args),
     /// Disable a device within seconds; a claimed device also on the ledger
+    #[command(alias = "disable")]
     Off {
         #[command(flatten)]
         device: switch::Args,
