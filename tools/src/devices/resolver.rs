@@ -149,6 +149,11 @@ impl Resolver {
         Ok(Self::new(node, node.tips().await?.kind, None, key))
     }
 
+    /// The key of the user; `None` for the default key file.
+    pub(crate) fn into_key(self) -> Option<PathBuf> {
+        self.key
+    }
+
     /// Also searches the devices of `owners`, which the user must have written.
     pub(crate) fn with_owners(mut self, owners: &[Address]) -> Self {
         self.owners.extend(owners);

@@ -55,6 +55,11 @@ struct Selection<T> {
 }
 
 impl PrivateArgs {
+    /// The defaults, for a command that has only `--key`.
+    pub(crate) const fn of_key(key: Option<PathBuf>) -> Self {
+        Self { share: None, sealed: false, key }
+    }
+
     /// All readings of `query` as one page; `None` if the node must answer the query.
     pub(crate) async fn page(
         &self,

@@ -3,14 +3,16 @@
 //! Invariant: only a source that would never count, or would mix quantities, is refused. Doubt
 //! gives a warning.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
+use tokio::time::timeout;
 use weft_client::host::{TimeQuery, content::Decoded};
 use weft_core::{
     agreement::{Agreement, Source, Status},
     device::DeviceState,
-    tx::ContentType,
+    tx::{ContentType, StreamName},
 };
+use weft_gateway::derived::DerivedStream;
 
 use super::field::Selection;
 use crate::{
@@ -21,12 +23,15 @@ use crate::{
     args::prefix::short,
     devices::Ledger,
     failure::{Exit, Failure},
+    private::page::PrivateArgs,
 };
 
 /// Number of tested readings. A sensor can send its fields in separate messages.
 const TESTED_MAX: u32 = 50;
-/// Maximum number of fields that an error lists.
+/// Maximum number of fields or streams that a message lists.
 const LISTED_MAX: usize = 20;
+/// Time for the readings of a private stream, after which the source stays untested.
+const OPENING_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ProbeArgs {
@@ -112,9 +117,7 @@ impl Probe<'_> {
         let is_sealed = |reading: &Decoded| reading.content_type == ContentType::SEALED_BATCH.0;
         match readings.last().map(is_sealed) {
             None => return self.check_silent(&stream).await,
-            Some(true) if is_derived => self.warn(&format!(
-                "{stream} is private, so the field is not tested; its values become public"
-            )),
+            Some(true) if is_derived => return self.check_private(&stream).await,
             Some(true) => self.warn(&format!("{stream} is private, and counts only as evidence")),
             Some(false) if is_derived || self.rules.template.is_some() => {
                 return self.check_values(&stream, &readings);
@@ -122,6 +125,41 @@ impl Probe<'_> {
             Some(false) => {}
         }
         Ok(())
+    }
+
+    async fn check_private(&self, stream: &str) -> Result<(), Failure> {
+        let Some(readings) = self.open_private(stream).await else {
+            self.warn(&format!(
+                "{stream} is private, so the field is not tested; its values become public"
+            ));
+            return Ok(());
+        };
+        self.warn(&format!("{stream} is private; the values of the field become public"));
+        self.check_values(stream, &readings)
+    }
+
+    /// The newest readings of a private stream, if its gateway releases them to the user.
+    async fn open_private(&self, stream: &str) -> Option<Vec<Decoded>> {
+        let (ledger, stream) = (self.ledger, StreamName::parse(stream).ok()?);
+        let issuer = Some(self.source.account.text(ledger.kind));
+        let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
+        let private = PrivateArgs::of_key(ledger.resolver().into_key());
+        let page = Box::pin(private.page(&ledger.node, &stream, &query, ledger.output));
+        let readings = timeout(OPENING_TIME, page).await.ok()?.ok()??.readings;
+        (!readings.is_empty()).then(|| readings.into_iter().map(|one| one.decoded).collect())
+    }
+
+    /// The streams to which the device of `stream` has sent, if it has any.
+    async fn sibling_streams(&self, stream: &str) -> Option<String> {
+        let pattern = format!("{}/*", stream.split_once('/')?.0).parse().ok()?;
+        let issuer = self.source.account.text(self.ledger.kind);
+        let mut streams = self.ledger.node.streams(Some(&pattern), None).await.ok()?.streams;
+        streams.retain(|stream| {
+            DerivedStream::parse(&stream.name).is_none()
+                && stream.issuers.iter().any(|one| one.issuer == issuer)
+        });
+        let names = Vec::from_iter(streams.into_iter().take(LISTED_MAX).map(|one| one.name));
+        (!names.is_empty()).then(|| names.join(", "))
     }
 
     async fn check_silent(&self, stream: &str) -> Result<(), Failure> {
@@ -133,6 +171,9 @@ impl Probe<'_> {
             return Err(self.refuse("a gateway signs the readings of this device", &next));
         }
         self.warn(&format!("{stream} has no reading yet, so the source is not tested"));
+        if let Some(names) = self.sibling_streams(stream).await {
+            self.warn(&format!("check the name: the device has sent only to {names}"));
+        }
         if self.selection.origin.is_some() {
             self.warn("the values of the field become public, also those of a private device");
         }

@@ -120,5 +120,7 @@ fn present_private(dev: &Dev) {
     until(|| tally(dev, &whole)["ignored"].to_string().contains("evidence"));
     let lines = dev.run(&format!("agree evidence {whole} --chunks chunks {BOB}")).ok();
     assert!(lines.contains("3.5") && !lines.contains("ignored"), "{lines}");
+    let wrong = format!("{COLD} --sensor safe/temp --field hum --to {}", dev.address(ANN));
+    dev.run(&format!("agree new {wrong} {BOB}")).fails(4, &["would never count", "[temp]"]);
     sensor.post_first(&start(dev, &format!("{COLD} --sensor safe/temp"), BOB), "temp", "3.6");
 }
