@@ -78,7 +78,7 @@ impl ContextArgs {
         let is_seller = |path: &PathBuf| {
             path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("sell-"))
         };
-        let mut dirs: Vec<_> = paths.filter(is_seller).collect();
+        let mut dirs: Vec<_> = paths.filter(|path| path.is_dir() && is_seller(path)).collect();
         dirs.sort();
         dirs
     }
