@@ -19,7 +19,7 @@ pub(crate) fn parse_prefix(text: &str) -> Result<String, String> {
     if (DIGITS_MIN..=64).contains(&text.len()) && text.bytes().all(|one| one.is_ascii_hexdigit()) {
         return Ok(text.to_lowercase());
     }
-    Err(format!("expected an id, or at least its first {DIGITS_MIN} hexadecimal digits"))
+    Err(format!("expected an id of 64 hexadecimal digits, or at least its first {DIGITS_MIN}"))
 }
 
 /// The id that begins with `prefix`. Fails if several ids do.

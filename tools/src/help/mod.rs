@@ -126,7 +126,7 @@ mod tests {
         let first_steps = FIRST_STEPS.lines().filter_map(|line| line.trim().split("  ").next());
         let lines = EXAMPLES.lines().filter(|line| !line.is_empty()).chain(first_steps);
         let errors = String::from_iter(lines.filter_map(|line| {
-            let line = line.replace("$ADDRESS", &address);
+            let line = line.replace("$ADDRESS", &address).replace("$KEY_ID", &"07".repeat(32));
             let error = weft.try_get_matches_from_mut(words(&line)).err()?;
             (error.kind() != ErrorKind::DisplayHelp).then(|| format!("{line}\n{error}\n"))
         }));
