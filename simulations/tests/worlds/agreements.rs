@@ -64,3 +64,10 @@ fn sensor_repeats_a_stale_registration() {
     let report = Plan::draw(CampaignKind::Agreements, 584).end().unwrap();
     assert!(report.counts["stale"] > 0);
 }
+
+/// A node that handles 500 inputs per second joins under load. Each peer starts with an eager link.
+#[test]
+fn slow_gossip_does_not_starve_a_state_sync() {
+    let report = Plan::draw(CampaignKind::Agreements, 475).end().unwrap();
+    assert!(report.counts["jumped by a snapshot"] > 0);
+}

@@ -29,10 +29,11 @@ impl Components {
         id: TxId,
         cx: &mut Context<'_>,
     ) {
-        if self.sync.is_active() {
-            return;
-        }
-        if self.mempool.contains(&id) || self.dag.position(&id, cx.reads).is_some() {
+        // State sync discards gossip. Without pruning, each peer would send each transaction.
+        if self.sync.is_active()
+            || self.mempool.contains(&id)
+            || self.dag.position(&id, cx.reads).is_some()
+        {
             let (mesh, random) = (Mesh::of(cx.shared), cx.random.next_u64());
             self.network.gossip.handle_repeated(cx.now, (from, id), mesh, random, cx.out);
         } else if !self.dag.tangle.is_redundant(&id) && !self.mempool.scheduler.has_rejected(&id) {
