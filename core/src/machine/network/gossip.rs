@@ -12,7 +12,7 @@
 //! and the cycles cuts, without end. So a node waits for a random backoff first, and does not act
 //! if the fault has ended by then.
 //!
-//! A small committee is one node of the tree (`mesh`).
+//! The committee is one node of the tree (`mesh`).
 //!
 //! Invariant: only attached transactions are broadcast. Remembered announcements and the
 //! announcements collected per link are limited.
@@ -150,6 +150,7 @@ impl Gossip {
     ) -> Time {
         self.handle_arrival(&tx.id());
         let enters_mesh = !from.is_some_and(|from| mesh.contains(&from));
+        let receivers = mesh.receivers(&tx.id(), from, |peer| self.links.contains_key(peer));
         for (peer, link) in &mut self.links {
             if from == Some(*peer) {
                 let is_old = |(_, since)| now.since(since) > self.graft_delay;
@@ -158,7 +159,7 @@ impl Gossip {
                 }
                 continue;
             }
-            let is_eager = if mesh.contains(peer) { enters_mesh } else { link.eager };
+            let is_eager = if mesh.contains(peer) { receivers.contains(peer) } else { link.eager };
             if is_eager && is_new {
                 out.send(*peer, gossip_message(tx, first_of_body));
                 continue;

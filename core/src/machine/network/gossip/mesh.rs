@@ -1,11 +1,16 @@
-//! Mesh: the validators of a small committee act as one node of the broadcast tree.
+//! Mesh: the validators of a committee act as one node of the broadcast tree.
 //!
 //! The validator at which a transaction enters the committee sends the transaction to every other
 //! validator. The other validators only announce the transaction to each other. A checkpoint counts
 //! after its transactions have arrived, so each further hop would lengthen each round.
 //!
+//! A large committee takes two hops. It has about √n groups, and the id of a transaction selects
+//! one relay in each group. The entry sends to its own group and to the relays of the others.
+//!
 //! Invariant: Plumtree never prunes a link of the mesh. If a link is down, announcements and
 //! citations cause requests over the other links.
+
+use alloc::vec::Vec;
 
 use super::Gossip;
 use crate::{
@@ -13,9 +18,13 @@ use crate::{
     machine::interface::Shared,
 };
 
-/// Size of the largest committee with a mesh. One validator can be the entry of all transactions,
-/// and then sends each transaction to all other validators.
-const MEMBERS_MAX: usize = 7;
+/// Size of the largest committee with a mesh in protocols 3 to 6. Their validators can run programs
+/// that expect the tree in a larger committee.
+const EARLY_MEMBERS_MAX: usize = 7;
+
+/// Size of the largest committee without relays. One validator can be the entry of all
+/// transactions. With or without relays, it then sends at most 20 copies of each.
+const DIRECT_MEMBERS_MAX: usize = 21;
 
 /// The validators of the mesh. Empty if this node is not part of a mesh.
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,12 +37,40 @@ impl<'a> Mesh<'a> {
     /// The mesh of the current epoch. Validators of earlier protocols expect relayed transactions.
     pub(crate) fn of(shared: &'a Shared) -> Self {
         let (own, members) = (shared.own, shared.committee.nodes());
-        let exists = shared.epoch.config.protocol >= 3 && members.len() <= MEMBERS_MAX;
+        let exists = match shared.epoch.config.protocol {
+            0..3 => false,
+            3..7 => members.len() <= EARLY_MEMBERS_MAX,
+            7.. => true,
+        };
         if exists && members.contains(&own) { Self { own, members } } else { Self::default() }
     }
 
     pub(super) fn contains(&self, peer: &NodeId) -> bool {
         self.members.contains(peer)
+    }
+
+    /// The members to which this node sends the new transaction `id`, which came `from` a peer.
+    pub(super) fn receivers(
+        &self,
+        id: &TxId,
+        from: Option<NodeId>,
+        is_connected: impl Fn(&NodeId) -> bool,
+    ) -> Vec<NodeId> {
+        let (count, from) = (self.members.len(), from.filter(|from| self.contains(from)));
+        let size = if count <= DIRECT_MEMBERS_MAX { DIRECT_MEMBERS_MAX } else { count.isqrt() };
+        let [.., low, high] = *id.as_bytes();
+        let mut receivers = Vec::new();
+        for group in self.members.chunks(size) {
+            let relay = group.get(usize::from(u16::from_le_bytes([low, high])) % group.len());
+            match from {
+                Some(from) if relay != Some(&self.own) || group.contains(&from) => {}
+                None if !group.contains(&self.own) && relay.is_some_and(&is_connected) => {
+                    receivers.extend(relay);
+                }
+                Some(_) | None => receivers.extend(group),
+            }
+        }
+        receivers
     }
 }
 

@@ -93,3 +93,28 @@ fn announcements_are_limited_per_peer() {
     gossip.handle_arrival(&TxId([1; 32]));
     assert!(gossip.handle_announcement(at(0), ALICE, TxId([6; 32])).is_some());
 }
+
+#[test]
+fn mesh_of_any_size_delivers_once_within_two_hops() {
+    for count in 1..=u8::try_from(crate::committee::VALIDATORS_MAX).unwrap() {
+        let members: Vec<NodeId> = (0..count).map(|number| NodeId([number; 32])).collect();
+        for (entry, are_relays_up) in [(0, true), (count - 1, true), (count / 2, false)] {
+            let (entry, id) = (NodeId([entry; 32]), TxId([count ^ entry; 32]));
+            let send = |own, from| {
+                let all = Mesh { own, members: &members }.receivers(&id, from, |_| are_relays_up);
+                Vec::from_iter(all.into_iter().filter(|to| *to != own).map(|to| (to, own)))
+            };
+            let hop = |arrived: &[(NodeId, NodeId)]| -> Vec<_> {
+                arrived.iter().flat_map(|(own, from)| send(*own, Some(*from))).collect()
+            };
+            let first = send(entry, None);
+            let second = if are_relays_up { hop(&first) } else { Vec::new() };
+            assert!(first.len() <= 20 || !are_relays_up, "{count} validators");
+            assert_eq!(hop(&second), []);
+            let mut reached = vec![entry];
+            reached.extend(first.iter().chain(&second).map(|(to, _)| *to));
+            reached.sort();
+            assert_eq!(reached, members);
+        }
+    }
+}
