@@ -54,7 +54,7 @@ impl Change {
         for set in &self.set {
             let wrong = || Failure::usage(format!("--set {set}: write PATH=VALUE"));
             let (path, value) = set.split_once('=').ok_or_else(wrong)?;
-            scenario = overrides::set(&scenario, path, &overrides::value(value))?;
+            scenario = overrides::fix(&scenario, path, &overrides::value(value))?;
         }
         scenario.run.first_seed = self.seed.unwrap_or(scenario.run.first_seed);
         scenario.run.seeds = self.seeds.unwrap_or(scenario.run.seeds);

@@ -55,6 +55,21 @@ pub fn set(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, B
     Ok(changed)
 }
 
+/// [`set`] for all runs: a sweep over `path` keeps only `value`, and the expectations for it.
+pub(crate) fn fix(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, BadScenario> {
+    let mut fixed = set(scenario, path, value)?;
+    let full = resolve(scenario, path);
+    let is_same = |other: &str| resolve(scenario, other) == full;
+    for (_, values) in fixed.sweep.iter_mut().filter(|(swept, _)| is_same(swept)) {
+        *values = vec![value.clone()];
+    }
+    fixed.expect.retain(|key, _| {
+        let point = key.split_once('@').and_then(|(_, at)| at.split_once('='));
+        point.is_none_or(|(swept, at)| !is_same(swept) || self::value(at) == *value)
+    });
+    Ok(fixed)
+}
+
 /// The full path of the parameter that `path` selects.
 ///
 /// # Errors

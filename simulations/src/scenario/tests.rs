@@ -217,3 +217,14 @@ fn expectations_are_evaluated_at_their_points() {
     assert_eq!(holds("orphans"), [true, true]);
     assert_eq!(holds("tips >0"), [false]);
 }
+
+#[test]
+fn a_set_parameter_replaces_its_sweep() {
+    let wire = read::open("wire").unwrap();
+    for path in ["nodes.validators", "validators", "nodes"] {
+        let fixed = overrides::fix(&wire, path, &overrides::value("4")).unwrap();
+        let conditional = Vec::from_iter(fixed.expect.keys().filter(|key| key.contains('@')));
+        assert_eq!(conditional, ["wire_ratio@nodes.validators=4"]);
+        assert_eq!(fixed.sweep["nodes.validators"], [overrides::value("4")]);
+    }
+}
