@@ -34,6 +34,7 @@ address --key next.key
 config check --config net/node0.toml
 config check --config all.toml
 device list
+device set old
 device show meter
 device history meter
 grant list --key net/demo0.key
