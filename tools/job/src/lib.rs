@@ -105,8 +105,15 @@ pub struct SealedStream {
     pub grant: Option<[u8; 32]>,
     /// Address of the reader.
     pub account: [u8; 32],
-    /// Path or URI of the reader's key.
-    pub key: PathBuf,
+    /// Scheme of the reader's key, or [`Self::KEY_PREFIX`] and the path or URI of the key.
+    pub scheme: String,
+    /// Secret seed of that key. Ignored with a path or URI.
+    pub seed: [u8; 32],
+}
+
+impl SealedStream {
+    /// Marks a key that `weft-data` opens by itself. The released type has no field for it.
+    pub const KEY_PREFIX: &str = "open ";
 }
 
 /// Export into tables.

@@ -116,7 +116,8 @@ impl SourceArgs {
             device: device.first_key().0,
             grant: grant.map(|grant| grant.0),
             account: account.first_key().0,
-            key: file,
+            scheme: format!("{}{}", SealedStream::KEY_PREFIX, file.display()),
+            seed: [0; 32],
         })
     }
 }

@@ -18,7 +18,7 @@ use weft_core::{
 };
 use weft_formats::history::HistoryPosition;
 use weft_job::SealedStream;
-use weft_keys::{Fault, Key};
+use weft_keys::{Fault, Key, Seed};
 use weft_market::{
     access::{
         AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query,
@@ -76,7 +76,7 @@ impl SealedReader {
         let dialer = Dialer {
             socket: BuyerEndpoint::open().await.map_err(Failure::failed)?,
             endpoint: PeerAddress { id: NodeId(job.endpoint), address: job.address },
-            key: weft_keys::open(&job.key).map_err(Failure::usage)?,
+            key: open_key(job)?,
             account: Address::of(KeyId(job.account)),
             device: Address::of(KeyId(job.device)),
             query: ChunkQuery { grant: job.grant.map(BodyId), stream, next: 0, follow: !once },
@@ -188,6 +188,14 @@ impl SealedReader {
             tokio::time::sleep(PROOF_INTERVAL).await;
         }
     }
+}
+
+fn open_key(job: &SealedStream) -> Result<Key, Failure> {
+    if let Some(uri) = job.scheme.strip_prefix(SealedStream::KEY_PREFIX) {
+        return weft_keys::open(uri.as_ref()).map_err(Failure::usage);
+    }
+    let scheme = job.scheme.parse().map_err(Failure::usage)?;
+    Key::from_seed(&Seed { scheme, bytes: job.seed }).map_err(Failure::usage)
 }
 
 impl Dialer {
