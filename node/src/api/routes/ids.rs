@@ -66,7 +66,6 @@ struct IdParams {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct FoundId {
     /// Kind of the item.
-    #[cfg_attr(test, schema(inline))]
     kind: IdKind,
     /// The whole id.
     id: String,
