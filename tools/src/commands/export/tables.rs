@@ -80,9 +80,12 @@ pub(super) fn read(
     if issuers.is_empty() && wildcard_filter(query.stream.as_str()).is_some() {
         let cause =
             format!("no readings of a stream named '{}'; --history takes no pattern", query.stream);
-        return Err(
-            Failure::usage(cause).next("use `weft sql --csv` with `where stream like 'hall/%'`")
-        );
+        if selection.since.is_none() && selection.until.is_none() {
+            let next = "use `weft sql --csv` with `where stream like 'hall/%'`";
+            return Err(Failure::usage(cause).next(next));
+        }
+        // A stream can have this name, and readings at other times.
+        output.note(&format!("note: {cause}"));
     }
     if issuers.len() > 1 && selection.issuer.is_none() {
         output.note("note: the rows are of several accounts; select one with --issuer ADDRESS");
