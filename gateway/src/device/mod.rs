@@ -14,6 +14,7 @@ mod registry;
 mod reports;
 mod token;
 mod topic_rule;
+mod trace;
 
 pub(crate) use claims::parse_address;
 pub use claims::{Claim, Claims};
@@ -26,6 +27,7 @@ pub use registry::{Registrar, Registry, RegistryError};
 pub use reports::{Report, Reports};
 pub use token::{Token, TokenHash};
 pub use topic_rule::{TopicPattern, TopicRule, TopicRuleError};
+pub use trace::{CompanySettings, Partner, Source, TraceSettings};
 
 use std::{fmt, str::FromStr};
 

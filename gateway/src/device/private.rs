@@ -7,7 +7,6 @@
 use std::{
     collections::BTreeSet,
     fmt,
-    io::ErrorKind,
     net::SocketAddr,
     path::{Path, PathBuf},
 };
@@ -18,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use weft_client::host::market::{MarketError, SellerEndpoint};
 use weft_core::message::PeerAddress;
 
-use super::{DeviceName, RegistryError, Token, TokenHash};
+use super::{DeviceName, RegistryError, Token, TokenHash, registry::load_secret};
 
 /// Text before the token of a private device.
 pub(super) const TOKEN_PREFIX: &[u8] = b"private:";
@@ -57,15 +56,7 @@ impl PrivateDevices {
 
     /// Reads the file beside `registry`; `None` if there is no such file.
     pub fn load(registry: &Path) -> Result<Option<Self>, RegistryError> {
-        let path = Self::path(registry);
-        match weft_durable::read_text(&path) {
-            // The whole error would quote the line, which can contain the seed.
-            Ok(text) => toml::from_str(&text)
-                .map(Some)
-                .map_err(|error| RegistryError::Syntax { path, cause: error.message().to_owned() }),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(cause) => Err(RegistryError::Unreadable { path, cause }),
-        }
+        load_secret(Self::path(registry))
     }
 
     /// Returns the node id and the address of the endpoint for readers.

@@ -13,7 +13,7 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use weft_durable::{replace_file, replace_private_file};
 
-use super::{Claims, Device, DeviceName, Inputs, Reports, private::PrivateDevices};
+use super::{Claims, Device, DeviceName, Inputs, Reports, TraceSettings, private::PrivateDevices};
 
 /// Maximum devices per gateway.
 const DEVICES_MAX: usize = 100_000;
@@ -38,6 +38,12 @@ const INPUTS_HEADER: &str = "\
 const PRIVATE_HEADER: &str = "\
 # Devices whose readings stay at the gateway. The seed is the secret key of the endpoint for
 # readers; a running gateway sees changes within two seconds.
+
+";
+
+const TRACE_HEADER: &str = "\
+# Partners and sources of companies: `weft trace share` and `weft trace follow` change this file.
+# A running gateway sees changes within two seconds.
 
 ";
 
@@ -113,6 +119,12 @@ impl Registrar {
     pub fn store_private(&self, private: &PrivateDevices) -> Result<(), RegistryError> {
         write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, replace_private_file)
     }
+
+    /// Replaces `trace.toml` durably. Only its owner may read the file.
+    pub fn store_trace(&self, settings: &TraceSettings) -> Result<(), RegistryError> {
+        settings.check(&self.path)?;
+        write(&TraceSettings::path(&self.path), TRACE_HEADER, settings, replace_private_file)
+    }
 }
 
 fn write(
@@ -136,6 +148,19 @@ pub(super) fn load_or_default<T: DeserializeOwned + Default>(
             .map_err(|error| RegistryError::Syntax { path: path.into(), cause: error.to_string() }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
         Err(cause) => Err(RegistryError::Unreadable { path: path.into(), cause }),
+    }
+}
+
+/// Reads a TOML file with a secret, so an error quotes no line. `None` if the file is missing.
+pub(super) fn load_secret<T: DeserializeOwned>(path: PathBuf) -> Result<Option<T>, RegistryError> {
+    match weft_durable::read_text(&path) {
+        Ok(text) => toml::from_str(&text).map(Some).map_err(|error| {
+            let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+            let cause = format!("line {}: {}", before.split('\n').count(), error.message());
+            RegistryError::Syntax { path, cause }
+        }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(cause) => Err(RegistryError::Unreadable { path, cause }),
     }
 }
 
