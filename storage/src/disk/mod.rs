@@ -195,21 +195,25 @@ impl Disk {
             encode_list(addresses, &mut value);
             records.insert(&self.records, record::ADDRESSES, value);
         }
-        let mut cache = lock(&self.record_cache);
+        let mut changed = Vec::new();
         for (table, key, value) in batch.records.iter() {
             let key = record::of_table(table, key);
-            if RecordCache::covers(table) && !cache.write(&key, value) {
+            let is_cached = RecordCache::covers(table);
+            if is_cached && !lock(&self.record_cache).begin_write(&key, value) {
                 continue;
             }
             match value {
-                Some(value) => records.insert(&self.records, key, &value[..]),
-                None => records.remove(&self.records, key),
+                Some(value) => records.insert(&self.records, &key[..], &value[..]),
+                None => records.remove(&self.records, &key[..]),
+            }
+            if is_cached {
+                changed.push((key, value.cloned()));
             }
         }
         self.database
             .write(records)
             .map_err(|error| self.stop_writing("a batch was not written", &error))?;
-        drop(cache);
+        lock(&self.record_cache).finish_writes(changed);
         *lock(&self.extent) = extent;
         if durable { self.sync(&mut witness, extent.totals) } else { Ok(()) }
     }

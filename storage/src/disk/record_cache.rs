@@ -4,7 +4,7 @@
 //! that changes nothing, such as the second mark of a changed object.
 //!
 //! Invariant: a cached value equals the stored value. The store holds the lock of the cache during
-//! a write and during the read after a miss.
+//! the read after a miss. A write must not block readers, so its keys leave the cache meanwhile.
 //!
 //! Left out on purpose: reads for clients, which would evict the records of the machine.
 
@@ -22,11 +22,15 @@ const ENTRY_BYTES: usize = 128;
 const ENTRIES: usize = 40_000;
 
 /// Values by database key. `None` stands for a record that does not exist.
-pub(super) struct RecordCache(Cache<Vec<u8>, Option<Bytes>, EntrySize>);
+pub(super) struct RecordCache {
+    values: Cache<Vec<u8>, Option<Bytes>, EntrySize>,
+    /// Whether a batch is being written, which can outdate a loaded value at any moment.
+    is_writing: bool,
+}
 
 impl Default for RecordCache {
     fn default() -> Self {
-        Self(Cache::with_weighter(ENTRIES, CACHE_BYTES, EntrySize))
+        Self { values: Cache::with_weighter(ENTRIES, CACHE_BYTES, EntrySize), is_writing: false }
     }
 }
 
@@ -43,21 +47,32 @@ impl RecordCache {
         key: &[u8],
         load: impl FnOnce() -> Result<Option<Bytes>, E>,
     ) -> Result<Option<Bytes>, E> {
-        if let Some(value) = self.0.get(key) {
+        if let Some(value) = self.values.get(key) {
             return Ok(value.clone());
         }
         let value = load()?;
-        self.0.insert(key.to_vec(), value.clone());
+        if !self.is_writing {
+            self.values.insert(key.to_vec(), value.clone());
+        }
         Ok(value)
     }
 
-    /// Sets a value. Returns false if the record is known to have this value already.
-    pub(super) fn write(&mut self, key: &[u8], value: Option<&Bytes>) -> bool {
-        let is_change = self.0.get(key).is_none_or(|cached| cached.as_ref() != value);
+    /// Announces a write. Returns false if the record is known to have this value already.
+    pub(super) fn begin_write(&mut self, key: &[u8], value: Option<&Bytes>) -> bool {
+        let is_change = self.values.get(key).is_none_or(|cached| cached.as_ref() != value);
         if is_change {
-            self.0.insert(key.to_vec(), value.cloned());
+            self.values.remove(key);
+            self.is_writing = true;
         }
         is_change
+    }
+
+    /// Caches the announced values, which the store has now.
+    pub(super) fn finish_writes(&mut self, written: Vec<(Vec<u8>, Option<Bytes>)>) {
+        for (key, value) in written {
+            self.values.insert(key, value);
+        }
+        self.is_writing = false;
     }
 }
 
@@ -84,13 +99,19 @@ mod tests {
         fn a_map_behind_the_cache_equals_a_plain_map(
             steps in vec((0..8_u8, any::<bool>(), option::of(0..12_u32)), 0..200),
         ) {
-            let mut cache = RecordCache(Cache::with_weighter(4, 1_024, EntrySize));
+            let values = Cache::with_weighter(4, 1_024, EntrySize);
+            let mut cache = RecordCache { values, is_writing: false };
             let (mut stored, mut plain) = (BTreeMap::new(), BTreeMap::new());
             for (key, is_write, size) in steps {
                 if is_write {
                     let value = size.map(|size| Bytes::from(vec![0; 1 << size]));
-                    if cache.write(&[key], value.as_ref()) {
-                        stored.insert(key, value.clone());
+                    if cache.begin_write(&[key], value.as_ref()) {
+                        let before = stored.insert(key, value.clone()).flatten();
+                        for loaded in [before, value.clone()] {
+                            let read = cache.read::<()>(&[key], || Ok(loaded.clone()));
+                            prop_assert_eq!(read, Ok(loaded), "reads follow the store meanwhile");
+                        }
+                        cache.finish_writes(vec![(vec![key], value.clone())]);
                     }
                     plain.insert(key, value);
                 } else {
