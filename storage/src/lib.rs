@@ -34,7 +34,10 @@ mod memory;
 mod record;
 pub mod time_index;
 mod totals;
+pub mod unwritten;
 mod witness;
+
+use std::{iter, ops::Range};
 
 use bytes::Bytes;
 use weft_core::{
@@ -90,6 +93,18 @@ pub trait Store: Reads + Send + Sync {
 
     /// The first [`ATTACHMENTS_LISTED_MAX`] remaining attachments of a body.
     fn attachments(&self, body: &BodyId) -> Vec<TxId>;
+
+    /// The first [`ATTACHMENTS_LISTED_MAX`] attachments of a body at or above `from`. For a body
+    /// with that many attachments, the default reads the log.
+    fn attachments_from(&self, body: &BodyId, from: Position) -> Vec<TxId> {
+        let mut listed = self.attachments(body);
+        if listed.len() < ATTACHMENTS_LISTED_MAX {
+            listed.retain(|id| self.entry(id).is_some_and(|entry| entry.position >= from));
+            return listed;
+        }
+        let found = scan_log(self, from..self.next_position()).filter(|entry| entry.body == *body);
+        found.map(|entry| entry.id).take(ATTACHMENTS_LISTED_MAX).collect()
+    }
 
     /// The highest sequence among the stored bodies that name `issuer`, foreign ones included.
     fn highest_sequence(&self, issuer: &Address) -> Option<Sequence>;
@@ -167,4 +182,16 @@ pub struct Space {
     pub total_bytes: u64,
     /// Estimate of the free space that [`Store::compact`] needs while it runs.
     pub compaction_bytes: u64,
+}
+
+/// The stored entries in a part of the log, ascending, read in pages.
+fn scan_log(
+    store: &(impl Reads + ?Sized),
+    part: Range<Position>,
+) -> impl Iterator<Item = LogEntry> {
+    const PAGE: usize = 256;
+    let page = move |from: Position| (from < part.end).then(|| store.log(from, PAGE));
+    iter::successors(page(part.start), move |last| page(last.last()?.position.checked_add(1)?))
+        .flatten()
+        .take_while(move |entry| entry.position < part.end)
 }

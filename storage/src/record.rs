@@ -120,11 +120,6 @@ pub(crate) fn further_attachment(body: &BodyId, position: Position) -> Vec<u8> {
     key(b"h", &[body.as_bytes(), &position.0.to_be_bytes()])
 }
 
-/// Key prefix of all further attachments of a body.
-pub(crate) fn further_attachments_of(body: &BodyId) -> Vec<u8> {
-    key(b"h", &[body.as_bytes()])
-}
-
 pub(crate) fn reading(stream: &StreamId, position: Position) -> Vec<u8> {
     key(b"s", &[stream.as_bytes(), &position.0.to_be_bytes()])
 }

@@ -4,7 +4,7 @@
 //! at all. A failed read answers "not found" (see the documentation of the crate). Such a failure
 //! ends the request that the handle serves; on the node's own handle it stops the store.
 
-use std::{iter, ops::Range, sync::OnceLock};
+use std::{ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
 use fjall::{Guard, Readable as _, Snapshot};
@@ -131,16 +131,18 @@ impl Disk {
         at.range(&self.records, range).take(limit).map(entry).collect()
     }
 
-    fn try_attachments(&self, body: &BodyId) -> Read<Vec<TxId>> {
+    fn try_attachments(&self, body: &BodyId, from: Position) -> Read<Vec<TxId>> {
         let at = self.database.snapshot();
         let Some(value) = at.get(&self.records, record::body(body))? else {
             return Ok(Vec::new());
         };
         let (first, _) = record::split_placed(&value)?;
         let first = self.log_record(&at, first)?.ok_or(ReadError::Missing("a body"))?;
-        let further = at.prefix(&self.records, record::further_attachments_of(body));
+        let first = (first.entry.position >= from).then_some(Ok(first.entry.id));
+        let [from, to] = [from, Position(u64::MAX)].map(|at| record::further_attachment(body, at));
+        let further = at.range(&self.records, from..=to);
         let id = |guard: Guard| Ok(TxId::from_bytes(&guard.value()?)?);
-        let ids = iter::once(Ok(first.entry.id)).chain(further.map(id));
+        let ids = first.into_iter().chain(further.map(id));
         ids.take(ATTACHMENTS_LISTED_MAX).collect()
     }
 
@@ -284,7 +286,11 @@ impl Store for FjallStore {
     }
 
     fn attachments(&self, body: &BodyId) -> Vec<TxId> {
-        self.answer(self.disk.try_attachments(body))
+        self.attachments_from(body, Position::ZERO)
+    }
+
+    fn attachments_from(&self, body: &BodyId, from: Position) -> Vec<TxId> {
+        self.answer(self.disk.try_attachments(body, from))
     }
 
     fn highest_sequence(&self, issuer: &Address) -> Option<Sequence> {

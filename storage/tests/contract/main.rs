@@ -18,6 +18,7 @@ mod refused;
 mod space;
 mod support;
 mod survivors;
+mod unwritten;
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -94,6 +95,9 @@ macro_rules! contract {
         }
         mod disk {
             $(#[test] fn $name() { super::$name::<super::Disk>(); })*
+        }
+        mod write_behind {
+            $(#[test] fn $name() { super::$name::<super::unwritten::Lagging>(); })*
         }
     };
 }

@@ -13,7 +13,7 @@ use super::{
 };
 
 #[derive(Clone, Debug)]
-enum Step {
+pub(crate) enum Step {
     Commit {
         attached: usize,
         key: Option<usize>,
@@ -29,7 +29,7 @@ enum Step {
     Crash(u8),
 }
 
-fn steps(count: usize) -> impl Strategy<Value = Vec<Step>> {
+pub(crate) fn steps(count: usize) -> impl Strategy<Value = Vec<Step>> {
     let key = prop::option::weighted(0.2, 0..ISSUERS);
     let peers = prop::option::weighted(0.2, 0..9_u8);
     let record = (0..TABLES.len(), 0..RECORD_KEYS, prop::option::weighted(0.7, any::<u8>()));
@@ -54,14 +54,21 @@ fn steps(count: usize) -> impl Strategy<Value = Vec<Step>> {
 }
 
 /// The test transactions in random order, since `proptest` cannot shuffle borrowed data.
-fn shuffled(order: &[prop::sample::Index]) -> Vec<Arc<Verified>> {
-    let mut left = small_world().to_vec();
+pub(crate) fn shuffled(
+    world: &[Arc<Verified>],
+    order: &[prop::sample::Index],
+) -> Vec<Arc<Verified>> {
+    let mut left = world.to_vec();
     let mut picked: Vec<_> = order.iter().map(|n| left.swap_remove(n.index(left.len()))).collect();
     picked.append(&mut left);
     picked
 }
 
-fn next_batch(model: &Model, world: &[Arc<Verified>], step: &Step) -> Option<(Batch, bool)> {
+pub(crate) fn next_batch(
+    model: &Model,
+    world: &[Arc<Verified>],
+    step: &Step,
+) -> Option<(Batch, bool)> {
     let Step::Commit { attached, key: issuer, peers: count, records, dropped, durable } = step
     else {
         return None;
@@ -129,7 +136,7 @@ proptest! {
         order in vec(any::<prop::sample::Index>(), 60),
         steps in steps(30),
     ) {
-        run::<Memory>(&shuffled(&order), &steps);
+        run::<Memory>(&shuffled(small_world(), &order), &steps);
     }
 
     #[test]
@@ -137,7 +144,7 @@ proptest! {
         order in vec(any::<prop::sample::Index>(), 60),
         steps in steps(30),
     ) {
-        run_with_crashes(&shuffled(&order), &steps);
+        run_with_crashes(&shuffled(small_world(), &order), &steps);
     }
 }
 
@@ -149,6 +156,6 @@ proptest! {
         order in vec(any::<prop::sample::Index>(), 60),
         steps in steps(16),
     ) {
-        run::<Disk>(&shuffled(&order), &steps);
+        run::<Disk>(&shuffled(small_world(), &order), &steps);
     }
 }

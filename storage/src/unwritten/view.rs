@@ -1,0 +1,167 @@
+//! Reads of a store with its unwritten batches.
+//!
+//! The batches decide about all data that they write or prune. The store supplies the rest, which
+//! is the same before and after each of these batches.
+
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet, VecDeque},
+};
+
+use bytes::Bytes;
+use weft_core::{
+    address::Address,
+    codec::Decode as _,
+    digest::{BodyId, KeyId, TxId},
+    keys::PublicKey,
+    machine::{Attached, LogEntry, Reads, Table},
+    message::PeerAddress,
+    tx::SealedBody,
+    units::Position,
+};
+
+use super::Layer;
+use crate::{ATTACHMENTS_LISTED_MAX, Store, scan_log};
+
+pub(super) struct View<'a> {
+    layers: &'a VecDeque<Layer>,
+    store: &'a dyn Store,
+    /// The batches prune below this position. Zero if they prune nothing.
+    floor: Position,
+    changed_registrations: OnceCell<BTreeMap<Address, BTreeSet<BodyId>>>,
+}
+
+impl<'a> View<'a> {
+    pub(super) fn new(layers: &'a VecDeque<Layer>, store: &'a dyn Store) -> Self {
+        let floor = layers.iter().filter_map(|layer| layer.batch.drop_below).max();
+        let floor = floor.unwrap_or(Position::ZERO);
+        Self { layers, store, floor, changed_registrations: OnceCell::new() }
+    }
+
+    fn newest_first(&self) -> impl Iterator<Item = &'a Layer> {
+        self.layers.iter().rev()
+    }
+
+    /// The transactions of the batches, ascending, pruned ones included.
+    fn attached(&self) -> impl DoubleEndedIterator<Item = &'a Attached> {
+        self.layers.iter().flat_map(|layer| &layer.batch.attached)
+    }
+
+    /// Whether an entry of the store precedes the transactions of the batches.
+    fn is_older(&self) -> impl Fn(&LogEntry) -> bool {
+        let first = self.attached().next().map(|first| first.position);
+        move |entry| first.is_none_or(|first| entry.position < first)
+    }
+
+    /// The remaining attachments of a body in the batches, ascending.
+    fn unwritten_attachments(&self, body: BodyId) -> impl Iterator<Item = &'a Attached> {
+        let all = self.layers.iter().flat_map(move |layer| layer.attachments(body));
+        all.filter(|attached| attached.position >= self.floor)
+    }
+
+    /// The first remaining attachments of a body, ascending.
+    fn attachments(&self, body: BodyId) -> Vec<LogEntry> {
+        let stored = self.store.attachments_from(&body, self.floor);
+        let stored = stored.iter().filter_map(|id| self.store.entry(id)).filter(self.is_older());
+        let unwritten = self.unwritten_attachments(body).map(LogEntry::of);
+        stored.chain(unwritten).take(ATTACHMENTS_LISTED_MAX).collect()
+    }
+
+    /// Registrations that gain or lose an attachment through the batches, by issuer.
+    fn find_changed_registrations(&self) -> BTreeMap<Address, BTreeSet<BodyId>> {
+        let pruned = scan_log(self.store, Position::ZERO..self.floor).filter_map(|entry| {
+            let body = SealedBody::from_bytes(&self.store.sealed_body(&entry.body)?).ok()?.body;
+            Some((body.issuer, body.sequence, entry.body))
+        });
+        let added = self.attached().map(|Attached { tx, .. }| {
+            let body = &tx.transaction().body;
+            (body.issuer, body.sequence, tx.body_id())
+        });
+        let mut changed = BTreeMap::<_, BTreeSet<_>>::new();
+        for (issuer, sequence, id) in pruned.chain(added) {
+            if sequence.registers() {
+                changed.entry(issuer).or_default().insert(id);
+            }
+        }
+        changed
+    }
+}
+
+impl Reads for View<'_> {
+    fn entry(&self, id: &TxId) -> Option<LogEntry> {
+        let unwritten = self.newest_first().find_map(|layer| layer.transaction(*id));
+        let entry = unwritten.map(LogEntry::of).or_else(|| self.store.entry(id))?;
+        (entry.position >= self.floor).then_some(entry)
+    }
+
+    /// Attachments of one body can have different seals. The store keeps the first seal.
+    fn sealed_body(&self, id: &BodyId) -> Option<Bytes> {
+        let mut unwritten = self.newest_first().flat_map(|layer| layer.attachments(*id));
+        let first = unwritten.find(|attached| attached.first_of_body);
+        let sealed = first.map(|one| one.tx.sealed_body()).or_else(|| self.store.sealed_body(id));
+        sealed.filter(|_| self.floor == Position::ZERO || self.has_body(id))
+    }
+
+    fn has_body(&self, id: &BodyId) -> bool {
+        self.unwritten_attachments(*id).next().is_some()
+            || match self.floor {
+                Position::ZERO => self.store.has_body(id),
+                floor => !self.store.attachments_from(id, floor).is_empty(),
+            }
+    }
+
+    /// A body is as new as its lowest remaining attachment, so pruning can change the newest one.
+    fn registration_attachments(&self, issuer: &Address) -> Vec<TxId> {
+        // Read first: if the store prunes an entry before this scan, its answer below covers that.
+        let changed = self.changed_registrations.get_or_init(|| self.find_changed_registrations());
+        let changed = changed.get(issuer).into_iter().flatten().copied();
+        let bodies = changed.chain(self.store.last_registration(issuer));
+        let lists = bodies.map(|body| self.attachments(body));
+        let newest = lists.max_by_key(|list| list.first().map(|entry| entry.position));
+        newest.iter().flatten().map(|entry| entry.id).collect()
+    }
+
+    fn key(&self, id: &KeyId) -> Option<PublicKey> {
+        self.newest_first().find_map(|layer| layer.key(*id)).cloned().or_else(|| self.store.key(id))
+    }
+
+    fn log(&self, from: Position, limit: usize) -> Vec<LogEntry> {
+        let from = from.max(self.floor);
+        let stored = self.store.log(from, limit).into_iter().filter(self.is_older());
+        let unwritten = self.attached().filter(|attached| attached.position >= from);
+        stored.chain(unwritten.map(LogEntry::of)).take(limit).collect()
+    }
+
+    fn newest(&self, limit: usize) -> Vec<LogEntry> {
+        let stored = self.store.newest(limit).into_iter().filter(self.is_older());
+        let all = self.attached().rev().map(LogEntry::of).chain(stored);
+        all.take_while(|entry| entry.position >= self.floor).take(limit).collect()
+    }
+
+    fn addresses(&self) -> Vec<PeerAddress> {
+        let unwritten = self.newest_first().find_map(|layer| layer.batch.addresses.clone());
+        unwritten.unwrap_or_else(|| self.store.addresses())
+    }
+
+    fn record(&self, table: Table, key: &[u8]) -> Option<Bytes> {
+        let mut nearest = self.newest_first().filter_map(|layer| layer.writes(table, key).first());
+        match nearest.find(|(other, _)| other == key) {
+            Some((_, value)) => value.clone(),
+            None => self.store.record(table, key),
+        }
+    }
+
+    fn records(&self, table: Table, from: &[u8], limit: usize) -> Vec<(Vec<u8>, Bytes)> {
+        let layers = self.layers.iter().map(|layer| layer.writes(table, from));
+        if layers.clone().all(<[_]>::is_empty) {
+            return self.store.records(table, from, limit);
+        }
+        // A deletion hides at most one key, so the answer is among this many keys of each source.
+        let deletions = layers.clone().flatten().filter(|(_, value)| value.is_none()).count();
+        let reach = limit.saturating_add(deletions);
+        let stored = self.store.records(table, from, reach).into_iter();
+        let mut found: BTreeMap<_, _> = stored.map(|(key, value)| (key, Some(value))).collect();
+        found.extend(layers.flat_map(|writes| writes.iter().take(reach)).cloned());
+        found.into_iter().filter_map(|(key, value)| Some((key, value?))).take(limit).collect()
+    }
+}
