@@ -12,6 +12,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Only its features `host` and `machine`.
     ("core", &["weft-mldsa", "weft-vm"]),
     ("client/formats", &["weft-core"]),
+    ("client/trace", &["weft-core"]),
     ("client/keys", &["weft-core", "weft-durable"]),
     ("net", &["weft-core"]),
     ("storage/durable", &[]),

@@ -1,0 +1,160 @@
+//! Verification of a trace file against a trusted committee, for `weft verify` and the explorer.
+//!
+//! Invariant: the order and the repetition of readings in a file change no result.
+
+use std::collections::BTreeSet;
+
+use data_encoding::BASE64;
+use serde::Serialize;
+use weft_core::{
+    codec::{Decode, Encode as _},
+    commit::merkle::{self, Path},
+    epoch::{EpochProof, Trust},
+    keys::Verify,
+    market::batch::{READING_BYTES_MAX, Reading, SealedBatch},
+    outcome::Outcome,
+    time::Time,
+    tx::ContentType,
+};
+
+use super::{FileBatch, FileReading, TraceFile};
+use crate::{Company, Entry, MemoryLookup, Record, Trace, trace};
+
+/// The limits of a verification, which each display of its result states.
+pub const NOT_COVERED: &str = "A proof shows which gateway stated an event, and when. It does not \
+    show that the event is true, that nobody withdrew it, or that the file has all events.";
+
+/// The result of [`TraceFile::verify`]. The file is valid if there are no faults.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Verification {
+    /// The trace over the readings of the file. A changed event is marked as not proved.
+    pub trace: Option<Trace>,
+    /// Each missing or invalid proof, and each changed reading.
+    pub faults: Vec<String>,
+    /// The batches with a valid proof.
+    pub batches: Vec<ProvenBatch>,
+    /// Warnings of the author that do not follow from the readings. No proof covers them.
+    pub notes: Vec<String>,
+}
+
+/// The verified statements about a batch.
+#[derive(Clone, Debug, Serialize)]
+pub struct ProvenBatch {
+    /// Gateway and device. Any gateway can give a device any name.
+    pub company: Company,
+    /// The stream at the gateway.
+    pub stream: String,
+    /// The commit that ordered the batch.
+    pub commit: u64,
+    /// Time at which the readings existed by the clocks of the validators, in ms since 1970.
+    pub not_after: i64,
+    /// Number of readings that the file lists under the batch.
+    pub readings: usize,
+}
+
+impl TraceFile {
+    /// Verifies each proof and each Merkle path, and repeats the trace.
+    pub fn verify(&self, trust: &Trust, verifier: &impl Verify) -> Verification {
+        let mut result = Verification::default();
+        let mut entries = Vec::new();
+        for (number, batch) in (1..).zip(&self.batches) {
+            let company = batch.company();
+            let mut fault =
+                |cause| result.faults.push(format!("batch {number} of {}: {cause}", company.name));
+            let (sealed, proven) = batch.verify(trust, verifier).map_err(&mut fault).ok().unzip();
+            result.batches.extend(proven);
+            for reading in &batch.readings {
+                let FileReading { item, time, text, .. } = reading;
+                let record = Record::from_reading(text.as_bytes());
+                let proved = sealed.as_ref().is_some_and(|sealed| reading.is_in(sealed));
+                match record.as_ref().map(Record::event) {
+                    Err(invalid) => fault(format!("reading {item} is invalid: {invalid}")),
+                    Ok(_) if proved || sealed.is_none() => {}
+                    Ok(Some(event)) => fault(format!("event {} was changed", event.id())),
+                    Ok(None) => fault(format!("the master data in reading {item} was changed")),
+                }
+                // A name or a withdrawal has no line of its own that could be marked.
+                let is_marked = |one: &Record| one.event().is_some_and(|one| !one.is_declaration());
+                if let Some(record) = record.ok().filter(|record| proved || is_marked(record)) {
+                    let chunk = sealed.as_ref().map(|sealed| sealed.chunk);
+                    let capture = (*time, &batch.company, chunk, *item, record.fingerprint());
+                    let (company, recorded) = (company.clone(), time.cast_signed());
+                    entries.push((capture, Entry { record, company, recorded, proved }));
+                }
+            }
+        }
+        entries.sort_unstable_by_key(|(capture, entry)| (*capture, entry.proved));
+        let (mut store, mut seen) = (MemoryLookup::default(), BTreeSet::new());
+        for ((_, company, .., fingerprint), entry) in entries {
+            // A second copy of a packing would double its quantity.
+            if entry.record.event().is_none() || seen.insert((company, fingerprint)) {
+                store.push(entry);
+            }
+        }
+        match trace(&store, &self.request) {
+            Ok(trace) => result.trace = Some(trace),
+            Err(error) => result.faults.push(format!("the readings give no trace: {error}")),
+        }
+        let derived = result.trace.as_ref().map_or([].as_slice(), |trace| &trace.warnings);
+        result.notes = self.notes.iter().filter(|note| !derived.contains(note)).cloned().collect();
+        result
+    }
+}
+
+impl FileBatch {
+    fn company(&self) -> Company {
+        let name = self.company.split_once('/').map_or("", |(_, device)| device);
+        Company { id: self.company.clone(), name: name.to_owned() }
+    }
+
+    fn verify(
+        &self,
+        trust: &Trust,
+        verifier: &impl Verify,
+    ) -> Result<(SealedBatch, ProvenBatch), String> {
+        let proof = self.proof.as_ref().ok_or("the file has no proof")?;
+        let proof: EpochProof = decode(proof).ok_or("the proof is damaged")?;
+        let verdict = proof.verify(&trust.config, trust.network(), verifier, None);
+        let (proven, _) = verdict.map_err(|error| error.to_string())?;
+        if proven.outcome != Outcome::Applied {
+            return Err(format!("the transaction took no effect: {}", proven.outcome));
+        }
+        let body = &proof.proof.body;
+        let data = body.payload.reading();
+        let batch = data.and_then(|data| Some((data.stream.as_str(), data.sealed_batch()?)));
+        let (stream, sealed) = batch.ok_or("the proof contains no sealed batch")?;
+        let origin = format!("{}/{stream}", body.issuer.text(trust.kind));
+        let company = self.company();
+        let is_own = format!("{origin}/").starts_with(&format!("{}/epcis/", company.id));
+        if !is_own || company.name.is_empty() || company.name.contains('/') {
+            return Err(format!("the proof is for the stream {origin}"));
+        }
+        let proven = ProvenBatch {
+            company,
+            stream: stream.to_owned(),
+            commit: proven.commit.0,
+            not_after: proven.not_after.as_millis().cast_signed(),
+            readings: self.readings.len(),
+        };
+        Ok((sealed, proven))
+    }
+}
+
+impl FileReading {
+    fn is_in(&self, batch: &SealedBatch) -> bool {
+        let reading = Reading {
+            time: Time::from_millis(self.time),
+            content_type: ContentType(self.content_type),
+            bytes: self.text.clone().into_bytes(),
+        };
+        let root = |path: Path| {
+            path.root(merkle::leaf(&reading.to_bytes()), self.item.into(), batch.count.into())
+        };
+        self.text.len() <= READING_BYTES_MAX
+            && decode(&self.path).and_then(root) == Some(batch.plain_root)
+    }
+}
+
+fn decode<T: Decode>(base64: &str) -> Option<T> {
+    T::from_bytes(&BASE64.decode(base64.as_bytes()).ok()?).ok()
+}

@@ -1,0 +1,167 @@
+//! Event queries of the EPCIS REST binding, page by page in the order of events.
+//!
+//! Queries return withdrawn events and their declarations, as the standard demands.
+
+mod filter;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+    ops::Range,
+};
+
+use data_encoding::HEXLOWER;
+
+use self::filter::Filter;
+use crate::{
+    Entry, Lookup, Order, Scan,
+    index::{Cursor, Key, Window},
+    parse_time,
+};
+
+/// Maximum number of events in a page. A larger `perPage` has no further effect.
+const PAGE_EVENTS_MAX: usize = 1_000;
+/// Maximum number of events that one page examines. The page then ends early, with a token.
+const EXAMINED_MAX: usize = 200_000;
+/// Maximum number of values of a filter. A query with more is refused.
+const VALUES_MAX: usize = 1_000;
+
+/// Filters that an event must all pass, and the place of a page.
+#[derive(Clone, Debug)]
+pub struct Query {
+    filters: Vec<Filter>,
+    event_ms: Range<i64>,
+    record_ms: Range<i64>,
+    start: Order,
+    per_page: usize,
+}
+
+/// Part of the result of a query.
+#[derive(Clone, Debug)]
+pub struct Page {
+    /// The events.
+    pub entries: Vec<Entry>,
+    /// The `nextPageToken`, unless this is the last page.
+    pub next: Option<String>,
+}
+
+/// Error in a parameter of a query.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("query parameter {name:?}: {reason}")]
+pub struct QueryError {
+    name: String,
+    reason: String,
+}
+
+impl Query {
+    /// Parses decoded parameters. A bar or a repeated parameter separates values.
+    pub fn parse(
+        pairs: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
+    ) -> Result<Self, QueryError> {
+        let pairs: Vec<_> = pairs.into_iter().collect();
+        let mut parameters = BTreeMap::<_, Vec<_>>::new();
+        for (name, values) in &pairs {
+            // The standard treats an empty parameter as omitted.
+            for value in values.as_ref().split('|').filter(|value| !value.is_empty()) {
+                parameters.entry(name.as_ref()).or_default().push(value);
+            }
+        }
+        let mut query = Self {
+            filters: Vec::new(),
+            event_ms: i64::MIN..i64::MAX,
+            record_ms: i64::MIN..i64::MAX,
+            start: Order::MIN,
+            per_page: PAGE_EVENTS_MAX,
+        };
+        for (name, values) in parameters {
+            query.add(name, &values).map_err(|reason| QueryError::new(name, reason))?;
+        }
+        Ok(query)
+    }
+
+    /// Restricts the query to events that name `id` as goods or as the parent.
+    pub fn of_epc(mut self, id: &str) -> Result<Self, QueryError> {
+        let filter = Filter::goods(true, |_| true, &[id]);
+        self.filters.push(filter.map_err(|error| QueryError::new("epc", error))?);
+        Ok(self)
+    }
+
+    /// Reads one page.
+    pub fn run<L: Lookup>(&self, lookup: &L) -> Result<Page, L::Error> {
+        let from = self.start.max(Order::first_at(self.event_ms.start));
+        let window = Window { from, until: Order::first_at(self.event_ms.end) };
+        let narrowest = self.filters.iter().filter_map(Filter::keys).min();
+        let keys = narrowest.map_or_else(|| vec![Key::Events.digest()], |(_, keys)| keys);
+        let open = |key| Cursor::new(lookup, key, window, Scan::Ascending);
+        let mut cursors: Vec<_> = keys.into_iter().map(open).collect();
+        let mut heads = BTreeSet::new();
+        for (index, cursor) in cursors.iter_mut().enumerate() {
+            heads.extend(cursor.advance()?.map(|order| (order, index)));
+        }
+
+        let (mut entries, mut previous, mut examined) = (Vec::new(), None, 0);
+        while let Some((order, index)) = heads.pop_first() {
+            let cursor = cursors.get_mut(index).expect("each head has a cursor");
+            heads.extend(cursor.advance()?.map(|order| (order, index)));
+            if previous.replace(order) == Some(order) || !self.record_ms.contains(&order.recorded) {
+                continue;
+            }
+            let Some(entry) = lookup.entry(order.position)? else { continue };
+            let passes = |event| self.filters.iter().all(|filter| filter.matches(event));
+            let is_match = entry.record.event().is_some_and(passes);
+            if examined == EXAMINED_MAX || (is_match && entries.len() == self.per_page) {
+                return Ok(Page { entries, next: Some(HEXLOWER.encode(&order.to_bytes())) });
+            }
+            examined += 1;
+            entries.extend(is_match.then_some(entry));
+        }
+        Ok(Page { entries, next: None })
+    }
+
+    fn add(&mut self, name: &str, values: &[&str]) -> Result<(), String> {
+        if values.len() > VALUES_MAX {
+            return Err(format!("more than {VALUES_MAX} values; split the query"));
+        }
+        let value = values.join("|");
+        let expected = |form: &str| format!("must be {form}, not {value:?}");
+        // The `+` of an offset arrives as a space if the client did not escape it.
+        let time = parse_time(&value).or_else(|| parse_time(&value.replace(' ', "+")));
+        let time = time.ok_or_else(|| expected("a time such as 2026-06-01T14:00:00Z"));
+        let is_action = |one: &&str| matches!(*one, "ADD" | "OBSERVE" | "DELETE");
+        let range =
+            if name.ends_with("eventTime") { &mut self.event_ms } else { &mut self.record_ms };
+        match name {
+            "GE_eventTime" | "GE_recordTime" => range.start = time?,
+            "LT_eventTime" | "LT_recordTime" => range.end = range.end.min(time?),
+            "LE_eventTime" | "LE_recordTime" => range.end = range.end.min(time? + 1),
+            "perPage" => {
+                let count = value.parse().ok().filter(|count| *count > 0);
+                self.per_page = PAGE_EVENTS_MAX.min(count.ok_or(expected("a number from 1"))?);
+            }
+            "nextPageToken" => {
+                let bytes = HEXLOWER.decode(value.as_bytes()).unwrap_or_default().try_into();
+                self.start = Order::from_bytes(bytes.or(Err(expected("the token of a page")))?);
+            }
+            "EXISTS_errorDeclaration" => {
+                let exists: bool =
+                    value.to_lowercase().parse().or(Err(expected("true or false")))?;
+                self.filters.extend(exists.then_some(Filter::Declaration));
+            }
+            "EQ_action" if !values.iter().all(is_action) => {
+                return Err(expected("ADD, OBSERVE or DELETE"));
+            }
+            _ => {
+                let filter = Filter::parse(name, values);
+                let filter = filter.ok_or("not supported; omit it and filter the result")?;
+                self.filters.push(filter.map_err(|error| error.to_string())?);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl QueryError {
+    fn new(name: &str, reason: impl Display) -> Self {
+        Self { name: name.to_owned(), reason: reason.to_string() }
+    }
+}

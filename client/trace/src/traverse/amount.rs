@@ -1,0 +1,36 @@
+//! Amounts of a lot: sums and differences of quantities with one unit.
+
+use crate::epcis::Line;
+
+/// Quantity with its unit. Pieces have no unit.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Amount {
+    pub(super) quantity: f64,
+    pub(super) unit: Option<String>,
+}
+
+impl Amount {
+    /// The amount of a line. A serial is 1 piece.
+    pub(super) fn of(line: &Line) -> Option<Self> {
+        let quantity = line.quantity.or(line.is_serial().then_some(1.0))?;
+        Some(Self { quantity, unit: line.unit.clone() })
+    }
+
+    /// The sum. `None` without amounts, if one is unknown, or if their units differ.
+    pub(super) fn total(amounts: impl IntoIterator<Item = Option<Self>>) -> Option<Self> {
+        amounts.into_iter().reduce(|sum, next| Self::combine(sum, next, |sum, next| sum + next))?
+    }
+
+    /// Applies `operation` to two known amounts of one unit.
+    pub(super) fn combine(
+        left: Option<Self>,
+        right: Option<Self>,
+        operation: fn(f64, f64) -> f64,
+    ) -> Option<Self> {
+        /// Results have 6 decimal places, so that 0.1 + 0.2 - 0.3 is 0.
+        const SCALE: f64 = 1e6;
+        let (left, right) = left.zip(right).filter(|(left, right)| left.unit == right.unit)?;
+        let quantity = (operation(left.quantity, right.quantity) * SCALE).round() / SCALE;
+        quantity.is_finite().then_some(Self { quantity, unit: left.unit })
+    }
+}

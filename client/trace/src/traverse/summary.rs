@@ -1,0 +1,82 @@
+//! Summary of an event: one line for people, equal in the terminal and in the explorer.
+
+use super::amount::Amount;
+use crate::{
+    Goods, Id, Trace,
+    epcis::{Action, Facts, Kind, Relation, Role},
+};
+
+/// Maximum number of items that a line names. The line counts the others.
+const NAMED_MAX: usize = 3;
+
+pub(super) fn step(facts: &Facts) -> &str {
+    match (facts.kind, &facts.step) {
+        (Kind::Transformation, _) => "transformation",
+        (_, Some(step)) => step,
+        (Kind::Object, _) if facts.action == Action::Add => "creation",
+        (Kind::Object, _) if facts.action == Action::Delete => "deletion",
+        (Kind::Object | Kind::Extension, _) => "observation",
+        (Kind::Containment(Relation::Aggregation), _) => "aggregation",
+        (Kind::Containment(Relation::Association), _) => "association",
+        (Kind::Transaction, _) => "transaction",
+    }
+}
+
+pub(super) fn line(trace: &Trace, facts: &Facts, goods: &[(Role, Goods)]) -> String {
+    let side = |role: Role| {
+        let goods: Vec<_> = goods.iter().filter(|one| one.0 == role).map(|one| &one.1).collect();
+        let items = goods.chunk_by(|one, next| one.item == next.item && one.unit == next.unit);
+        list(items.filter_map(|parts| {
+            let Goods { item, unit, .. } = parts.first()?;
+            let amount =
+                |one: &&Goods| Some(Amount { quantity: one.quantity?, unit: unit.clone() });
+            let is_implied = role == Role::Subject && *item == trace.item;
+            Some(phrase(item, Amount::total(parts.iter().map(amount)), is_implied))
+        }))
+    };
+    let what = match (facts.kind, &facts.parent) {
+        _ if goods.iter().any(|(role, _)| *role != Role::Subject) => {
+            format!("{} -> {}", side(Role::Input), side(Role::Output))
+        }
+        (Kind::Containment(relation), Some(parent)) => {
+            let children = match facts.lines.as_slice() {
+                [] if relation == Relation::Association => "all parts".to_owned(),
+                _ if goods.iter().any(|(_, one)| one.item != *parent) => side(Role::Subject),
+                [] => "everything".to_owned(),
+                lines => list(lines.iter().map(|one| phrase(&one.id, Amount::of(one), false))),
+            };
+            let preposition = match facts.action {
+                Action::Add => "into",
+                Action::Observe => "in",
+                Action::Delete => "out of",
+            };
+            format!("{children} {preposition} {}", parent.label())
+        }
+        _ => side(Role::Subject),
+    };
+    let has_arrived = matches!(facts.step.as_deref(), Some("receiving" | "arriving" | "accepting"));
+    let place = match (facts.destination.as_ref(), facts.location()) {
+        (Some(destination), _) if !has_arrived => format!(" to {}", trace.name(destination)),
+        (_, Some(place)) | (Some(place), _) => format!(" at {}", trace.name(place)),
+        (None, None) => String::new(),
+    };
+    what.trim().to_owned() + &place
+}
+
+/// An item with its amount. The amount alone stands for the item of the trace.
+fn phrase(item: &Id, amount: Option<Amount>, is_implied: bool) -> String {
+    let amount = match amount {
+        Some(Amount { quantity, unit: Some(unit) }) => format!("{quantity} {unit}"),
+        Some(Amount { quantity, .. }) if quantity != 1.0 || item.is_class() => quantity.to_string(),
+        _ => return item.label(),
+    };
+    if is_implied { amount } else { format!("{amount} of {}", item.label()) }
+}
+
+fn list(mut phrases: impl Iterator<Item = String>) -> String {
+    let named = phrases.by_ref().take(NAMED_MAX).collect::<Vec<_>>().join(", ");
+    match phrases.count() {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}
