@@ -2,6 +2,8 @@
 
 /// The node lacks the anchor of the attachment, or its epoch.
 pub const ANCHOR: &str = "anchor";
+/// The cursor is ahead of the node, or too old.
+pub const CURSOR: &str = "cursor";
 /// The body is stored, with the maximum number of attachments.
 pub const ENOUGH_ATTACHMENTS: &str = "enough_attachments";
 /// The credentials do not allow the request.

@@ -11,6 +11,7 @@
 //! [`NodeEvent::Cut`] reports each disconnect.
 
 mod connect;
+mod final_feed;
 mod handover;
 
 use std::{collections::VecDeque, time::Duration};
@@ -21,6 +22,7 @@ use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 use weft_core::time::Backoff;
 
+pub use self::final_feed::{FeedEvent, FinalFeed, FinalReadings};
 use self::{connect::unreachable, handover::Handover};
 use super::{
     ClientError, Committed, Cursor, NodeClient, Reading,

@@ -71,7 +71,7 @@ pub use answers::{
 pub use body_view::{BodyView, ReadingView, TransferOutput};
 pub use clock::{CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time};
 pub use error::{ClientError, Problem};
-pub use events::{EventFilter, EventKinds, NodeEvent};
+pub use events::{EventFilter, EventKinds, FeedEvent, FinalFeed, FinalReadings, NodeEvent};
 pub use final_answers::{
     Commit, CommitLeaf, Committed, Finality, HistoryEntry, IncomingTransfer, LedgerAccount,
     SequenceGap, TxOutcome, TxState, TxStatus,

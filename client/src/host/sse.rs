@@ -1,7 +1,7 @@
 //! Parser for server-sent events: the part of the HTML standard that nodes use.
 //!
-//! Input: bytes in chunks of any size. Output: complete events. Invariant: the buffer is limited to
-//! [`EVENT_BYTES_MAX`]; longer events are refused.
+//! Input: bytes in chunks of any size. Output: complete events. Invariant: the buffer is limited,
+//! by default to [`EVENT_BYTES_MAX`]; longer events are refused.
 
 /// Longest event in bytes: the longest reading in hexadecimal, with a margin for its fields.
 pub(super) const EVENT_BYTES_MAX: usize = 256 * 1024;
@@ -17,10 +17,10 @@ pub(super) struct ServerEvent {
     pub(super) data: String,
 }
 
-/// Error of an event that exceeds [`EVENT_BYTES_MAX`].
+/// Error of an event that exceeds the limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("an event is longer than {EVENT_BYTES_MAX} bytes")]
-pub(super) struct TooLong;
+#[error("an event is longer than {0} bytes")]
+pub(super) struct TooLong(usize);
 
 /// Incremental parser.
 #[derive(Debug, Default)]
@@ -30,19 +30,26 @@ pub(super) struct Parser {
     /// Current event.
     open: ServerEvent,
     has_data: bool,
+    bytes_max: Option<usize>,
 }
 
 impl Parser {
+    /// A parser for events of up to `bytes_max`.
+    pub(super) fn with_limit(bytes_max: usize) -> Self {
+        Self { bytes_max: Some(bytes_max), ..Self::default() }
+    }
+
     /// Parses the next bytes and appends the events that end in them to `events`.
     pub(super) fn feed(
         &mut self,
         bytes: &[u8],
         events: &mut impl Extend<ServerEvent>,
     ) -> Result<(), TooLong> {
+        let bytes_max = self.bytes_max.unwrap_or(EVENT_BYTES_MAX);
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.line.extend_from_slice(piece);
-            if self.line.len() + self.open.data.len() > EVENT_BYTES_MAX {
-                return Err(TooLong);
+            if self.line.len() + self.open.data.len() > bytes_max {
+                return Err(TooLong(bytes_max));
             }
             if self.line.ends_with(b"\n") {
                 let line = std::mem::take(&mut self.line);
@@ -108,10 +115,13 @@ mod tests {
     fn an_event_above_the_limit_is_refused() {
         let mut events = Vec::new();
         let endless_line = vec![b'x'; EVENT_BYTES_MAX + 1];
-        assert_eq!(Parser::default().feed(&endless_line, &mut events), Err(TooLong));
+        assert_eq!(
+            Parser::default().feed(&endless_line, &mut events),
+            Err(TooLong(EVENT_BYTES_MAX))
+        );
         let mut parser = Parser::default();
         let line = [b"data: ".as_slice(), &[b'x'; 1_000], b"\n"].concat();
         let fed = (0..1_000).try_for_each(|_| parser.feed(&line, &mut events));
-        assert_eq!((fed, events), (Err(TooLong), Vec::new()));
+        assert_eq!((fed, events), (Err(TooLong(EVENT_BYTES_MAX)), Vec::new()));
     }
 }

@@ -110,6 +110,9 @@ async fn live_and_replayed_events_contain_the_streams_of_the_token_only() {
             assert_eq!((event.kind.as_str(), &event.data["id"]), (kind, &own.json["id"]));
         }
     }
+    let query = format!("kinds=readings&access_token={}", ann.as_str());
+    let event = api.events(&query, Some("0")).await.next().await.unwrap();
+    assert_eq!(event.data["decoded"][0]["text"], "2");
     let page = api.get_with_token("/v1/readings?stream=hall/temp", ann.as_str()).await;
     assert_eq!(page.json["readings"][0]["text"], "2");
     let list = api.get_with_token("/v1/streams?limit=1", ann.as_str()).await.json;

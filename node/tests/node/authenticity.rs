@@ -46,6 +46,7 @@ async fn foreign_bodies_appear_only_by_id(world: World, has_finality: bool) {
     let last = post(owner.reading("hall", "last")).await;
     if let Some(commit) = last.json["commit"].as_u64() {
         api.until_certified(commit).await;
+        streams.push(api.stream("/v1/events?kinds=readings&after=0").await);
     }
     for path in
         [&format!("{of_owner}&after=0"), "/v1/events?after=0&stream=hall", "/v1/dag?recent=9"]

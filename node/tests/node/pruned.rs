@@ -73,6 +73,7 @@ async fn pruned_items_are_not_reported_as_unknown() {
     assert_eq!(feed.headers["link"], "<s3://acme-history>; rel=\"archives\"");
     let gap = api.get("/v1/events?kinds=agreements&after=0.299").await;
     assert_eq!(gap.code(), (404, "pruned"), "the steps of commit 300 would be missing");
+    assert_eq!(api.get("/v1/events?kinds=readings&after=0.299").await.code(), (404, "pruned"));
     let problem = api.get("/v1/commits/302").await.expect(404);
     assert_eq!(problem.text("code"), "not_found", "a future commit");
 }

@@ -10,6 +10,8 @@
 //! to resume and disconnected; other subscribers are not delayed.
 
 mod commits;
+mod kinds;
+mod readings;
 mod resume;
 mod subscriber;
 mod takeover;
@@ -41,6 +43,7 @@ use weft_storage::Store;
 
 use self::{
     commits::CommitKind,
+    kinds::Kinds,
     subscriber::{Phase, Subscriber},
 };
 #[cfg(test)]
@@ -51,17 +54,14 @@ use super::{
 };
 #[cfg(test)]
 use crate::api::views::Reading;
-use crate::{
-    api::{
-        context::{Api, SharedApi},
-        http::{
-            params::{Cursor, Params, stream_name},
-            problem::{ApiResult, Problem},
-        },
-        services::{authenticity::authenticate, reader::Reader},
-        views::tx_status::OutcomeView,
+use crate::api::{
+    context::{Api, SharedApi},
+    http::{
+        params::{Cursor, Params, stream_name},
+        problem::{ApiResult, Problem},
     },
-    pipeline::feed::FinalityProgress,
+    services::{authenticity::authenticate, reader::Reader},
+    views::tx_status::OutcomeView,
 };
 
 /// Interval of comments that keep an idle connection open.
@@ -81,8 +81,8 @@ struct EventParams {
     /// Address that the agreements of `agreements` events name as a party, an arbiter, a device, or
     /// the account of a source.
     account: Option<String>,
-    /// Kinds of events, separated by commas: `attached`, `committed`, `certified`, `epochs`,
-    /// `devices`, `agreements`. Default `attached`.
+    /// Kinds of events, separated by commas: `attached`, `committed`, `certified`, `readings`,
+    /// `epochs`, `devices`, `agreements`. Default `attached`.
     kinds: Option<String>,
     /// Id of the last received event; missing for new events only. The header `Last-Event-ID` takes
     /// precedence. `@COMMIT` continues the stream of another node after its last `certified` event:
@@ -143,6 +143,8 @@ enum EventData {
     Devices(Box<DeviceEvent>),
     /// `agreements`.
     Agreements(Box<StepView>),
+    /// `readings`.
+    Readings(Box<readings::ReadingsEvent>),
 }
 
 /// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of
@@ -154,6 +156,10 @@ enum EventData {
 /// `agreements`: a step of an agreement, once its commit is certified; the code `pruned` refuses a
 /// cursor that would leave a gap. These two kinds need a token for all content, and exclude each
 /// other and `committed`.
+///
+/// `readings`: the decoded readings of a transaction that took effect, in ledger order. This kind
+/// excludes the other kinds of commits, follows a reader token, and leaves no gap either. Without
+/// `attached`, the event ids after `0` or `0.COMMIT` are valid at every node.
 ///
 /// A body under a key that the ledger does not authorise for its issuer appears only as `committed`
 /// in a stream without a filter.
@@ -201,7 +207,7 @@ async fn events(
         Some(Resume { cursor: Cursor::START, .. }) => CommitProgress::all_of(CommitIndex::ZERO),
         _ => CommitProgress::all_of(kinds.last_commit(last)),
     };
-    let shown = if kinds.has_steps() { without_gap(&api, shown)? } else { shown };
+    let shown = if kinds.is_gapless() { without_gap(&api, shown)? } else { shown };
     let is_ahead = kinds.commits.is_some() && shown.commit > last.committed;
     // Replayed transactions can be in the store shortly before the status includes them.
     let stored = Cursor::newest(api.checks.store.next_position());
@@ -234,65 +240,6 @@ async fn events(
     Ok(Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT).text("alive")))
 }
 
-/// Kinds of events that a subscriber receives.
-#[derive(Clone, Copy, Default)]
-struct Kinds {
-    attached: bool,
-    /// The events of commits. Two such kinds would have the same event ids.
-    commits: Option<CommitKind>,
-    certified: bool,
-    epochs: bool,
-}
-
-impl Kinds {
-    fn parse(text: &str) -> ApiResult<Self> {
-        let mut kinds = Self::default();
-        for name in text.split(',') {
-            match name {
-                "attached" => kinds.attached = true,
-                "committed" => kinds.select(CommitKind::Committed)?,
-                "certified" => kinds.certified = true,
-                "epochs" => kinds.epochs = true,
-                "devices" => kinds.select(CommitKind::Devices)?,
-                "agreements" => kinds.select(CommitKind::Agreements)?,
-                _ => {
-                    let detail = "kinds must be attached, committed, certified, epochs, devices \
-                                  or agreements, separated by commas";
-                    return Err(Problem::parameter(detail));
-                }
-            }
-        }
-        Ok(kinds)
-    }
-
-    fn select(&mut self, kind: CommitKind) -> ApiResult<()> {
-        let Some(other) = self.commits.replace(kind).filter(|other| *other != kind) else {
-            return Ok(());
-        };
-        let (other, kind) = (other.name(), kind.name());
-        Err(Problem::parameter(format!("{other} and {kind} need one event stream each")))
-    }
-
-    fn has_steps(self) -> bool {
-        self.commits == Some(CommitKind::Agreements)
-    }
-
-    /// The last commit whose events are due. Steps wait for their certificate.
-    fn last_commit(self, reached: FinalityProgress) -> CommitIndex {
-        if self.has_steps() { reached.committed.min(reached.certified) } else { reached.committed }
-    }
-
-    const fn of_finality(self) -> bool {
-        self.commits.is_some() || self.certified || self.epochs
-    }
-
-    /// The progress in commits that event ids contain.
-    fn shown(self, shown: CommitProgress, last: CommitIndex) -> Option<CommitProgress> {
-        let progress = if self.commits.is_some() { shown } else { CommitProgress::all_of(last) };
-        self.of_finality().then_some(progress)
-    }
-}
-
 /// Filter of events.
 #[derive(Clone)]
 struct Filter {
@@ -307,7 +254,7 @@ impl Filter {
     fn new(api: &Api, reader: Reader, query: &EventParams, kinds: Kinds) -> ApiResult<Self> {
         match kinds.commits {
             Some(CommitKind::Devices | CommitKind::Agreements) => reader.require_all(),
-            Some(CommitKind::Committed) | None => reader.require_no_grant(),
+            Some(CommitKind::Committed | CommitKind::Readings) | None => reader.require_no_grant(),
         }?;
         let stream = query.stream.as_deref().map(stream_name).transpose()?;
         stream.iter().try_for_each(|name| reader.require_stream(name.as_str()))?;
@@ -364,7 +311,7 @@ impl CommittedEvent {
     }
 }
 
-/// Refuses a cursor after which steps may be pruned. Cursor 0 stands for the oldest stored commit.
+/// Refuses a cursor after which events may be pruned. Cursor 0 means the oldest stored commit.
 fn without_gap(api: &Api, shown: CommitProgress) -> ApiResult<CommitProgress> {
     let Some(pruned) = api.pruned_at().filter(|pruned| *pruned > shown.commit.0) else {
         return Ok(shown);
@@ -373,8 +320,8 @@ fn without_gap(api: &Api, shown: CommitProgress) -> ApiResult<CommitProgress> {
         return Ok(CommitProgress::all_of(CommitIndex(pruned)));
     }
     let detail = format!(
-        "the steps after commit {} are pruned up to commit {pruned}; ask an archive node, or start \
-         again with after=0",
+        "the events after commit {} are pruned up to commit {pruned}; ask an archive node, or \
+         start again with after=0",
         shown.commit
     );
     Err(api.pruned_problem(StatusCode::NOT_FOUND, detail))

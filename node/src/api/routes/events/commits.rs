@@ -1,4 +1,4 @@
-//! Events of commits: ordered transactions, changes of devices, and steps of agreements.
+//! Events of commits: ordered transactions, readings, changes of devices, and steps of agreements.
 //!
 //! Invariant: the number of an event within its commit is the same at every node and with every
 //! filter, so an event id resumes anywhere.
@@ -13,24 +13,35 @@ use weft_core::{
 };
 use weft_storage::Store;
 
-use super::{CommittedEvent, Filter};
+use super::{CommittedEvent, Filter, readings::ReadingsEvent};
 use crate::api::routes::{
     agreements::{StepView, stored_spec},
     devices::DeviceEvent,
 };
 
+/// Size of the `readings` events at which a read ends. The next read continues the commit.
+const READ_BYTES_MAX: usize = 256 << 10;
+
 /// Kind of the events that a subscriber receives from commits.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CommitKind {
     Committed,
+    Readings,
     Devices,
     Agreements,
 }
 
 impl CommitKind {
+    /// Whether a read that returned `events` stopped at its limit, before the end of the commit.
+    pub(super) fn is_partial(self, events: &[(u32, String)]) -> bool {
+        self == Self::Readings
+            && events.iter().map(|(_, data)| data.len()).sum::<usize>() >= READ_BYTES_MAX
+    }
+
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Committed => "committed",
+            Self::Readings => "readings",
             Self::Devices => "devices",
             Self::Agreements => "agreements",
         }
@@ -52,6 +63,7 @@ impl CommitEvents<'_> {
     pub(super) fn read(&self, kind: CommitKind) -> Option<Vec<(u32, String)>> {
         match kind {
             CommitKind::Committed => self.transactions(),
+            CommitKind::Readings => self.readings(),
             CommitKind::Devices => self.device_changes(),
             CommitKind::Agreements => self.steps(),
         }
@@ -66,6 +78,24 @@ impl CommitEvents<'_> {
             encode(number, &CommittedEvent::of(leaf, place, sealed, self.network))
         });
         Some(events.collect())
+    }
+
+    fn readings(&self) -> Option<Vec<(u32, String)>> {
+        let archive = Archive::new(self.store);
+        let (record, leaves) = (archive.record(self.index)?, archive.leaves(self.index)?);
+        let (mut events, mut bytes) = (Vec::new(), 0);
+        for (leaf, number) in self.unsent(&leaves) {
+            if bytes >= READ_BYTES_MAX {
+                break;
+            }
+            if let Some(event) = ReadingsEvent::stored(self, &record, leaf, number) {
+                let (number, data) = encode(number, &event)?;
+                bytes += data.len();
+                events.push((number, data));
+            }
+        }
+        // Checked last: pruning can remove the bodies during the reads.
+        (self.index >= archive.lowest()).then_some(events)
     }
 
     /// The effects of agreements follow the transactions.

@@ -242,10 +242,10 @@ impl Subscriber {
     }
 
     /// Sends the events of the next commit up to `last` that has any. A failed read ends the
-    /// stream, and so do pruned steps.
+    /// stream, and so do pruned steps and readings.
     async fn show_commit(&mut self, kind: CommitKind, last: CommitIndex) -> Option<()> {
         let (filter, from, network) = (self.filter.clone(), self.shown, self.api.genesis.kind);
-        let (next, skips_pruned) = (from.commit.0.saturating_add(1), !self.kinds.has_steps());
+        let (next, skips_pruned) = (from.commit.0.saturating_add(1), !self.kinds.is_gapless());
         // Archive nodes have the pruned commits.
         let start = if skips_pruned { next.max(self.api.status.borrow().lowest.0) } else { next };
         let read = self.api.read(move |store| {
@@ -261,11 +261,11 @@ impl Subscriber {
             Some(found)
         });
         let (index, events) = read.await.ok()??;
-        let count = events.len();
+        let (count, is_complete) = (events.len(), !kind.is_partial(&events));
         for (at, (number, json)) in events.into_iter().enumerate() {
             // The id of the last event marks the commit as complete.
             let (commit, leaves) = (CommitIndex(index.0 - 1), number.saturating_add(1));
-            self.shown = if at + 1 == count {
+            self.shown = if is_complete && at + 1 == count {
                 CommitProgress::all_of(index)
             } else {
                 CommitProgress { commit, leaves }
@@ -273,7 +273,9 @@ impl Subscriber {
             let event = Event::default().event(kind.name()).id(self.resume().to_string());
             self.ready.push_back(event.data(json));
         }
-        self.shown = CommitProgress::all_of(index);
+        if is_complete {
+            self.shown = CommitProgress::all_of(index);
+        }
         Some(())
     }
 }

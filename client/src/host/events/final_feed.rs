@@ -1,0 +1,154 @@
+//! Feed of final readings: follows the ledger order, which is equal at every node.
+//!
+//! Invariant: each transaction is returned once, also across the crash of a node and a failover.
+//! The feed uses no cursor of a node's own log, which a crash can reorder.
+
+use std::collections::VecDeque;
+
+use reqwest::Response;
+use serde::Deserialize;
+use tokio::time::{sleep, timeout};
+use weft_core::{
+    digest::{BodyId, TxId},
+    time::Backoff,
+};
+use weft_formats::{Decoded, history::HistoryPosition};
+
+use super::{BACKOFF_MAX, BACKOFF_MIN, EventFilter, SILENCE_MAX, connect::unreachable, read};
+use crate::host::{
+    ClientError, NodeClient, Problem, codes,
+    http::ANSWER_BYTES_MAX,
+    sse::{Parser, ServerEvent},
+    text,
+};
+
+/// Decoded readings of a transaction that took effect.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[non_exhaustive]
+pub struct FinalReadings {
+    /// Index of the commit.
+    pub commit: u64,
+    /// Index of the transaction in the commit.
+    pub leaf: u32,
+    /// Stream name.
+    pub stream: String,
+    /// Address of the issuer.
+    pub issuer: String,
+    /// Transaction id.
+    #[serde(with = "text")]
+    pub id: TxId,
+    /// Body id.
+    #[serde(with = "text")]
+    pub body: BodyId,
+    /// One reading, or the readings of a batch.
+    pub decoded: Vec<Decoded>,
+}
+
+/// Event of a [`FinalFeed`].
+#[derive(Debug)]
+pub enum FeedEvent {
+    /// A transaction took effect.
+    Readings(FinalReadings),
+    /// The connection was lost. The feed reconnects after a pause, and resumes without a gap.
+    Cut(ClientError),
+}
+
+/// Open feed of final readings.
+pub struct FinalFeed {
+    nodes: NodeClient,
+    query: Vec<(&'static str, String)>,
+    /// Id of the last returned event.
+    last: String,
+    connection: Option<(NodeClient, Response, Parser)>,
+    ready: VecDeque<ServerEvent>,
+    backoff: Backoff,
+}
+
+impl NodeClient {
+    /// Follows the final readings of a stream and an issuer, or of all, from position `first` on.
+    /// Position 0 stands for the oldest stored commit; another pruned one gives the code `pruned`.
+    pub async fn final_feed(
+        &self,
+        stream: Option<String>,
+        issuer: Option<String>,
+        first: HistoryPosition,
+    ) -> Result<FinalFeed, ClientError> {
+        let mut query = EventFilter { stream, issuer, ..EventFilter::default() }.query();
+        // The ids of `certified` keep the position of a quiet stream ahead of pruning.
+        query.push(("kinds", "readings,certified".to_owned()));
+        let mut feed = FinalFeed {
+            nodes: self.clone(),
+            query,
+            last: format!("0.{}.{}", first.commit().0.saturating_sub(1), first.leaf()),
+            connection: None,
+            ready: VecDeque::new(),
+            backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
+        };
+        feed.connect().await?;
+        Ok(feed)
+    }
+}
+
+impl FinalFeed {
+    /// Waits for the next event. An error is permanent.
+    pub async fn next(&mut self) -> Result<FeedEvent, ClientError> {
+        loop {
+            while let Some(event) = self.ready.pop_front() {
+                if let Some(id) = event.id.filter(|id| !id.is_empty()) {
+                    self.last = id;
+                }
+                if event.kind == "readings" {
+                    let url = self.nodes.url();
+                    return serde_json::from_str(&event.data).map(FeedEvent::Readings).map_err(
+                        |error| ClientError::NotANode {
+                            url: url.to_owned(),
+                            reason: error.to_string(),
+                        },
+                    );
+                }
+            }
+            if let Err(error) = self.receive().await {
+                self.connection = None;
+                return if error.is_transient() { Ok(FeedEvent::Cut(error)) } else { Err(error) };
+            }
+        }
+    }
+
+    async fn receive(&mut self) -> Result<(), ClientError> {
+        let Some((node, response, parser)) = &mut self.connection else {
+            sleep(self.backoff.next_pause()).await;
+            return self.connect().await;
+        };
+        read(node, response, parser, &mut self.ready).await?;
+        self.backoff.reset();
+        Ok(())
+    }
+
+    async fn connect(&mut self) -> Result<(), ClientError> {
+        let (query, last) = (&self.query, Some(self.last.as_str()));
+        let opened = self.nodes.fail_over(|node| async move {
+            let opened = timeout(SILENCE_MAX, node.open_events(query, last)).await;
+            let opened = opened.map_err(|_| unreachable(&node, "timeout: no response"))?;
+            Ok((node, opened.map_err(explain)?, Parser::with_limit(ANSWER_BYTES_MAX)))
+        });
+        self.connection = Some(opened.await?);
+        Ok(())
+    }
+}
+
+fn explain(error: ClientError) -> ClientError {
+    let ClientError::Refused(problem) = error else { return error };
+    let problem = match problem.code.as_str() {
+        // Transient: the node may still fetch the commit, and another node may have it.
+        codes::CURSOR => {
+            let detail = "the node has not reached this position; retry, or check the network";
+            Problem { status: 503, detail: detail.to_owned(), ..problem }
+        }
+        codes::PARAMETER if problem.detail.starts_with("kinds") => {
+            let detail = "the node has no feed of final readings; upgrade the node";
+            Problem { detail: detail.to_owned(), ..problem }
+        }
+        _ => problem,
+    };
+    problem.into()
+}
