@@ -1,13 +1,17 @@
-"""Builds the wheel: the Python files and the C library as a shared one (PEP 517).
+"""Builds the wheel: the Python files and two shared libraries (PEP 517), or `backend.py FOLDER`.
 
-Needs cargo and cc, and nothing from the network but what cargo needs. An in-tree backend, because
-what is to do is one build and one zip file (docs/decisions/devices.md).
+Needs cargo and cc, and nothing from the network but what cargo needs (docs/decisions/devices.md).
+WEFT_PYTHON_BUILD selects the library of `Client`: `release`, `debug`, or `device` for none.
 """
+
+from __future__ import annotations
 
 import base64
 import hashlib
+import os
 import pathlib
 import subprocess
+import sys
 import sysconfig
 import zipfile
 
@@ -15,9 +19,22 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 VERSION = "0.1.0"
 INFO = f"weft_client-{VERSION}.dist-info"
+METADATA = f"""Metadata-Version: 2.1
+Name: weft-client
+Version: {VERSION}
+License: Apache-2.0
+Requires-Python: >=3.9
+Provides-Extra: arrow
+Requires-Dist: pyarrow>=14; extra == "arrow"
+"""
+BUILDS = {
+    "release": "cargo rustc --release --locked --package weft-python -- -C strip=symbols",
+    # The selection of the tests, so that no dependency is built again.
+    "debug": "cargo build --workspace --all-features --lib --example weft-compat-client",
+}
 
 
-def shared_library():
+def device_library() -> pathlib.Path:
     """Builds client/c and returns the path of the shared library made of it."""
     target = ROOT / "target" / "tiny"
     manifest = str(ROOT / "client" / "c" / "Cargo.toml")
@@ -30,24 +47,43 @@ def shared_library():
     return made
 
 
-def build_wheel(wheel_directory, config_settings=None, metadata_directory=None):
+def client_library(profile: str) -> pathlib.Path:
+    """Builds the Rust package of this folder and returns the path of its library."""
+    if profile not in BUILDS:
+        sys.exit(f"invalid WEFT_PYTHON_BUILD {profile!r}; set release, debug or device")
+    subprocess.run(BUILDS[profile].split(), cwd=ROOT, check=True)
+    return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / profile / "libweft_python.so"
+
+
+def build_wheel(wheel_directory: str, *_settings: object, **_named: object) -> str:
     """PEP 517: writes the wheel and returns its name. Any Python 3, this platform."""
     platform = sysconfig.get_platform().replace("-", "_").replace(".", "_")
     tag = f"py3-none-{platform}"
+    sources = sorted((HERE / "weft_client").iterdir())
+    parts = [source for source in sources if source.suffix in (".py", ".pyi", ".typed")]
+    if (profile := os.environ.get("WEFT_PYTHON_BUILD") or "release") != "device":
+        parts.append(client_library(profile))
     files = {
-        "weft_client/__init__.py": (HERE / "weft_client" / "__init__.py").read_bytes(),
-        "weft_client/libweft_client.so": shared_library().read_bytes(),
-        f"{INFO}/METADATA": f"Metadata-Version: 2.1\nName: weft-client\nVersion: {VERSION}\n"
-        "License: Apache-2.0\nRequires-Python: >=3.9\n".encode(),
+        **{f"weft_client/{part.name}": part.read_bytes() for part in [*parts, device_library()]},
+        f"{INFO}/METADATA": METADATA.encode(),
         f"{INFO}/WHEEL": "Wheel-Version: 1.0\nGenerator: weft\nRoot-Is-Purelib: false\n"
         f"Tag: {tag}\n".encode(),
     }
+    compression = zipfile.ZIP_STORED if profile == "debug" else zipfile.ZIP_DEFLATED
     name = f"weft_client-{VERSION}-{tag}.whl"
     record = ""
-    with zipfile.ZipFile(pathlib.Path(wheel_directory) / name, "w", zipfile.ZIP_DEFLATED) as wheel:
+    with zipfile.ZipFile(pathlib.Path(wheel_directory) / name, "w", compression) as wheel:
         for path, content in files.items():
             wheel.writestr(path, content)
             digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=")
             record += f"{path},sha256={digest.decode()},{len(content)}\n"
         wheel.writestr(f"{INFO}/RECORD", f"{record}{INFO}/RECORD,,\n")
     return name
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+        sys.exit("usage: backend.py FOLDER")
+    folder = pathlib.Path(sys.argv[1])
+    folder.mkdir(parents=True, exist_ok=True)
+    print(folder / build_wheel(str(folder)))

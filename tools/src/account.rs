@@ -9,14 +9,15 @@
 //!
 //! For a key URI, `key_source` selects the place of these files.
 //!
-//! Invariant: commands on this machine never use a sequence number of an account twice.
+//! Invariant: commands on this machine never use a sequence number of an account twice. A number
+//! is on disk before its body is sent. The packages for Python and TypeScript keep the same rules.
 
 use std::{
     collections::BTreeMap,
     env,
     fmt::Display,
     fs::{self, File, OpenOptions, TryLockError},
-    io::{ErrorKind, Read as _, Seek as _, Write as _},
+    io::{self, ErrorKind, Read as _, Seek as _, Write as _},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -266,18 +267,24 @@ impl Account {
         Ok(poster)
     }
 
-    /// Stores the next sequence number of `poster`.
+    /// Stores the next sequence number of `poster`, durably.
     pub async fn remember(&mut self, poster: &Poster) -> Result<(), Failure> {
+        self.reserve(poster, 0).await
+    }
+
+    /// Stores the number after the next `count` bodies of `poster`, before any of them is sent. A
+    /// registration keeps its number free until a node accepts it.
+    pub(crate) async fn reserve(&mut self, poster: &Poster, count: u64) -> Result<(), Failure> {
+        let first = poster.next_sequence().await;
+        let next = if first.registers() { first.0 } else { first.0.saturating_add(count) };
         let mut counts = self.read_counts();
         if counts.len() >= NETWORKS_MAX {
             counts.clear();
         }
-        counts.insert(poster.genesis().to_string(), poster.next_sequence().await.0);
-        let Some(file) = &mut self.counts else { return Ok(()) };
+        let is_new = counts.insert(poster.genesis().to_string(), next) != Some(next);
+        let Some(file) = self.counts.as_mut().filter(|_| is_new) else { return Ok(()) };
         let text = serde_json::to_string_pretty(&counts).map_err(Failure::failed)?;
-        let written = file.rewind().and_then(|()| file.set_len(0));
-        let written = written.and_then(|()| file.write_all(text.as_bytes()));
-        written.map_err(|error| {
+        overwrite(file, text).map_err(|error| {
             Failure::failed(format!("cannot store the next sequence number: {error}"))
         })
     }
@@ -305,6 +312,17 @@ impl Account {
         let read = file.rewind().and_then(|()| file.read_to_string(&mut text));
         read.ok().and_then(|_| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
+}
+
+/// Replaces JSON by one write. A truncation would lose the numbers in a crash, and a new file would
+/// lose the lock.
+fn overwrite(file: &mut File, text: String) -> io::Result<()> {
+    let old_length = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
+    let mut bytes = text.into_bytes();
+    bytes.resize(bytes.len().max(old_length), b' ');
+    file.rewind()?;
+    file.write_all(&bytes)?;
+    file.sync_data()
 }
 
 fn unfit_key(path: &Path, cause: &str) -> Failure {

@@ -32,13 +32,16 @@ pub struct Failure {
     exit: Exit,
     cause: String,
     next: Option<String>,
+    /// Code of the API or of the outcome, for programs.
+    #[cfg_attr(not(feature = "embed"), expect(dead_code, reason = "commands have exit codes"))]
+    code: Option<Box<str>>,
     /// The reader of standard output closed it. Not an error, and there is nobody to report to.
     is_closed: bool,
 }
 
 impl Failure {
     pub(crate) fn new(exit: Exit, cause: impl Display) -> Self {
-        Self { exit, cause: cause.to_string(), next: None, is_closed: false }
+        Self { exit, cause: cause.to_string(), next: None, code: None, is_closed: false }
     }
 
     /// A failure of this machine.
@@ -64,6 +67,15 @@ impl Failure {
     /// Puts the failed step in front of the cause.
     pub(crate) fn during(self, what: impl Display) -> Self {
         Self { cause: format!("{what}: {}", self.cause), ..self }
+    }
+
+    pub(crate) fn with_code(self, code: &str) -> Self {
+        Self { code: Some(code.into()), ..self }
+    }
+
+    #[cfg(feature = "embed")]
+    pub(crate) fn code(&self) -> Option<&str> {
+        self.code.as_deref()
     }
 
     pub(crate) const fn exit(&self) -> Exit {
@@ -97,7 +109,11 @@ impl From<ClientError> for Failure {
             ClientError::Refused(problem) if problem.status == 404 => Exit::NotFound,
             ClientError::Refused(_) | ClientError::Late { .. } => Exit::Refused,
         };
-        let failure = Self::new(exit, &error);
+        let code = match &error {
+            ClientError::Late { .. } => Some("late".into()),
+            _ => error.problem().map(|problem| problem.code.as_str().into()),
+        };
+        let failure = Self { code, ..Self::new(exit, &error) };
         match (&error, error.next_step()) {
             // A TLS error has a next step of its own, and no local node has an https address.
             (ClientError::Unreachable { url, .. }, Some(next)) if url.starts_with("https") => {

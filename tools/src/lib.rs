@@ -2,7 +2,8 @@
 //!
 //! One file per command below `commands`. Each takes its arguments and the output, and returns
 //! nothing or a [`failure::Failure`] with its exit code. The public modules are the shared part:
-//! arguments, output, exit codes, keys and local networks.
+//! arguments, output, exit codes, keys and local networks. The feature `embed` serves the Python
+//! package with the same code.
 //!
 //! Invariant: only `cli` and this file import a command. Shared code is beside `commands`.
 //!
@@ -18,12 +19,15 @@ mod cli;
 mod commands;
 mod data;
 mod devices;
+#[cfg(feature = "embed")]
+pub mod embed;
 pub mod failure;
 mod files;
 mod governance;
 mod help;
 mod import;
 mod key_source;
+mod market;
 pub mod network;
 pub mod output;
 pub mod ports;
@@ -48,8 +52,8 @@ use self::{
     commands::{
         address, agree, balance, bench, committee, completions, config, context, dev, device,
         doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key, label,
-        market, node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams,
-        tail, token, verify,
+        node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams, tail,
+        token, verify,
     },
     failure::Failure,
     output::Output,
@@ -94,7 +98,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Agree(args) => agree::run(args, output).await,
         Command::Token(args) => token::run(&args, output),
         Command::Key(args) => key::run(args, output).await,
-        Command::Market(args) => market::run(args, output).await,
+        Command::Market(args) => commands::market::run(args, output).await,
         Command::Post(args) => post::run(args, output).await,
         Command::Streams(args) => streams::run(args, output).await,
         Command::Read(args) => read::run(args, output).await,

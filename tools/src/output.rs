@@ -14,12 +14,20 @@ use crate::failure::Failure;
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
     json: bool,
+    /// Receiver of notes in place of standard error.
+    notes: Option<fn(&str)>,
 }
 
 impl Output {
     /// Output as JSON, or as text for people.
     pub const fn new(json: bool) -> Self {
-        Self { json }
+        Self { json, notes: None }
+    }
+
+    /// Output of a library, which passes its notes to the program.
+    #[cfg(feature = "embed")]
+    pub(crate) const fn with_notes(notes: fn(&str)) -> Self {
+        Self { json: true, notes: Some(notes) }
     }
 
     pub(crate) const fn is_json(self) -> bool {
@@ -57,6 +65,9 @@ impl Output {
     /// Prints a note to standard error. Errors are ignored: a closed standard error must not stop
     /// the command.
     pub fn note(self, text: &str) {
+        if let Some(notes) = self.notes {
+            return notes(&foreign::lines(text));
+        }
         let line = if self.json { &serde_json::json!({ "note": text }).to_string() } else { text };
         let _ = writeln!(io::stderr(), "{}", foreign::lines(line));
     }

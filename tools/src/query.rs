@@ -1,6 +1,9 @@
 //! Queries by time for `weft read` and `weft export`: shared arguments, paging and notes.
 
+pub(crate) mod issuers;
 mod merge;
+pub(crate) mod proof;
+pub(crate) mod streams;
 
 use std::time::{Duration, Instant};
 
@@ -37,28 +40,28 @@ pub(crate) struct QueryArgs {
     /// Start of the range, inclusive: 2026-12-15, "2026-12-15 14:00", 2026-12-15T14:00+01:00, or a
     /// span before now such as 2h or 30d
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
-    since: Option<String>,
+    pub(crate) since: Option<String>,
     /// End of the range, exclusive
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
-    until: Option<String>,
+    pub(crate) until: Option<String>,
     /// Only the newest N readings of the range, for each stream
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    last: Option<u32>,
+    pub(crate) last: Option<u32>,
     /// Read and write times in the time zone of TZ or of this machine [default: UTC]
     #[arg(long)]
-    local: bool,
+    pub(crate) local: bool,
     /// Only readings posted by this address, label or device [default: your device, or the account
     /// that posted to the stream first]
     #[arg(long, value_name = "ADDRESS")]
-    issuer: Option<String>,
+    pub(crate) issuer: Option<String>,
     /// Readings of all accounts that post to the stream
     #[arg(long, conflicts_with = "issuer")]
-    all_issuers: bool,
+    pub(crate) all_issuers: bool,
     /// Read the name as a pattern, even if a stream has exactly this name
     #[arg(long)]
-    pattern: bool,
+    pub(crate) pattern: bool,
     #[command(flatten)]
-    private: Box<PrivateArgs>,
+    pub(crate) private: Box<PrivateArgs>,
     #[command(flatten)]
     pub(crate) target: Target,
 }
@@ -84,12 +87,21 @@ impl Query {
         args: &QueryArgs,
         at: Option<&str>,
     ) -> Result<Self, Failure> {
+        Self::with_node(args.target.client()?, stream, args, at).await
+    }
+
+    /// Like [`Self::new`], with an open client of the node in `args`.
+    pub(crate) async fn with_node(
+        node: NodeClient,
+        stream: StreamName,
+        args: &QueryArgs,
+        at: Option<&str>,
+    ) -> Result<Self, Failure> {
         let (zone, now) = (time_zone(args.local)?, machine_time());
         let parse = |flag: &str, text: Option<&str>| {
             let time = text.map(|text| time_text::parse_past(text, now, &zone)).transpose();
             time.map_err(|error| Failure::usage(error).during(flag))
         };
-        let node = args.target.client()?;
         let (issuer, prefix) =
             select_issuer(&node, args.issuer.as_deref(), stream.as_str()).await?;
         let selection = TimeQuery {
@@ -228,7 +240,7 @@ pub(crate) async fn retry<T>(
         };
         match error.problem() {
             Some(problem) if problem.code == codes::PARAMETER => {
-                return Err(Failure::usage(&problem.detail));
+                return Err(Failure::usage(&problem.detail).with_code(&problem.code));
             }
             Some(problem) if problem.code == codes::INDEXING => {}
             _ if has_begun && error.is_transient() && began.elapsed() < OUTAGE_MAX => {}

@@ -11,18 +11,18 @@ use crate::failure::Failure;
 pub(crate) const API_PORT: u16 = 14_265;
 
 /// Arguments that select a node.
-#[derive(Clone, clap::Args)]
+#[derive(Clone, PartialEq, Eq, clap::Args)]
 pub struct Target {
     /// API address of the node; several addresses, separated by commas, are tried in order
     #[arg(long, value_name = "URL", env = "WEFT_NODE", default_value = DEFAULT_NODES)]
     #[arg(global = true)]
-    node: String,
+    pub(crate) node: String,
     /// PEM file with additional trusted certificate authorities
     #[arg(long, global = true, value_name = "FILE", env = "WEFT_CA_FILE")]
-    ca: Option<PathBuf>,
+    pub(crate) ca: Option<PathBuf>,
     /// Reader token, if the node requires one; prefer the variable, which other users cannot see
     #[arg(long, global = true, value_name = "TOKEN", env = "WEFT_TOKEN", hide_env_values = true)]
-    token: Option<String>,
+    pub(crate) token: Option<String>,
 }
 
 impl Target {

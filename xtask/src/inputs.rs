@@ -27,6 +27,17 @@ pub(crate) const WASM: Inputs = &["core", "modules", "client", "node/explorer"];
 pub(crate) const COUNTED: Inputs =
     &["core", "modules/vm", "client", "storage", "benches", "xtask/src/counts"];
 
+/// The package, the shared code of the commands, and the services that the package talks to.
+pub(crate) const PYTHON: Inputs = &[
+    "core",
+    "client",
+    "market",
+    "node/src/api",
+    "gateway/src",
+    "tools/src",
+    "testing/python",
+    "testing/compat/program.py",
+];
 /// Tests also read data files, so only docs are no input.
 pub(crate) const TESTED: Inputs = &[".", ":!*.md"];
 

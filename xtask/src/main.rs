@@ -27,6 +27,7 @@ mod lints;
 mod lock;
 mod mutants;
 mod nextest;
+mod python;
 mod reference;
 mod report;
 mod scripts;

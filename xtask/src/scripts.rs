@@ -13,9 +13,8 @@ use crate::steps::Passed;
 
 /// Exempt files: those that are older than this step.
 const EXEMPT: &[&str] = &[
-    "client/python/backend.py",
     "client/python/examples/post.py",
-    "client/python/weft_client/__init__.py",
+    "client/python/weft_client/device.py",
     "core/tests/data/pay_chain.py",
     "node/explorer/account.js",
     "node/explorer/app.js",
@@ -51,7 +50,7 @@ const TSC: &str = "node target/tools/javascript/node_modules/typescript/bin/tsc 
 /// Checks every file that is not exempt.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     let (mut notes, mut unchecked) = (Vec::new(), Vec::new());
-    let python = files(shell, &["*.py"])?;
+    let python = files(shell, &["*.py", "*.pyi"])?;
     if shell.has("python3") {
         check_python(shell, &python)?;
         notes.push(format!("{} files in Python", python.len()));
@@ -106,7 +105,7 @@ fn check_python(shell: &Shell, files: &[String]) -> Result<()> {
         let strict = if is_test(folder) { "" } else { "--strict" };
         let check = Command::new(&format!("{MYPY} {strict} {}", paths.join(" ")));
         // `xtask/reference` uses the module of `testing/compat` that runs the program `weft`.
-        shell.run(&check.env("MYPYPATH", "testing/compat"))?;
+        shell.run(&check.env("MYPYPATH", "testing/compat:client/python"))?;
     }
     Ok(())
 }

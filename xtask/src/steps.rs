@@ -2,11 +2,14 @@
 
 use anyhow::Result;
 
-use crate::inputs::{self, Inputs};
 use crate::shell::Shell;
 use crate::{
     alerts, bare, compat, counts, data, deny, guides, lints, mutants, nextest, reference, scripts,
     semver, suites, tidy, tiny, unit, wasm,
+};
+use crate::{
+    inputs::{self, Inputs},
+    python,
 };
 
 /// Result of a step that passed.
@@ -63,6 +66,7 @@ pub(crate) const STEPS: &[Step] = &[
     submission("unit", "systemd accepts the units", inputs::DEPLOY, unit::step),
     submission("alerts", "each alert rule can fire", inputs::DEPLOY, alerts::step),
     submission("guides", "the commands of the short guides work", inputs::GUIDES, guides::step),
+    submission("python", "the Python package works with a node", inputs::PYTHON, python::step),
     submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
     submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
     submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step),
@@ -75,6 +79,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("sql", "weft-data passes with the feature sql", data::sql_step),
     release("engines", "V8 and wasmi agree on random modules", suites::engines),
     release("delivery", "MQTT clients lose no reading when a gateway dies", suites::delivery),
+    release("wheel", "Python programs outlast kills, and pass mypy", suites::python),
     release("mdns", "devices find each other by multicast DNS", suites::mdns),
     release("hsm", "node, gateway and commands sign through PKCS #11", suites::hsm),
     release("openapi", "a node answers as its OpenAPI document says", suites::openapi),

@@ -57,6 +57,10 @@ pub(crate) fn package(shell: &Shell) -> Result<Passed> {
     run(shell, "package")
 }
 
+pub(crate) fn python(shell: &Shell) -> Result<Passed> {
+    run(shell, "python")
+}
+
 pub(crate) fn upgrade(shell: &Shell) -> Result<Passed> {
     run(shell, "compat")
 }

@@ -67,7 +67,8 @@ async fn readings_sealed_in_c_and_python_reach_the_node() {
     assert_eq!(texts(&readings(&client, "own/c", 3).await), ["21.4", "21.5", "21.6"]);
 
     run("python3", &["-m", "venv", &at("venv")]);
-    run(at("venv/bin/pip"), &["install", "--quiet", "--no-index", "client/python"]);
+    let install = ["install", "--quiet", "--no-index", "client/python"];
+    run("env", &[&["WEFT_PYTHON_BUILD=device", &at("venv/bin/pip")], &install[..]].concat());
     let url = format!("http://{address}");
     let seed = at("python.seed");
     // Proxies are for other machines. This one does not speak HTTP, and would receive the token.

@@ -1,23 +1,18 @@
 //! `weft proof`: downloads the proof of a transaction and its outcome, for offline verification.
 
-use std::{
-    fs,
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{fs, path::PathBuf, time::Duration};
 
 use serde_json::json;
-use tokio::time::sleep;
-use weft_client::host::{ClientError, codes, content::history::HistoryPosition};
-use weft_core::{codec::Encode as _, digest::TxId};
+use weft_client::host::content::history::HistoryPosition;
 use weft_job::{ProofQuery, Task};
 
 use crate::{
-    args::id::{IdKind, ShortId},
+    args::id::ShortId,
     data::{self, RemoteArgs},
     failure::Failure,
     files::committee_file,
     output::Output,
+    query::proof,
     target::Target,
 };
 
@@ -69,19 +64,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         (id, None) => id.expect("the parser requires an id or a history"),
     };
-    let node = args.target.client()?;
-    let id: TxId = id.resolve(&node, IdKind::Transaction).await?;
-    let until = Instant::now() + Duration::from_secs(args.patience);
-    let is_early = |error: &ClientError| error.has_code(codes::NOT_FINAL);
-    let bytes = loop {
-        match node.epoch_proof(id, trust).await {
-            Ok(proof) => break proof.to_bytes(),
-            Err(error) if is_early(&error) && Instant::now() < until => {
-                sleep(Duration::from_millis(200)).await;
-            }
-            Err(error) => return Err(error.into()),
-        }
-    };
+    let patience = Duration::from_secs(args.patience);
+    let bytes = proof::download(&args.target.client()?, &id, trust, patience).await?;
     if args.out.as_os_str() == "-" {
         return output.bytes(&bytes);
     }

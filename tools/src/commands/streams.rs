@@ -7,7 +7,7 @@ use crate::{
     files::labels::labelled,
     output::Output,
     print::describe,
-    query::retry,
+    query::streams::matching_page,
     target::Target,
     time::{date, now_ms},
 };
@@ -27,11 +27,9 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (node, pattern, mut after) = (args.target.client()?, args.pattern.as_ref(), None::<String>);
-    let (covering, mut is_empty) = (pattern.map(StreamFilter::covering), true);
+    let mut is_empty = true;
     loop {
-        let request = async || node.streams(covering.as_ref(), after.as_deref()).await;
-        let mut page = retry(after.is_some(), output, request).await?;
-        page.streams.retain(|stream| pattern.is_none_or(|pattern| pattern.matches(&stream.name)));
+        let page = matching_page(&node, pattern, after.as_deref(), output).await?;
         if output.is_json() {
             page.streams.iter().try_for_each(|stream| output.value(stream))?;
         } else if !page.streams.is_empty() {

@@ -4,8 +4,6 @@
 //! second one starts after the last cursor of the first. The readings of a batch share one cursor
 //! and are printed together.
 
-mod issuers;
-
 use std::{
     io::{self, IsTerminal as _},
     pin::pin,
@@ -15,17 +13,20 @@ use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::{
-    Cursor, EventFilter, NodeClient, NodeEvent, Reading, ReadingView, StreamFilter,
+    Cursor, EventFilter, NodeEvent, Reading, ReadingView,
     content::{Decoded, senml},
 };
 use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
 
-use self::issuers::StreamIssuers;
 use crate::{
     failure::{Exit, Failure},
     files::labels,
     output::{Output, text_or_hex},
-    query::{note_exact_name, select_issuer, wildcard_filter},
+    query::{
+        issuers::{self, StreamIssuers},
+        select_issuer,
+        streams::select_pattern,
+    },
     target::Target,
     time::date,
 };
@@ -66,7 +67,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     // Programs receive the readings of all issuers, which is a released interface.
     let is_for_people = io::stdout().is_terminal() && !output.is_json();
     let mut issuers = (!is_selected).then(|| StreamIssuers::new(is_for_people));
-    let pattern = select_pattern(&node, &args, output).await;
+    let pattern = select_pattern(&node, &args.stream, args.pattern, output).await;
     let (issuer, prefix) = match select_issuer(&node, args.issuer.as_deref(), &args.stream).await {
         // The node refuses an unknown name, with the released exit code.
         Err(unknown) if unknown.exit() == Exit::Usage => {
@@ -96,7 +97,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                     continue;
                 }
                 if let Some(issuers) = &mut issuers
-                    && !issuers.admit(&node, &reading, output).await
+                    && !issuers.admit(&node, name, &reading.issuer, output).await
                 {
                     continue;
                 }
@@ -113,18 +114,6 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
     }
     Ok(())
-}
-
-/// `None` if the argument names one stream. A pattern also covers streams that begin later.
-async fn select_pattern(node: &NodeClient, args: &Args, output: Output) -> Option<StreamFilter> {
-    let filter = wildcard_filter(&args.stream)?;
-    if !args.pattern
-        && let (Some(_), _) = issuers::look_up(node, &args.stream).await
-    {
-        note_exact_name(&filter, output);
-        return None;
-    }
-    Some(filter)
 }
 
 /// A reading as it is printed.

@@ -38,7 +38,7 @@ pub(crate) struct PrivateArgs {
     /// Grant and gateway of a private device, as `weft grant create` prints them; needed once. An
     /// owner omits the grant
     #[arg(long, value_name = "GRANT@ID@HOST:PORT", conflicts_with_all = ["sealed", "all_issuers"])]
-    share: Option<Share>,
+    pub(crate) share: Option<Share>,
     /// For a private or paid stream: select the sealed batches on the ledger
     #[arg(long)]
     pub(crate) sealed: bool,

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, vec};
 use weft_client::host::{FinalReading, StreamFilter};
 use weft_core::tx::StreamName;
 
-use super::{PAGE_READINGS, Query, QueryArgs, retry};
+use super::{PAGE_READINGS, Query, QueryArgs, streams::matching_page};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -107,12 +107,10 @@ async fn list(
     is_forced: bool,
     output: Output,
 ) -> Result<Option<Vec<StreamName>>, Failure> {
-    let (pattern, mut after, mut names) = (filter.covering(), None::<String>, Vec::new());
+    let (mut after, mut names) = (None::<String>, Vec::new());
     loop {
-        let request = async || query.node.streams(Some(&pattern), after.as_deref()).await;
-        let page = retry(after.is_some(), output, request).await?;
-        let is_selected = |name: &str| filter.matches(name) && name.starts_with(&query.prefix);
-        for stream in page.streams.iter().filter(|stream| is_selected(&stream.name)) {
+        let page = matching_page(&query.node, Some(filter), after.as_deref(), output).await?;
+        for stream in page.streams.iter().filter(|stream| stream.name.starts_with(&query.prefix)) {
             if !is_forced && stream.name == filter.as_str() {
                 note_exact_name(filter, output);
                 return Ok(None);

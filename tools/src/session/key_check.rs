@@ -31,6 +31,7 @@ pub(crate) async fn require_in_force(
                 "key {key} is not in force for {address}, so its transactions do not count"
             );
             return Err(Failure::new(Exit::Refused, cause)
+                .with_code("bad_key")
                 .next("select the current key with --key; for a device, see `weft device show`"));
         }
         sleep(PATIENCE / 5).await;

@@ -6,6 +6,7 @@ mod costs;
 pub(crate) mod funds;
 pub(crate) mod key_check;
 pub(crate) mod payment;
+pub(crate) mod sender;
 pub(crate) mod shared_key;
 
 use std::time::Duration;
@@ -41,6 +42,7 @@ impl<'a> Pending<'a> {
         poster: &'a Poster,
         post: impl Future<Output = Result<Posted, impl Into<Failure>>>,
     ) -> Result<Self, Failure> {
+        account.reserve(poster, 1).await?;
         let posted: Result<_, Failure> = post.await.map_err(Into::into);
         account.remember(poster).await?;
         let posted @ Posted { id, body, sequence, .. } = posted?;
@@ -58,16 +60,18 @@ impl<'a> Pending<'a> {
 
     /// Waits until the transaction took effect, and returns the index of its commit.
     pub(crate) async fn settle(&mut self) -> Result<u64, Failure> {
-        let refused = |why: &str| {
+        let refused = |code: &str, why: &str| {
             let cause = format!("transaction {} had no effect: {why}", self.posted.id);
-            Failure::new(Exit::Refused, cause).next("check `weft balance` and `weft history`")
+            Failure::new(Exit::Refused, cause)
+                .with_code(code)
+                .next("check `weft balance` and `weft history`")
         };
         let status = match self.poster.finish(self.posted.body, FINAL_TIME).await? {
             FinalOutcome::Outcome(status) => status,
-            FinalOutcome::Expired => return Err(refused("it expired")),
+            FinalOutcome::Expired => return Err(refused("expired", "it expired")),
         };
         if let Some(outcome) = status.outcome.as_ref().filter(|outcome| !outcome.is_applied()) {
-            return Err(refused(&outcome.detail));
+            return Err(refused(&outcome.code, &outcome.detail));
         }
         self.describe(json!(status));
         Ok(status.commit.unwrap_or_default())

@@ -7,33 +7,27 @@ use std::{
     fs::{File, OpenOptions},
     path::{Path, PathBuf},
     pin::pin,
-    sync::Arc,
     time::Duration,
 };
 
 use clap::value_parser;
 use tokio::time::{Instant, sleep_until};
-use weft_client::host::{
-    NodeClient,
-    market::{Budget, HttpLedger, MarketError, PurchaseEvent, PurchasedReading, StreamPurchase},
-};
+use weft_client::host::market::{Budget, PurchasedReading};
 use weft_core::{
-    digest::BodyId,
     market::batch::{Reading, SealLevel},
     units::Amount,
 };
-use weft_market::{
-    buyer::{EndReason, Exposure},
-    drive::{LedgerError, OpenError},
-};
+use weft_market::buyer::Exposure;
 
-use super::{
-    ReadingRow, context::ContextArgs, end::is_unlisted, errors::from_end, trust::TrustArgs,
-};
+use super::ReadingRow;
 use crate::{
-    args::id::{IdKind, ShortId},
+    args::id::ShortId,
     failure::Failure,
-    governance::progress::params_in_force,
+    market::{
+        context::ContextArgs,
+        purchase::{Purchase, parse_level},
+        trust::TrustArgs,
+    },
     output::Output,
     signals::shutdown_signal,
 };
@@ -72,15 +66,6 @@ pub(crate) struct Args {
     context: ContextArgs,
 }
 
-fn parse_level(text: &str) -> Result<SealLevel, String> {
-    match text {
-        "gateway" => Ok(SealLevel::Gateway),
-        "batch" => Ok(SealLevel::Batch),
-        "message" => Ok(SealLevel::Message),
-        _ => Err("expected gateway, batch or message".to_owned()),
-    }
-}
-
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut table = args.csv.as_deref().map(Table::open).transpose()?;
     let budget = Budget {
@@ -90,97 +75,29 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         readings: args.limit,
         ..Budget::of(args.max)
     };
-    let offer = args.context.resolve(&args.offer, IdKind::Offer).await?;
-    let context = args.context.open(output).await?;
-    let (key, dir) = (context.key.clone(), args.context.buyer_dir(offer));
-    let genesis_file = args.context.genesis_file(offer);
-    let trust = args.trust.load(&context.node, &genesis_file).await?;
-    let ledger = match trust {
-        Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
-        None => context.ledger.clone(),
-    };
-    let purchase = StreamPurchase::open(offer, budget, &dir, key, ledger).await;
-    context.lock.share().await?;
-    let mut purchase = match purchase {
-        Ok(purchase) => purchase,
-        Err(error) => return Err(describe_opening_error(error, &context.node).await),
-    };
-    output.note(&format!("channel {}", purchase.channel()));
-    let stream = purchase.listing().offer.stream.as_str().to_owned();
+    let mut purchase =
+        Purchase::open(&args.offer, budget, &args.context, &args.trust, output).await?;
+    let stream = purchase.stream.listing().offer.stream.as_str().to_owned();
     let mut asked = pin!(shutdown_signal());
-    let (mut left, mut deadline, mut reason) = (args.limit.unwrap_or(u64::MAX), None, None);
+    let (mut left, mut deadline) = (args.limit.unwrap_or(u64::MAX), None);
     if left == 0 {
-        purchase.stop();
+        purchase.stream.stop();
     }
     loop {
-        let event = tokio::select! {
+        let bought = tokio::select! {
             asked = &mut asked, if deadline.is_none() => {
                 asked?;
-                purchase.stop();
+                purchase.stream.stop();
                 deadline = Some(Instant::now() + STOP_TIMEOUT);
                 continue;
             }
             () = wait_for(deadline) => return Ok(()),
-            event = purchase.next() => event,
+            bought = purchase.next() => bought?,
         };
-        match event.transpose()? {
-            None => break,
-            // The chunk is not confirmed, so the next run prints all its readings.
-            Some(PurchaseEvent::Reading(_)) if left == 0 => return Ok(()),
-            Some(PurchaseEvent::Reading(bought)) => {
-                print(&stream, &bought, purchase.blinding(), &mut table, output)?;
-                left = left.saturating_sub(1);
-            }
-            Some(PurchaseEvent::Gap { from, to }) => {
-                output.note(&format!(
-                    "gap: chunks {from} to {} are missing: the seller deleted them, or another \
-                     copy of this directory bought them",
-                    to - 1
-                ));
-            }
-            Some(PurchaseEvent::Waiting(cause)) => {
-                report_wait(&cause, &context.node, offer, output).await
-            }
-            // The loop continues until the received readings are recorded.
-            Some(PurchaseEvent::Ended(end)) => reason = Some(end),
-        }
-    }
-    report_end(reason, output)
-}
-
-async fn report_wait(cause: &str, node: &NodeClient, offer: BodyId, output: Output) {
-    output.note(&format!("waiting: {cause}"));
-    if is_unlisted(node, offer).await {
-        output.note("the offer has ended; `weft balance` shows when the deposit returns");
-    }
-}
-
-fn report_end(reason: Option<EndReason>, output: Output) -> Result<(), Failure> {
-    match reason {
-        None | Some(EndReason::Stopped) => Ok(()),
-        Some(reason @ EndReason::SpendCap { .. }) => {
-            output.note(&reason.to_string());
-            Ok(())
-        }
-        Some(reason) => Err(from_end(&reason)),
-    }
-}
-
-/// Describes why no channel was opened. Names the minimum deposit if the deposit is too small.
-async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Failure {
-    let is_small = matches!(
-        &error,
-        MarketError::Open(OpenError::Ledger(LedgerError::Refused { code, .. }))
-            if code == "small_deposit"
-    );
-    let failure = Failure::from(error);
-    match params_in_force(node).await {
-        Ok(params) if is_small => failure.next(format!(
-            "raise --max to at least {}, the minimum deposit of a channel, plus the amount already \
-             spent on this offer",
-            params.dust
-        )),
-        _ => failure,
+        // After the limit the chunk is not confirmed, so the next run prints all its readings.
+        let Some(bought) = bought.filter(|_| left > 0) else { return Ok(()) };
+        print(&stream, &bought, purchase.stream.blinding(), &mut table, output)?;
+        left -= 1;
     }
 }
 

@@ -15,11 +15,12 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{context::ContextArgs, sell::DAYS_MAX};
+use super::sell::DAYS_MAX;
 use crate::{
     args::id::{IdKind, ShortId},
     failure::{Exit, Failure},
     files::labels::labelled,
+    market::context::ContextArgs,
     output::Output,
     time::{date, now_ms},
 };

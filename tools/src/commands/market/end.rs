@@ -4,19 +4,18 @@ use std::time::Duration;
 
 use serde_json::json;
 use tokio::time::sleep;
-use weft_client::host::{ListedOffer, NodeClient, codes, market::post};
+use weft_client::host::{ListedOffer, NodeClient, market::post};
 use weft_core::{
-    digest::BodyId,
     market::objects::Listing,
     tx::{OfferEnd, Payload},
     units::Amount,
 };
 
-use super::context::ContextArgs;
 use crate::{
     args::id::{IdKind, ShortId},
     devices::{PAGE, for_each},
     failure::{Exit, Failure},
+    market::{context::ContextArgs, is_unlisted},
     output::Output,
     print::money::grouped,
 };
@@ -60,11 +59,6 @@ pub(super) async fn wait_for_end(node: &NodeClient, listing: &Listing) {
             return;
         }
     }
-}
-
-/// Whether the node answers that it has no such offer.
-pub(super) async fn is_unlisted(node: &NodeClient, offer: BodyId) -> bool {
-    node.offer(offer).await.is_err_and(|error| error.has_code(codes::NOT_FOUND))
 }
 
 async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Failure> {

@@ -2,9 +2,9 @@
 
 use weft_client::host::ListedOffer;
 
-use super::context::ContextArgs;
 use crate::{
-    devices::resolver, failure::Failure, files::labels::labelled, output::Output, time::date,
+    devices::resolver, failure::Failure, files::labels::labelled, market::context::ContextArgs,
+    output::Output, time::date,
 };
 
 /// Number of offers per request.

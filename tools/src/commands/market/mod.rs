@@ -8,9 +8,7 @@
 mod buy;
 mod channel_actions;
 mod channels;
-mod context;
 mod end;
-mod errors;
 mod list;
 mod private_source;
 mod reading_row;
@@ -18,7 +16,6 @@ mod revenue;
 mod sample;
 mod sell;
 mod source_choice;
-mod trust;
 
 use clap::Subcommand;
 use weft_core::{market::terms::WITHDRAW_DELAY, units::Amount};

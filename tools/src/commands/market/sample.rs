@@ -2,10 +2,11 @@
 
 use weft_client::host::market::sample;
 
-use super::{ReadingRow, context::ContextArgs};
+use super::ReadingRow;
 use crate::{
     args::id::{IdKind, ShortId},
     failure::Failure,
+    market::context::ContextArgs,
     output::Output,
 };
 

@@ -21,13 +21,11 @@ use weft_core::{
 };
 use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
 
-use super::{
-    context::ContextArgs, end::wait_for_end, private_source::PrivateSource,
-    source_choice::StreamArgs,
-};
+use super::{end::wait_for_end, private_source::PrivateSource, source_choice::StreamArgs};
 use crate::{
     failure::Failure,
     import::{guess, parse_content_type, source, telemetry::Gauges},
+    market::context::ContextArgs,
     output::Output,
     signals::shutdown_signal,
     time::now_ms,

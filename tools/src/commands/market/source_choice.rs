@@ -11,13 +11,11 @@ use std::{
 
 use weft_core::tx::StreamName;
 
-use super::{
-    context::ContextArgs,
-    private_source::{PrivateSource, cursor_file},
-};
+use super::private_source::{PrivateSource, cursor_file};
 use crate::{
     devices::{Resolver, names::RegistryArgs},
     failure::Failure,
+    market::context::ContextArgs,
     output::Output,
     private::{access::AccessSearch, share::Share},
 };

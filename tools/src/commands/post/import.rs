@@ -8,16 +8,16 @@ use std::{io, ops::Range};
 use weft_core::{time::Time, units::Sequence};
 
 use super::{
-    journal::{Digest, Import, Journal, Progress, sync_counts},
+    journal::{Digest, Import, Journal, Progress},
     note_skipped,
     overlap::Overlap,
-    sender::{Member, Sender},
 };
 use crate::{
     account::Account,
     failure::Failure,
     import::{destination::Destination, entry::Item, file::ReadingFile},
     output::Output,
+    session::sender::{Member, Sender},
 };
 
 /// Readings per journal entry.
@@ -144,7 +144,7 @@ impl Importer<'_> {
     /// Writes a group to the journal, after the stored sequence number that reserves its sequences.
     async fn keep(&mut self, journal: &mut Journal, progress: Progress) -> Result<(), Failure> {
         self.account.remember(self.sender.poster).await?;
-        let kept = sync_counts(self.account.stem()).and_then(|()| journal.keep(progress));
+        let kept = journal.keep(progress);
         self.note_unwritten(kept);
         Ok(())
     }

@@ -7,9 +7,8 @@
 //! Invariant: no other command uses the sequence numbers of a group in the journal.
 
 use std::{
-    fs::File,
     hash::Hasher as _,
-    io::{self, ErrorKind},
+    io::{self},
     path::{Path, PathBuf},
 };
 
@@ -92,15 +91,6 @@ impl Journal {
 
     fn write(&self) -> io::Result<()> {
         weft_durable::replace_file(&self.path, &serde_json::to_vec_pretty(&self.imports)?)
-    }
-}
-
-/// Syncs the stored sequence numbers beside a key file to disk.
-pub(super) fn sync_counts(key: &Path) -> io::Result<()> {
-    match File::open(beside(key, ".next")) {
-        Ok(file) => file.sync_all(),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(error),
     }
 }
 

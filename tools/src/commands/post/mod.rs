@@ -1,7 +1,7 @@
 //! `weft post`: posts a reading, the lines of standard input, or the readings of a file.
 //!
 //! `import` and `journal` post a file, and resume after an interruption. `overlap` finds rows that
-//! the stream has, and `sender` keeps the order of the others.
+//! the stream has.
 //!
 //! Invariant: ids are printed in the order of the readings, each after the node has stored its
 //! reading. The first error ends the command.
@@ -9,24 +9,19 @@
 mod import;
 mod journal;
 mod overlap;
-mod sender;
 
 use std::{fs, path::PathBuf};
 
 use clap::ArgGroup;
 use futures_util::StreamExt as _;
-use weft_client::host::{Attach, Poster};
+use serde_json::json;
+use weft_client::host::{Attach, Posted, Poster};
 use weft_core::{
     keys::Sign as _,
     tx::{ContentType, StreamName},
 };
 
-use self::{
-    import::Importer,
-    journal::Import,
-    overlap::Overlap,
-    sender::{Member, Sender},
-};
+use self::{import::Importer, journal::Import, overlap::Overlap};
 use crate::{
     account::Account,
     failure::{Exit, Failure},
@@ -38,7 +33,10 @@ use crate::{
         source::{self, Items, Source},
     },
     output::Output,
-    session::key_check,
+    session::{
+        key_check,
+        sender::{Member, Sender},
+    },
     target::Target,
     time::clock_correction,
 };
@@ -113,12 +111,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let poster = account.poster(node.clone(), attach).await?;
     let (address, key) = (poster.address(), account.key().public_key().id());
     key_check::require_in_force(&node, &address, key).await?;
-    let mut sender = Sender::new(&account, &poster, &node, output);
+    let mut report = |posted: &Posted| show(posted, &args.stream, output);
+    let mut sender = Sender::new(&account, &poster, &node, &mut report);
     let overlap = Overlap::new(&node, &poster, destination, &args.options.time, output).await;
     let posted = match source {
         Source::Stream(items) => {
             let overlap = (args.csv.is_some() || args.lines.is_some()).then_some(overlap);
-            let posted = post_all(items, destination, overlap, &mut sender, output).await;
+            let posted =
+                post_all(items, destination, overlap, &mut account, &mut sender, output).await;
             posted.map_err(|failure| match sender.count {
                 0 => failure,
                 count => failure.during(format!("after {count} readings")),
@@ -171,6 +171,7 @@ async fn post_all(
     items: Items,
     destination: Destination<'_>,
     mut overlap: Option<Overlap<'_>>,
+    account: &mut Account,
     sender: &mut Sender<'_>,
     output: Output,
 ) -> Result<(), Failure> {
@@ -193,11 +194,20 @@ async fn post_all(
             Ok::<_, Failure>(())
         };
         let collected = collect.await;
-        sender.post_next(&members).await?;
+        sender.post_next(account, &members).await?;
         collected?;
     }
     note_skipped(skipped, output);
     Ok(())
+}
+
+fn show(posted: &Posted, stream: &str, output: Output) -> Result<(), Failure> {
+    let Posted { id, body, position, sequence } = posted;
+    let value = json!({
+        "id": id.to_string(), "body": body.to_string(), "position": position,
+        "sequence": sequence.0, "stream": stream,
+    });
+    output.show(&value, || id.to_string())
 }
 
 fn note_skipped(count: u64, output: Output) {

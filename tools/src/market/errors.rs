@@ -7,6 +7,7 @@ use weft_market::{
     store::StoreError,
 };
 
+use super::DIRECTORY_LOCKED;
 use crate::failure::{Exit, Failure};
 
 impl From<MarketError> for Failure {
@@ -51,9 +52,10 @@ fn from_ledger(error: &LedgerError) -> Failure {
     };
     if code == codes::NOT_PROVEN {
         return Failure::new(Exit::NotProven, error)
+            .with_code(code)
             .next("the chunk was not paid; use another node of the network: --node URL");
     }
-    let failure = Failure::new(Exit::Refused, error);
+    let failure = Failure::new(Exit::Refused, error).with_code(code);
     match code.as_str() {
         "insufficient" => {
             failure.next("check `weft balance`; `weft faucet` funds an account on a dev network")
@@ -70,7 +72,7 @@ fn from_ledger(error: &LedgerError) -> Failure {
 
 fn from_store(error: &StoreError) -> Failure {
     match error {
-        StoreError::Locked { .. } => Failure::failed(error).next(
+        StoreError::Locked { .. } => Failure::failed(error).with_code(DIRECTORY_LOCKED).next(
             "stop the command that uses it (a running `sell` claims automatically), or choose \
              another directory with --dir DIR",
         ),

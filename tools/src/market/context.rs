@@ -24,29 +24,29 @@ use crate::{
 
 /// Arguments for node, account and directory.
 #[derive(Clone, Debug, clap::Args)]
-pub(super) struct ContextArgs {
+pub(crate) struct ContextArgs {
     /// Directory for the records of sales and purchases; created when first needed
     #[arg(long, value_name = "DIR", default_value = "weft-market")]
-    dir: PathBuf,
+    pub(crate) dir: PathBuf,
     /// Key file of the account [default: ~/.config/weft/key, created when first needed]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
-    pub(super) key: Option<PathBuf>,
+    pub(crate) key: Option<PathBuf>,
     #[command(flatten)]
-    target: Target,
+    pub(crate) target: Target,
 }
 
 /// Account that can post to the ledger. Holds the lock of its key until the key is shared.
-pub(super) struct AccountContext {
+pub(crate) struct AccountContext {
     /// Key of the account, which signs for its channels.
-    pub(super) key: Arc<Key>,
-    pub(super) lock: Arc<SharedKey>,
-    pub(super) node: NodeClient,
-    pub(super) ledger: Arc<HttpLedger>,
+    pub(crate) key: Arc<Key>,
+    pub(crate) lock: Arc<SharedKey>,
+    pub(crate) node: NodeClient,
+    pub(crate) ledger: Arc<HttpLedger>,
 }
 
 impl ContextArgs {
     /// Opens the account, and connects it to the node.
-    pub(super) async fn open(&self, output: Output) -> Result<AccountContext, Failure> {
+    pub(crate) async fn open(&self, output: Output) -> Result<AccountContext, Failure> {
         let node = self.target.client()?;
         let mut account = Account::open(self.key.as_deref(), output)?;
         let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
@@ -57,22 +57,22 @@ impl ContextArgs {
     }
 
     /// Completes the id of an offer or a channel.
-    pub(super) async fn resolve(&self, id: &ShortId, kind: IdKind) -> Result<BodyId, Failure> {
+    pub(crate) async fn resolve(&self, id: &ShortId, kind: IdKind) -> Result<BodyId, Failure> {
         id.resolve(&self.node()?, kind).await
     }
 
     /// Connects to the node without an account.
-    pub(super) fn node(&self) -> Result<NodeClient, Failure> {
+    pub(crate) fn node(&self) -> Result<NodeClient, Failure> {
         self.target.client()
     }
 
     /// Directory for the records of a stream for sale.
-    pub(super) fn seller_dir(&self, stream: &StreamName) -> PathBuf {
+    pub(crate) fn seller_dir(&self, stream: &StreamName) -> PathBuf {
         self.dir.join(format!("sell-{}", file_prefix(&stream.id().to_string())))
     }
 
     /// Directories of all streams that were ever for sale.
-    pub(super) fn seller_dirs(&self) -> Vec<PathBuf> {
+    pub(crate) fn seller_dirs(&self) -> Vec<PathBuf> {
         let Ok(found) = std::fs::read_dir(&self.dir) else { return Vec::new() };
         let paths = found.filter_map(Result::ok).map(|entry| entry.path());
         let is_seller = |path: &PathBuf| {
@@ -84,7 +84,7 @@ impl ContextArgs {
     }
 
     /// The directory with the records of `channel`, whose offer may have ended.
-    pub(super) fn seller_dir_of(
+    pub(crate) fn seller_dir_of(
         &self,
         channel: &LedgerChannel,
     ) -> Result<Option<PathBuf>, MarketError> {
@@ -107,17 +107,17 @@ impl ContextArgs {
     }
 
     /// Directory for the records of a purchase.
-    pub(super) fn buyer_dir(&self, offer: BodyId) -> PathBuf {
+    pub(crate) fn buyer_dir(&self, offer: BodyId) -> PathBuf {
         self.dir.join(format!("buy-{}", file_prefix(&offer.to_string())))
     }
 
     /// File with the genesis whose committee a purchase trusts.
-    pub(super) fn genesis_file(&self, offer: BodyId) -> PathBuf {
+    pub(crate) fn genesis_file(&self, offer: BodyId) -> PathBuf {
         self.dir.join(format!("buy-{}.genesis.toml", file_prefix(&offer.to_string())))
     }
 
     /// Seed of the key that identifies the seller's endpoint; created when first needed.
-    pub(super) fn endpoint_seed(&self) -> Result<[u8; 32], Failure> {
+    pub(crate) fn endpoint_seed(&self) -> Result<[u8; 32], Failure> {
         load_endpoint_seed(&self.dir)
     }
 }

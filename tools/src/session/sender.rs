@@ -9,64 +9,67 @@ use std::{
 };
 
 use rayon::prelude::*;
-use serde_json::json;
 use weft_client::{
     Builder,
     host::{Chain, ClientError, NewReading, NodeClient, Posted, Poster},
 };
-use weft_core::{keys::Sign, tx::SealedBody, units::Sequence};
+use weft_core::{digest::TxId, keys::Sign, tx::SealedBody, units::Sequence};
 
-use crate::{account::Account, failure::Failure, output::Output};
+use crate::{account::Account, failure::Failure};
 
 /// Pause after which a new chain begins. The last reading is long ordered, and may be pruned.
 const LINK_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// A reading with its place in the input, for error messages.
-pub(super) struct Member {
-    pub(super) place: String,
-    pub(super) reading: NewReading,
+pub(crate) struct Member {
+    pub(crate) place: String,
+    pub(crate) reading: NewReading,
 }
 
-/// Posts the readings of one command, and prints their ids.
-pub(super) struct Sender<'a> {
-    pub(super) poster: &'a Poster,
-    /// Number of acknowledged readings.
-    pub(super) count: u64,
-    node: &'a NodeClient,
-    chain: Chain<'a>,
-    /// Time of the last acknowledgement.
+/// The last acknowledged reading, which becomes a parent of the next one.
+pub(crate) struct Link {
+    id: TxId,
+    sealed: SealedBody,
     acknowledged: Instant,
+}
+
+/// Receiver of each acknowledgement. An error ends the posts.
+type Report<'a> = &'a mut dyn FnMut(&Posted) -> Result<(), Failure>;
+
+/// Posts the readings of one account.
+pub(crate) struct Sender<'a> {
+    pub(crate) poster: &'a Poster,
+    /// Number of acknowledged readings.
+    pub(crate) count: u64,
+    pub(crate) link: Option<Link>,
+    node: &'a NodeClient,
     builder: Builder,
     key: Arc<dyn Sign>,
-    output: Output,
+    report: Report<'a>,
 }
 
 impl<'a> Sender<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         account: &Account,
         poster: &'a Poster,
         node: &'a NodeClient,
-        output: Output,
+        report: Report<'a>,
     ) -> Self {
         let key = account.signer();
         let builder =
             Builder::new(poster.network(), account.address()).signed_by(key.public_key().id());
-        Self {
-            poster,
-            count: 0,
-            node,
-            chain: Chain::new(poster),
-            acknowledged: Instant::now(),
-            builder,
-            key,
-            output,
-        }
+        Self { poster, count: 0, link: None, node, builder, key, report }
     }
 
-    /// Posts readings under the next sequence numbers.
-    pub(super) async fn post_next(&mut self, mut members: &[Member]) -> Result<(), Failure> {
+    /// Posts readings under the next sequence numbers, which `account` stores first.
+    pub(crate) async fn post_next(
+        &mut self,
+        account: &mut Account,
+        mut members: &[Member],
+    ) -> Result<(), Failure> {
         while !members.is_empty() {
             let (first, count) = self.reserve(members.len()).await;
+            account.remember(self.poster).await?;
             let (group, rest) = members.split_at(count);
             self.post(first, group, false).await?;
             members = rest;
@@ -76,7 +79,7 @@ impl<'a> Sender<'a> {
 
     /// Reserves up to `wanted` sequence numbers; returns the first one and their count. The reading
     /// that registers the account is alone, and keeps its number free until a node accepts it.
-    pub(super) async fn reserve(&self, wanted: usize) -> (Sequence, usize) {
+    pub(crate) async fn reserve(&self, wanted: usize) -> (Sequence, usize) {
         let first = self.poster.next_sequence().await;
         if first.registers() {
             return (first, 1);
@@ -87,39 +90,38 @@ impl<'a> Sender<'a> {
 
     /// Posts readings under the sequence numbers from `first` on. `is_resumed`: the node may
     /// already have some of the bodies.
-    pub(super) async fn post(
+    pub(crate) async fn post(
         &mut self,
         first: Sequence,
         members: &[Member],
         is_resumed: bool,
     ) -> Result<(), Failure> {
-        if self.acknowledged.elapsed() > LINK_AGE_MAX {
-            self.chain = Chain::new(self.poster);
-        }
+        self.link.take_if(|link| link.acknowledged.elapsed() > LINK_AGE_MAX);
         let bodies = self.seal(first, members).await?;
         let mut done = 0;
         while let Some(member) = members.get(done) {
             let sent = self.send(bodies.split_at(done).1, is_resumed).await;
             for posted in sent.map_err(|error| Failure::from(error).during(&member.place))? {
                 self.poster.count_from(Sequence(posted.sequence.0.saturating_add(1))).await;
-                self.show(&posted, &member.reading.stream)?;
+                let (id, acknowledged) = (posted.id, Instant::now());
+                self.link =
+                    bodies.get(done).cloned().map(|sealed| Link { id, sealed, acknowledged });
+                (self.report)(&posted)?;
                 self.count += 1;
                 done += 1;
             }
-            self.acknowledged = Instant::now();
         }
         Ok(())
     }
 
     async fn send(
-        &mut self,
+        &self,
         bodies: &[SealedBody],
         is_resumed: bool,
     ) -> Result<Vec<Posted>, ClientError> {
         if let Some(sealed) = bodies.first().filter(|_| is_resumed) {
             match self.node.body(sealed.body.id()).await {
                 Ok(known) => {
-                    self.chain.continue_after(known.id, sealed.clone());
                     let (id, body, position) = (known.id, known.body, known.position);
                     return Ok(vec![Posted { id, body, position, sequence: sealed.body.sequence }]);
                 }
@@ -127,7 +129,11 @@ impl<'a> Sender<'a> {
                 Err(error) => return Err(error),
             }
         }
-        self.chain.send(bodies).await
+        let mut chain = Chain::new(self.poster);
+        if let Some(Link { id, sealed, .. }) = &self.link {
+            chain.continue_after(*id, sealed.clone());
+        }
+        chain.send(bodies).await
     }
 
     async fn seal(&self, first: Sequence, members: &[Member]) -> Result<Vec<SealedBody>, Failure> {
@@ -146,14 +152,5 @@ impl<'a> Sender<'a> {
         let sealed: Result<_, _> =
             tokio::task::spawn_blocking(seal).await.map_err(Failure::failed)?;
         Ok(sealed.map_err(ClientError::from)?)
-    }
-
-    fn show(&self, posted: &Posted, stream: &str) -> Result<(), Failure> {
-        let Posted { id, body, position, sequence } = posted;
-        let value = json!({
-            "id": id.to_string(), "body": body.to_string(), "position": position,
-            "sequence": sequence.0, "stream": stream,
-        });
-        self.output.show(&value, || id.to_string())
     }
 }

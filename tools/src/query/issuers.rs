@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_client::host::{NodeClient, Reading, TimeQuery};
+use weft_client::host::{NodeClient, TimeQuery};
 use weft_core::time::Time;
 
 use crate::{devices::resolver, files::labels::labelled, output::Output, query::STREAMS_MAX};
@@ -11,7 +11,7 @@ use crate::{devices::resolver, files::labels::labelled, output::Output, query::S
 const NOTES_MAX: usize = 16;
 
 /// Filter for a command without `--issuer` and `--all-issuers`.
-pub(super) struct StreamIssuers {
+pub(crate) struct StreamIssuers {
     /// Whether the readings of further issuers are omitted.
     hides_others: bool,
     /// Default issuers of at most [`STREAMS_MAX`] streams. An evicted stream is looked up again.
@@ -20,18 +20,18 @@ pub(super) struct StreamIssuers {
 }
 
 impl StreamIssuers {
-    pub(super) const fn new(hides_others: bool) -> Self {
+    pub(crate) const fn new(hides_others: bool) -> Self {
         Self { hides_others, defaults: BTreeMap::new(), reported: BTreeSet::new() }
     }
 
-    /// Whether to print a reading. The first reading of a stream causes a request to the node.
-    pub(super) async fn admit(
+    /// Whether to show a reading. The first reading of a stream causes a request to the node.
+    pub(crate) async fn admit(
         &mut self,
         node: &NodeClient,
-        reading: &Reading,
+        stream: &str,
+        issuer: &str,
         output: Output,
     ) -> bool {
-        let stream = &reading.content.stream;
         if !self.defaults.contains_key(stream) {
             if self.defaults.len() == STREAMS_MAX {
                 self.defaults.pop_last();
@@ -39,9 +39,9 @@ impl StreamIssuers {
             let own =
                 if self.hides_others { resolver::default_issuer(node, stream).await } else { None };
             let default = if own.is_some() { own } else { look_up(node, stream).await.0 };
-            self.defaults.extend(default.map(|default| (stream.clone(), default)));
+            self.defaults.extend(default.map(|default| (stream.to_owned(), default)));
         }
-        self.admit_issuer(stream, &reading.issuer, output)
+        self.admit_issuer(stream, issuer, output)
     }
 
     /// Without a known default, the issuer of the first reading becomes the default.
@@ -64,7 +64,7 @@ impl StreamIssuers {
 
 /// Returns the default issuer of `stream` and the node's `pruned_before`. Both are optional,
 /// because a node without a time index still serves events.
-pub(super) async fn look_up(node: &NodeClient, stream: &str) -> (Option<String>, Option<u64>) {
+pub(crate) async fn look_up(node: &NodeClient, stream: &str) -> (Option<String>, Option<u64>) {
     let empty_range = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
     let page = node.readings_by_time(stream, &empty_range).await;
     page.map(|page| (page.issuer, page.pruned_before)).unwrap_or_default()

@@ -13,20 +13,20 @@ use crate::{failure::Failure, files::committee_file};
 
 /// Arguments for the trusted committee.
 #[derive(Debug, clap::Args)]
-pub(super) struct TrustArgs {
+pub(crate) struct TrustArgs {
     /// Genesis or committee file; that committee or a successor must certify each batch before its
     /// payment [default: the genesis that the node reported at the first run]
     #[arg(long, value_name = "FILE", conflicts_with = "trust_node")]
-    committee: Option<PathBuf>,
+    pub(crate) committee: Option<PathBuf>,
     /// Trust the node: do not verify the proofs of batches
     #[arg(long)]
-    trust_node: bool,
+    pub(crate) trust_node: bool,
 }
 
 impl TrustArgs {
     /// Loads the trusted committee. `None` with `--trust-node`. The file `stored`
     /// contains the genesis of the first run.
-    pub(super) async fn load(
+    pub(crate) async fn load(
         &self,
         node: &NodeClient,
         stored: &Path,

@@ -1,0 +1,142 @@
+"""Calls of the Rust library: one socket pair each, with one JSON value per line.
+
+Python waits only on its own socket, so Ctrl-C and the cancellation of a task end each call.
+`tools/src/embed` has the other end.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import functools
+import json
+import logging
+import os
+import re
+import socket
+import time
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+from ._values import plain
+from .errors import NotFoundError, ProofError, RefusedError, UnreachableError, UsageError, WeftError
+
+_LOG = logging.getLogger("weft_client")
+_READ_BYTES = 1 << 16
+_ERRORS = {2: UsageError, 3: UnreachableError, 4: RefusedError, 5: NotFoundError, 6: ProofError}
+# Messages name the flags of the command line. A quoted command keeps them.
+_FLAG = re.compile(r'`[^`]*`|"[^"]*"|--([a-z-]+)(?: [A-Z]+\b)?')
+_ARGUMENTS = {
+    **{name: name for name in ("issuer", "key", "share", "since", "time", "token", "until")},
+    "all-issuers": 'issuer="all"',
+    "ca": "ca_file",
+    "content-type": "content_type",
+    "dir": "directory",
+    "max": "max_spend",
+    "node": "nodes",
+}
+
+
+def request(settings: Mapping[str, object], name: str, **arguments: object) -> bytes:
+    """Encodes a call."""
+    try:
+        line = {"settings": settings, "call": {name: arguments}}
+        return json.dumps(line, default=plain, allow_nan=False).encode() + b"\n"
+    except (TypeError, ValueError) as error:
+        raise UsageError(f"invalid argument of {name}: {error}") from None
+
+
+def run(line: bytes, timeout: float | None = None) -> Iterator[Any]:
+    """Yields the items of a call. After the first, `timeout` seconds without an item end it."""
+    with closing(_Call(timeout)) as call, suppress(socket.timeout):
+        call.socket.setblocking(True)
+        # The library refuses a long request before its end.
+        with suppress(ConnectionError):
+            call.socket.sendall(line)
+        while not call.has_ended:
+            call.socket.settimeout(call.time_left())
+            yield from call.items(call.socket.recv(_READ_BYTES))
+
+
+async def run_async(line: bytes, timeout: float | None = None) -> AsyncIterator[Any]:
+    """As `run`, on the event loop."""
+    loop = asyncio.get_running_loop()
+    with closing(_Call(timeout)) as call, suppress(asyncio.TimeoutError):
+        call.socket.setblocking(False)
+        with suppress(ConnectionError):
+            await loop.sock_sendall(call.socket, line)
+        while not call.has_ended:
+            # A socket that always has data would never let other tasks run.
+            await asyncio.sleep(0)
+            received = loop.sock_recv(call.socket, _READ_BYTES)
+            for item in call.items(await asyncio.wait_for(received, call.time_left())):
+                yield item
+
+
+class _Call:
+    """This end of a running call, and the parser of its replies."""
+
+    def __init__(self, timeout: float | None) -> None:
+        library, self._process = _load()
+        if self._process != os.getpid():
+            raise UsageError(
+                "this process is a fork of one that used the client, and lacks its threads; "
+                'call multiprocessing.set_start_method("spawn"), or fork before the first call'
+            )
+        self.socket, other = socket.socketpair()
+        self.has_ended = False
+        self._partial = b""
+        self._timeout = timeout
+        self._deadline: float | None = None
+        if not library.weft_serve(other.detach()):
+            self.socket.close()
+            raise WeftError("cannot start a thread; run fewer calls at once, or raise `ulimit`")
+
+    def time_left(self) -> float | None:
+        return None if self._deadline is None else max(self._deadline - time.monotonic(), 0.001)
+
+    def items(self, received: bytes) -> Iterator[Any]:
+        if not received:
+            raise WeftError("internal error of the library; report the text on standard error")
+        *lines, self._partial = (self._partial + received).split(b"\n")
+        for line in lines:
+            [(kind, value)] = json.loads(line).items()
+            if kind == "item":
+                yield value
+                if self._timeout is not None:
+                    self._deadline = time.monotonic() + self._timeout
+            elif kind == "note":
+                _LOG.warning("%s", _with_arguments(value))
+            elif kind == "confirm":
+                self.socket.send(b"\n")
+            elif kind == "error":
+                error = _ERRORS.get(value["exit"], WeftError)(_with_arguments(value["message"]))
+                error.code = value["code"] or error.code
+                raise error
+            else:
+                self.has_ended = True
+
+    def close(self) -> None:
+        # A fork shares the socket: it must neither keep the call alive nor end it.
+        with self.socket, suppress(OSError):
+            if self._process == os.getpid():
+                self.socket.shutdown(socket.SHUT_RDWR)
+
+
+@functools.cache
+def _load() -> tuple[ctypes.CDLL, int]:
+    """Returns the library, and the process that has its threads."""
+    path = Path(__file__).with_name("libweft_python.so")
+    if not path.exists():
+        raise UsageError("this build has only Device; install it again without WEFT_PYTHON_BUILD")
+    library = ctypes.CDLL(str(path))
+    library.weft_serve.restype = ctypes.c_bool
+    return library, os.getpid()
+
+
+def _with_arguments(message: str) -> str:
+    return _FLAG.sub(
+        lambda flag: f"`{_ARGUMENTS[flag[1]]}`" if flag[1] in _ARGUMENTS else flag[0], message
+    )

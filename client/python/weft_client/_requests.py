@@ -1,0 +1,72 @@
+"""Settings and requests that the blocking and the asynchronous client share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Literal
+
+from ._calls import request
+from ._values import FilePath, When, time_text
+from .errors import WeftError
+from .results import Offer, Posted, Reading
+
+SealLevel = Literal["gateway", "batch", "message"]
+
+
+class Requests:
+    def __init__(
+        self,
+        nodes: str | Sequence[str] | None = None,
+        *,
+        key: FilePath | None = None,
+        token: str | None = None,
+        ca_file: FilePath | None = None,
+    ) -> None:
+        """Connects with the first call. Several `nodes` of one network are tried in order.
+
+        `key` is a key file or URI of the command line, and `token` a reader token. The defaults are
+        those of `weft`: the `WEFT_` variables, then the context, then a node on this machine and
+        `~/.config/weft/key`, which is created when first needed.
+        """
+        self._settings = {
+            "nodes": nodes if nodes is None or isinstance(nodes, str) else ",".join(nodes),
+            "key": _expand_home(key),
+            "token": token,
+            "ca_file": _expand_home(ca_file),
+        }
+
+    def _request(self, name: str, **arguments: object) -> bytes:
+        return request(self._settings, name, **arguments)
+
+    def _query(
+        self, name: str, stream: str, since: When | None, until: When | None, **more: object
+    ) -> bytes:
+        return self._request(
+            name, stream=stream, since=time_text(since), until=time_text(until), **more
+        )
+
+    def _proof(self, subject: str | Posted | Reading) -> bytes:
+        return self._request("proof", id=getattr(subject, "body", subject))
+
+    def _buy(
+        self, offer: str | Offer, max_spend: int, directory: FilePath, **more: object
+    ) -> bytes:
+        more.update(max_spend=str(max_spend), directory=_expand_home(directory))
+        return self._request("buy", offer=getattr(offer, "id", offer), **more)
+
+
+@contextmanager
+def acknowledgements() -> Iterator[list[Posted]]:
+    """A list of acknowledged readings, which an error takes along."""
+    posted: list[Posted] = []
+    try:
+        yield posted
+    except WeftError as error:
+        error.posted = posted
+        raise
+
+
+def _expand_home(path: FilePath | None) -> FilePath | None:
+    return Path(path).expanduser() if path and str(path).startswith("~") else path

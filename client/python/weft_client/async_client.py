@@ -1,0 +1,183 @@
+"""Client for `asyncio`."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterable
+from typing import TYPE_CHECKING, Any
+
+from . import _items
+from ._calls import run_async
+from ._requests import Requests, SealLevel, acknowledgements
+from ._values import FilePath, Value, When, groups
+from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
+
+if TYPE_CHECKING:
+    import pyarrow
+
+# Requests that run at once, each with a thread and two descriptors. Further ones wait.
+_REQUESTS_MAX = 32
+
+
+class _Queues:
+    def __init__(self) -> None:
+        self.loop = asyncio.get_running_loop()
+        self.posts = asyncio.Lock()
+        self.requests = asyncio.Semaphore(_REQUESTS_MAX)
+
+
+class AsyncClient(Requests):
+    """The methods of `Client` as coroutines. Cancelling a task cancels its call.
+
+    Concurrent posts keep the order in which they began. An iterator begins with its first step.
+    """
+
+    _last_queues: _Queues | None = None
+
+    async def post(
+        self,
+        stream: str,
+        value: Value,
+        *,
+        time: When | None = None,
+        content_type: str | int | None = None,
+    ) -> Posted:
+        """Posts a number, a text, bytes, or a dict as JSON. Returns once a node has stored it."""
+        return (await self.post_many(stream, [value], times=[time], content_type=content_type))[0]
+
+    async def post_many(
+        self,
+        stream: str,
+        values: Iterable[Value],
+        *,
+        times: Iterable[When | None] | None = None,
+        content_type: str | int | None = None,
+    ) -> list[Posted]:
+        """Posts readings in their order, several times as fast as `post`."""
+        with acknowledgements() as posted:
+            async with self._queues().posts:
+                for group in groups(stream, values, times, content_type):
+                    async for item in run_async(self._request("post", **group)):
+                        posted.append(_items.posted(item))
+        return posted
+
+    async def read(
+        self,
+        stream: str,
+        *,
+        since: When | None = None,
+        until: When | None = None,
+        last: int | None = None,
+        issuer: str | None = None,
+        share: str | None = None,
+    ) -> AsyncIterator[Reading]:
+        """Yields the final readings of a stream or a pattern such as `hall/*`, oldest first."""
+        query = self._query("read", stream, since, until, last=last, issuer=issuer, share=share)
+        async for item in run_async(query):
+            yield _items.reading(item)
+
+    async def table(
+        self,
+        stream: str,
+        *,
+        since: When | None = None,
+        until: When | None = None,
+        last: int | None = None,
+        issuer: str | None = None,
+        share: str | None = None,
+    ) -> pyarrow.Table:
+        """Returns the readings of `read` as an Arrow table, with the columns of `weft export`."""
+        from ._table import TableBuilder
+
+        table = TableBuilder()
+        query = self._query("table", stream, since, until, last=last, issuer=issuer, share=share)
+        async with self._queues().requests:
+            async for part in run_async(query):
+                table.add(part)
+        return await asyncio.to_thread(table.finish)
+
+    async def follow(
+        self,
+        stream: str,
+        *,
+        after: str | None = None,
+        issuer: str | None = None,
+        timeout: float | None = None,
+    ) -> AsyncIterator[FollowedReading]:
+        """Yields each reading once as it becomes final, in ledger order. Outlasts lost nodes."""
+        line = self._request("follow", stream=stream, after=after, issuer=issuer)
+        async for item in run_async(line, timeout):
+            if item is not None:
+                yield _items.followed(item)
+
+    async def streams(self, pattern: str | None = None) -> list[Stream]:
+        """Lists the streams that match a pattern, or all."""
+        return list(
+            map(_items.stream, await self._collect(self._request("streams", pattern=pattern)))
+        )
+
+    async def address(self) -> str:
+        """Returns the address of the key's account."""
+        [item] = await self._collect(self._request("address"))
+        return str(item)
+
+    async def balance(self, account: str | None = None) -> int:
+        """Returns the balance of an address or a label, or the own one."""
+        [item] = await self._collect(self._request("balance", account=account))
+        return int(item)
+
+    async def send(self, to: str, amount: int, *, reference: str = "") -> Posted:
+        """Pays base units to an address or a label. Returns once the payment took effect."""
+        [item] = await self._collect(
+            self._request("send", to=to, amount=str(amount), reference=reference)
+        )
+        return _items.posted(item)
+
+    async def proof(self, subject: str | Posted | Reading) -> bytes:
+        """Returns the proof of a transaction, for `verify` and `weft verify`."""
+        [item] = await self._collect(self._proof(subject))
+        return bytes.fromhex(item)
+
+    async def genesis(self) -> bytes:
+        """Returns the genesis as the node states it. Save it once, from a node that you trust."""
+        [item] = await self._collect(self._request("genesis"))
+        return bytes.fromhex(item)
+
+    async def offers(self, stream: str | None = None) -> list[Offer]:
+        """Lists the offers of a stream, or all. Any account can offer a name: check `seller`."""
+        [item] = await self._collect(self._request("offers", stream=stream))
+        return list(map(_items.offer, item))
+
+    async def buy(
+        self,
+        offer: str | Offer,
+        max_spend: int,
+        *,
+        directory: FilePath = "weft-market",
+        first_chunk: int | None = None,
+        limit: int | None = None,
+        level: SealLevel = "gateway",
+        committee: FilePath | None = None,
+    ) -> AsyncIterator[BoughtReading]:
+        """Buys a stream from its seller, and yields each verified reading."""
+        purchase = self._buy(
+            offer,
+            max_spend,
+            directory,
+            first_chunk=first_chunk,
+            limit=limit,
+            level=level,
+            committee=committee,
+        )
+        async for item in run_async(purchase):
+            yield _items.bought(item)
+
+    async def _collect(self, line: bytes) -> list[Any]:
+        async with self._queues().requests:
+            return [item async for item in run_async(line)]
+
+    def _queues(self) -> _Queues:
+        """A lock belongs to one event loop, and a client may outlive that loop."""
+        if self._last_queues is None or self._last_queues.loop is not asyncio.get_running_loop():
+            self._last_queues = _Queues()
+        return self._last_queues

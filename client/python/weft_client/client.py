@@ -1,0 +1,177 @@
+"""Blocking client."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
+
+from . import _items
+from ._calls import run
+from ._requests import Requests, SealLevel, acknowledgements
+from ._values import FilePath, Value, When, groups
+from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
+
+if TYPE_CHECKING:
+    import pyarrow
+
+
+class Client(Requests):
+    """Client of a network. Threads may share it, and other programs may share its key.
+
+    There is nothing to close. An iterator ends its call when it is dropped.
+    """
+
+    def post(
+        self,
+        stream: str,
+        value: Value,
+        *,
+        time: When | None = None,
+        content_type: str | int | None = None,
+    ) -> Posted:
+        """Posts a number, a text, bytes, or a dict as JSON. Returns once a node has stored it."""
+        return self.post_many(stream, [value], times=[time], content_type=content_type)[0]
+
+    def post_many(
+        self,
+        stream: str,
+        values: Iterable[Value],
+        *,
+        times: Iterable[When | None] | None = None,
+        content_type: str | int | None = None,
+    ) -> list[Posted]:
+        """Posts readings in their order, several times as fast as `post`.
+
+        Takes 512 values before it sends the first. After an error, `WeftError.posted` lists the
+        acknowledged readings.
+        """
+        with acknowledgements() as posted:
+            for group in groups(stream, values, times, content_type):
+                posted.extend(map(_items.posted, run(self._request("post", **group))))
+        return posted
+
+    def read(
+        self,
+        stream: str,
+        *,
+        since: When | None = None,
+        until: When | None = None,
+        last: int | None = None,
+        issuer: str | None = None,
+        share: str | None = None,
+    ) -> Iterator[Reading]:
+        """Yields the final readings of a stream or a pattern such as `hall/*`, oldest first.
+
+        A time is a datetime, a span before now, or a text such as `2h` or `2026-12-15 14:00` (UTC).
+        `until` is exclusive. `issuer` is an address, a label, a device or `all`; the default is the
+        account that posted first. `share` opens a private stream: `weft grant create` prints it.
+        """
+        query = self._query("read", stream, since, until, last=last, issuer=issuer, share=share)
+        return map(_items.reading, run(query))
+
+    def table(
+        self,
+        stream: str,
+        *,
+        since: When | None = None,
+        until: When | None = None,
+        last: int | None = None,
+        issuer: str | None = None,
+        share: str | None = None,
+    ) -> pyarrow.Table:
+        """Returns the readings of `read` as an Arrow table, with the columns of `weft export`.
+
+        A field has floats, or texts if one of its values is no exact float. Needs `pyarrow`.
+        """
+        from ._table import TableBuilder
+
+        table = TableBuilder()
+        query = self._query("table", stream, since, until, last=last, issuer=issuer, share=share)
+        for part in run(query):
+            table.add(part)
+        return table.finish()
+
+    def follow(
+        self,
+        stream: str,
+        *,
+        after: str | None = None,
+        issuer: str | None = None,
+        timeout: float | None = None,
+    ) -> Iterator[FollowedReading]:
+        """Yields each reading once as it becomes final, in ledger order. Outlasts lost nodes.
+
+        `after` is the cursor of a reading, or `"0"` for all stored readings; the default is now.
+        The iterator ends after `timeout` seconds without a reading.
+        """
+        line = self._request("follow", stream=stream, after=after, issuer=issuer)
+        items = run(line, timeout)
+        # An empty item confirms the subscription.
+        next(items)
+        return map(_items.followed, items)
+
+    def streams(self, pattern: str | None = None) -> list[Stream]:
+        """Lists the streams that match a pattern, or all."""
+        return list(map(_items.stream, run(self._request("streams", pattern=pattern))))
+
+    def address(self) -> str:
+        """Returns the address of the key's account."""
+        [item] = run(self._request("address"))
+        return str(item)
+
+    def balance(self, account: str | None = None) -> int:
+        """Returns the balance of an address or a label, or the own one."""
+        [item] = run(self._request("balance", account=account))
+        return int(item)
+
+    def send(self, to: str, amount: int, *, reference: str = "") -> Posted:
+        """Pays base units to an address or a label. Returns once the payment took effect.
+
+        An interrupted payment can still take effect within 10 minutes.
+        """
+        [item] = run(self._request("send", to=to, amount=str(amount), reference=reference))
+        return _items.posted(item)
+
+    def proof(self, subject: str | Posted | Reading) -> bytes:
+        """Returns the proof of a transaction, for `verify` and `weft verify`."""
+        [item] = run(self._proof(subject))
+        return bytes.fromhex(item)
+
+    def genesis(self) -> bytes:
+        """Returns the genesis as the node states it. Save it once, from a node that you trust."""
+        [item] = run(self._request("genesis"))
+        return bytes.fromhex(item)
+
+    def offers(self, stream: str | None = None) -> list[Offer]:
+        """Lists the offers of a stream, or all. Any account can offer a name: check `seller`."""
+        [item] = run(self._request("offers", stream=stream))
+        return list(map(_items.offer, item))
+
+    def buy(
+        self,
+        offer: str | Offer,
+        max_spend: int,
+        *,
+        directory: FilePath = "weft-market",
+        first_chunk: int | None = None,
+        limit: int | None = None,
+        level: SealLevel = "gateway",
+        committee: FilePath | None = None,
+    ) -> Iterator[BoughtReading]:
+        """Buys a stream from its seller, and yields each verified reading.
+
+        All runs with one `directory` together pay at most `max_spend`, and each chunk once. The
+        next run repeats a chunk that the loop did not finish. The iterator ends at `max_spend`, or
+        with the chunk that has reading number `limit`. `first_chunk` is the start of a new
+        channel; `level` and `committee` are those of `weft market buy`.
+        """
+        purchase = self._buy(
+            offer,
+            max_spend,
+            directory,
+            first_chunk=first_chunk,
+            limit=limit,
+            level=level,
+            committee=committee,
+        )
+        return map(_items.bought, run(purchase))

@@ -1,0 +1,222 @@
+"""Quick tests: each call of the Python package, on one network."""
+
+from __future__ import annotations
+
+import asyncio
+import fcntl
+import json
+import logging
+import signal
+import time
+import unittest
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import datetime, timedelta, timezone
+from decimal import Decimal
+from itertools import islice
+from pathlib import Path
+from subprocess import PIPE, Popen
+from typing import Any
+from urllib.error import HTTPError
+
+import weft_client as weft
+from network import Network, free_port
+from program import PATIENCE, Server, ask, poll
+
+FUNDED = "weft-dev/demo0.key"
+
+
+class ClientTest(unittest.TestCase):
+    """Each test has its own streams."""
+
+    net: Network
+    dev: Server
+    client: weft.Client
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        """Starts the network."""
+        logging.getLogger("weft_client").addHandler(logging.NullHandler())
+        cls.net = Network()
+        cls.addClassCleanup(cls.net.close)
+        cls.dev = cls.net.start_dev()
+        cls.client = cls.net.client(FUNDED)
+        cls.client.proof(cls.client.post("first", 1))
+
+    def followed(self, stream: str, count: int, after: str = "0") -> list[weft.FollowedReading]:
+        """The next readings after a cursor."""
+        return list(islice(self.client.follow(stream, after=after, timeout=PATIENCE), count))
+
+    def test_values(self) -> None:
+        """Each type reads back with its digits and its time, in all three forms."""
+        values: list[Any] = [21.5, 2**64 + 1, Decimal("0.10"), True, "ü", b"\xff", {"a": {"b": 1}}]
+        start = datetime(2024, 3, 1, tzinfo=timezone(timedelta(hours=2)))
+        times = [start + timedelta(milliseconds=step) for step in range(len(values))]
+        self.client.post_many("types/v", values, times=times)
+        fields = [*({"v": one} for one in (21.5, 2**64 + 1, 0.1, 1, "ü")), {}, {"a.b": 1}]
+        for readings in self.followed("types/*", len(values)), self.client.read("types/v"):
+            self.assertEqual([(r.time, r.values) for r in readings], list(zip(times, fields)))
+        [binary] = self.client.read("types/#", since=times[5], until=times[6].timestamp())
+        self.assertEqual(binary.data, b"\xff")
+        self.assertEqual([one.readings for one in self.client.streams("types/*")], [len(values)])
+        table = self.client.table("types/v").to_pydict()
+        self.assertEqual((table["time"], table["a.b"]), (times, [None] * 6 + [1.0]))
+        self.assertEqual(table["v"][:3], ["21.5", str(2**64 + 1), "0.10"])
+        self.assertEqual(self.client.table("types/v", since=timedelta(hours=1)).num_rows, 0)
+
+    def test_follow(self) -> None:
+        """A follower resumes inside of a batch and of a large commit, and hides other issuers."""
+        now, size = int(time.time()), 700
+        rows = [{"n": "x", "t": now - 9_000 + n, "v": n} for n in range(4 * size)]
+        live = self.client.follow("packs", timeout=PATIENCE)
+        packs = [rows[first : first + size] for first in range(0, len(rows), size)]
+        self.client.proof(self.client.post_many("packs", packs)[-1])
+        self.client.proof(self.net.client().post("packs", -1))
+        self.client.post("packs", len(rows))
+        readings = list(islice(live, len(rows) + 1))
+        self.assertEqual([one.value for one in readings], list(range(len(rows) + 1)))
+        for at in (0, size - 1, len(rows) - 1):
+            self.assertEqual(self.followed("packs", 1, readings[at].cursor), [readings[at + 1]])
+        self.assertEqual(list(self.client.follow("packs", timeout=0)), [])
+
+    def test_shared_key(self) -> None:
+        """Threads, tasks and commands use each sequence once, and tasks keep their order."""
+
+        async def tasks() -> list[int]:
+            client = weft.AsyncClient([f"127.0.0.1:{free_port()}", self.net.url], key=FUNDED)
+            posted = await asyncio.gather(*(client.post("tasks", n) for n in range(5)))
+            readings = client.follow("tasks", after="0", timeout=PATIENCE)
+            self.assertEqual([(await readings.__anext__()).value for _ in posted], [0, 1, 2, 3, 4])
+            return [one.sequence for one in posted]
+
+        command = f"post shared --data 1 --key {FUNDED}".split()
+        with ThreadPoolExecutor(6) as pool:
+            commands = pool.map(lambda _: self.net.weft.value(*command)["sequence"], range(3))
+            threads = pool.map(lambda n: self.client.post("shared", n).sequence, range(3))
+            sequences = [*asyncio.run(tasks()), *commands, *threads]
+        self.assertEqual(len(set(sequences)), 11)
+
+    def test_killed_command(self) -> None:
+        """The sequence of a body is on disk while the command that sent the body still runs."""
+        weft.create_key("killed.key")
+        command = [
+            str(self.net.weft.program),
+            *f"post killed - --key killed.key --node {self.net.url}".split(),
+        ]
+        with Popen(command, stdin=PIPE, stdout=PIPE, stderr=PIPE, bufsize=0) as running:
+            assert running.stdin and running.stdout
+            running.stdin.write(b"1\n2\n")
+            list(islice(running.stdout, 2))
+            running.kill()
+        self.assertEqual([*json.loads(Path("killed.key.next").read_text()).values()], [2])
+
+    def test_interrupt(self) -> None:
+        """Ctrl-C ends a call that waits in the library, and a cancelled call posts nothing."""
+        calls = [f"Client(key={FUNDED!r}).post('cancelled', 1)"]
+        calls.append(f"import asyncio; asyncio.run(Async{calls[0]})")
+        # A shell starts its background jobs with this signal ignored.
+        handler = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
+        with Path(f"{FUNDED}.next").open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            for program in [self.net.python(f"{handler}\n{call}") for call in calls]:
+                assert program.stderr
+                self.assertIn("waiting for another command", program.stderr.readline())
+                program.send_signal(signal.SIGINT)
+                self.assertIn("KeyboardInterrupt", program.communicate(timeout=PATIENCE)[1])
+            post = weft.AsyncClient(self.net.url, key=FUNDED).post("cancelled", 2)
+            self.assertRaises(asyncio.TimeoutError, asyncio.run, asyncio.wait_for(post, 0.2))
+        self.client.post("cancelled", 3)
+        self.assertEqual(self.followed("cancelled", 1)[0].value, 3)
+
+    def test_payment_and_proof(self) -> None:
+        """A payment arrives with each digit, and its proof fails after a change."""
+        weft.create_key("payee.key")
+        payee, faucet = self.net.client("payee.key"), self.net.client("weft-dev/faucet.key")
+        amount = faucet.balance() // 2 + 1
+        proof = faucet.proof(faucet.send(payee.address(), amount, reference="rent"))
+        self.assertEqual(payee.balance(), amount)
+        Path("rent.proof").write_bytes(proof)
+        self.net.weft.run("verify", "rent.proof", "--committee", "weft-dev/genesis.toml").ok()
+        proven, genesis = weft.verify("rent.proof", "weft-dev/genesis.toml"), payee.genesis()
+        self.assertTrue(proven.applied)
+        self.assertEqual(proven.payload["outputs"], [[payee.address(), str(amount)]])
+        self.assertEqual(weft.verify(proof, genesis), proven)
+        for at in range(0, len(proof), 61):
+            changed = proof[:at] + bytes([proof[at] ^ 1]) + proof[at + 1 :]
+            self.assertRaises(weft.ProofError, weft.verify, changed, genesis)
+
+    def test_errors(self) -> None:
+        """Each failure has its class and its code."""
+        client, own = self.client, self.client.address()
+        cases: list[tuple[type[weft.WeftError], str, Callable[[], object]]] = [
+            (weft.UsageError, "usage", lambda: client.post("bad", float("nan"))),
+            (weft.UsageError, "usage", lambda: client.post("bad", "x" * 100_000)),
+            (weft.UsageError, "usage", lambda: client.post("bad", 1, time="03/04/2026")),
+            (weft.UsageError, "usage", lambda: client.post_many("bad", "21.5")),
+            (weft.UsageError, "usage", lambda: client.post_many("bad", [1, 2], times=["1h"])),
+            (weft.UsageError, "usage", lambda: client.send(own, 2**64)),
+            (weft.UsageError, "usage", lambda: client.follow("bad", after="17")),
+            (weft.NotFoundError, "not_found", lambda: list(client.read("bad"))),
+            (weft.RefusedError, "insufficient", lambda: client.send(own, client.balance() + 1)),
+            (weft.UnreachableError, "unreachable", weft.Client(f"127.0.0.1:{free_port()}").streams),
+        ]
+        for number, (kind, code, call) in enumerate(cases):
+            with self.subTest(number):
+                with self.assertRaises(kind) as raised:
+                    call()
+                self.assertEqual(raised.exception.code, code)
+
+    def test_buy(self) -> None:
+        """An unfinished chunk comes again, and a raised limit continues. A chunk costs 600."""
+        seller = self.net.sell(30, price=100)
+        [offer] = self.client.offers("paid/count")
+        for limit, count, values in (
+            (1_500, 7, range(7)),
+            (1_500, 99, range(5, 10)),
+            (2_500, 99, range(10, 20)),
+        ):
+            bought = islice(self.client.buy(offer, limit, first_chunk=0), count)
+            self.assertEqual([one.value for one in bought], list(values))
+        seller.process.terminate()
+        self.assertEqual(seller.next("summary")["ticks"], "24")
+
+    def test_private_stream(self) -> None:
+        """A Grant opens a private stream for its reader alone."""
+        owner = self.net.weft
+        token = owner.value(*f"device new vault --claim --private --key {FUNDED}".split())["token"]
+        gateway, login = self.dev.ready["gateway"]["http"], {"Authorization": f"Bearer {token}"}
+        poll("the gateway", lambda: ask(gateway, "POST", "/up/vault/t", login, b"4.5").status < 300)
+        for key in ("reader.key", "stranger.key"):
+            weft.create_key(key)
+        reader, stranger = self.net.client("reader.key"), self.net.client("stranger.key")
+        grant = f"grant create vault --read vault/# --purpose research --until 1d --key {FUNDED}"
+        printed = owner.run(*grant.split(), "--to", reader.address()).ok().out.decode().split()
+        share = printed[printed.index("--share") + 1]
+
+        def values() -> list[float | None]:
+            with suppress(weft.NotFoundError, weft.UnreachableError):
+                return [one.value for one in reader.read("vault/t", share=share)]
+            return []
+
+        poll("the private reading", lambda: values() == [4.5])
+        self.assertRaises(weft.RefusedError, list, stranger.read("vault/t", share=share))
+
+    def test_device(self) -> None:
+        """A device posts numbers and dicts through the gateway."""
+        token = self.net.weft.value("device", "new", "probe")["token"]
+        network = ask(self.net.url, "GET", "/v1/tips").value()["body"]["network"]
+        device = weft.Device(
+            "probe.seed", self.dev.ready["gateway"]["http"], "probe", token, network
+        )
+
+        def registration() -> str | None:
+            with suppress(HTTPError):
+                return device.register()
+            return None
+
+        poll("the gateway", registration)
+        for value in (21.5, 22, {"rpm": 900}):
+            device.post("probe/t", value)
+        texts = [one.text for one in self.followed("probe/t", 3)]
+        self.assertCountEqual(texts, ["21.5", "22", '{"rpm":900}'])

@@ -1,0 +1,116 @@
+//! Calls for paid streams: `offers` and `buy`.
+//!
+//! Invariant: a chunk counts as received only after the program has processed its last reading.
+
+use std::{
+    num::NonZeroU64,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
+use weft_client::host::{
+    ListedOffer,
+    content::{Decoded, decode},
+    market::{Budget, PurchasedReading},
+};
+
+use super::{
+    caller::{Caller, NOTES},
+    client::Client,
+};
+use crate::{
+    args::parse_amount,
+    devices::{PAGE, for_each},
+    failure::Failure,
+    market::{
+        DIRECTORY_LOCKED,
+        context::ContextArgs,
+        purchase::{Purchase, parse_level},
+        trust::TrustArgs,
+    },
+};
+
+/// Time in which a cancelled purchase releases its directory.
+const RELEASE_TIME: Duration = Duration::from_secs(3);
+
+#[derive(Deserialize)]
+pub(super) struct Args {
+    offer: String,
+    max_spend: String,
+    directory: PathBuf,
+    first_chunk: Option<u64>,
+    limit: Option<NonZeroU64>,
+    level: String,
+    committee: Option<PathBuf>,
+}
+
+#[derive(Serialize)]
+struct Row<'a> {
+    #[serde(flatten)]
+    decoded: Decoded,
+    stream: &'a str,
+    issuer: &'a str,
+    body: String,
+    chunk: u64,
+    place: usize,
+}
+
+impl Client {
+    pub(super) async fn offers(&self, stream: Option<String>) -> Result<Vec<ListedOffer>, Failure> {
+        let (mut offers, stream) = (Vec::new(), stream.as_deref());
+        let page = async |after: Option<&str>| self.node.offers(after, PAGE, stream, None).await;
+        for_each(page, |offer| {
+            offers.push(offer);
+            Ok(())
+        })
+        .await?;
+        Ok(offers)
+    }
+
+    pub(super) async fn buy(&self, args: Args, caller: &Caller) -> Result<(), Failure> {
+        let mut purchase = self.open_purchase(args).await?;
+        let offer = purchase.stream.listing().offer.clone();
+        let (stream, issuer) =
+            (offer.stream.as_str(), &offer.source.text(self.node.tips().await?.kind));
+        while let Some(PurchasedReading { chunk, place, batch, reading, .. }) =
+            purchase.next().await?
+        {
+            let time_ms = reading.time.as_millis();
+            for decoded in decode(stream, reading.content_type, &reading.bytes, time_ms) {
+                caller
+                    .item(Row { decoded, stream, issuer, body: batch.to_string(), chunk, place })
+                    .await?;
+            }
+            caller.confirm().await?;
+        }
+        Ok(())
+    }
+
+    async fn open_purchase(&self, args: Args) -> Result<Purchase, Failure> {
+        let invalid = |name| move |error: String| Failure::usage(error).during(name);
+        let offer = args.offer.parse().map_err(invalid("offer"))?;
+        let budget = Budget {
+            level: parse_level(&args.level).map_err(invalid("level"))?,
+            from: args.first_chunk,
+            readings: args.limit.map(NonZeroU64::get),
+            ..Budget::of(parse_amount(&args.max_spend).map_err(invalid("max_spend"))?)
+        };
+        let context =
+            ContextArgs { dir: args.directory, key: self.key.clone(), target: self.target.clone() };
+        let trust = TrustArgs { committee: args.committee, trust_node: false };
+        let (_turn, start) = (self.posts.lock().await, Instant::now());
+        loop {
+            match Purchase::open(&offer, budget, &context, &trust, NOTES).await {
+                Err(failure)
+                    if failure.code() == Some(DIRECTORY_LOCKED)
+                        && start.elapsed() < RELEASE_TIME =>
+                {
+                    sleep(RELEASE_TIME / 30).await;
+                }
+                opened => return opened,
+            }
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! The program at the other end of a call's socket: its request, and the replies to it.
+
+use std::{fmt::Display, io, str::FromStr};
+
+use data_encoding::HEXLOWER;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tokio::{
+    io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
+    net::{UnixStream, unix::OwnedWriteHalf},
+    sync::{Notify, mpsc},
+};
+use weft_client::host::content::foreign;
+
+use crate::{failure::Failure, key_source, output::Output};
+
+/// Size of a request: a group of the longest readings, with a margin. A longer one is refused.
+const REQUEST_BYTES_MAX: u64 = 64 << 20;
+
+/// Replies that wait for the program: a page of a node. A call with a full queue pauses.
+const QUEUE_MAX: usize = 1_024;
+
+/// Output whose notes go to the program of the current call.
+pub(super) const NOTES: Output = Output::with_notes(note);
+
+tokio::task_local! {
+    static REPLIES: mpsc::Sender<Vec<u8>>;
+}
+
+/// Receiver of the results of one call.
+pub(super) struct Caller {
+    replies: mpsc::Sender<Vec<u8>>,
+    confirmed: Notify,
+}
+
+/// Bytes of a request, in hexadecimal.
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+pub(super) struct HexBytes(pub(super) Vec<u8>);
+
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Reply<'a, T = ()> {
+    Item(T),
+    Note(&'a str),
+    Confirm(()),
+    End(()),
+    Error { exit: u8, code: Option<&'a str>, message: String },
+}
+
+/// Answers the request on `socket` with `run`, until the program closes its end.
+pub(super) async fn answer<R: DeserializeOwned>(
+    socket: UnixStream,
+    run: impl AsyncFnOnce(R, &Caller) -> Result<(), Failure>,
+) {
+    let ((input, output), (replies, queue)) = (socket.into_split(), mpsc::channel(QUEUE_MAX));
+    // On another thread, so that a note arrives while this thread waits for the lock of a key.
+    tokio::spawn(write_replies(queue, output));
+    let (mut input, caller) = (BufReader::new(input), Caller { replies, confirmed: Notify::new() });
+    let request = read_request(&mut input).await;
+    let closed = async {
+        while input.read_u8().await.is_ok() {
+            caller.confirmed.notify_one();
+        }
+    };
+    let call = REPLIES.scope(caller.replies.clone(), async { run(request?, &caller).await });
+    let result = tokio::select! {
+        biased;
+        () = closed => return,
+        result = call => result.map_err(key_source::explain),
+    };
+    let last = result.as_ref().map_or_else(Reply::error, |()| Reply::End(()));
+    // The program may have left.
+    let _ = caller.send(&last).await;
+}
+
+/// Parses the optional argument `name`.
+pub(super) fn parse_some<T: FromStr<Err: Display>>(
+    name: &str,
+    text: Option<&str>,
+) -> Result<Option<T>, Failure> {
+    text.map(str::parse).transpose().map_err(|error| Failure::usage(error).during(name))
+}
+
+impl Caller {
+    /// Passes one result to the program.
+    pub(super) async fn item(&self, item: impl Serialize) -> Result<(), Failure> {
+        self.send(&Reply::Item(item)).await
+    }
+
+    /// Waits until the program has processed all items, and asks for the next one.
+    pub(super) async fn confirm(&self) -> Result<(), Failure> {
+        self.send(&<Reply<'_>>::Confirm(())).await?;
+        self.confirmed.notified().await;
+        Ok(())
+    }
+
+    async fn send(&self, reply: &Reply<'_, impl Serialize>) -> Result<(), Failure> {
+        self.replies.send(reply.line()).await.map_err(|_| Failure::closed())
+    }
+}
+
+impl<'a> Reply<'a> {
+    fn error(failure: &'a Failure) -> Self {
+        let cause = failure.cause();
+        let message =
+            failure.next_step().map_or_else(|| cause.to_owned(), |next| format!("{cause}; {next}"));
+        Self::Error {
+            exit: failure.exit() as u8,
+            code: failure.code(),
+            message: foreign::lines(&message).into(),
+        }
+    }
+}
+
+impl<T: Serialize> Reply<'_, T> {
+    fn line(&self) -> Vec<u8> {
+        let mut line = serde_json::to_vec(self).expect("all keys of replies are texts");
+        line.push(b'\n');
+        line
+    }
+}
+
+impl TryFrom<String> for HexBytes {
+    type Error = data_encoding::DecodeError;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        HEXLOWER.decode(text.as_bytes()).map(Self)
+    }
+}
+
+/// Drops the note if the queue is full: its sender cannot wait.
+fn note(text: &str) {
+    let _ = REPLIES.try_with(|replies| replies.try_send(<Reply<'_>>::Note(text).line()));
+}
+
+async fn read_request<R: DeserializeOwned>(input: impl AsyncBufRead + Unpin) -> Result<R, Failure> {
+    let mut line = Vec::new();
+    input.take(REQUEST_BYTES_MAX).read_until(b'\n', &mut line).await.map_err(Failure::failed)?;
+    if !line.ends_with(b"\n") {
+        return Err(Failure::usage(format!("the arguments exceed {REQUEST_BYTES_MAX} bytes"))
+            .next("pass smaller values"));
+    }
+    // In two steps, so that an error names no column of a line that the user never wrote.
+    let request = serde_json::from_slice(&line).and_then(serde_json::from_value);
+    request.map_err(|error| Failure::usage(error).during("invalid argument"))
+}
+
+async fn write_replies(
+    mut queue: mpsc::Receiver<Vec<u8>>,
+    mut output: OwnedWriteHalf,
+) -> io::Result<()> {
+    let mut lines = Vec::new();
+    while queue.recv_many(&mut lines, QUEUE_MAX).await > 0 {
+        output.write_all(&lines.concat()).await?;
+        lines.clear();
+    }
+    Ok(())
+}

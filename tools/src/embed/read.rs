@@ -1,0 +1,99 @@
+//! Calls for stored readings: `streams`, `read` and `table`. They open private streams too.
+
+use std::{mem, num::NonZeroU32};
+
+use serde::Deserialize;
+use weft_client::host::FinalReading;
+use weft_core::tx::StreamName;
+
+use super::{
+    caller::{Caller, NOTES, parse_some},
+    client::Client,
+    columns::Columns,
+};
+use crate::{
+    failure::Failure,
+    private::page::PrivateArgs,
+    query::{MergedQuery, Query, QueryArgs, streams::matching_page},
+};
+
+/// The argument `issuer` that selects all issuers.
+pub(super) const ALL_ISSUERS: &str = "all";
+
+#[derive(Deserialize)]
+pub(super) struct Args {
+    stream: String,
+    since: Option<String>,
+    until: Option<String>,
+    last: Option<NonZeroU32>,
+    issuer: Option<String>,
+    share: Option<String>,
+}
+
+impl Client {
+    pub(super) async fn streams(
+        &self,
+        pattern: Option<String>,
+        caller: &Caller,
+    ) -> Result<(), Failure> {
+        let (pattern, mut after) = (parse_some("pattern", pattern.as_deref())?, None::<String>);
+        loop {
+            let page = matching_page(&self.node, pattern.as_ref(), after.as_deref(), NOTES).await?;
+            for stream in page.streams {
+                caller.item(stream).await?;
+            }
+            if !page.more {
+                return Ok(());
+            }
+            after = Some(page.next);
+        }
+    }
+
+    pub(super) async fn read(&self, args: Args, caller: &Caller) -> Result<(), Failure> {
+        self.visit(args, async |reading| caller.item(reading).await).await
+    }
+
+    /// Reports the table in parts, at least one.
+    pub(super) async fn table(&self, args: Args, caller: &Caller) -> Result<(), Failure> {
+        let mut part = Columns::default();
+        let add = async |reading: FinalReading| {
+            part.add(&reading.decoded, &reading.stream, &reading.issuer);
+            if part.is_full() { caller.item(mem::take(&mut part)).await } else { Ok(()) }
+        };
+        self.visit(args, add).await?;
+        caller.item(part).await
+    }
+
+    async fn visit(
+        &self,
+        args: Args,
+        mut visit: impl AsyncFnMut(FinalReading) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let stream = StreamName::parse(&args.stream).map_err(Failure::usage)?;
+        let share = parse_some("share", args.share.as_deref())?;
+        let all_issuers = args.issuer.as_deref() == Some(ALL_ISSUERS);
+        let args = QueryArgs {
+            since: args.since,
+            until: args.until,
+            last: args.last.map(NonZeroU32::get),
+            local: false,
+            issuer: args.issuer.filter(|_| !all_issuers),
+            all_issuers,
+            pattern: false,
+            private: Box::new(PrivateArgs { share, ..PrivateArgs::of_key(self.key.clone()) }),
+            target: self.target.clone(),
+        };
+        let query = Query::with_node(self.node.clone(), stream, &args, None).await?;
+        let mut merged = MergedQuery::open(&query, &args, NOTES).await?;
+        while let Some(reading) = merged.next_reading(NOTES).await? {
+            visit(reading).await?;
+        }
+        let start = query.selection.since.unwrap_or_default().as_millis();
+        if let Some(before) =
+            merged.pruned_before.filter(|before| start < *before && args.last.is_none())
+        {
+            NOTES.note(&format!("note: {}", query.describe_pruning(before)));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,22 @@
+//! Tests of the Python package, which `testing/python` installs from its wheel.
+
+use anyhow::Result;
+
+use crate::compat::BUILD;
+use crate::shell::{Command, Shell};
+use crate::steps::Passed;
+
+/// Builds the wheel that users get, at the place that the guide names.
+pub(crate) const WHEEL: &str = "python3 client/python/backend.py target/package";
+
+/// Runs the quick tests with the build of step `test`.
+pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    if !shell.has("python3") {
+        let line = "not checked: the Python package; install python3 first";
+        return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
+    }
+    shell.run(&Command::new(BUILD))?;
+    let tests = Command::new("sh testing/python/run.sh test_client");
+    shell.run(&tests.env("WEFT_PYTHON_BUILD", "debug"))?;
+    Ok(Passed::default())
+}
