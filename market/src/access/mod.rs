@@ -42,6 +42,6 @@ pub use self::{
     request::{ChunkQuery, Query, Request, SignedRequest},
     response::{Denial, ReceiptPage, ReleasedChunk, Response},
     service::{AccessHost, AccessService},
-    store::{PendingChunk, PrivateStore, PrivateStream},
+    store::{LocalChunk, PendingChunk, PrivateStore, PrivateStream},
 };
 use crate::seal::random;

@@ -176,7 +176,7 @@ impl PrivateStore {
     }
 
     /// Notifies of each chunk of `stream` that becomes readable.
-    pub(in crate::access) fn follow(&self, stream: &PrivateStream) -> watch::Receiver<()> {
+    pub fn follow(&self, stream: &PrivateStream) -> watch::Receiver<()> {
         let mut followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
         followers.retain(|_, sender| !sender.is_closed());
         followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
@@ -204,11 +204,11 @@ impl PrivateStore {
 }
 
 /// Record of a chunk, without its ciphertext.
-struct ChunkHead {
-    batch: SealedBatch,
-    key: [u8; 32],
+pub(super) struct ChunkHead {
+    pub(super) batch: SealedBatch,
+    pub(super) key: [u8; 32],
     /// Zero while the chunk is pending.
-    body: BodyId,
+    pub(super) body: BodyId,
 }
 
 impl ChunkHead {
@@ -219,7 +219,11 @@ impl ChunkHead {
 }
 
 impl Records {
-    fn head(&self, stream: &[u8], sequence: u64) -> Result<Option<ChunkHead>, StoreError> {
+    pub(super) fn head(
+        &self,
+        stream: &[u8],
+        sequence: u64,
+    ) -> Result<Option<ChunkHead>, StoreError> {
         let what = "a private chunk";
         let found = self.0.read(Table::Chunk, &numbered(stream, sequence))?;
         let Some(value) = found else { return Ok(None) };

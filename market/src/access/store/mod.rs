@@ -21,6 +21,7 @@
 
 mod chunks;
 mod fleet;
+mod local;
 mod receipts;
 mod roots;
 
@@ -36,7 +37,10 @@ use tokio::{
 };
 use weft_core::codec::{Decode, Reader};
 
-pub use self::chunks::{PendingChunk, PrivateStream};
+pub use self::{
+    chunks::{PendingChunk, PrivateStream},
+    local::LocalChunk,
+};
 use crate::{
     drive::GroupCommitWriter,
     store::{Store, StoreError, Table},
