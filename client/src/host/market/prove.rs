@@ -49,6 +49,17 @@ impl BatchProver {
         node: &NodeClient,
         body: BodyId,
     ) -> Result<Option<(Address, Data)>, LedgerError> {
+        let body = self.proof(node, body).await?.map(|proof| proof.proof.body);
+        Ok(body.and_then(|body| Some((body.issuer, body.payload.reading()?.clone()))))
+    }
+
+    /// Like [`Self::proven_batch`], but returns the verified proof. The proof begins at the
+    /// committee that this prover trusted before the call.
+    pub async fn proof(
+        &self,
+        node: &NodeClient,
+        body: BodyId,
+    ) -> Result<Option<EpochProof>, LedgerError> {
         let trust = self.trust().clone();
         let until = Instant::now() + CERTIFIED_WITHIN;
         loop {
@@ -70,7 +81,7 @@ impl BatchProver {
         proof: EpochProof,
         trust: &Trust,
         body: BodyId,
-    ) -> Result<Option<(Address, Data)>, LedgerError> {
+    ) -> Result<Option<EpochProof>, LedgerError> {
         let verdict = proof.verify(&trust.config, trust.network(), &HostVerifier, None);
         let (proven, _) = verdict.map_err(|error| not_proven(body, error))?;
         if proven.body != body {
@@ -82,9 +93,7 @@ impl BatchProver {
         {
             newest.assume(verified);
         }
-        let body = proof.proof.body;
-        let Some(data) = body.payload.reading().cloned() else { return Ok(None) };
-        Ok((proven.outcome == Outcome::Applied).then_some((body.issuer, data)))
+        Ok((proven.outcome == Outcome::Applied).then_some(proof))
     }
 
     fn trust(&self) -> MutexGuard<'_, Trust> {
