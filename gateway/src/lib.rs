@@ -7,6 +7,7 @@
 //! ```
 //!
 //! `device` holds the devices and their files. `admission` blocks devices and logs them in.
+//! `epcis` keeps the supply-chain events of private devices, and traces goods through them.
 //!
 //! Each step has a module of its own. The steps before the queue answer a device within
 //! milliseconds and need no node. The steps after the queue may take hours, and lose no message.
@@ -26,6 +27,7 @@ pub mod config;
 mod control;
 mod decode;
 pub mod device;
+mod epcis;
 mod front;
 mod ingest;
 mod lock;

@@ -31,6 +31,7 @@ use crate::{
     config::{Config, QueueConfig},
     control::Control,
     device::{DeviceDirectory, OperatorToken, RegistryError},
+    epcis::{Context, Epcis},
     front::{
         coap,
         http::{Http, HttpHandler},
@@ -186,14 +187,20 @@ impl Gateway {
         };
         let loaded = shared.current.store().and_then(|store| engine.load(&store));
         loaded.map_err(|error| not_opened(&config, &error))?;
+        let registry = config.gateway.devices_file.clone();
+        let context = Context::new(&engine, shared.ingest.clone(), registry);
+        let epcis = Epcis::open(&config.gateway.data_dir, context);
+        let epcis = epcis.map_err(|error| not_opened(&config, &error.into()))?;
         let mut listeners = JoinSet::new();
-        let addresses = shared.open_listeners(&config, tls, &stopping, &mut listeners).await?;
+        let addresses =
+            shared.open_listeners(&config, tls, &epcis, &stopping, &mut listeners).await?;
         let downlink = shared.connections.clone();
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let (keep, chunks) = (config.queue.fleet_keep.span(), engine.chunks.clone());
         let issuer = (account, node.clone());
         let private = PrivateService::new(issuer, ingest, chunks, metrics, clock.clone(), keep);
-        listeners.spawn(private.run(stopping));
+        listeners.spawn(private.run(epcis.clone(), stopping.clone()));
+        listeners.spawn(epcis.run(stopping));
         let thread = thread::Builder::new().name("gateway-queue".to_owned());
         let runtime = Handle::current();
         let engine = thread.spawn(move || engine.run(incoming, &runtime));
@@ -312,6 +319,7 @@ impl Shared {
         &self,
         config: &Config,
         tls: Option<Tls>,
+        epcis: &Arc<Epcis>,
         stop: &watch::Receiver<bool>,
         listeners: &mut JoinSet<()>,
     ) -> Result<Addresses, StartError> {
@@ -320,6 +328,7 @@ impl Shared {
             ingest: self.ingest.clone(),
             control: self.control.clone(),
             logins: self.logins.clone(),
+            epcis: epcis.clone(),
             operator: OperatorToken::beside(&config.gateway.devices_file),
             current: self.current.clone(),
             backlog: self.backlog.clone(),

@@ -18,8 +18,8 @@ use weft_core::{
 };
 
 use super::{
-    Claims, Device, DeviceName, FileWatch, InputSettings, Inputs, Login, Logins, Registry,
-    RegistryError, TokenHash, parse_address,
+    Claim, Claims, Device, DeviceName, FileWatch, InputSettings, Inputs, Login, Logins, Registry,
+    RegistryError, TokenHash, TraceSettings, parse_address,
     private::{EndpointSeed, PrivateDevices, TOKEN_PREFIX},
 };
 use crate::{clock::Clock, lock::lock};
@@ -35,10 +35,12 @@ pub(crate) struct DeviceDirectory {
     claims_file: Mutex<FileWatch>,
     private_file: Mutex<FileWatch>,
     inputs_file: Mutex<FileWatch>,
+    trace_file: Mutex<FileWatch>,
     registry: RwLock<Arc<Registry>>,
     /// Devices of the registry by the hash of their token.
     token_owners: Mutex<BTreeMap<[u8; 32], DeviceName>>,
     inputs: RwLock<BTreeMap<DeviceName, Arc<InputSettings>>>,
+    trace: Mutex<Arc<TraceSettings>>,
     claims: watch::Sender<Claims>,
     addresses: Mutex<AddressBook>,
     private_names: Mutex<BTreeSet<String>>,
@@ -68,9 +70,11 @@ impl DeviceDirectory {
             claims_file: FileWatch::new(Claims::path(path)).into(),
             private_file: FileWatch::new(PrivateDevices::path(path)).into(),
             inputs_file: FileWatch::new(Inputs::path(path)).into(),
+            trace_file: FileWatch::new(TraceSettings::path(path)).into(),
             registry: RwLock::default(),
             token_owners: Mutex::default(),
             inputs: RwLock::default(),
+            trace: Mutex::default(),
             claims: watch::Sender::default(),
             addresses: Mutex::default(),
             private_names: Mutex::default(),
@@ -84,6 +88,7 @@ impl DeviceDirectory {
         directory.load_inputs()?;
         directory.load_claims()?;
         directory.load_private()?;
+        directory.load_trace()?;
         Ok(directory)
     }
 
@@ -92,16 +97,19 @@ impl DeviceDirectory {
         loop {
             sleep(REGISTRY_POLL_PERIOD).await;
             self.reload_inputs();
-            if let Err(error) = lock(&self.private_file).reload(|| self.load_private()) {
-                tracing::warn!(%error, "cannot reload the private devices; keeping the old ones");
-            }
-            if let Err(error) = lock(&self.claims_file).reload(|| self.load_claims()) {
-                tracing::warn!(%error, "cannot reload the claimed devices");
-            }
-            if let Err(error) = lock(&self.registry_file).reload(|| self.load_registry()) {
-                tracing::warn!(%error, "cannot reload the device registry; keeping the old one");
+            for error in self.reload() {
+                tracing::warn!(%error, "cannot reload a file of the devices; keeping the old one");
             }
         }
+    }
+
+    /// Reloads the changed files that decide about access. Returns the errors.
+    pub(crate) fn reload(&self) -> Vec<RegistryError> {
+        let private = lock(&self.private_file).reload(|| self.load_private());
+        let claims = lock(&self.claims_file).reload(|| self.load_claims());
+        let trace = lock(&self.trace_file).reload(|| self.load_trace());
+        let registry = lock(&self.registry_file).reload(|| self.load_registry());
+        [private, claims, trace, registry].into_iter().filter_map(Result::err).collect()
     }
 
     fn load_registry(&self) -> Result<(), RegistryError> {
@@ -154,6 +162,16 @@ impl DeviceDirectory {
             *lock(&self.endpoint) = Some((listen, seed));
         }
         Ok(())
+    }
+
+    fn load_trace(&self) -> Result<(), RegistryError> {
+        *lock(&self.trace) = Arc::new(TraceSettings::load(&self.path)?);
+        Ok(())
+    }
+
+    /// Returns the content of `trace.toml`.
+    pub(crate) fn trace_settings(&self) -> Arc<TraceSettings> {
+        lock(&self.trace).clone()
     }
 
     /// Returns the current registry.
@@ -267,6 +285,11 @@ impl DeviceDirectory {
     pub(crate) fn claim(&self, name: &DeviceName) -> Option<AccountRef> {
         lock(&self.claims_file).reload(|| self.load_claims()).ok()?;
         lock(&self.addresses).by_name.get(name).copied()
+    }
+
+    /// Returns the entry of `name` in `claimed.toml`, as of the last reload.
+    pub(crate) fn claim_entry(&self, name: &DeviceName) -> Option<Claim> {
+        self.claims.borrow().devices.get(name).cloned()
     }
 
     /// Returns the content of `claimed.toml`.

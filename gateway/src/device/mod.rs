@@ -28,6 +28,7 @@ pub use reports::{Report, Reports};
 pub use token::{Token, TokenHash};
 pub use topic_rule::{TopicPattern, TopicRule, TopicRuleError};
 pub use trace::{CompanySettings, Partner, Source, TraceSettings};
+pub(crate) use trace::{EventStream, SourceTarget};
 
 use std::{fmt, str::FromStr};
 
@@ -127,6 +128,12 @@ pub struct Quota {
     /// Maximum proof of work by the gateway, in tries. Default 2^33. On a dev network (4,096 tries
     /// for a small body) this allows about two million bodies.
     pub work_per_day: u64,
+}
+
+impl Quota {
+    /// For messages of the gateway, and for messages that passed the check of their quota.
+    pub(crate) const UNLIMITED: Self =
+        Self { messages_per_day: u64::MAX, bytes_per_day: u64::MAX, work_per_day: u64::MAX };
 }
 
 impl Default for Quota {

@@ -5,11 +5,13 @@
 //! (RFC 9457) with cause and next step.
 //!
 //! [`readings`] also serves senders that can set only a URL, and [`influx`] clients of InfluxDB.
+//! [`epcis`] has the routes for supply-chain events.
 //!
 //! Invariant: 201 is sent after the message is stored durably.
 
 mod control;
 mod encoding;
+mod epcis;
 mod handshake;
 mod influx;
 mod login;
@@ -44,7 +46,7 @@ use hyper_util::{
     rt::{TokioIo, TokioTimer},
     service::TowerToHyperService,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::{Mutex as AsyncMutex, watch},
@@ -59,6 +61,7 @@ use crate::{
     control::Control,
     decode::FormatError,
     device::{DeviceName, OperatorToken},
+    epcis::Epcis,
     ingest::Ingest,
     metrics::Metrics,
     queue::{Backlog, CurrentStore},
@@ -83,6 +86,7 @@ pub(crate) struct Http {
     pub(crate) control: Arc<Control>,
     pub(crate) operator: OperatorToken,
     pub(crate) logins: Arc<LoginService>,
+    pub(crate) epcis: Arc<Epcis>,
     pub(crate) current: Arc<CurrentStore>,
     pub(crate) backlog: Arc<Mutex<Backlog>>,
     pub(crate) metrics: Arc<Metrics>,
@@ -110,6 +114,7 @@ impl HttpHandler {
                     .head(method_not_allowed),
             )
             .merge(influx::routes())
+            .nest(epcis::ROOT, epcis::routes())
             .route("/ctl/{device}/{*target}", post(control::send))
             .route("/dn/{device}/{kind}", post(control::ask).delete(control::take))
             .route("/login", post(handshake::hello))
@@ -282,6 +287,14 @@ fn problem_text(
         // Clients of InfluxDB 2 and 1 show these members.
         "message": detail, "error": detail,
     });
+    problem_response(status, &problem, retry_after)
+}
+
+fn problem_response(
+    status: StatusCode,
+    problem: &Value,
+    retry_after: Option<Duration>,
+) -> Response {
     let mut response = (status, json_answer(problem.to_string().into_bytes())).into_response();
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));

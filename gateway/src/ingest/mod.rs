@@ -4,6 +4,7 @@
 //! Invariant: only authenticated devices can submit messages, and a message is acknowledged only
 //! once it is stored durably.
 
+mod bulk;
 mod privacy;
 pub(crate) mod secrets;
 mod stream_name;

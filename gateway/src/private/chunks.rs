@@ -82,7 +82,7 @@ impl ChunkStore {
         Handle::current().block_on(finished).map_err(|error| StoreError::Disk(self.report(&error)))
     }
 
-    pub(super) async fn open(&self) -> Result<&PrivateStore, ChunkError> {
+    pub(crate) async fn open(&self) -> Result<&PrivateStore, ChunkError> {
         let dir = self.dir.clone();
         let open = async || {
             let opened = spawn_blocking(move || FjallStore::open(&dir)).await;

@@ -7,8 +7,9 @@
 //! ```
 //!
 //! **Invariant: a reading of a private device leaves the gateway only in a session of
-//! `weft_market::access`.** The queue record marks the reading, so no later change of a file
-//! publishes it. Subscribers over MQTT get their readings from the node.
+//! `weft_market::access`,** or as an EPCIS event to its own company. The queue record marks the
+//! reading, so no later change of a file publishes it. Subscribers over MQTT get their readings
+//! from the node.
 
 mod chunks;
 mod service;
@@ -16,3 +17,4 @@ mod upkeep;
 
 pub(crate) use chunks::ChunkStore;
 pub(crate) use service::PrivateService;
+pub(crate) use upkeep::ChunkConsumer;

@@ -24,7 +24,7 @@ use weft_market::{
 };
 use weft_tls::wait_until_set;
 
-use super::{ChunkStore, upkeep::Upkeep};
+use super::{ChunkConsumer, ChunkStore, upkeep::Upkeep};
 use crate::{
     clock::Clock,
     device::{REGISTRY_POLL_PERIOD, private::EndpointSeed},
@@ -66,14 +66,18 @@ impl PrivateService {
     }
 
     /// Runs until `stop` is set.
-    pub(crate) async fn run(self, mut stop: watch::Receiver<bool>) {
+    pub(crate) async fn run(
+        self,
+        consumer: Arc<dyn ChunkConsumer>,
+        mut stop: watch::Receiver<bool>,
+    ) {
         tokio::select! {
-            never = self.serve() => match never {},
+            never = self.serve(&*consumer) => match never {},
             () = wait_until_set(&mut stop) => {}
         }
     }
 
-    async fn serve(&self) -> Infallible {
+    async fn serve(&self, consumer: &dyn ChunkConsumer) -> Infallible {
         self.endpoint_other_than(None).await;
         let store = loop {
             match self.chunks.open().await {
@@ -87,7 +91,7 @@ impl PrivateService {
         let upkeep = Upkeep { ingest: &self.ingest, chunks: &self.chunks, host: &self.host, store };
         tokio::select! {
             never = upkeep.post_roots() => never,
-            never = upkeep.erase_streams() => never,
+            never = upkeep.erase_streams(consumer) => never,
             never = upkeep.prune_fleet(self.fleet_keep, &self.metrics) => never,
             never = self.listen(&service) => never,
         }

@@ -4,6 +4,7 @@
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use tokio::{
     sync::oneshot,
     time::{sleep, timeout},
@@ -34,6 +35,12 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// Name under which the queue schedules the roots, like the messages of a device.
 const ROOT_SENDER: &str = "@access";
 
+/// A part of the gateway that copies chunks.
+pub(crate) trait ChunkConsumer: Send + Sync {
+    /// Whether the chunks of `stream` must not be erased yet.
+    fn needs<'a>(&'a self, stream: &'a PrivateStream) -> BoxFuture<'a, bool>;
+}
+
 /// The periodic tasks.
 pub(super) struct Upkeep<'a> {
     pub(super) ingest: &'a Ingest,
@@ -54,10 +61,10 @@ impl Upkeep<'_> {
     }
 
     /// Erases the streams of sold and retired devices, after each period or change of a device.
-    pub(super) async fn erase_streams(&self) -> Infallible {
+    pub(super) async fn erase_streams(&self, consumer: &dyn ChunkConsumer) -> Infallible {
         let mut changes = self.ingest.devices.changes();
         loop {
-            if let Err(error) = self.erase_once().await {
+            if let Err(error) = self.erase_once(consumer).await {
                 tracing::error!(cause = self.chunks.report(&error), "cannot erase chunks");
             }
             // A timeout begins the next run, too.
@@ -83,8 +90,7 @@ impl Upkeep<'_> {
     /// Returns whether the queue has stored the root. The queue drops a repeat.
     async fn enqueue(&self, root: ReceiptRoot) -> bool {
         let (bytes, (answer, stored)) = (root.to_bytes(), oneshot::channel());
-        let most = u64::MAX;
-        let quota = Quota { messages_per_day: most, bytes_per_day: most, work_per_day: most };
+        let quota = Quota::UNLIMITED;
         let incoming = Incoming {
             device: ROOT_SENDER.parse().expect("the name is valid"),
             settings: Arc::new(Device { quota, ..Device::new(TokenHash::UNKNOWN) }),
@@ -103,11 +109,11 @@ impl Upkeep<'_> {
         self.ingest.queue.send(incoming).await.is_ok() && matches!(stored.await, Ok(Ok(_)))
     }
 
-    async fn erase_once(&self) -> Result<(), StoreError> {
+    async fn erase_once(&self, consumer: &dyn ChunkConsumer) -> Result<(), StoreError> {
         let fleet = PrivateStream::fleet();
         for stream in self.store.streams().await?.into_iter().filter(|one| *one != fleet) {
             let is_ended = !self.is_in_use(&stream) && self.is_of_earlier_owner(&stream).await;
-            if is_ended && self.store.erase(&stream).await? {
+            if is_ended && !consumer.needs(&stream).await && self.store.erase(&stream).await? {
                 tracing::info!(stream = %stream.name, "chunks erased: device sold or retired");
             }
         }

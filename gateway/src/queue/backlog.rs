@@ -22,7 +22,11 @@ use weft_core::time::{Span, Time};
 use weft_market::access::FLEET_READINGS_MAX;
 
 use super::{Content, Entry};
-use crate::{clock::Clock, device::DeviceName, upload::MessageId};
+use crate::{
+    clock::Clock,
+    device::{DeviceName, EventStream},
+    upload::MessageId,
+};
 
 /// Maximum age of the oldest message of a live device, in milliseconds.
 const LIVE_BELOW_MS: u64 = 30_000;
@@ -33,6 +37,9 @@ const LIVE_BODIES_MAX: usize = 64;
 
 /// The same for a lagging device: fewer, so that live devices wait less for the node.
 const LAGGING_BODIES_MAX: usize = 16;
+
+/// Maximum wait of an EPCIS event for its batch, in milliseconds. Clients poll only a few times.
+const EVENT_WAIT_MS: u64 = 1_000;
 
 /// Limits of the queue and of batches.
 #[derive(Clone, Copy, Debug)]
@@ -71,6 +78,8 @@ struct DeviceQueue {
     waiting: VecDeque<Waiting>,
     is_batched: bool,
     is_fleet: bool,
+    /// The newest EPCIS event. Batches up to this message wait at most [`EVENT_WAIT_MS`].
+    last_event: Option<MessageId>,
     is_sending: bool,
     /// Earliest time of the next batch, after a failure.
     not_before: Time,
@@ -176,7 +185,10 @@ impl Backlog {
         queue.is_fleet = matches!(entry.content, Content::Fleet(_));
         // One message without batching must not turn a bulk write into a body per reading.
         let has_full_batch = queue.is_batched && queue.waiting.len() >= self.limits.batch;
-        queue.is_batched = is_batched || queue.is_fleet || has_full_batch;
+        let is_event = matches!(&entry.content, Content::Private { stream, .. }
+            if EventStream::parse(stream.as_str()).is_some());
+        queue.is_batched = is_batched || queue.is_fleet || has_full_batch || is_event;
+        queue.last_event = queue.last_event.max(is_event.then_some(entry.id));
         let bytes = entry.bytes();
         let waiting = Waiting { id: entry.id, received: entry.received, bytes };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);
@@ -255,6 +267,7 @@ impl Backlog {
             return false;
         }
         let wait = u64::try_from(self.limits.batch_wait.as_millis()).unwrap_or(u64::MAX);
+        let wait = if queue.last_event >= Some(oldest.id) { wait.min(EVENT_WAIT_MS) } else { wait };
         let is_full = queue.waiting.len() >= queue.batch_max(&self.limits);
         !queue.is_batched || is_full || age(oldest, now) >= wait
     }

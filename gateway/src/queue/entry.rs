@@ -59,14 +59,20 @@ impl Entry {
 
     /// Returns the size that counts towards queue limits, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        let bytes = match &self.content {
-            Content::Reading { bytes, .. } | Content::Sealed(bytes) => bytes.len(),
-            Content::Private { reading, .. } | Content::Fleet(FleetReading { reading, .. }) => {
-                reading.bytes.len()
-            }
-        };
         // Includes keys and metadata.
-        bytes as u64 + 128
+        self.content.bytes() + 128
+    }
+}
+
+impl Content {
+    /// Returns the size of the reading or body, in bytes.
+    pub(crate) const fn bytes(&self) -> u64 {
+        match self {
+            Self::Reading { bytes, .. } | Self::Sealed(bytes) => bytes.len() as u64,
+            Self::Private { reading, .. } | Self::Fleet(FleetReading { reading, .. }) => {
+                reading.bytes.len() as u64
+            }
+        }
     }
 }
 

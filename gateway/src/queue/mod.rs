@@ -45,7 +45,7 @@ pub(crate) use network::NetworkBinding;
 pub(crate) use sessions::MqttSession;
 pub(crate) use store::{Store, StoreError};
 pub(crate) use write_batch::WriteBatch;
-pub(crate) use writer::{Incoming, Writer};
+pub(crate) use writer::{Incoming, Writer, check_quota};
 
 /// Returns the key of the slot for record `number` of a `kind` that keeps the last `count` records.
 fn slot(kind: u8, number: u64, count: u64) -> [u8; 5] {

@@ -206,6 +206,11 @@ impl Store {
         entries.filter(is_asked).collect()
     }
 
+    /// Returns all messages that are not final.
+    pub(crate) fn messages(&self) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {
+        self.records.prefix(b"w").map(entry)
+    }
+
     /// Returns all waiting messages: those that are not final, not in flight and not held.
     pub(crate) fn waiting(
         &self,
@@ -217,8 +222,7 @@ impl Store {
         for held in self.held_records(b"h") {
             in_flight.insert(held?.message);
         }
-        let entries = self.records.prefix(b"w").map(entry);
-        Ok(entries.filter(move |entry| {
+        Ok(self.messages().filter(move |entry| {
             entry.as_ref().map_or(true, |entry| !in_flight.contains(&entry.id))
         }))
     }

@@ -230,11 +230,9 @@ impl Writer {
         if let Some(id) = self.dedup.find(delivery, at).map_err(|_| Refusal::Storage)? {
             return Ok(Accepted { id, is_repeat: true, at });
         }
-        let DeviceUsage { usage, work } = self.usage(&entry.device, at, group)?;
-        let usage = charge(&entry.device, usage, settings, payload_bytes, at)?;
-        if work >= settings.quota.work_per_day {
-            return Err(quota_exceeded(&entry.device, "work", at));
-        }
+        let before = self.usage(&entry.device, at, group)?;
+        let DeviceUsage { usage, work } =
+            before.charge(&entry.device, settings, &[payload_bytes], at)?;
         let bytes = group.bytes + entry.bytes();
         if !is_admitted && !self.backlog().has_room(group.entries.len() + 1, bytes) {
             return Err(Refusal::Full { retry_after: FULL_PAUSE });
@@ -254,10 +252,7 @@ impl Writer {
         if let Some(known) = group.devices.get(device) {
             return Ok(*known);
         }
-        let day = now.as_millis() / DAY_MS;
-        let usage = self.store.usage(device).map_err(|_| Refusal::Storage)?.on(day);
-        let work = self.store.work(device, day).map_err(|_| Refusal::Storage)?;
-        Ok(DeviceUsage { usage, work })
+        DeviceUsage::read(&self.store, device, now)
     }
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
@@ -265,24 +260,47 @@ impl Writer {
     }
 }
 
-/// Returns the usage after one more message, unless that exceeds the quota.
-fn charge(
+/// Checks that the quota of `device` allows further messages with these payload `sizes`.
+pub(crate) fn check_quota(
+    store: &Store,
     device: &DeviceName,
-    usage: Usage,
     settings: &Device,
-    payload_bytes: u64,
+    sizes: &[u64],
     now: Time,
-) -> Result<Usage, Refusal> {
-    let quota = settings.quota;
-    let messages = usage.messages.saturating_add(1);
-    let bytes = usage.bytes.saturating_add(payload_bytes);
-    if messages > quota.messages_per_day {
-        return Err(quota_exceeded(device, "messages", now));
+) -> Result<(), Refusal> {
+    DeviceUsage::read(store, device, now)?.charge(device, settings, sizes, now).map(drop)
+}
+
+impl DeviceUsage {
+    fn read(store: &Store, device: &DeviceName, now: Time) -> Result<Self, Refusal> {
+        let day = now.as_millis() / DAY_MS;
+        let usage = store.usage(device).map_err(|_| Refusal::Storage)?.on(day);
+        let work = store.work(device, day).map_err(|_| Refusal::Storage)?;
+        Ok(Self { usage, work })
     }
-    if bytes > quota.bytes_per_day {
-        return Err(quota_exceeded(device, "bytes", now));
+
+    /// Returns the usage after messages with these payload `sizes`, unless that exceeds the quota.
+    fn charge(
+        self,
+        device: &DeviceName,
+        settings: &Device,
+        sizes: &[u64],
+        now: Time,
+    ) -> Result<Self, Refusal> {
+        let (Self { usage, work }, quota) = (self, settings.quota);
+        let messages = usage.messages.saturating_add(sizes.len() as u64);
+        let bytes = usage.bytes.saturating_add(sizes.iter().sum());
+        if messages > quota.messages_per_day {
+            return Err(quota_exceeded(device, "messages", now));
+        }
+        if bytes > quota.bytes_per_day {
+            return Err(quota_exceeded(device, "bytes", now));
+        }
+        if work >= quota.work_per_day {
+            return Err(quota_exceeded(device, "work", now));
+        }
+        Ok(Self { usage: Usage { messages, bytes, ..usage }, work })
     }
-    Ok(Usage { messages, bytes, ..usage })
 }
 
 fn quota_exceeded(device: &DeviceName, what: &'static str, now: Time) -> Refusal {

@@ -10,6 +10,7 @@ use weft_client::{
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
+    digest::BodyId,
     epoch::ConfigChange,
     keys::{HostKey, Scheme, Sign},
     time::Time,
@@ -102,9 +103,12 @@ impl Fleet {
     }
 }
 
-async fn apply(poster: &Poster, payload: Payload) {
+/// Posts a payload that must take effect, and returns its body.
+pub(crate) async fn apply(poster: &Poster, payload: Payload) -> BodyId {
     let posted = poster.post_draft(|builder, next| builder.payload(next, payload.clone())).await;
-    let outcome = poster.finish(posted.unwrap().body, DEADLINE).await.unwrap();
+    let body = posted.unwrap().body;
+    let outcome = poster.finish(body, DEADLINE).await.unwrap();
     let FinalOutcome::Outcome(status) = outcome else { panic!("expired") };
     assert_eq!(status.outcome.unwrap().code, "applied");
+    body
 }

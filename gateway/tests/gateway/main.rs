@@ -10,6 +10,7 @@ mod coap;
 mod control;
 mod crash;
 mod disabled;
+mod epcis;
 mod fleet;
 mod fleet_seal;
 mod health;

@@ -141,7 +141,7 @@ async fn a_chunk_from_before_a_crash_is_posted_in_place_of_a_new_one() {
 }
 
 /// Opens the private store as soon as the tasks of its last user have ended.
-async fn closed_store(network: &TestNetwork) -> FjallStore {
+pub(crate) async fn closed_store(network: &TestNetwork) -> FjallStore {
     let open = async {
         loop {
             match FjallStore::open(&network.path("gateway/private")) {

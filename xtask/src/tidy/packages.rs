@@ -41,7 +41,16 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "gateway",
-        &["weft-core", "weft-durable", "weft-client", "weft-formats", "weft-market", "weft-tls"],
+        &[
+            "weft-core",
+            "weft-durable",
+            "weft-client",
+            "weft-formats",
+            "weft-keys",
+            "weft-market",
+            "weft-tls",
+            "weft-trace",
+        ],
     ),
     ("simulations/kernel", &["weft-core"]),
     ("simulations/research", &["weft-sim-kernel"]),

@@ -1,6 +1,12 @@
 //! Tests of the scheduler: round robin, guaranteed rate and limits.
 
-use weft_core::tx::ContentType;
+use weft_core::{
+    address::Address,
+    device::AccountRef,
+    digest::KeyId,
+    market::batch::Reading,
+    tx::{ContentType, StreamName},
+};
 
 use super::*;
 use crate::queue::Content;
@@ -192,4 +198,16 @@ fn messages_use_up_the_disk_allowance_until_the_next_measurement() {
     assert!(!backlog.has_room(1, 1), "only a later merge frees the space");
     backlog.set_disk_allowance(1);
     assert!(backlog.has_room(1, 1));
+}
+
+#[test]
+fn only_epcis_events_shorten_the_wait_of_a_batch() {
+    let device = AccountRef { address: Address::of(KeyId([1; 32])), generation: 1 };
+    for (stream, wait) in [("a/epcis", 1_000), ("a/epcis/0000000f", 1_000), ("a/temp", 10_000)] {
+        let (mut backlog, stream) = (Backlog::new(LIMITS), StreamName::parse(stream).unwrap());
+        let reading = Reading { time: Time::ZERO, content_type: ContentType::JSON, bytes: vec![] };
+        let content = Content::Private { device, stream, reading };
+        backlog.add(&Entry { content, ..entry(0, "a", 0) }, true);
+        assert!(name(&mut backlog, wait - 1).is_none() && name(&mut backlog, wait).is_some());
+    }
 }

@@ -1,0 +1,222 @@
+//! Capture: queues each new record of a document once, for the company and for its partners.
+//!
+//! The queue is the only place that a capture writes to. A repeat is found in the trace store or
+//! among the pending records, which are derived from the queue.
+//!
+//! Invariant: one task per company handles its captures in turn, and completes a capture whose
+//! client has disconnected.
+
+mod pending;
+mod plan;
+mod recovery;
+#[cfg(test)]
+mod tests;
+
+use std::{sync::Arc, time::Duration};
+
+use data_encoding::HEXLOWER;
+use tokio::{
+    sync::{mpsc, oneshot},
+    task::JoinSet,
+    time::timeout,
+};
+use weft_core::{
+    codec::Encode as _,
+    device::AccountRef,
+    market::batch::Reading,
+    time::Time,
+    tx::{ContentType, StreamName},
+};
+use weft_trace::Record;
+
+pub(crate) use self::plan::CaptureCounts;
+use self::{
+    pending::PendingRecords,
+    plan::CapturePlanner,
+    recovery::{BUSY, recover},
+};
+use super::{EpcisError, blocking, indexer::Indexer};
+use crate::{
+    device::DeviceName,
+    queue::Content,
+    upload::{Refusal, delivery_key},
+};
+
+/// Interval at which an idle task frees indexed records, or repeats a failed recovery.
+const IDLE_PERIOD: Duration = Duration::from_secs(5);
+
+/// The captures of one company. Dropping this handle ends the task and the indexer.
+pub(crate) struct Captures {
+    device: AccountRef,
+    commands: mpsc::Sender<Command>,
+    _task: JoinSet<()>,
+}
+
+/// State of a capture.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CaptureJob {
+    /// The number of the job and a checksum, so that a job needs no stored record.
+    pub(crate) id: String,
+    pub(crate) created: Time,
+    /// Whether a record of this or an earlier capture is not indexed yet.
+    pub(crate) is_running: bool,
+}
+
+type Answer<T> = oneshot::Sender<Result<T, EpcisError>>;
+
+enum Command {
+    /// Answered with the number of the job.
+    Capture(Document, Answer<(u64, CaptureCounts)>),
+    IsRunning(u64, Answer<bool>),
+}
+
+struct Document {
+    device: DeviceName,
+    partner: Option<StreamName>,
+    records: Vec<Record>,
+}
+
+struct CaptureTask {
+    indexer: Arc<Indexer>,
+    /// `None` while the content of the queue is unknown.
+    pending: Option<PendingRecords>,
+    /// A job has its time in ms as its number, or the next higher number.
+    last_job: u64,
+}
+
+impl Captures {
+    pub(super) fn start(indexer: Indexer) -> Self {
+        let ((commands, receiver), device) = (mpsc::channel(1), indexer.device);
+        let task = CaptureTask { indexer: Arc::new(indexer), pending: None, last_job: 0 };
+        Self { device, commands, _task: JoinSet::from_iter([task.run(receiver)]) }
+    }
+
+    /// Stores `records` durably, and shares them with `partner`. A refusal stores nothing.
+    pub(crate) async fn capture(
+        &self,
+        device: DeviceName,
+        partner: Option<StreamName>,
+        records: Vec<Record>,
+    ) -> Result<(CaptureJob, CaptureCounts), EpcisError> {
+        let document = Document { device, partner, records };
+        let (number, counts) = self.ask(|answer| Command::Capture(document, answer)).await?;
+        Ok((self.running_job(number), counts))
+    }
+
+    /// Returns the job `id`; `None` if that is no id of this company.
+    pub(crate) async fn job(&self, id: &str) -> Result<Option<CaptureJob>, EpcisError> {
+        let number = id.split_once('-').and_then(|(number, _)| number.parse().ok());
+        let Some(number) = number.filter(|number| self.running_job(*number).id == id) else {
+            return Ok(None);
+        };
+        let is_running = self.ask(|answer| Command::IsRunning(number, answer)).await?;
+        Ok(Some(CaptureJob { is_running, ..self.running_job(number) }))
+    }
+
+    /// Whether the store is known to have all captured records.
+    pub(super) async fn is_complete(&self) -> bool {
+        matches!(self.ask(|answer| Command::IsRunning(u64::MAX, answer)).await, Ok(false))
+    }
+
+    fn running_job(&self, number: u64) -> CaptureJob {
+        let [a, b, c, d, ..] = delivery_key(&[&self.device.to_bytes(), &number.to_le_bytes()]);
+        let id = format!("{number}-{}", HEXLOWER.encode(&[a, b, c, d]));
+        CaptureJob { id, created: Time::from_millis(number), is_running: true }
+    }
+
+    async fn ask<T>(&self, command: impl FnOnce(Answer<T>) -> Command) -> Result<T, EpcisError> {
+        let (answer, result) = oneshot::channel();
+        self.commands.send(command(answer)).await.map_err(|_| Refusal::Storage)?;
+        result.await.map_err(|_| Refusal::Storage)?
+    }
+}
+
+impl CaptureTask {
+    async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
+        loop {
+            if let Err(error) = self.is_running(0).await {
+                tracing::warn!(%error, "cannot find the pending events of a company; retrying");
+            }
+            while let Ok(command) = timeout(IDLE_PERIOD, commands.recv()).await {
+                // The client may have disconnected.
+                match command {
+                    Some(Command::Capture(document, answer)) => {
+                        drop(answer.send(self.capture(document).await));
+                    }
+                    Some(Command::IsRunning(job, answer)) => {
+                        drop(answer.send(self.is_running(job).await));
+                    }
+                    None => return,
+                }
+            }
+        }
+    }
+
+    async fn is_running(&mut self, job: u64) -> Result<bool, EpcisError> {
+        self.with_pending(move |pending, _| Ok(pending.has_up_to(job))).await
+    }
+
+    async fn capture(&mut self, document: Document) -> Result<(u64, CaptureCounts), EpcisError> {
+        self.last_job = self.indexer.context.now().as_millis().max(self.last_job + 1);
+        let (job, device) = (self.last_job, document.device.clone());
+        let planned = self.with_pending(move |pending, indexer| {
+            let start = pending.end();
+            document.admit(job, pending, indexer).inspect_err(|_| pending.truncate(start))
+        });
+        let (counts, contents) = planned.await?;
+        let stored = self.indexer.context.ingest.store_all(&device, contents).await;
+        stored.inspect_err(|_| self.pending = None)?;
+        Ok((job, counts))
+    }
+
+    /// Runs `work` with the current pending records, on a thread that may block.
+    async fn with_pending<T: Send + 'static>(
+        &mut self,
+        work: impl FnOnce(&mut PendingRecords, &Indexer) -> Result<T, EpcisError> + Send + 'static,
+    ) -> Result<T, EpcisError> {
+        let mut pending = match self.pending.take() {
+            Some(pending) => pending,
+            None => recover(&self.indexer).await?,
+        };
+        let indexer = self.indexer.clone();
+        let done = blocking(move || {
+            pending.prune(&indexer.store)?;
+            Ok((work(&mut pending, &indexer), pending))
+        });
+        let (result, pending) = done.await?;
+        self.pending = Some(pending);
+        result
+    }
+}
+
+impl Document {
+    /// Adds the new readings to `pending`, and returns them if quota and queue allow all of them.
+    fn admit(
+        &self,
+        job: u64,
+        pending: &mut PendingRecords,
+        indexer: &Indexer,
+    ) -> Result<(CaptureCounts, Vec<Content>), EpcisError> {
+        if pending.is_full() {
+            return Err(BUSY.into());
+        }
+        let Indexer { context, store, device, .. } = indexer;
+        let own = StreamName::parse(&format!("{}/epcis", self.device)).expect("the name fits");
+        self.partner.iter().chain([&own]).for_each(|stream| indexer.add_stream(stream));
+        let (start, streams) = (pending.end(), &indexer.streams());
+        let planner = CapturePlanner { store, pending, streams, job };
+        let counts = planner.plan(&self.records, &own, self.partner.as_ref())?;
+        // Runs of one stream fill the chunks. The company's stream is first, so after a crash no
+        // partner has a record that the company lacks.
+        let mut new = Vec::from_iter(pending.since(start));
+        new.sort_by_key(|record| &record.stream);
+        let contents = Vec::from_iter(new.into_iter().map(|record| {
+            // The sender dates the reading.
+            let (time, bytes) = (Time::ZERO, record.reading.clone());
+            let reading = Reading { time, content_type: ContentType::JSON, bytes };
+            Content::Private { device: *device, stream: record.stream.clone(), reading }
+        }));
+        context.ingest.admit_all(&*context.queue.store()?, &self.device, &contents)?;
+        Ok((counts, contents))
+    }
+}

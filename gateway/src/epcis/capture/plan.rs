@@ -1,0 +1,84 @@
+//! Capture plan: decides which streams get which records of a document.
+//!
+//! Invariant: afterwards, each stream with a withdrawn event has its declaration, in any order of
+//! arrival. A repeat plans whatever an interrupted capture left out.
+
+use serde::Serialize;
+use weft_core::tx::StreamName;
+use weft_trace::{Event, Record, declarations_of, withdrawn_by};
+
+use super::pending::PendingRecords;
+use crate::epcis::{EpcisError, store::TraceStore};
+
+/// Numbers of records in a capture.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct CaptureCounts {
+    /// New records.
+    pub(crate) stored: usize,
+    /// Records that the company had already.
+    pub(crate) repeated: usize,
+    /// New copies for partners.
+    pub(crate) shared: usize,
+}
+
+/// Planner of one capture, which adds the new readings to `pending`.
+pub(super) struct CapturePlanner<'a> {
+    pub(super) store: &'a TraceStore,
+    pub(super) pending: &'a mut PendingRecords,
+    /// All streams of the company, also those of former partners.
+    pub(super) streams: &'a [StreamName],
+    pub(super) job: u64,
+}
+
+impl CapturePlanner<'_> {
+    pub(super) fn plan(
+        mut self,
+        records: &[Record],
+        own: &StreamName,
+        partner: Option<&StreamName>,
+    ) -> Result<CaptureCounts, EpcisError> {
+        let (start, mut stored) = (self.pending.end(), 0);
+        for record in records {
+            stored += usize::from(self.add(own, record)?);
+        }
+        for record in records {
+            if let Some(partner) = partner {
+                self.share(record, partner)?;
+            }
+            if let Some(declaration) = record.event().filter(|event| event.is_declaration()) {
+                self.distribute(record, declaration)?;
+            }
+        }
+        let shared = self.pending.since(start).count() - stored;
+        Ok(CaptureCounts { stored, repeated: records.len() - stored, shared })
+    }
+
+    /// Copies a record after its declarations, so the partner never traces a withdrawn event.
+    fn share(&mut self, record: &Record, partner: &StreamName) -> Result<(), EpcisError> {
+        if let Some(event) = record.event().filter(|event| !event.is_declaration()) {
+            let own = self.pending.with_store(self.store);
+            for (_, declaration) in declarations_of(&own, &own.company.id, event)? {
+                self.add(partner, &declaration.record)?;
+            }
+        }
+        self.add(partner, record).map(drop)
+    }
+
+    /// Copies a declaration to each stream with an event that the declaration withdraws.
+    fn distribute(&mut self, record: &Record, declaration: &Event) -> Result<(), EpcisError> {
+        let own = self.pending.with_store(self.store);
+        for (_, withdrawn) in withdrawn_by(&own, &own.company.id, declaration)? {
+            let name = self.store.identify(&withdrawn.record).name;
+            for stream in self.streams {
+                if self.pending.fingerprint(self.store, stream, &name)?.is_some() {
+                    self.add(stream, record)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, stream: &StreamName, record: &Record) -> Result<bool, EpcisError> {
+        self.pending.add(self.store, stream, record, self.job)
+    }
+}

@@ -1,0 +1,102 @@
+//! Company: the trace store of one device under one owner, with its captures and its sources.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use futures_util::future::join_all;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use weft_core::device::AccountRef;
+
+use super::{
+    Context, EpcisError, Scope, View, blocking,
+    capture::Captures,
+    follower::Follower,
+    indexer::Indexer,
+    source_status::{SourceState, SourceStatus},
+    store::TraceStore,
+};
+use crate::{
+    device::{DeviceName, Source},
+    lock::lock,
+};
+
+/// Maximum captures, queries and traces of a company at once. Further requests wait.
+const REQUESTS_MAX: usize = 4;
+
+/// An open company. Dropping the company ends its tasks.
+pub(crate) struct Company {
+    pub(crate) captures: Captures,
+    context: Arc<Context>,
+    pub(super) store: Arc<TraceStore>,
+    followers: Mutex<BTreeMap<DeviceName, Arc<Follower>>>,
+    requests: Arc<Semaphore>,
+}
+
+impl Company {
+    pub(super) fn start(context: Arc<Context>, store: TraceStore, device: AccountRef) -> Self {
+        let (store, requests) = (Arc::new(store), Arc::new(Semaphore::new(REQUESTS_MAX)));
+        let captures = Captures::start(Indexer::new(context.clone(), store.clone(), device));
+        Self { captures, context, store, followers: Mutex::default(), requests }
+    }
+
+    /// Returns the address of the device.
+    pub(crate) fn address(&self) -> String {
+        self.store.address()
+    }
+
+    /// Waits until a further request may use memory and a thread.
+    pub(crate) async fn permit(&self) -> OwnedSemaphorePermit {
+        self.requests.clone().acquire_owned().await.expect("the semaphore is never closed")
+    }
+
+    /// Runs `read` over the records of `scope`, on a thread that may block.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        scope: Scope,
+        read: impl FnOnce(&View<'_>) -> T + Send + 'static,
+    ) -> Result<T, EpcisError> {
+        let (store, permit) = (self.store.clone(), self.permit().await);
+        blocking(move || {
+            let _permit = permit;
+            Ok(read(&store.view(&scope)))
+        })
+        .await
+    }
+
+    /// Returns the status of each source. With `refresh`, first reads the newest chunks.
+    pub(crate) async fn sources(&self, refresh: bool) -> Vec<(DeviceName, SourceStatus)> {
+        let followers = lock(&self.followers).clone();
+        let statuses = followers.into_iter().map(|(name, follower)| async move {
+            let mut status = if refresh { follower.refresh().await } else { follower.status() };
+            if matches!(status.state, SourceState::Following | SourceState::Empty) {
+                status.contact = Some(self.context.now());
+            }
+            (name, status)
+        });
+        join_all(statuses).await
+    }
+
+    /// Returns the reasons why a trace can be incomplete.
+    pub(crate) async fn warnings(&self, refresh: bool) -> Result<Vec<String>, EpcisError> {
+        let (sources, store) = (self.sources(refresh).await, self.store.clone());
+        let skipped = blocking(move || store.warnings()).await?;
+        let now = self.context.now();
+        Ok(sources.iter().filter_map(|(name, it)| it.warning(name, now)).chain(skipped).collect())
+    }
+
+    /// Follows exactly `sources`. The events of a removed source stay in the store.
+    pub(super) fn follow(&self, sources: &BTreeMap<DeviceName, Source>) {
+        let mut followers = lock(&self.followers);
+        followers.retain(|name, _| sources.contains_key(name));
+        for (name, source) in sources {
+            let target = source.target().expect("loaded settings are checked");
+            if followers.get(name).is_none_or(|follower| follower.target != target) {
+                let (context, store) = (self.context.clone(), self.store.clone());
+                let follower = Follower::start(context, store, name, target);
+                followers.insert(name.clone(), Arc::new(follower));
+            }
+        }
+    }
+}

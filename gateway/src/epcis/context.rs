@@ -1,0 +1,67 @@
+//! Context: the parts of the gateway that all companies share.
+
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
+
+use tokio::sync::{OnceCell, watch};
+use weft_client::host::{NodeClient, market::BuyerEndpoint};
+use weft_core::{address::Address, epoch::Trust, keys::Sign as _, time::Time};
+
+use crate::{
+    clock::Clock,
+    ingest::Ingest,
+    lock::lock,
+    private::ChunkStore,
+    queue::{Backlog, CurrentStore},
+    supervise::QueueSupervisor,
+};
+
+/// Queue, chunks, node and socket of the gateway.
+pub(crate) struct Context {
+    pub(super) ingest: Arc<Ingest>,
+    pub(super) queue: Arc<CurrentStore>,
+    pub(super) chunks: Arc<ChunkStore>,
+    /// Account that posts the batches.
+    pub(super) account: Address,
+    pub(super) registry: PathBuf,
+    pub(super) node: NodeClient,
+    /// The committee of the genesis, after the first contact with the node.
+    pub(super) trust: OnceCell<Trust>,
+    /// Opened for the first source.
+    pub(super) socket: OnceCell<Arc<BuyerEndpoint>>,
+    /// Set to the cause when the gateway must stop.
+    pub(super) stuck: watch::Sender<Option<String>>,
+    backlog: Arc<Mutex<Backlog>>,
+    clock: Clock,
+}
+
+impl Context {
+    pub(crate) fn new(queue: &QueueSupervisor, ingest: Arc<Ingest>, registry: PathBuf) -> Self {
+        Self {
+            ingest,
+            queue: queue.current.clone(),
+            chunks: queue.chunks.clone(),
+            account: Address::of(queue.key.public_key().id()),
+            registry,
+            node: queue.node.clone(),
+            trust: OnceCell::new(),
+            socket: OnceCell::new(),
+            stuck: queue.stuck.clone(),
+            backlog: queue.backlog.clone(),
+            clock: queue.clock.clone(),
+        }
+    }
+
+    /// Returns the time of the network.
+    pub(super) fn now(&self) -> Time {
+        self.clock.date(self.clock.now())
+    }
+
+    /// Whether the queue needs all remaining space of the disk.
+    pub(super) fn is_disk_full(&self) -> bool {
+        let queued = lock(&self.backlog).stats().bytes;
+        self.queue.shortage(queued).is_some()
+    }
+}

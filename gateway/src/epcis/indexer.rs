@@ -1,0 +1,105 @@
+//! Indexer: copies the final chunks of a company's own streams to its trace store.
+//!
+//! The chunks do not leave the gateway, so the indexer writes no access receipt.
+
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use tokio::{task::JoinSet, time::sleep};
+use weft_core::{device::AccountRef, tx::StreamName};
+use weft_market::access::{LocalChunk, PrivateStream};
+
+use super::{
+    Context, EpcisError,
+    prover::StreamProver,
+    store::{FinalChunk, Origin, PostedBatch, TraceStore},
+};
+use crate::lock::lock;
+
+/// Pause after a failure of a store, and after an invalid proof.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// The indexer of one company. Dropping the indexer ends its tasks.
+pub(super) struct Indexer {
+    pub(super) context: Arc<Context>,
+    pub(super) store: Arc<TraceStore>,
+    pub(super) device: AccountRef,
+    tasks: Mutex<BTreeMap<StreamName, JoinSet<Infallible>>>,
+}
+
+impl Indexer {
+    pub(super) fn new(context: Arc<Context>, store: Arc<TraceStore>, device: AccountRef) -> Self {
+        Self { context, store, device, tasks: Mutex::default() }
+    }
+
+    /// Indexes `stream` from now on.
+    pub(super) fn add_stream(&self, stream: &StreamName) {
+        lock(&self.tasks).entry(stream.clone()).or_insert_with(|| {
+            let private = PrivateStream { device: self.device, name: stream.clone() };
+            let mut tasks = JoinSet::new();
+            tasks.spawn(index(self.prover(stream), private));
+            tasks.spawn(retry_proofs(self.prover(stream)));
+            tasks
+        });
+    }
+
+    /// Returns all added streams.
+    pub(super) fn streams(&self) -> Vec<StreamName> {
+        lock(&self.tasks).keys().cloned().collect()
+    }
+
+    /// Returns the first chunk of `stream` that is not indexed.
+    pub(super) async fn next_chunk(&self, stream: &StreamName) -> Result<u64, EpcisError> {
+        Ok(self.prover(stream).cursor().await?.next_chunk)
+    }
+
+    fn prover(&self, stream: &StreamName) -> StreamProver {
+        let name = stream.as_str().split('/').next().unwrap_or_default().to_owned();
+        StreamProver {
+            context: self.context.clone(),
+            store: self.store.clone(),
+            origin: Origin { device: self.device.address, stream: stream.clone(), name },
+            cursor_id: stream.id().0,
+        }
+    }
+}
+
+async fn index(prover: StreamProver, stream: PrivateStream) -> Infallible {
+    loop {
+        let Err(error) = copy_chunks(&prover, &stream).await;
+        tracing::error!(%error, stream = %stream.name, "cannot index events; retrying");
+        sleep(RETRY_PAUSE).await;
+    }
+}
+
+async fn copy_chunks(
+    prover: &StreamProver,
+    stream: &PrivateStream,
+) -> Result<Infallible, EpcisError> {
+    let chunks = prover.context.chunks.open().await?;
+    let (mut finished, mut next) = (chunks.follow(stream), prover.cursor().await?.next_chunk);
+    loop {
+        while let Some(LocalChunk { body: Some(body), batch, readings, .. }) =
+            chunks.read_local(stream, next).await?
+        {
+            let posted = PostedBatch { issuer: prover.context.account, body, batch };
+            // An invalid proof of an own batch is a fault of the node, which the retry reports.
+            let proof = prover.prove(&posted).await.unwrap_or_default();
+            prover.append(FinalChunk { posted, readings, proof }).await?;
+            next += 1;
+        }
+        finished.changed().await.expect("the borrowed store keeps the sender");
+    }
+}
+
+async fn retry_proofs(prover: StreamProver) -> Infallible {
+    loop {
+        let cause = prover.retry_proofs().await;
+        tracing::error!(cause, stream = %prover.origin.stream, "cannot prove events; retrying");
+        sleep(RETRY_PAUSE).await;
+    }
+}

@@ -1,0 +1,189 @@
+//! EPCIS service: opens the companies of a gateway, and applies `trace.toml` to them.
+//!
+//! Invariant: the folder `trace/ADDRESS-GENERATION` belongs to one owner of a device, and is never
+//! deleted. A gateway without a company creates no such folder.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    fs,
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex},
+};
+
+use futures_util::future::BoxFuture;
+use tokio::{
+    sync::{OnceCell, watch},
+    time::sleep,
+};
+use weft_core::{
+    address::{Address, NetworkKind},
+    device::AccountRef,
+};
+use weft_market::access::PrivateStream;
+use weft_tls::wait_until_set;
+
+use super::{Company, Context, EpcisError, blocking, store::TraceStore};
+use crate::{
+    device::{Claim, CompanySettings, DeviceName, EventStream, REGISTRY_POLL_PERIOD, TokenHash},
+    lock::lock,
+    private::ChunkConsumer,
+};
+
+/// The companies of a gateway.
+pub(crate) struct Epcis {
+    context: Arc<Context>,
+    dir: PathBuf,
+    /// By address and generation of the device.
+    slots: Mutex<BTreeMap<(Address, u32), Arc<Slot>>>,
+}
+
+/// A company whose store opens at its first use.
+struct Slot {
+    device: AccountRef,
+    kind: NetworkKind,
+    company: OnceCell<Arc<Company>>,
+}
+
+impl Epcis {
+    /// Finds the trace stores in `data_dir`.
+    pub(crate) fn open(data_dir: &Path, context: Context) -> io::Result<Arc<Self>> {
+        let dir = data_dir.join("trace");
+        let epcis = Arc::new(Self { context: Arc::new(context), dir, slots: Mutex::default() });
+        let folders = match fs::read_dir(&epcis.dir) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(epcis),
+            folders => folders?,
+        };
+        for folder in folders {
+            if let Some((address, generation)) =
+                folder?.file_name().to_string_lossy().split_once('-')
+                && let Ok(generation) = generation.parse()
+            {
+                epcis.slot(&Claim::new(address.to_owned(), generation));
+            }
+        }
+        Ok(epcis)
+    }
+
+    /// Keeps all companies open and their sources current, until `stop` is set.
+    pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+        tokio::select! {
+            never = self.apply_settings() => match never {},
+            () = wait_until_set(&mut stop) => {}
+        }
+    }
+
+    /// Returns the company of a device that has authenticated with `token`, and its settings.
+    pub(crate) async fn company(
+        &self,
+        name: &DeviceName,
+        token: TokenHash,
+    ) -> Result<(Arc<Company>, Option<CompanySettings>), EpcisError> {
+        let devices = &self.context.ingest.devices;
+        if !devices.is_private(name.as_str()) {
+            return Err(EpcisError::NotPrivate(name.clone()));
+        }
+        let slot = devices.claim_entry(name).and_then(|claim| self.slot(&claim));
+        let slot = slot.ok_or_else(|| EpcisError::NotClaimed(name.clone()))?;
+        // A buyer who keeps the name of the device also keeps the token that the seller knows.
+        for former in self.former_slots(slot.device) {
+            let store = self.open_company(former).await?.store.clone();
+            if blocking(move || store.has_token(&token)).await? {
+                return Err(EpcisError::FormerToken(name.clone()));
+            }
+        }
+        let (company, settings) = self.update(slot).await?;
+        let store = company.store.clone();
+        blocking(move || store.add_token(&token)).await?;
+        Ok((company, settings))
+    }
+
+    /// Returns the company whose store is in `folder`, also after a sale of its device.
+    pub(crate) async fn stored_in(&self, folder: &str) -> Result<Option<Arc<Company>>, EpcisError> {
+        let slot = lock(&self.slots).values().find(|slot| slot.folder() == folder).cloned();
+        let Some(slot) = slot else { return Ok(None) };
+        self.open_company(slot).await.map(Some)
+    }
+
+    async fn apply_settings(&self) -> Infallible {
+        let mut reported = BTreeSet::new();
+        loop {
+            for settings in self.context.ingest.devices.trace_settings().companies.values() {
+                self.slot(&settings.device);
+            }
+            let slots = Vec::from_iter(lock(&self.slots).values().cloned());
+            for slot in slots {
+                if let Err(error) = self.update(slot.clone()).await
+                    && reported.insert(slot.folder())
+                {
+                    tracing::error!(%error, folder = slot.folder(), "cannot open a company");
+                }
+            }
+            sleep(REGISTRY_POLL_PERIOD).await;
+        }
+    }
+
+    /// Opens a company and applies its settings. A sold or disabled device has no settings.
+    async fn update(
+        &self,
+        slot: Arc<Slot>,
+    ) -> Result<(Arc<Company>, Option<CompanySettings>), EpcisError> {
+        let (device, devices) = (slot.device, &self.context.ingest.devices);
+        let company = self.open_company(slot).await?;
+        let name = devices.name_of(&device.address).filter(|name| devices.is_enabled(name));
+        let settings = name.and_then(|name| {
+            let claim =
+                devices.claim_entry(&name).filter(|it| it.generation == device.generation)?;
+            devices.trace_settings().company(&name, &claim).cloned()
+        });
+        company.follow(settings.as_ref().map_or(&BTreeMap::new(), |settings| &settings.sources));
+        Ok((company, settings))
+    }
+
+    /// Returns the known or new slot of a device; `None` for an invalid address.
+    fn slot(&self, claim: &Claim) -> Option<Arc<Slot>> {
+        let parse = |kind| Some((Address::parse(&claim.address, kind).ok()?, kind));
+        let (address, kind) = parse(NetworkKind::Test).or_else(|| parse(NetworkKind::Public))?;
+        let device = AccountRef { address, generation: claim.generation };
+        let new = || Arc::new(Slot { device, kind, company: OnceCell::new() });
+        Some(lock(&self.slots).entry((address, claim.generation)).or_insert_with(new).clone())
+    }
+
+    /// Returns the slots of the former owners of a device.
+    fn former_slots(&self, AccountRef { address, generation }: AccountRef) -> Vec<Arc<Slot>> {
+        let slots = lock(&self.slots);
+        slots.range((address, 0)..(address, generation)).map(|(_, slot)| slot.clone()).collect()
+    }
+
+    async fn open_company(&self, slot: Arc<Slot>) -> Result<Arc<Company>, EpcisError> {
+        let Slot { device, kind, .. } = *slot;
+        let open = async || {
+            let (dir, stuck) = (self.dir.join(slot.folder()), self.context.stuck.clone());
+            let store = blocking(move || TraceStore::open(&dir, (device.address, kind), stuck));
+            Ok(Arc::new(Company::start(self.context.clone(), store.await?, device)))
+        };
+        slot.company.get_or_try_init(open).await.cloned()
+    }
+}
+
+/// The chunks of a sold device stay until the trace store has all events of the former owner.
+impl ChunkConsumer for Epcis {
+    fn needs<'a>(
+        &'a self,
+        PrivateStream { device, name }: &'a PrivateStream,
+    ) -> BoxFuture<'a, bool> {
+        let slot = lock(&self.slots).get(&(device.address, device.generation)).cloned();
+        Box::pin(async move {
+            let Some(slot) = EventStream::parse(name.as_str()).and(slot) else { return false };
+            let Ok(company) = self.open_company(slot).await else { return true };
+            !company.captures.is_complete().await
+        })
+    }
+}
+
+impl Slot {
+    fn folder(&self) -> String {
+        format!("{}-{}", self.device.address.text(self.kind), self.device.generation)
+    }
+}

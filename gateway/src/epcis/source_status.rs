@@ -1,0 +1,52 @@
+//! Status of a source, and the warning that a trace shows for it.
+
+use serde::Serialize;
+use weft_core::time::Time;
+
+use crate::device::DeviceName;
+
+/// Result of the last session with a source.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum SourceState {
+    /// The stored chunks of the source have not all arrived yet.
+    #[default]
+    Connecting,
+    /// The store is up to date.
+    Following,
+    /// The Grant holds, and the stream has no chunk.
+    Empty,
+    /// A temporary failure.
+    Unreachable,
+    /// The Grant or the key does not allow the access.
+    Refused,
+    /// A chunk or a proof was invalid. No further session follows.
+    Stopped,
+}
+
+/// Status of a source.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SourceStatus {
+    pub(crate) state: SourceState,
+    pub(crate) cause: Option<String>,
+    /// Last time at which the source served the company.
+    pub(crate) contact: Option<Time>,
+}
+
+impl SourceStatus {
+    /// Returns the warning for a trace, unless the store is up to date.
+    pub(super) fn warning(&self, name: &DeviceName, now: Time) -> Option<String> {
+        let cause = self.cause.as_deref().unwrap_or("not up to date yet");
+        let contact = match self.contact.map(|contact| now.since(contact).as_millis() / 1_000) {
+            None => "no contact yet".to_owned(),
+            Some(seconds @ ..120) => format!("last contact {seconds} s ago"),
+            Some(seconds @ ..7_200) => format!("last contact {} min ago", seconds / 60),
+            Some(seconds) => format!("last contact {} h ago", seconds / 3_600),
+        };
+        match self.state {
+            SourceState::Following => None,
+            SourceState::Empty => Some(format!("source {name}: {cause}")),
+            _ => Some(format!("source {name}: {cause}; {contact}; the result can be incomplete")),
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Views of the trace store: the records that one query or trace may see.
+//!
+//! Invariant: a view reads one snapshot, so a trace sees each chunk completely or not at all.
+
+use std::ops::RangeInclusive;
+
+use fjall::{Guard, Readable as _, Snapshot};
+use weft_core::tx::StreamName;
+use weft_trace::{Company, Entry, IndexKey, Lookup, Order, Record, Scan};
+
+use super::{
+    EpcisError, READING, StoredReading, TraceStore,
+    index::{MAIN_PARTITION, entry_key},
+};
+use crate::lock::lock;
+
+/// Selection of records by their stream.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Own and followed records.
+    All,
+    /// The records of the company.
+    Own,
+    /// The copies in the stream of a partner.
+    Partner(StreamName),
+}
+
+/// The records of a scope at one moment.
+pub(crate) struct View<'a> {
+    pub(super) store: &'a TraceStore,
+    snapshot: Snapshot,
+    /// `None` for an empty view.
+    partition: Option<u32>,
+    shows_sources: bool,
+}
+
+impl TraceStore {
+    pub(crate) fn view(&self, scope: &Scope) -> View<'_> {
+        let partition = match scope {
+            Scope::All | Scope::Own => Some(MAIN_PARTITION),
+            Scope::Partner(stream) => self.number_of(self.device, stream),
+        };
+        let (snapshot, shows_sources) = (self.database.snapshot(), *scope == Scope::All);
+        View { store: self, snapshot, partition, shows_sources }
+    }
+}
+
+impl Lookup for View<'_> {
+    type Error = EpcisError;
+
+    fn scan(
+        &self,
+        key: IndexKey,
+        range: RangeInclusive<Order>,
+        scan: Scan,
+        limit: usize,
+    ) -> Result<Vec<Order>, EpcisError> {
+        let Some(partition) = self.partition else { return Ok(Vec::new()) };
+        let [first, last] = [range.start(), range.end()].map(|end| entry_key(partition, key, *end));
+        let entries = self.snapshot.range(&self.store.records, first..=last);
+        let order = |entry: Guard| {
+            Ok(Order::from_bytes(entry.key()?.last_chunk().copied().unwrap_or_default()))
+        };
+        match scan {
+            Scan::Ascending => entries.take(limit).map(order).collect(),
+            Scan::Descending => entries.rev().take(limit).map(order).collect(),
+        }
+    }
+
+    fn entry(&self, position: u64) -> Result<Option<Entry>, EpcisError> {
+        let StoredReading { origin: number, item, reading } = self.store.read(READING, position)?;
+        let origin = self.store.origin(number)?;
+        if origin.device != self.store.device && !self.shows_sources {
+            return Ok(None);
+        }
+        Ok(Some(Entry {
+            record: Record::from_reading(&reading.bytes)?,
+            // The Grant names the device. The issuer of a batch without proof is only a claim.
+            company: Company { id: origin.device.text(self.store.kind), name: origin.name },
+            recorded: reading.time.as_millis().cast_signed(),
+            proved: !lock(&self.store.unproved).contains(&(number, position - u64::from(item))),
+        }))
+    }
+}

@@ -1,0 +1,118 @@
+//! Capture routes: take a document, and report its job.
+//!
+//! Invariant: 202 is sent after all records and their copies are stored durably.
+
+use std::{future::ready, time::Duration};
+
+use axum::{
+    Json,
+    body::{Body, HttpBody as _},
+    http::{
+        HeaderMap, StatusCode, Uri,
+        header::{CONTENT_TYPE, EXPECT, LOCATION},
+    },
+    response::{IntoResponse, Response},
+};
+use futures_util::StreamExt as _;
+use serde::Serialize;
+use tokio::time::timeout;
+
+use super::{Caller, Problem, ProblemKind, ROOT, time_text};
+use crate::{
+    epcis::{CaptureCounts, CaptureJob, blocking},
+    front::http::encoding::read_unpacked,
+};
+
+/// Maximum size of a document, as sent and unpacked, in bytes. A larger one gets 413.
+const DOCUMENT_BYTES_MAX: usize = 8 << 20;
+
+/// Time for which the body of a larger document is discarded before the refusal.
+const DISCARD_TIME: Duration = Duration::from_secs(5);
+
+/// A job as EPCIS describes it. A document is checked before its job exists, so no job fails.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct JobView {
+    #[serde(rename = "captureID")]
+    id: String,
+    created_at: String,
+    running: bool,
+    success: bool,
+    capture_error_behaviour: &'static str,
+    errors: [(); 0],
+    #[serde(flatten)]
+    counts: Option<CaptureCounts>,
+}
+
+pub(super) async fn capture(
+    Caller { company, device, partner, .. }: Caller,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let read_only = "the operator token only reads; capture with name and token of the device";
+    let device = device.ok_or_else(|| Problem::new(ProblemKind::Login, read_only))?;
+    let _permit = company.permit().await;
+    let body = read_document(&headers, body).await?;
+    check_media_type(&headers, &body)?;
+    let records = blocking(move || Ok(weft_trace::parse_document(&body))).await??;
+    let (job, counts) = company.captures.capture(device, partner, records).await?;
+    let location = [(LOCATION, format!("{ROOT}{}/{}", uri.path(), job.id))];
+    Ok((StatusCode::ACCEPTED, location, view(job, Some(counts))).into_response())
+}
+
+pub(super) async fn job(Caller { company, id, .. }: Caller) -> Result<Response, Problem> {
+    let unknown = || format!("unknown capture {id:?}; use the Location of the capture's response");
+    let job = company.captures.job(&id).await?;
+    let job = job.ok_or_else(|| Problem::new(ProblemKind::NotFound, unknown()))?;
+    Ok(view(job, None).into_response())
+}
+
+fn view(job: CaptureJob, counts: Option<CaptureCounts>) -> Json<JobView> {
+    Json(JobView {
+        id: job.id,
+        created_at: time_text(job.created),
+        running: job.is_running,
+        success: true,
+        capture_error_behaviour: "rollback",
+        errors: [],
+        counts,
+    })
+}
+
+async fn read_document(headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Problem> {
+    let stated = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+    let result = if stated > DOCUMENT_BYTES_MAX && !headers.contains_key(EXPECT) {
+        // Many clients read no response before they have sent the whole body.
+        let _ = timeout(DISCARD_TIME, body.into_data_stream().all(|it| ready(it.is_ok()))).await;
+        Err(too_long(stated))
+    } else {
+        read_unpacked(headers, body, DOCUMENT_BYTES_MAX, too_long).await
+    };
+    match result {
+        Ok(document) => Ok(document),
+        Err(refusal) => Err(Problem::of_body(refusal).await),
+    }
+}
+
+/// Refuses known other formats only, because `curl -d` and `fetch` mislabel JSON by default.
+fn check_media_type(headers: &HeaderMap, body: &[u8]) -> Result<(), Problem> {
+    let declared = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let declared = declared.and_then(|value| value.split(';').next()).unwrap_or_default();
+    let is = |name: &&str| declared.to_ascii_lowercase().contains(name);
+    let first = body.iter().find(|byte| byte.is_ascii_graphic());
+    if first == Some(&b'<') || ["xml", "csv", "multipart"].iter().any(is) {
+        let detail = "unsupported format: send an EPCIS 2.0 document as JSON or JSON-LD; convert \
+                      XML first, and capture CSV with `weft trace capture`";
+        return Err(Problem::new(ProblemKind::MediaType, detail));
+    }
+    Ok(())
+}
+
+fn too_long(actual: usize) -> Response {
+    let detail = format!(
+        "document too long: {actual} bytes exceed {DOCUMENT_BYTES_MAX}; split the document, or use \
+         `weft trace capture`"
+    );
+    Problem::new(ProblemKind::CaptureTooLarge, detail).into_response()
+}

@@ -1,0 +1,89 @@
+//! Routes beyond EPCIS: the trace of an item, and the sources from which a trace is made.
+
+use axum::{
+    Json,
+    http::Uri,
+    response::{IntoResponse as _, Response},
+};
+use serde::Serialize;
+use serde_json::{Value, json};
+use weft_trace::{Request, Trace, TraceError, TraceFile};
+
+use super::{Caller, Problem, ProblemKind, parameters, time_text};
+
+struct TraceOptions {
+    request: Request,
+    proofs: bool,
+    refresh: bool,
+}
+
+#[derive(Serialize)]
+struct ProvenTrace {
+    file: TraceFile,
+    trace: Trace,
+}
+
+pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem> {
+    let TraceOptions { request, proofs, refresh } = TraceOptions::parse(&caller.id, &uri)?;
+    let warnings = match caller.partner {
+        None => caller.company.warnings(refresh).await?,
+        Some(_) => Vec::new(),
+    };
+    let response = caller.company.read(caller.scope(), move |view| {
+        let mut trace = weft_trace::trace(view, &request).map_err(|error| match error {
+            // A missing source can be the cause.
+            TraceError::Unknown(_) if !warnings.is_empty() => {
+                Problem::new(ProblemKind::NotFound, format!("{error} ({})", warnings.join("; ")))
+            }
+            error => error.into(),
+        })?;
+        trace.warnings.extend(warnings);
+        Ok(match proofs {
+            true => Json(ProvenTrace { file: view.trace_file(&trace)?, trace }).into_response(),
+            false => Json(trace).into_response(),
+        })
+    });
+    response.await?
+}
+
+pub(super) async fn company(caller: Caller) -> Json<Value> {
+    describe(caller, false).await
+}
+
+pub(super) async fn sources(caller: Caller) -> Json<Value> {
+    describe(caller, true).await
+}
+
+async fn describe(Caller { company, device, partners, .. }: Caller, refresh: bool) -> Json<Value> {
+    let sources = company.sources(refresh).await.into_iter().map(|(name, status)| {
+        let contact = status.contact.map(time_text);
+        json!({"name": name, "state": status.state, "cause": status.cause, "lastContact": contact})
+    });
+    let (address, sources) = (company.address(), Vec::from_iter(sources));
+    Json(json!({"company": device, "address": address, "partners": partners, "sources": sources}))
+}
+
+impl TraceOptions {
+    fn parse(item: &str, uri: &Uri) -> Result<Self, Problem> {
+        let mut request = Request { item: item.to_owned(), ..Request::default() };
+        let (mut proofs, mut refresh) = (false, true);
+        for field in parameters::fields(uri) {
+            match (&*field.name, &*field.value) {
+                ("direction", "backward") => request.backward = true,
+                ("direction", "forward") => request.forward = true,
+                ("direction", _) => return Err(parameters::invalid(&field, "backward or forward")),
+                ("contact", _) => request.contact = parameters::flag(&field)?,
+                ("sensors", _) => request.sensors = parameters::flag(&field)?,
+                ("since", _) => request.since = Some(parameters::time(&field)?),
+                ("until", _) => request.until = Some(parameters::time(&field)?),
+                ("proofs", _) => proofs = parameters::flag(&field)?,
+                ("refresh", _) => refresh = parameters::flag(&field)?,
+                _ => {
+                    let known = "direction, contact, sensors, since, until, proofs or refresh";
+                    return Err(parameters::invalid(&field, known));
+                }
+            }
+        }
+        Ok(Self { request, proofs, refresh })
+    }
+}

@@ -1,0 +1,65 @@
+//! Bulk submissions: quota and queue accept all messages of a request, or none.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use super::{BUSY_PAUSE, Ingest, Pending};
+use crate::{
+    device::{Device, DeviceName, Quota, TokenHash},
+    queue::{Content, Incoming, Store, check_quota},
+    upload::{Delivery, Refusal},
+};
+
+impl Ingest {
+    /// Checks that the quota of `device` and the queue have room for all `contents`. Blocks.
+    pub(crate) fn admit_all(
+        &self,
+        queue: &Store,
+        device: &DeviceName,
+        contents: &[Content],
+    ) -> Result<(), Refusal> {
+        if contents.is_empty() {
+            return Ok(());
+        }
+        let sizes = Vec::from_iter(contents.iter().map(Content::bytes));
+        let check = || {
+            let settings = self.devices.device(device).filter(|device| device.enabled);
+            check_quota(queue, device, &settings.ok_or(Refusal::Login)?, &sizes, self.clock.now())?;
+            self.has_room(&sizes).then_some(()).ok_or(Refusal::Full { retry_after: BUSY_PAUSE })
+        };
+        check().inspect_err(|refusal| self.refused(refusal))
+    }
+
+    /// Stores admitted messages durably and in order. After an error, a part can be stored, and
+    /// the writer has none of the messages left.
+    pub(crate) async fn store_all(
+        &self,
+        device: &DeviceName,
+        contents: Vec<Content>,
+    ) -> Result<(), Refusal> {
+        // The writer still counts the usage.
+        let settings = Device { quota: Quota::UNLIMITED, ..Device::new(TokenHash::UNKNOWN) };
+        let (settings, mut answers) = (Arc::new(settings), Vec::new());
+        for content in contents {
+            let (answer, pending) = oneshot::channel();
+            let incoming = Incoming {
+                device: device.clone(),
+                settings: settings.clone(),
+                payload_bytes: content.bytes(),
+                content,
+                derived: Vec::new(),
+                delivery: Delivery::Untracked,
+                is_admitted: true,
+                answer,
+            };
+            self.queue.send(incoming).await.map_err(|_| Refusal::Storage)?;
+            answers.push(Pending(pending));
+        }
+        let mut result = Ok(());
+        for pending in answers {
+            result = result.and(self.accepted(pending).await.map(drop));
+        }
+        result
+    }
+}
