@@ -7,7 +7,7 @@ use std::{
 
 use tokio::sync::{OnceCell, watch};
 use weft_client::host::{NodeClient, market::BuyerEndpoint};
-use weft_core::{address::Address, epoch::Trust, keys::Sign as _, time::Time};
+use weft_core::{address::Address, epoch::Trust, time::Time};
 
 use crate::{
     clock::Clock,
