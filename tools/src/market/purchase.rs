@@ -57,6 +57,32 @@ impl Purchase {
     /// Confirms the previous reading and returns the next one; `None` after a stop or at the
     /// spending limit. Cancel safe.
     pub(crate) async fn next(&mut self) -> Result<Option<PurchasedReading>, Failure> {
+        loop {
+            if let Some(bought) = self.next_of_channel().await? {
+                return Ok(Some(bought));
+            }
+            match self.end.take() {
+                None | Some(EndReason::Stopped) => {}
+                Some(end @ EndReason::SpendCap { .. }) => self.output.note(&end.to_string()),
+                Some(EndReason::ChainUsed) if self.renew().await? => continue,
+                Some(end) => return Err(from_end(&end)),
+            }
+            return Ok(None);
+        }
+    }
+
+    async fn renew(&mut self) -> Result<bool, Failure> {
+        match self.stream.renew().await {
+            Ok(true) => {
+                self.output.note(&format!("channel {}", self.stream.channel()));
+                Ok(true)
+            }
+            Ok(false) => Ok(false),
+            Err(error) => Err(describe_opening_error(error, &self.node).await),
+        }
+    }
+
+    async fn next_of_channel(&mut self) -> Result<Option<PurchasedReading>, Failure> {
         while let Some(event) = self.stream.next().await {
             match event? {
                 PurchaseEvent::Reading(bought) => return Ok(Some(*bought)),
@@ -69,11 +95,6 @@ impl Purchase {
                 // The loop continues until the received readings are recorded.
                 PurchaseEvent::Ended(end) => self.end = Some(end),
             }
-        }
-        match &self.end {
-            None | Some(EndReason::Stopped) => {}
-            Some(end @ EndReason::SpendCap { .. }) => self.output.note(&end.to_string()),
-            Some(end) => return Err(from_end(end)),
         }
         Ok(None)
     }

@@ -1,6 +1,6 @@
 //! Buyer: purchases a stream of readings through a payment channel.
 
-use std::{collections::VecDeque, path::Path, sync::Arc};
+use std::{collections::VecDeque, mem, path::Path, sync::Arc};
 
 use futures_util::{Stream, stream};
 use tokio::task::spawn_blocking;
@@ -19,7 +19,7 @@ use weft_market::{
         BuyerChannel, BuyerSession, BuyerSessionEvent, ChannelSettings, Dial, GroupCommitWriter,
         Ledger, OpenError, SellerTerms, open_channel, request_terms, resume_channel,
     },
-    store::{BuyerRecords, FjallStore, Store},
+    store::{BuyerRecords, FjallStore, Store, StoreError},
 };
 
 use super::{BuyerEndpoint, HttpLedger, MarketError};
@@ -100,7 +100,22 @@ pub struct StreamPurchase {
     /// Amount spent by earlier channels for this offer, and by the current one.
     before: Amount,
     spent: Amount,
-    max: Amount,
+    /// Amount that the current channel can pay in total.
+    capacity: Amount,
+    /// Whether an earlier run opened the channel, and made all of its payments.
+    is_leftover: bool,
+    buyer: BuyerParts,
+}
+
+/// Settings and services that all channels of a purchase use.
+#[derive(Clone)]
+struct BuyerParts {
+    budget: Budget,
+    records: BuyerRecords,
+    writer: GroupCommitWriter,
+    key: Arc<dyn Sign>,
+    ledger: Arc<dyn Ledger>,
+    dial: Arc<dyn Dial>,
 }
 
 impl StreamPurchase {
@@ -144,6 +159,7 @@ impl StreamPurchase {
         // A crash may have left several channels. All of them count.
         let past = resume_channel(&*ledger, records, &listing).await?;
         let left = Amount(budget.max.saturating_sub(past.spent.0));
+        let is_leftover = past.resumed.is_some();
         let resumed = match past.resumed {
             Some(resumed) => resumed,
             None if left < listing.offer.price && past.spent > Amount::ZERO => {
@@ -152,30 +168,51 @@ impl StreamPurchase {
             }
             None => start_channel(&*ledger, &*dial, records, &listing, budget, left).await?,
         };
-        let channel = resumed.channel.id;
-        let paid = u64::from(resumed.counter.paid);
-        let spent = Amount(listing.offer.price.0.saturating_mul(paid));
+        let buyer = BuyerParts { budget, records: records.clone(), writer, key, ledger, dial };
+        Ok(Self { is_leftover, ..Self::start(buyer, listing, resumed, past.spent) })
+    }
+
+    /// Continues in a new channel after the purchase ended with [`EndReason::ChainUsed`], if an
+    /// earlier run left less than the price of a chunk. Returns whether it opened a channel.
+    pub async fn renew(&mut self) -> Result<bool, MarketError> {
+        // At most once, so that a seller cannot make the buyer lock one deposit after the other.
+        if !mem::take(&mut self.is_leftover) {
+            return Ok(false);
+        }
+        let BuyerParts { budget, records, ledger, dial, .. } = &self.buyer;
+        let (stored, listing) = (records.clone(), self.listing.clone());
+        let next = spawn_blocking(move || next_unpaid_chunk(&stored, listing.id)).await;
+        let budget = Budget { from: Some(next.map_err(|_| OpenError::Stopping)??), ..*budget };
+        let before = Amount(self.before.0.saturating_add(self.spent.0));
+        let left = Amount(budget.max.saturating_sub(before.0));
+        let channel = start_channel(&**ledger, &**dial, records, &listing, budget, left).await?;
+        *self = Self::start(self.buyer.clone(), listing, channel, before);
+        Ok(true)
+    }
+
+    fn start(buyer: BuyerParts, listing: Listing, resumed: BuyerChannel, before: Amount) -> Self {
+        let BuyerParts { budget, writer, key, ledger, dial, .. } = buyer.clone();
+        let worth = |ticks: u32| Amount(listing.offer.price.0.saturating_mul(ticks.into()));
         let options = PurchaseOptions {
             level: budget.level,
             exposure: budget.exposure,
-            spend_max: Some(left),
+            spend_max: Some(Amount(budget.max.saturating_sub(before.0))),
             readings_max: budget.readings,
             ..PurchaseOptions::new(listing.clone())
         };
-        let is_proving = ledger.is_proving();
-        let session = BuyerSession::new(options, resumed, key, ledger, dial, writer);
-        let (ready, before, max) = (VecDeque::new(), past.spent, Amount(budget.max));
-        Ok(Self {
-            session,
-            listing,
-            channel,
-            is_proving,
-            ready,
+        Self {
+            channel: resumed.channel.id,
+            spent: worth(resumed.counter.paid),
+            capacity: worth(resumed.channel.terms.length),
+            is_proving: ledger.is_proving(),
+            session: BuyerSession::new(options, resumed, key, ledger, dial, writer),
+            ready: VecDeque::new(),
             blinding: None,
+            is_leftover: false,
+            listing,
             before,
-            spent,
-            max,
-        })
+            buyer,
+        }
     }
 
     /// Returns the offer as listed on the ledger.
@@ -215,6 +252,9 @@ impl StreamPurchase {
                         let mut readings = chunk.into_readings();
                         self.blinding = readings.split_off(count).pop();
                         let readings = readings.into_iter().enumerate();
+                        if let Some(wanted) = &mut self.buyer.budget.readings {
+                            *wanted = wanted.saturating_sub(count as u64);
+                        }
                         self.ready.extend(readings.map(|(place, reading)| PurchasedReading {
                             chunk: sequence,
                             place,
@@ -227,7 +267,7 @@ impl StreamPurchase {
                     }
                     Event::Began { .. } => continue,
                     Event::Paid { spent, .. } => {
-                        self.spent = spent;
+                        (self.spent, self.is_leftover) = (spent, false);
                         continue;
                     }
                     Event::Gap { from, to } => PurchaseEvent::Gap { from, to },
@@ -242,12 +282,13 @@ impl StreamPurchase {
     /// Reports the spending limit as the reason if the channel ended because the budget is used up.
     fn end_of_budget(&self, end: EndReason) -> EndReason {
         let spent = Amount(self.before.0.saturating_add(self.spent.0));
-        let next = spent.0.saturating_add(self.listing.offer.price.0);
+        let limit = Amount(self.buyer.budget.max);
+        let beyond_channel = limit.0.saturating_sub(self.before.0).saturating_sub(self.capacity.0);
         match end {
             EndReason::ChainUsed | EndReason::DepositUsed | EndReason::SpendCap { .. }
-                if next > self.max.0 =>
+                if beyond_channel < self.listing.offer.price.0 =>
             {
-                EndReason::SpendCap { spent, limit: self.max }
+                EndReason::SpendCap { spent, limit }
             }
             other => other,
         }
@@ -287,6 +328,17 @@ async fn start_channel(
     let quote = request_terms(ledger, dial, listing, budget.level, false).await?.quote;
     let first = budget.from.map_or(quote.next, |from| from.max(quote.first));
     Ok(open_channel(ledger, records, listing, ChannelSettings::of(deposit), first).await?)
+}
+
+/// The chunk after all chunks that the stored channels of `offer` have paid.
+fn next_unpaid_chunk(records: &BuyerRecords, offer: BodyId) -> Result<u64, StoreError> {
+    let mut next = 0;
+    for purchase in records.purchases()? {
+        if purchase.terms().is_some_and(|terms| terms.offer == offer) {
+            next = next.max(records.counter(&purchase.channel())?.next);
+        }
+    }
+    Ok(next)
 }
 
 /// Requests terms and sample readings from the seller of `offer`, and verifies them against the
