@@ -47,6 +47,10 @@ class Requests:
             name, stream=stream, since=time_text(since), until=time_text(until), **more
         )
 
+    def _follow(self, stream: str, after: str | None, issuer: str | None) -> bytes:
+        cursor = None if after is None else str(after)
+        return self._request("follow", stream=stream, after=cursor, issuer=issuer)
+
     def _proof(self, subject: str | Posted | Reading) -> bytes:
         return self._request("proof", id=getattr(subject, "body", subject))
 

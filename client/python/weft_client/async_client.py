@@ -105,7 +105,7 @@ class AsyncClient(Requests):
         timeout: float | None = None,
     ) -> AsyncIterator[FollowedReading]:
         """Yields each reading once as it becomes final, in ledger order. Outlasts lost nodes."""
-        line = self._request("follow", stream=stream, after=after, issuer=issuer)
+        line = self._follow(stream, after, issuer)
         async for item in run_async(line, timeout):
             if item is not None:
                 yield _items.followed(item)

@@ -104,7 +104,7 @@ class Client(Requests):
         `after` is the cursor of a reading, or `"0"` for all stored readings; the default is now.
         The iterator ends after `timeout` seconds without a reading.
         """
-        line = self._request("follow", stream=stream, after=after, issuer=issuer)
+        line = self._follow(stream, after, issuer)
         items = run(line, timeout)
         # An empty item confirms the subscription.
         next(items)

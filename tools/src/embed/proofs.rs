@@ -65,7 +65,7 @@ impl Claim {
         match serde_json::from_str(&verdict).map_err(Failure::failed)? {
             Verdict::Proven(statements) => Ok(statements),
             Verdict::Refused(cause) => Err(Failure::new(Exit::NotProven, cause)
-                .next("do not rely on the content; check that `trust` is of the same network")),
+                .next("do not rely on the content; as `trust`, pass the path of its genesis file")),
         }
     }
 }
