@@ -97,4 +97,5 @@ def _environment(home: Path, programs: Path) -> dict[str, str]:
         "RUSTUP_HOME": os.environ.get("RUSTUP_HOME", str(Path.home() / ".rustup")),
         "CARGO_NET_OFFLINE": "true",
         "PIP_NO_INDEX": "1",
+        "PIP_FIND_LINKS": str(Path(__file__).resolve().parents[2] / "target/tools/wheels"),
     }

@@ -45,6 +45,7 @@ pub(crate) fn all_step(shell: &Shell) -> Result<Passed> {
     for command in installs.into_iter().chain([suites::BUILD, python::WHEEL, data::BUILD_SQL]) {
         shell.run(&Command::new(command))?;
     }
+    shell.run(&Command::new(python::DOWNLOAD))?;
     let folders = [suites::data_folder(shell), shell.root().join(ENGINES)];
     let pages = Command::new("python3 testing/guides target/release/weft --one-network");
     shell.run(&pages.find_in(shell, &folders)?)?;

@@ -9,6 +9,10 @@ use crate::steps::Passed;
 /// Builds the wheel that users get, at the place that the guide names.
 pub(crate) const WHEEL: &str = "python3 client/python/backend.py target/package";
 
+/// Downloads the other packages of the guide, whose test has no network.
+pub(crate) const DOWNLOAD: &str =
+    "python3 -m pip download --quiet --dest target/tools/wheels pyarrow matplotlib";
+
 /// Runs the quick tests with the build of step `test`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if !shell.has("python3") {
