@@ -73,8 +73,11 @@ impl Witness {
         self.last
     }
 
-    /// Records the totals of a sync.
+    /// Records the totals of a sync. A round without transactions leaves the file unchanged.
     pub(crate) fn write(&mut self, totals: Totals) -> Result<(), StoreError> {
+        if self.number > 0 && totals == self.last {
+            return Ok(());
+        }
         let number = self.number + 1;
         self.try_write(number, totals)
             .map_err(|source| StoreError::File { path: self.path.clone(), source })?;
