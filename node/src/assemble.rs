@@ -53,13 +53,15 @@ use crate::{
         retention::{self, DiskMonitor},
     },
     pipeline::{
+        activity::MachineActivity,
         checks::{Checks, ChecksConfig},
         feed::{Feed, FinalityProgress},
         indexer::IndexHandle,
         ingest::Ingest,
         key_cache::KeyCache,
+        publisher::Publisher,
         queue::Queue,
-        run::{MachineActivity, Runner},
+        run::{Runner, WAKE_BYTES_MIN},
         submission_link::SubmissionLink,
         submit::Submitter,
         verifier::CachingVerifier,
@@ -85,6 +87,8 @@ pub(crate) struct Components {
     pub(crate) store: Arc<dyn Store>,
     /// Synced transactions that the store lost.
     pub(crate) lost: u64,
+    /// Size of an output that wakes the writer thread. Tests lower it.
+    pub(crate) wake_bytes_min: usize,
     pub(crate) net: Arc<Net>,
     pub(crate) events: Events,
     pub(crate) api: Listeners,
@@ -121,6 +125,7 @@ impl Components {
             key,
             store,
             lost,
+            wake_bytes_min: WAKE_BYTES_MIN,
             net,
             events,
             api,
@@ -154,8 +159,7 @@ impl Components {
         let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
         let api = self.api(&shared, index, status, submitter.clone(), &stopping, &cause)?;
         let SharedState { net, checks, feed, metrics, queue, activity, clock } = shared;
-        let runner = Runner {
-            machine,
+        let publisher = Publisher {
             store: self.store.clone(),
             net: net.clone(),
             feed: feed.clone(),
@@ -164,13 +168,12 @@ impl Components {
             metrics: metrics.clone(),
             clock,
             activity,
-            disk: api.disk.clone(),
-            group_max: limits.group_max,
             link,
             unmarked,
-            unsupported: None,
-            key,
         };
+        let (disk, group_max) = (api.disk.clone(), limits.group_max);
+        let wake_bytes_min = self.wake_bytes_min;
+        let runner = Runner { machine, publisher, disk, group_max, wake_bytes_min, key };
         let ingest = Ingest {
             checks,
             feed: feed.clone(),

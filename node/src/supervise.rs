@@ -1,7 +1,7 @@
 //! Supervisor: watches the threads of a node and shuts them down in order.
 //!
 //! Shutdown goes from the outside in. The API rejects new requests and completes those in flight;
-//! ingest checks the queued submissions; the machine handles them, commits and syncs; the network
+//! ingest checks the queued submissions; the machine handles them; the writer syncs; the network
 //! closes its connections.
 //!
 //! A node whose machine failed stops for good: after a failed sync the state of the disk is

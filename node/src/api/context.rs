@@ -41,7 +41,7 @@ use crate::{
         retention::DiskMonitor,
     },
     pipeline::{
-        checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue, run::MachineActivity,
+        activity::MachineActivity, checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue,
         submit::Submitter,
     },
     recent::Recent,

@@ -198,8 +198,18 @@ async fn a_peer_that_requests_damaged_data_does_not_stop_the_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_store_stops_the_node_and_the_api_reports_the_cause() {
+    fail_a_write(usize::MAX).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failure_in_the_writer_thread_stops_the_node_too() {
+    fail_a_write(0).await;
+}
+
+async fn fail_a_write(wake_bytes_min: usize) {
     let dir = tempfile::tempdir().unwrap();
     let mut parts = Components::open(config(&dir), genesis(), key(1)).await.unwrap();
+    parts.wake_bytes_min = wake_bytes_min;
     let store = Arc::new(Failing::default());
     parts.store = store.clone();
     let url = format!("http://{}", parts.api.plain);

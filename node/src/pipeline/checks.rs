@@ -1,4 +1,4 @@
-//! State of the checks, shared by the ingest thread, the machine thread and the API.
+//! State of the checks, shared by the ingest thread, the writer and the API.
 //!
 //! `weft_core::ingest` decides; this module gives it the store, a key cache, and a filter and held
 //! pool behind a lock. Any thread may call it at any time.

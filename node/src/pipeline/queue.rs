@@ -1,4 +1,4 @@
-//! Bounded queue between the ingest thread and the machine thread.
+//! Bounded queue from the ingest thread to the machine thread, and from there to the writer.
 //!
 //! The queue is bounded in count and in bytes. A full queue blocks the producer, so checks stop,
 //! the network is not read, and peers are paused.
@@ -102,6 +102,15 @@ impl<T> Queue<T> {
         drop(inner);
         self.room.notify_all();
         Ok(taken.into_iter().map(|(item, _)| item).collect())
+    }
+
+    /// Queues `item` if the queue is empty, so that the consumer wakes up. Never waits.
+    pub(crate) fn wake_with(&self, item: T) {
+        let mut inner = lock(&self.inner);
+        if inner.items.is_empty() && !inner.closed {
+            inner.items.push_back((item, 0));
+            self.filled.notify_one();
+        }
     }
 
     /// Rejects further items. Queued items can still be taken.

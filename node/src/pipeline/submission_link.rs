@@ -15,7 +15,14 @@ pub(crate) struct DueBodies {
     pub(crate) turn: OwnedSemaphorePermit,
 }
 
-/// The side of the machine's thread.
+/// The state of submissions after one step.
+pub(super) struct SubmissionUpdate {
+    status: SubmissionStatus,
+    due: Option<DueBodies>,
+}
+
+/// The side of the machine and the writer.
+#[derive(Clone)]
 pub(crate) struct SubmissionLink {
     pub(crate) status: watch::Sender<SubmissionStatus>,
     due: mpsc::Sender<DueBodies>,
@@ -29,14 +36,19 @@ impl SubmissionLink {
         (Self { status, due, turn: Arc::new(Semaphore::new(1)) }, receiver)
     }
 
-    /// Publishes the state of a machine whose writes are in the store.
-    pub(crate) fn publish(&self, machine: &mut Machine, reads: &dyn Reads) {
-        self.status.send_replace(machine.submission_status());
-        let Ok(turn) = self.turn.clone().try_acquire_owned() else { return };
-        let bodies = machine.take_due_bodies(reads);
-        if !bodies.is_empty() {
+    /// Takes the state of a machine whose writes are all in `reads`.
+    pub(super) fn collect(&self, machine: &mut Machine, reads: &dyn Reads) -> SubmissionUpdate {
+        let (status, turn) = (machine.submission_status(), self.turn.clone().try_acquire_owned());
+        let due = turn.ok().map(|turn| DueBodies { bodies: machine.take_due_bodies(reads), turn });
+        SubmissionUpdate { status, due: due.filter(|due| !due.bodies.is_empty()) }
+    }
+
+    /// Publishes the state of a step whose writes are in the store.
+    pub(super) fn publish(&self, update: SubmissionUpdate) {
+        self.status.send_replace(update.status);
+        if let Some(due) = update.due {
             // Fails only at shutdown. The bodies stay in the store.
-            let _ = self.due.try_send(DueBodies { bodies, turn });
+            let _ = self.due.try_send(due);
         }
     }
 }

@@ -18,6 +18,7 @@ async fn a_full_archive_signs_and_refuses_readings_until_it_has_space() {
     let mut parts = Components::open(config, genesis.clone(), key(1)).await.unwrap();
     let store = Arc::new(Failing { short: true.into(), ..Failing::default() });
     parts.store = store.clone();
+    parts.wake_bytes_min = 0;
     let url = format!("http://{}", parts.api.plain);
     let (stop, stopping) = StopSender::new();
     let (supervisor, _) =

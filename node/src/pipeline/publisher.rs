@@ -1,0 +1,160 @@
+//! Publisher: sends the messages of a written step, then publishes its status and its events.
+
+use std::{path::PathBuf, sync::Arc};
+
+use tokio::sync::watch;
+use weft_core::machine::{Archive, Batch, Epoch, Event, Source, Status, Table, ToNet};
+use weft_net::Net;
+use weft_storage::{Store, StoreError};
+
+use crate::{
+    clock::Clock,
+    ops::{chain_marker::ChainMarker, metrics::Metrics},
+    pipeline::{
+        activity::MachineActivity,
+        checks::Checks,
+        feed::{Attachment, Feed},
+        submission_link::{SubmissionLink, SubmissionUpdate},
+        writer::Output,
+    },
+};
+
+/// All results of a step that others may see only after its batch is written.
+pub(super) struct Effects {
+    pub(super) messages: Vec<ToNet>,
+    pub(super) events: Vec<Event>,
+    pub(super) status: Arc<Status>,
+    pub(super) submissions: SubmissionUpdate,
+}
+
+/// The receivers of effects.
+pub(crate) struct Publisher {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) net: Arc<Net>,
+    pub(crate) feed: Arc<Feed>,
+    pub(crate) checks: Arc<Checks>,
+    pub(crate) status: watch::Sender<Arc<Status>>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) clock: Clock,
+    pub(crate) activity: Arc<MachineActivity>,
+    pub(crate) link: SubmissionLink,
+    /// The data directory, until its marker says that the chain has started.
+    pub(crate) unmarked: Option<PathBuf>,
+}
+
+impl Publisher {
+    /// Releases the effects of a step whose batch is written, and synced if it is durable.
+    pub(super) fn release(&mut self, output: Output<Effects>) -> Result<(), StoreError> {
+        let Output { batch, durable, effects } = output;
+        self.mark_chain(&batch)?;
+        for message in effects.messages {
+            self.count_sent(&message);
+            self.net.send(message);
+        }
+        // Before the events: a client that learns of its transaction finds it among the tips.
+        self.publish_status(effects.status);
+        self.link.publish(effects.submissions);
+        let mut firsts = batch.attached.iter().map(|attached| attached.first_of_body);
+        for event in effects.events {
+            self.report_event(event, durable, &mut firsts);
+        }
+        Ok(())
+    }
+
+    fn mark_chain(&mut self, batch: &Batch) -> Result<(), StoreError> {
+        let has_checkpoint = || batch.records.iter().any(|(table, ..)| table == Table::Checkpoint);
+        let Some(path) = self.unmarked.take_if(|_| has_checkpoint()) else { return Ok(()) };
+        ChainMarker::Started.write(&path).map_err(|source| StoreError::File { path, source })
+    }
+
+    fn publish_status(&self, status: Arc<Status>) {
+        let before = self.status.borrow().clone();
+        if before.sync.is_none() && before.epoch.current.number() != status.epoch.current.number() {
+            self.activity.switched(self.clock.now());
+        }
+        self.status.send_replace(status);
+    }
+
+    fn count_sent(&self, message: &ToNet) {
+        match message {
+            ToNet::Send { message, .. } | ToNet::Ask { message, .. } => self.metrics.sent(message),
+            ToNet::Answer { parts, .. } => {
+                parts.iter().for_each(|part| self.metrics.sent(part));
+            }
+            ToNet::Hold { .. } | ToNet::Dial(_) | ToNet::Drop { .. } => {}
+        }
+    }
+
+    /// `firsts` tells for each attached transaction, in order, whether its body is new.
+    fn report_event(&self, event: Event, durable: bool, firsts: &mut dyn Iterator<Item = bool>) {
+        match event {
+            Event::Attached { position, at, source, again, tx } => {
+                let id = tx.id();
+                if !again {
+                    self.metrics.attached(&source, id);
+                    self.checks.attached(&id);
+                    let first_of_body = firsts.next() == Some(true);
+                    let is_authentic = self.feed.subscribers() > 0
+                        && Archive::new(&*self.store)
+                            .authenticate(&tx.transaction().body, &[id])
+                            .is_some();
+                    self.feed.publish(Attachment {
+                        position,
+                        at,
+                        source,
+                        first_of_body,
+                        is_authentic,
+                        tx,
+                    });
+                }
+                if durable || source == Source::Local {
+                    self.feed.attached(&id, position, again);
+                }
+            }
+            Event::Refused { id, reason } => {
+                self.metrics.refusal("local", reason.code());
+                self.feed.refused(&id, &reason);
+            }
+            Event::Committed { record, leaves } => {
+                self.activity.committed(self.clock.now());
+                self.metrics.committed(&leaves);
+                self.feed.committed(record, leaves);
+            }
+            Event::Certified { certificate } | Event::Cosigned { certificate } => {
+                self.feed.certified(certificate);
+            }
+            Event::EpochStarted(epoch) => self.handle_epoch_start(&epoch),
+            // The machine thread ends with this cause.
+            Event::Unsupported { .. } => {}
+            Event::Recovery(result) => {
+                match &result {
+                    Ok(()) => tracing::warn!("recovery command of the operator accepted"),
+                    Err(cause) => tracing::info!(%cause, "recovery command refused"),
+                }
+                self.feed.recovered(result);
+            }
+            Event::Stale { ids } => self.feed.stale(ids),
+            Event::Equivocated { author, round } => {
+                let (epoch, round) = (round.epoch(), round.count());
+                tracing::warn!(validator = author.0, epoch, round, "validator equivocated");
+            }
+            Event::Alarm { cause } => {
+                tracing::error!(%cause, "consensus safety alarm: signing stopped; keep the data");
+            }
+            Event::KeyKnown(key) => self.checks.key_known(&key),
+            Event::Blamed { peer, fault } => {
+                self.metrics.fault(&fault);
+                tracing::warn!(peer.id = %peer, %fault, "peer misbehaved");
+            }
+        }
+    }
+
+    fn handle_epoch_start(&self, epoch: &Epoch) {
+        let Epoch { config, first_commit, .. } = epoch;
+        let (epoch, protocol, validators) =
+            (config.number, config.protocol, config.committee.len());
+        tracing::info!(epoch, protocol, validators, %first_commit, "epoch started");
+        self.net.require_epochs();
+        self.feed.epoch_started(epoch);
+    }
+}
