@@ -10,18 +10,20 @@ use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessesToUpdate, System};
 use weft_cli::failure::Failure;
 
 /// Thread groups of a node.
-pub(super) const GROUPS: [&str; 6] = ["check", "machine", "store", "net_api", "index", "other"];
+pub(super) const GROUPS: [&str; 7] =
+    ["check", "machine", "writer", "store", "net_api", "index", "other"];
 
 /// Prefixes of thread names with the index of their group. All other threads belong to the last
 /// group.
-const THREADS: [(&str, usize); 7] = [
+const THREADS: [(&str, usize); 8] = [
     ("weft-check", 0),
     ("weft-ingest", 0),
     ("weft-machine", 1),
-    ("fjall", 2),
-    ("weft-writeback", 2),
-    ("tokio", 3),
-    ("weft-index", 4),
+    ("weft-writer", 2),
+    ("fjall", 3),
+    ("weft-writeback", 3),
+    ("tokio", 4),
+    ("weft-index", 5),
 ];
 
 /// Resource usage of a process since its start.

@@ -29,7 +29,7 @@ const PAPER: RGBColor = RGBColor(0xff, 0xff, 0xff);
 const INK: RGBColor = RGBColor(0x1c, 0x22, 0x2b);
 
 /// Colours that most people with a colour vision deficiency can distinguish, in this order.
-const COLOURS: [RGBColor; 10] = [
+const COLOURS: [RGBColor; 11] = [
     RGBColor(0x56, 0xb4, 0xe9),
     RGBColor(0xcc, 0x79, 0xa7),
     RGBColor(0x8a, 0x6d, 0x00),
@@ -39,6 +39,7 @@ const COLOURS: [RGBColor; 10] = [
     RGBColor(0xf0, 0xe4, 0x42),
     RGBColor(0xe6, 0x9f, 0x00),
     RGBColor(0x33, 0x22, 0x88),
+    RGBColor(0x88, 0x22, 0x55),
     RGBColor(0x7f, 0x7f, 0x7f),
 ];
 
