@@ -12,7 +12,7 @@ use crate::{
 /// Generates faults of one kind for the nodes `0..nodes` within a span.
 type Draw = fn(&mut Chaos);
 
-const KINDS: [Draw; 12] = [
+const KINDS: [Draw; 13] = [
     Chaos::crashes,
     Chaos::resets,
     Chaos::partitions,
@@ -26,6 +26,7 @@ const KINDS: [Draw; 12] = [
     Chaos::bad_clocks,
     // Last, so that older seeds keep their other faults.
     Chaos::bad_reads,
+    Chaos::lagging_writers,
 ];
 
 /// Generator state.
@@ -154,6 +155,15 @@ impl Chaos {
         // Resumes nodes that were suspended twice and resumed before the second time.
         let span = self.span;
         (0..self.nodes).for_each(|node| self.add(span, Fault::Resume(node)));
+    }
+
+    /// Syncs take time on all nodes, so the other faults meet machines with unwritten batches.
+    fn lagging_writers(&mut self) {
+        for node in 0..self.nodes {
+            let slow = self.dice.span(Span::from_millis(1), Span::from_millis(40));
+            self.add(Span::default(), Fault::SlowDisk(node, slow));
+            self.add(self.span, Fault::SlowDisk(node, Span::default()));
+        }
     }
 
     fn bad_disks(&mut self) {

@@ -24,7 +24,7 @@ pub struct Costs {
     pub handle_us: u64,
     /// Write of one transaction within a batch.
     pub store_us: u64,
-    /// Number of cores that verify signatures; 0 counts as 1. The machine has a core of its own.
+    /// Number of cores that verify signatures; 0 counts as 1. Machine and writer have their own.
     pub cores: u64,
     /// Whether concurrent checks finish in random order. A real node keeps the order, but a machine
     /// must not depend on it.

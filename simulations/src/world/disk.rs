@@ -13,7 +13,7 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
-    machine::Batch,
+    machine::{Batch, Reads},
     time::{Span, Time},
 };
 use weft_storage::{MemoryStore, Store as _};
@@ -93,9 +93,13 @@ impl Disk {
         &self.store
     }
 
-    /// The store as the machine reads it, with injected faults.
-    pub(crate) const fn read(&self, now: Time) -> Through<FaultyReads<'_>> {
-        Through(FaultyReads { store: &self.store, faults: &self.faults, now })
+    /// `store` as the machine reads it, with the faults of this disk.
+    pub(crate) const fn read<'a>(
+        &'a self,
+        now: Time,
+        store: &'a dyn Reads,
+    ) -> Through<FaultyReads<'a>> {
+        Through(FaultyReads { store, faults: &self.faults, now })
     }
 
     /// Fails if a read has failed since the start of the node.
@@ -113,13 +117,20 @@ impl Disk {
         self.faults.fail_after(good, until);
     }
 
-    /// Writes a batch and returns its latency in microseconds.
-    pub(crate) fn commit(
-        &mut self,
-        now: Time,
-        batch: &Batch,
-        durable: bool,
-    ) -> Result<u64, Failed> {
+    /// Latency of batches with at most one sync, in microseconds.
+    pub(crate) fn latency_us<'a>(
+        &self,
+        batches: impl Iterator<Item = &'a Batch>,
+        syncs: bool,
+    ) -> u64 {
+        let sync_us = if syncs { self.disks.sync_us + micros(self.slow) } else { 0 };
+        let write_us =
+            |batch: &Batch| self.disks.batch_us + self.store_us * batch.attached.len() as u64;
+        sync_us + batches.filter(|batch| !batch.is_empty()).map(write_us).sum::<u64>()
+    }
+
+    /// Writes a batch.
+    pub(crate) fn commit(&mut self, now: Time, batch: &Batch, durable: bool) -> Result<(), Failed> {
         self.health()?;
         if self.full && !batch.is_empty() {
             return Err(Failed::Full);
@@ -129,13 +140,7 @@ impl Disk {
         if !batch.is_empty() {
             self.history.iter_mut().for_each(|history| history.push(batch.clone()));
         }
-        if fails {
-            return Err(Failed::Sync);
-        }
-        let [commits, syncs] = self.commits;
-        self.commits = [commits + 1, syncs + u64::from(durable)];
-        let sync_us = if durable { self.disks.sync_us + micros(self.slow) } else { 0 };
-        Ok(self.disks.batch_us + sync_us + self.store_us * batch.attached.len() as u64)
+        if fails { Err(Failed::Sync) } else { Ok(()) }
     }
 
     /// Number of batches that a power failure may lose.

@@ -5,8 +5,8 @@
 //! that local submissions are acknowledged only after a durable batch, and that no deadline is in
 //! the past.
 //!
-//! Processing costs delay the effects of a step. A crash during that time loses the messages, but
-//! not the writes.
+//! Processing costs and the disk delay the effects of a step, which wait in the `writer`. A crash
+//! during that time loses the effects, and keeps a prefix of the batches that were being written.
 
 mod events;
 mod outbox;
@@ -38,12 +38,13 @@ use super::node::Live;
 use crate::world::{
     Node,
     byzantine_validator::{self, Behaviour, ByzantineValidator},
-    costs::{Micros, Worker},
+    costs::Worker,
     disk::{Boundary, Disk, Failed},
     events::Commit,
     ingest::Ingest,
     ingest_queues::IngestQueues,
     outgoing, reading,
+    writer::{Output, Writer},
 };
 
 /// Result of a local submission.
@@ -69,20 +70,11 @@ pub(crate) enum Down {
 /// Effects of one step, except for writes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Effects {
-    /// Time at which the effects leave the node.
-    pub(crate) at: Time,
     /// Messages, each with an additional delay.
     pub(crate) messages: Vec<(Span, ToNet)>,
     pub(crate) outcomes: Vec<(TxId, Outcome)>,
     /// Whether the node stops after the messages.
     pub(crate) down: Option<Down>,
-}
-
-impl Effects {
-    /// Effects of a step that stops the node without messages.
-    fn end(at: Time, down: Down) -> Self {
-        Self { at, down: Some(down), ..Self::default() }
-    }
 }
 
 /// Runs `work` and fails if a read failed in the meantime, so that its result is discarded. A
@@ -101,7 +93,7 @@ impl Node {
         self.clock.start(now);
         self.disk.open();
         self.epochs.update(self.disk.store());
-        let read = self.disk.read(now);
+        let read = self.disk.read(now, self.disk.store());
         // A node that cannot read its store does not start.
         let restored = with_reliable_reads(&self.disk, || self.restore(now, &read));
         let Ok(mut machine) = restored else {
@@ -115,7 +107,8 @@ impl Node {
         let dice = self.seed.dice("checks", self.life());
         let queues = IngestQueues::new(self.queues.clone(), self.costs, dice);
         let status = machine.status();
-        self.live = Some(Live { machine, ingest, queues, thread: Worker::default(), status });
+        let (thread, writer) = (Worker::default(), Writer::default());
+        self.live = Some(Live { machine, ingest, queues, thread, writer, status });
         self.planned = None;
         self.resume(now);
     }
@@ -162,6 +155,11 @@ impl Node {
 
     /// Loses power. Some of the unsynced batches survive, depending on `chance`.
     pub(crate) fn crash(&mut self, chance: u64) {
+        for batch in self.live.iter().flat_map(|live| live.writer.current_batches()) {
+            if self.disk.commit(Time::ZERO, batch, false).is_err() {
+                break;
+            }
+        }
         self.end();
         let unsynced = self.disk.unsynced() as u64;
         self.disk.lose_power(usize::try_from(chance % (unsynced + 1)).unwrap_or(0));
@@ -235,8 +233,8 @@ impl Node {
     /// Time of the next step, and whether a timer causes it. Queued inputs are taken after `wait`.
     /// `None` while the node does nothing.
     pub(crate) fn next_step(&self, now: Time, wait: Span) -> Option<(Time, bool)> {
-        let live = self.live.as_ref().filter(|_| !self.paused)?;
-        // The effects of the previous step must leave first.
+        let live =
+            self.live.as_ref().filter(|live| !self.paused && !live.writer.blocks_machine())?;
         let free = Time::from_millis(live.thread.free().0.div_ceil(1_000)).max(now);
         if live.queues.has_inputs() {
             return Some(((now + wait).max(free), false));
@@ -245,16 +243,17 @@ impl Node {
         Some((due.max(free), true))
     }
 
-    /// Handles one group of inputs, or the deadline.
-    pub(crate) fn step(&mut self, now: Time) -> Effects {
-        let Some(live) = &mut self.live else { return Effects::default() };
+    /// Handles one group of inputs, or the deadline, and passes the output to the writer.
+    pub(crate) fn step(&mut self, now: Time) -> Result<(), Failed> {
+        let Some(live) = &mut self.live else { return Ok(()) };
         let time = self.clock.at(now);
         let mut out = Outbox::default();
         let group = live.queues.take();
         let count = group.len();
-        let read = self.disk.read(now);
         let began = Instant::now();
         let handled = with_reliable_reads(&self.disk, || {
+            let store = live.writer.reads(&self.disk);
+            let read = self.disk.read(now, &store);
             if group.is_empty() {
                 live.machine.handle(time, Input::Tick, &read, &mut out);
             }
@@ -263,49 +262,59 @@ impl Node {
             }
         });
         self.meter.inside += began.elapsed();
-        if let Err(failed) = handled {
-            return Effects::end(now, Down::Store(failed));
-        }
+        handled?;
         let deadline = live.machine.deadline().expect("the frontier timer is always set");
         assert!(deadline > time, "deadline {deadline:?} is not after {time:?}");
         self.step_stats.step(now, count, out.is_empty());
-        let effects = self.apply(now, count, out);
-        if effects.down.is_none() {
-            self.reattach(now);
-        }
-        effects
-    }
-
-    /// Carries out the outbox, unless power or the store fails in between.
-    fn apply(&mut self, now: Time, inputs: usize, mut out: Outbox) -> Effects {
+        let ready = live.thread.does(now, self.costs.handle_us * count.max(1) as u64);
         let trap = self.trap.take_if(|(_, until)| out.durable && now <= *until);
         let trap = trap.map(|(boundary, _)| boundary).or_else(|| self.take_transition_trap());
+        if let Some(live) = &mut self.live {
+            let began = Instant::now();
+            let status = live.machine.status();
+            self.meter.inside += began.elapsed();
+            live.writer.push(Output { outbox: out, status, trap, ready });
+        }
+        Ok(())
+    }
+
+    /// Begins the next write if the writer is idle. Returns the end of that write.
+    pub(crate) fn begin_write(&mut self) -> Option<Time> {
+        self.live.as_mut()?.writer.begin(&self.disk)
+    }
+
+    /// Carries out the next outbox whose write has ended, unless power or the store fails.
+    pub(crate) fn next_effects(&mut self, now: Time) -> Option<Effects> {
+        let live = self.live.as_mut()?;
+        let Output { outbox: mut out, status, trap, .. } = live.writer.next_written(now)?;
+        let shares_sync = live.writer.is_writing();
+        live.status = status;
         // Messages may name transactions that this batch drops.
         let dropped =
             out.writes.drop_below.map(|_| outgoing::stored(&out.messages, self.disk.store()));
         let dropped = dropped.unwrap_or_default();
-        let effects = Effects { at: now, ..Effects::default() };
-        let mut handler = Handler { node: self, now, inputs, trap, dropped, effects };
+        let effects = Effects::default();
+        let mut handler = Handler { node: self, now, shares_sync, trap, dropped, effects };
         let down = drain(&mut out, &mut handler).err();
         let down = down.or(handler.node.events.unsupported.map(|_| Down::Unsupported));
-        Effects { down, ..handler.effects }
+        let effects = Effects { down, ..handler.effects };
+        match down {
+            None => self.reattach(now),
+            // Later batches must not reach a store that lacks this one.
+            Some(_) => self.live.as_mut()?.writer = Writer::default(),
+        }
+        Some(effects)
     }
 
     /// Removes the trap for the transition that the current step makes.
     fn take_transition_trap(&mut self) -> Option<Boundary> {
         let live = self.live.as_mut().filter(|_| !self.transition_traps.is_empty())?;
-        let (before, after) = (&live.status.epoch, live.machine.status().epoch);
+        let before = &live.writer.newest_status().unwrap_or(&live.status).epoch;
+        let after = live.machine.status().epoch;
         let mut traps = self.transition_traps.iter();
         let at =
             traps.position(|(transition, _)| transition.is_between(self.id, before, &after))?;
         Some(self.transition_traps.remove(at).1)
-    }
-
-    /// Occupies the machine's thread for `cost` microseconds and returns the end.
-    fn occupy(&mut self, now: Time, cost: u64) -> Time {
-        let Some(live) = self.live.as_mut().filter(|_| cost > 0) else { return now };
-        let done: Micros = live.thread.does(now, cost);
-        done.rounded().max(now)
     }
 
     /// Messages that leave the node. `dropped` may have left the store in the meantime.

@@ -37,6 +37,7 @@ pub mod traffic;
 pub mod transition;
 mod twins;
 mod wire;
+mod writer;
 
 pub(crate) use self::posters::Poster;
 pub use self::{links::Links, node::Node, posters::Posting, settings::Settings};
@@ -60,7 +61,6 @@ use self::{
     byzantine_peer::ByzantinePeer,
     clients::{Client, Finals},
     faults::Fault,
-    life::Effects,
     links::LinkModel,
     load::Stream,
     market_load::MarketLoad,
@@ -129,8 +129,8 @@ pub(crate) enum WorldEvent {
     Submission { issuer: Issuer, at: usize, id: TxId, bytes: Bytes },
     /// A batch of checks is finished.
     Checked { party: usize, life: u64 },
-    /// The effects of a step leave a node.
-    Leaves { party: usize, life: u64, effects: Box<Effects> },
+    /// A write of a node ends.
+    Written { party: usize },
 }
 
 /// The simulated world.
@@ -366,7 +366,7 @@ impl World {
         Violation::new(broken.rule, format!("seed {seed}, at {ms} ms: {}", broken.what))
     }
 
-    /// Handles an event. Returns whether a node ran a step.
+    /// Handles an event. Returns whether a node ran a step or ended a write.
     fn handle(&mut self, event: WorldEvent) -> Result<bool, Violation> {
         match event {
             WorldEvent::Arrives(frame) => {
@@ -391,7 +391,7 @@ impl World {
                 self.deliver_submission(issuer, at, id, bytes)
             }
             WorldEvent::Checked { party, life } => self.checked(party, life),
-            WorldEvent::Leaves { party, life, effects } => self.leaves(party, life, *effects),
+            WorldEvent::Written { party } => return self.written(party),
         }
         Ok(false)
     }

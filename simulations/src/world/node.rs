@@ -33,6 +33,7 @@ use crate::{
         outgoing::SignedCheckpoints,
         signer::{Key, Scheme, Verifier},
         transition::Transition,
+        writer::Writer,
     },
 };
 
@@ -94,6 +95,7 @@ pub(super) struct Live {
     pub(super) ingest: Ingest,
     pub(super) queues: IngestQueues,
     pub(super) thread: Worker,
+    pub(super) writer: Writer,
     pub(super) status: Status,
 }
 
@@ -184,7 +186,7 @@ impl Node {
         self.lives
     }
 
-    /// Status of the machine after the last step, if the node runs.
+    /// Status of the machine after the last written step, if the node runs.
     pub fn status(&self) -> Option<&Status> {
         self.live.as_ref().map(|live| &live.status)
     }
@@ -204,6 +206,11 @@ impl Node {
     /// Number of commits to the store and of syncs among them, over all restarts.
     pub const fn disk_commits(&self) -> [u64; 2] {
         self.disk.commits
+    }
+
+    /// Number of steps whose effects wait for the disk.
+    pub fn unwritten_steps(&self) -> usize {
+        self.live.as_ref().map_or(0, |live| live.writer.count())
     }
 
     /// Time of the node's clock.

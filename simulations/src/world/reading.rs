@@ -19,7 +19,6 @@ use weft_core::{
     time::Time,
     units::Position,
 };
-use weft_storage::MemoryStore;
 
 /// Planned and actual read failures.
 #[derive(Debug, Default)]
@@ -89,7 +88,7 @@ pub fn excuse_panics() {
 
 /// A store with read faults at a given time.
 pub(crate) struct FaultyReads<'a> {
-    pub(crate) store: &'a MemoryStore,
+    pub(crate) store: &'a dyn Reads,
     pub(crate) faults: &'a ReadFaults,
     pub(crate) now: Time,
 }

@@ -1,6 +1,6 @@
 //! Scheduling of party steps, and delivery of their effects.
 //!
-//! Invariant: the effects of a step leave the node before its next step, and never if the node
+//! Invariant: effects leave a node in the order of its steps, and never if the node
 //! stopped in the meantime.
 
 use weft_core::{
@@ -82,15 +82,9 @@ impl World {
                     return Ok(false);
                 }
                 node.planned = None;
-                let (life, effects) = (node.lives(), node.step(now));
-                if effects.down.is_none() {
-                    bounds::bounds(node)?;
-                }
-                if effects.at > now {
-                    let (at, effects) = (effects.at, Box::new(effects));
-                    self.put(at, WorldEvent::Leaves { party: number, life, effects });
-                } else {
-                    self.leaves(number, life, effects);
+                match node.step(now) {
+                    Ok(()) => self.write(number)?,
+                    Err(failed) => self.stop(number, Some(failed)),
                 }
             }
             Party::Byzantine(byzantine) => {
@@ -107,12 +101,37 @@ impl World {
         Ok(true)
     }
 
-    /// Delivers the effects of a step, unless the node has stopped since.
-    pub(crate) fn leaves(&mut self, number: usize, life: u64, effects: Effects) {
-        let now = self.now;
-        if self.node_mut(number).is_none_or(|node| node.lives() != life || !node.is_live()) {
-            return;
+    /// Ends a write, which can unblock the machine. Returns whether the node was running.
+    pub(crate) fn written(&mut self, number: usize) -> Result<bool, Violation> {
+        if !self.node(number).is_live() {
+            return Ok(false);
         }
+        self.write(number)?;
+        self.plan(number);
+        self.read_waiting(number);
+        Ok(true)
+    }
+
+    /// Delivers the effects of all written steps, and schedules the end of the next write.
+    fn write(&mut self, number: usize) -> Result<(), Violation> {
+        let now = self.now;
+        while let Some(node) = self.node_mut(number) {
+            if let Some(end) = node.begin_write().filter(|end| *end > now) {
+                self.put(end, WorldEvent::Written { party: number });
+                break;
+            }
+            let Some(effects) = node.next_effects(now) else { break };
+            if effects.down.is_none() {
+                bounds::bounds(node)?;
+            }
+            self.leaves(number, effects);
+        }
+        Ok(())
+    }
+
+    /// Delivers the effects of a step.
+    fn leaves(&mut self, number: usize, effects: Effects) {
+        let now = self.now;
         for (id, outcome) in &effects.outcomes {
             self.outcome(id, outcome);
         }

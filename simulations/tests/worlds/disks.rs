@@ -95,6 +95,30 @@ fn full_disk_stops_a_node_at_each_start_until_space_is_free() {
     world.finish_and_check(secs(30)).unwrap();
 }
 
+/// The machine is several steps ahead of its disk when power, a sync or a write fails.
+#[test]
+fn faults_with_unwritten_steps_lose_nothing_that_left_the_node() {
+    let (mut world, nodes) = busy(Settings::new(24));
+    let node = nodes[3];
+    world.fault(&Fault::SlowDisk(node, Span::from_millis(120)));
+    let faults = [Fault::Crash(node), Fault::FailSync(node, secs(1)), Fault::FillDisk(node)];
+    for fault in faults.iter().cycle().take(9) {
+        world.run(secs(1)).unwrap();
+        let is_ahead = |world: &World| world.node(node).unwritten_steps() >= 4;
+        world.run_until(world.now() + secs(5), is_ahead).unwrap();
+        assert!(is_ahead(&world), "the machine continues during a sync");
+        world.fault(fault);
+        world.run(secs(1)).unwrap();
+        assert!(!world.node(node).is_live(), "{fault:?}");
+        world.check_safety().unwrap();
+        world.fault(&Fault::FreeDisk(node));
+        world.fault(&Fault::Restart(node));
+    }
+    world.run(secs(2)).unwrap();
+    world.finish_and_check(secs(30)).unwrap();
+    assert!(world.node(0).events().convicted.is_empty());
+}
+
 /// Each sync takes 80 ms longer on every disk: rounds get longer, and nothing fails.
 #[test]
 fn a_slow_disk_increases_the_commit_latency() {

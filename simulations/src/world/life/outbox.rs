@@ -1,6 +1,6 @@
 //! Carries out the outbox of one step: writes, messages and events, with faults in between.
 
-use std::{collections::BTreeSet, time::Instant, vec::Drain};
+use std::{collections::BTreeSet, vec::Drain};
 
 use weft_core::{
     digest::TxId,
@@ -16,8 +16,8 @@ use crate::world::{Node, disk::Boundary};
 pub(super) struct Handler<'a> {
     pub(super) node: &'a mut Node,
     pub(super) now: Time,
-    /// Inputs of the step.
-    pub(super) inputs: usize,
+    /// Whether a later batch of the same write counts the sync.
+    pub(super) shares_sync: bool,
     /// Where the node loses power.
     pub(super) trap: Option<Boundary>,
     /// Transactions that the batch drops and messages still name.
@@ -34,17 +34,13 @@ impl OutboxHandler for Handler<'_> {
         }
         let node = &mut *self.node;
         node.attached_last = batch.attached.len() as u64;
-        let mut cost = node.costs.handle_us * self.inputs.max(1) as u64;
         if durable || !batch.is_empty() {
-            cost += node.disk.commit(self.now, batch, durable).map_err(Down::Store)?;
+            node.disk.commit(self.now, batch, durable).map_err(Down::Store)?;
+            let [commits, syncs] = node.disk.commits;
+            node.disk.commits = [commits + 1, syncs + u64::from(durable && !self.shares_sync)];
             node.epochs.update(node.disk.store());
         }
-        if let Some(live) = &mut node.live {
-            let began = Instant::now();
-            live.status = live.machine.status();
-            node.meter.inside += began.elapsed();
-        }
-        self.effects.at = node.occupy(self.now, cost);
+
         if self.trap == Some(Boundary::AfterWrite) { Err(Down::Power) } else { Ok(()) }
     }
 
@@ -58,6 +54,6 @@ impl OutboxHandler for Handler<'_> {
     }
 
     fn report(&mut self, events: Drain<'_, Event>, _: &Batch, durable: bool) {
-        self.effects.outcomes = self.node.handle_events(self.effects.at, durable, events);
+        self.effects.outcomes = self.node.handle_events(self.now, durable, events);
     }
 }

@@ -15,7 +15,7 @@ impl Node {
     /// Submits the due bodies, up to the first refusal. The machine offers the others again.
     pub(super) fn reattach(&mut self, now: Time) {
         let Some(live) = &mut self.live else { return };
-        let due = live.machine.take_due_bodies(self.disk.store());
+        let due = live.machine.take_due_bodies(&live.writer.reads(&self.disk));
         if due.is_empty() {
             return;
         }
