@@ -32,7 +32,8 @@ impl Trace {
 
     fn row(&self, event: &TracedEvent, goods: &Goods) -> [String; 17] {
         let place = |id: &Option<Id>| match id.as_ref().map(|id| (id.label(), self.names.get(id))) {
-            Some((label, Some(name))) if label != *name => format!("{name} {label}"),
+            Some((key, Some(name))) if key.starts_with('(') => format!("{name} {key}"),
+            Some((code, Some(name))) if code != *name => format!("{name} ({code})"),
             Some((label, _)) => label,
             None => String::new(),
         };

@@ -15,6 +15,15 @@ pub fn format_time(ms: i64) -> String {
     Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |time| time.to_string())
 }
 
+/// Whether the text is a time in the strict form that all readers of EPCIS accept.
+pub(crate) fn is_rfc_3339(text: &str) -> bool {
+    let bytes = text.as_bytes();
+    matches!(
+        bytes.get(16..),
+        Some([b':', .., b'Z' | b'z'] | [b':', .., b'+' | b'-', _, _, b':', _, _])
+    ) && parse_time(text).is_some()
+}
+
 fn parse_exact(text: &str) -> Option<i64> {
     text.parse().ok().map(Timestamp::as_millisecond)
 }

@@ -20,8 +20,12 @@ const COPIES_BYTES_MAX: usize = 32 << 20;
 const RESULTS: &str = "/epcisBody/queryResults/resultsBody";
 
 /// Validates an `EPCISDocument` or `EPCISQueryDocument`. Returns its master data, then its events.
+/// A single event with its `@context` is a document too, as in the schema of the standard.
 pub fn parse_document(bytes: &[u8]) -> Result<Vec<Record>, Invalid> {
     let mut document = parse_json(bytes)?;
+    if document.has("eventTime") && document.has("@context") {
+        return Ok(vec![Record::from_event(document)?]);
+    }
     check(&document, &ANY_DOCUMENT)?;
     let (shape, header, body) = match document.text("type") {
         Some("EPCISDocument") => (&DOCUMENT, "/epcisHeader/epcisMasterData", "/epcisBody"),

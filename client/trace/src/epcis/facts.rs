@@ -136,6 +136,10 @@ impl Facts {
         self.business_location.as_ref().or(self.read_point.as_ref())
     }
 
+    pub(crate) fn is_receiving(&self) -> bool {
+        self.step.as_deref() == Some("receiving")
+    }
+
     /// Whether the objects of the event begin to exist.
     pub(crate) fn is_creation(&self) -> bool {
         self.kind == Kind::Object && self.action == Action::Add

@@ -10,7 +10,7 @@ use super::{
     facts::LISTS,
     schema::{ANY_EVENT, STANDARD_EVENT, Shape},
 };
-use crate::{Id, id::is_uri, parse_time, vocabulary::STEPS};
+use crate::{Id, id::is_uri, time::is_rfc_3339, vocabulary::STEPS};
 
 /// Maximum number of reported faults. Further faults are dropped.
 const FAULTS_MAX: usize = 20;
@@ -177,7 +177,7 @@ impl Shape {
             | (Self::Number, Value::Number(_))
             | (Self::Flag, Value::Bool(_))
             | (Self::Context, Value::String(_) | Value::Array(_) | Value::Object(_)) => true,
-            (Self::Time, Value::String(text)) => parse_time(text).is_some(),
+            (Self::Time, Value::String(text)) => is_rfc_3339(text),
             (Self::Offset, Value::String(text)) => {
                 matches!(
                     text.as_bytes(),

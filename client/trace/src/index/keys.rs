@@ -1,7 +1,7 @@
 //! Index keys: one for each question that a trace or a query asks.
 //!
 //! The keys separate the roles of an identifier. So a trace finds the place of a crate at a time
-//! with one seek, and reads no other load of that crate.
+//! with one seek, however often the crate was used.
 
 use weft_core::digest::Hasher;
 

@@ -69,7 +69,7 @@ pub struct Entry {
 /// Author of records: a private device at a gateway.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Company {
-    /// `ADDRESS/DEVICE`, with the address of the gateway. A proof shows both parts.
+    /// Unique within a store. A trace file has `GATEWAY/DEVICE`, since a proof shows both parts.
     pub id: String,
     /// Name for people, which need not be unique.
     pub name: String,

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Direction of a search through nested containers.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Towards {
     Parents,
     Children,
@@ -79,6 +79,7 @@ pub(super) fn direct<L: Lookup>(
         Towards::Parents => (Key::Placed(id, relation), Key::Child(id, relation)),
         Towards::Children => (Key::Emptied(id, relation), Key::Parent(id, relation)),
     };
+    let mark = reader.evidence.mark();
     let mut from = Order::MIN;
     if window.from > from {
         let before = Window { from, until: window.from };
@@ -105,6 +106,11 @@ pub(super) fn direct<L: Lookup>(
             found
                 .extend(whole.window.overlap(window).map(|window| Containment { window, ..whole }));
         }
+    }
+    let is_older =
+        |one: &Containment| one.changes.iter().any(|(event, _)| event.order < window.from);
+    if !found.iter().any(is_older) {
+        reader.evidence.defer(mark, id, towards, window.from);
     }
     Ok(found)
 }

@@ -10,6 +10,7 @@
 
 mod amount;
 mod containment;
+mod evidence;
 mod journey;
 mod lineage;
 mod reader;
@@ -17,6 +18,8 @@ mod report;
 mod resolve;
 mod summary;
 mod surroundings;
+
+use std::mem;
 
 use self::{lineage::Lineage, reader::Reader, report::Report};
 use crate::{Id, IdError, Lookup, Order, Request, Trace, index::Window};
@@ -85,7 +88,7 @@ pub fn trace<L: Lookup>(lookup: &L, request: &Request) -> Result<Trace, TraceErr
         trace.loggers = surroundings::loggers(reader, &lineage, period)?;
     }
     report.write(reader, &mut trace)?;
-    trace.evidence = reader.take_evidence();
+    trace.evidence = mem::take(&mut reader.evidence).into_positions();
     Ok(trace)
 }
 

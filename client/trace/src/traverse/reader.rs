@@ -1,17 +1,10 @@
 //! Reader of one trace: skips withdrawn events, caches, and enforces the limits.
-//!
-//! Invariant: each returned record is part of the evidence. A store with only the evidence thus
-//! gives the same answers, which lets a verifier repeat the trace.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem,
-    rc::Rc,
-};
+use std::{collections::BTreeMap, rc::Rc, slice};
 
 use serde_json::value::{RawValue, to_raw_value};
 
-use super::{Outcome, TraceError};
+use super::{Outcome, TraceError, evidence::Evidence};
 use crate::{
     Company, Content, Entry, Id, IndexKey, Lookup, Order, Scan, declarations_of,
     epcis::Facts,
@@ -39,19 +32,19 @@ pub(super) struct Reader<'a, L> {
     /// Results of scans, since the items of one container ask the same questions.
     scans: BTreeMap<(IndexKey, Window), Vec<Rc<LiveEvent>>>,
     descriptions: BTreeMap<Id, Option<String>>,
-    evidence: BTreeSet<u64>,
+    pub(super) evidence: Evidence,
     bytes: usize,
     steps: usize,
 }
 
 impl<'a, L: Lookup> Reader<'a, L> {
-    pub(super) const fn new(lookup: &'a L) -> Self {
+    pub(super) fn new(lookup: &'a L) -> Self {
         Self {
             lookup,
             events: BTreeMap::new(),
             scans: BTreeMap::new(),
             descriptions: BTreeMap::new(),
-            evidence: BTreeSet::new(),
+            evidence: Evidence::default(),
             bytes: 0,
             steps: 0,
         }
@@ -61,14 +54,15 @@ impl<'a, L: Lookup> Reader<'a, L> {
     pub(super) fn all(&mut self, key: Key<'_>, window: Window) -> Outcome<Vec<Rc<LiveEvent>>, L> {
         let key = key.digest();
         if let Some(events) = self.scans.get(&(key, window)).cloned() {
+            self.evidence.add(&events);
             return self.charge(1 + events.len()).map(|()| events);
         }
         let mut cursor = Cursor::new(self.lookup, key, window, Scan::Ascending);
         let mut events = Vec::new();
         while let Some(event) = self.next_event(&mut cursor)? {
-            self.evidence.insert(event.order.position);
             events.push(event);
         }
+        self.evidence.add(&events);
         self.scans.insert((key, window), events.clone());
         Ok(events)
     }
@@ -84,7 +78,7 @@ impl<'a, L: Lookup> Reader<'a, L> {
         let mut cursor = Cursor::new(self.lookup, key.digest(), window, scan);
         while let Some(event) = self.next_event(&mut cursor)? {
             if is_wanted(&event) {
-                self.evidence.insert(event.order.position);
+                self.evidence.add(slice::from_ref(&event));
                 return Ok(Some(event));
             }
         }
@@ -122,10 +116,6 @@ impl<'a, L: Lookup> Reader<'a, L> {
         Ok(())
     }
 
-    pub(super) fn take_evidence(&mut self) -> Vec<u64> {
-        mem::take(&mut self.evidence).into_iter().collect()
-    }
-
     fn next_event(&mut self, cursor: &mut Cursor<'_, L>) -> Outcome<Option<Rc<LiveEvent>>, L> {
         loop {
             self.charge(1)?;
@@ -159,7 +149,7 @@ impl<'a, L: Lookup> Reader<'a, L> {
         while let Some(Order { position, .. }) = cursor.advance()? {
             let content = self.lookup.entry(position)?.map(|entry| entry.record.content);
             if let Some(Content::MasterData(element)) = content {
-                self.evidence.insert(position);
+                self.evidence.master_data.push(position);
                 return Ok(element.description().map(|text| format!("{text:.LENGTH_MAX$}")));
             }
         }

@@ -117,8 +117,7 @@ impl<'a> Report<'a> {
                 carrier,
             }
         };
-        let is_receiving =
-            |event: &&Rc<LiveEvent>| event.facts.step.as_deref() == Some("receiving");
+        let is_receiving = |event: &&Rc<LiveEvent>| event.facts.is_receiving();
         let own = reader.all(Key::Named(id, Role::Subject), self.period)?;
         own.iter().for_each(|event| self.add(&mention(event, None)));
         let receivings: Vec<_> = own.iter().filter(is_receiving).collect();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Outcome, TraceError, reader::Reader};
+use super::{Outcome, TraceError, evidence::Evidence, reader::Reader};
 use crate::{
     Id, IdError, Lookup,
     index::{Key, Window},
@@ -22,7 +22,7 @@ pub(super) fn item<L: Lookup>(reader: &mut Reader<'_, L>, text: &str) -> Outcome
         possible.extend(ids.filter(|id| id.code().as_deref() == Some(text)).cloned());
     }
     // A trace file has the full identifier, and needs none of these events.
-    reader.take_evidence();
+    reader.evidence = Evidence::default();
     let mut candidates = Vec::new();
     for id in possible {
         candidates.extend(is_known(reader, &id)?.then_some(id));

@@ -110,6 +110,17 @@ fn locations<L: Lookup>(
             events.extend(portion.inner.changes.iter().map(|(event, _)| event.clone()));
             found.extend(visits(id, events, portion.inner.window.until));
         }
+        if id.is_class() {
+            // The part of a lot at one receiver does not move when another receiver gets a part.
+            let mut receivers = Vec::new();
+            for event in all.iter().filter(|event| event.facts.is_receiving()) {
+                if !receivers.contains(&&event.company) {
+                    receivers.push(&event.company);
+                    let own = all.iter().filter(|other| other.company == event.company);
+                    found.extend(visits(id, own.cloned().collect(), Order::MAX));
+                }
+            }
+        }
         found.extend(visits(id, all, Order::MAX));
     }
     Ok(found)
