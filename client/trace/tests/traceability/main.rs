@@ -1,0 +1,11 @@
+//! Tests of the public interface.
+
+#![cfg(test)]
+
+mod documents;
+mod events;
+mod identifiers;
+mod model;
+mod queries;
+mod random;
+mod rules;
