@@ -19,6 +19,7 @@ const VIEWS = {
   committee: ["Committee", "./committee.js", "committee", "committee"],
   epoch: ["Epoch", "./epoch.js", "epoch", "committee"],
   market: ["Market", "./market.js", "market", "market"],
+  trace: ["Trace", "./trace.js", "trace", "trace"],
   tx: ["Transaction", "./transaction.js", "transaction"],
   body: ["Body", "./transaction.js", "body"],
   account: ["Account", "./account.js", "account"],
@@ -29,7 +30,8 @@ const VIEWS = {
 };
 
 /** Views that need no token, and views that need a token for all content. */
-const PUBLIC = ["network", "committee", "epoch", "market", "device", "devices", "matches"];
+const PUBLIC =
+  ["network", "committee", "epoch", "market", "device", "devices", "matches", "trace"];
 const RESTRICTED = ["live", "transaction", "body", "account", "commit", "agreement", "agreements"];
 
 /**

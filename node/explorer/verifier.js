@@ -39,18 +39,19 @@ const HANDOVERS_MAX = 1024;
 /** A changed object has a proof within seconds. */
 const [RETRY_MS, WAIT_MS_MAX] = [250, 20_000];
 
-/** @type {Promise<import("./wasm.js").Verifier> | undefined} */
-let loaded;
+/** @type {Map<string, Promise<import("./wasm.js").Verifier>>} */
+const loaded = new Map();
 
-/** The verifier; fetched once, when it is first needed. */
-export function verifier() {
-  loaded ??= WebAssembly.instantiateStreaming(fetch(at(VERIFIER)), {}).then(
+/** A module of the verifier; fetched once, when it is first needed. */
+export function verifier(path = VERIFIER) {
+  const module = loaded.get(path) ?? WebAssembly.instantiateStreaming(fetch(at(path)), {}).then(
     ({ instance }) => bind(instance),
     (error) => {
-      loaded = undefined;
+      loaded.delete(path);
       throw error;
     });
-  return loaded;
+  loaded.set(path, module);
+  return module;
 }
 
 /**

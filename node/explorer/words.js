@@ -52,13 +52,13 @@ const TIME = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digi
   second: "2-digit", fractionalSecondDigits: 3, timeZoneName: "short" });
 
 /** A moment with the time zone of the browser: today's by its time, others with the day. */
-export function moment(ms) {
+export function moment(ms, { withDay = false } = {}) {
   if (!ms) return "no clock";
   const date = new Date(ms);
   if (Number.isNaN(date.getTime())) return `${ms} ms after 1970`;
   const time = TIME.format(date).replace(".000", "");
   const today = date.toDateString() === new Date().toDateString();
-  return today ? time : `${DAY.format(date)}, ${time}`;
+  return today && !withDay ? time : `${DAY.format(date)}, ${time}`;
 }
 
 /** A moment with how long ago it was. */

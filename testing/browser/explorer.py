@@ -26,6 +26,7 @@ import epochs
 import layout
 import quiet
 import sensors
+import traces
 from playwright.sync_api import expect, sync_playwright
 
 WIDTHS = {"phone": (390, 844), "desk": (1440, 900)}
@@ -349,7 +350,8 @@ def main():
                         help="take the explorer's files from this folder, to work on them")
     parser.add_argument("--smooth", action="store_true", help="only measure frames")
     parser.add_argument("--only",
-                        choices=["quiet", "epochs", "device", "agreement", "sensors", "busy"],
+                        choices=["quiet", "epochs", "device", "agreement", "sensors", "trace",
+                                 "busy"],
                         help="check one network only")
     options = parser.parse_args()
     if options.pictures:
@@ -358,7 +360,7 @@ def main():
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
         parts = {"quiet": quiet, "epochs": epochs, "device": devices, "agreement": agreements,
-                 "sensors": sensors}
+                 "sensors": sensors, "trace": traces}
         for name, part in parts.items():
             if options.only in (None, name) and not options.smooth:
                 part.check(pathlib.Path(options.weft), lambda base: screens(browser, base, options))

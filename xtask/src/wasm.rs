@@ -1,7 +1,7 @@
 //! Comparison of the committed verifier for browsers with a new build.
 //!
-//! Nodes serve `node/explorer/verifier.wasm`. The file is in the repository, so that building a
-//! node needs no further compiler target. This step builds it again and compares every byte; the
+//! Nodes serve two modules from `node/explorer`. They are in the repository, so that building a
+//! node needs no further compiler target. This step builds them again and compares every byte; the
 //! build removes local paths, so all machines make the same file. If the target is missing, the
 //! last lines of the check say so. The file must also pass the shared vectors of offline
 //! verification, which Node.js runs.
@@ -26,9 +26,14 @@ const BUILD: &str = "cargo rustc --package weft-verifier --profile browser --cra
 const LINK: &str = "-C link-arg=--compress-relocations";
 const BUILT: &str = "target/wasm32-unknown-unknown/browser/weft_verifier.wasm";
 const SERVED: &str = "node/explorer/verifier.wasm";
+
 const VECTORS: &str = "node client/verifier/tests/vectors.mjs";
 /// Longest that a page should load for one check, in bytes.
 const BYTES_MAX: usize = 512 * 1024;
+/// Each feature of the verifier with its file and its limit in bytes. The module for traces also
+/// parses and traverses events, and loads only when a person opens a trace file.
+const MODULES: [(&str, &str, usize); 2] =
+    [("ledger", SERVED, BYTES_MAX), ("trace", "node/explorer/trace.wasm", 896 * 1024)];
 
 /// Builds the templates and the verifier, and compares them with the committed files.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
@@ -38,22 +43,37 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         return Ok(Passed { note: "not built".to_owned(), unchecked: Some(line) });
     }
     let templates = templates::compare(shell)?;
-    let build = format!("{BUILD} --target {TARGET} -- {LINK}");
-    shell.run(&Command::new(&build).env("RUSTFLAGS", &remaps(shell.root())))?;
-    let built = read(shell, BUILT)?;
-    if built.len() > BYTES_MAX {
-        bail!("{BUILT} has {} bytes, allowed are {BYTES_MAX}", built.len());
+    let (mut sizes, mut copies) = (Vec::new(), String::new());
+    for (feature, served, bytes_max) in MODULES {
+        let built = build(shell, feature, bytes_max)?;
+        sizes.push(format!("{} KiB", built.len() / 1024));
+        if read(shell, served).unwrap_or_default() != built {
+            let kept = format!("target/{TARGET}/browser/{feature}.wasm");
+            fs::write(shell.root().join(&kept), built)?;
+            copies += &format!("\n    cp {kept} {served}");
+        }
     }
-    if read(shell, SERVED).unwrap_or_default() != built {
-        bail!("{SERVED} is not what the sources make; please type\n    cp {BUILT} {SERVED}");
+    if !copies.is_empty() {
+        bail!("the served verifier is not what the sources make; please type{copies}");
     }
-    let note = format!("{templates} templates; verifier {} KiB, as served", built.len() / 1024);
+    let note = format!("{templates} templates; verifier {}, as served", sizes.join(" and "));
     if !shell.has("node") {
         let line = format!("not checked: the vectors of {SERVED}; install nodejs first");
         return Ok(Passed { note, unchecked: Some(line) });
     }
     shell.run(&Command::new(VECTORS))?;
     Ok(Passed { note: format!("{note}, passes its vectors"), unchecked: None })
+}
+
+fn build(shell: &Shell, feature: &str, bytes_max: usize) -> Result<Vec<u8>> {
+    let features = format!("--no-default-features --features {feature}");
+    let build = format!("{BUILD} {features} --target {TARGET} -- {LINK}");
+    shell.run(&Command::new(&build).env("RUSTFLAGS", &remaps(shell.root())))?;
+    let built = read(shell, BUILT)?;
+    if built.len() > bytes_max {
+        bail!("the verifier for {feature} has {} bytes, allowed are {bytes_max}", built.len());
+    }
+    Ok(built)
 }
 
 /// Whether this machine can build for `target`.

@@ -21,7 +21,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Its feature `market` puts sockets and sessions together; devices build it without.
     ("client", &["weft-core", "weft-formats", "weft-market", "weft-net"]),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
-    ("client/verifier", &["weft-core", "weft-client", "weft-module"]),
+    ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-trace"]),
     ("net/tls", &[]),
     (
         "node",

@@ -1,42 +1,7 @@
-//! WebAssembly interface: functions that exchange data with a web page through memory of this
-//! module.
-//!
-//! ```text
-//! at = weft_input(length)       the page writes genesis and proof there, one after the other
-//! length = weft_judge(genesis)  the first `genesis` bytes are the genesis, the rest is the proof
-//! at = weft_verdict()           the page reads JSON there, of that length
-//! ```
-//! The other functions take the place of `weft_judge`. Their input is a sequence of arguments, each
-//! with its length in 4 bytes before it.
-//!
-//! Invariant: the module never follows a pointer from outside; it tells pages where to write and
-//! read.
+//! Exported functions for transactions, devices, Grants and agreements.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-use weft_core::codec::Reader;
-
-use crate::{
-    agreement,
-    check::{BYTES_MAX, check_proof},
-    qr, state,
-};
-
-static INPUT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
-static VERDICT: Mutex<String> = Mutex::new(String::new());
-
-/// Allocates `length` bytes and returns their address; null for more than [`BYTES_MAX`].
-#[expect(unsafe_code, reason = "a browser finds the function by its name")]
-#[unsafe(no_mangle)]
-extern "C" fn weft_input(length: usize) -> *mut u8 {
-    if length > BYTES_MAX {
-        return std::ptr::null_mut();
-    }
-    let mut input = lock(&INPUT);
-    input.clear();
-    input.resize(length, 0);
-    input.as_mut_ptr()
-}
+use super::{INPUT, call, lock, publish};
+use crate::{agreement, check::check_proof, qr, state};
 
 /// Verifies the written data: the first `genesis` bytes are the genesis, the rest is the proof.
 /// Returns the length of the result in bytes.
@@ -83,34 +48,13 @@ extern "C" fn weft_qr() -> usize {
     call(qr::encode)
 }
 
-/// Returns the address of the last result.
-#[expect(unsafe_code, reason = "a browser finds the function by its name")]
-#[unsafe(no_mangle)]
-extern "C" fn weft_verdict() -> *const u8 {
-    lock(&VERDICT).as_ptr()
-}
-
-/// Calls `function` with the written arguments. A missing argument is empty.
-fn call<const COUNT: usize>(function: fn([&[u8]; COUNT]) -> String) -> usize {
-    let input = lock(&INPUT);
-    let mut reader = Reader::new(&input);
-    publish(function([(); COUNT].map(|()| reader.blob("argument", BYTES_MAX).unwrap_or_default())))
-}
-
-/// Stores a result and returns its length in bytes.
-fn publish(verdict: String) -> usize {
-    let length = verdict.len();
-    *lock(&VERDICT) = verdict;
-    length
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{
+        BYTES_MAX,
+        exports::{VERDICT, weft_input, weft_verdict},
+    };
 
     /// A single test, since all tests would share the memory.
     #[test]
