@@ -1,6 +1,6 @@
 //! Times of events: RFC 3339 in documents, and milliseconds since 1970 everywhere else.
 
-use jiff::Timestamp;
+use jiff::{Timestamp, civil::date, fmt::temporal::Pieces};
 
 /// Parses a date with time and offset. Digits below 1 ms are dropped.
 pub fn parse_time(text: &str) -> Option<i64> {
@@ -10,7 +10,7 @@ pub fn parse_time(text: &str) -> Option<i64> {
     parse_exact(&format!("{seconds}.{fraction:.3}{offset}"))
 }
 
-/// Formats a time in UTC. A time outside of the years -9999 to 9999 stays a number.
+/// Formats a time in UTC. A time outside of the range of [`Timestamp`] stays a number.
 pub fn format_time(ms: i64) -> String {
     Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |time| time.to_string())
 }
@@ -24,6 +24,10 @@ pub(crate) fn is_rfc_3339(text: &str) -> bool {
     ) && parse_time(text).is_some()
 }
 
+/// A [`Timestamp`] cannot be 9999-12-31, which business software writes for "no end".
 fn parse_exact(text: &str) -> Option<i64> {
-    text.parse().ok().map(Timestamp::as_millisecond)
+    let pieces = Pieces::parse(text).ok()?;
+    let local = pieces.date().to_datetime(pieces.time()?).duration_since(date(1970, 1, 1).into());
+    let offset_ms = i64::from(pieces.to_numeric_offset()?.seconds()) * 1_000;
+    Some(i64::try_from(local.as_millis()).ok()? - offset_ms)
 }

@@ -22,6 +22,7 @@ fn valid_events_stay_unchanged_in_a_reading() {
         json!({"eventTime": "1969-12-31t23:59:60.12345678901z", "eventTimeZoneOffset": "-14:00"}),
         json!({"type": "https://example.org/Weighing", "action": 7}),
         json!({"quantityList": []}),
+        json!({"sensorElementList": [{"sensorMetadata": {"endTime": "9999-12-31T23:59:59Z"}}]}),
         json!({"type": "TransactionEvent", "bizTransactionList": [{"bizTransaction": "po:1"}]}),
     ] {
         let event = with(with(shipping(), json!({"eventID": "event:1"})), fields);

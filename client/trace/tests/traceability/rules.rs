@@ -144,9 +144,8 @@ fn a_code_must_name_one_item() {
     let result = |item| weft_trace::trace(&store, &request(item)).map(|trace| trace.item.label());
     assert_eq!(result(" A:7 ").unwrap(), "A:7");
     assert_eq!(result("00095213210000000032").unwrap(), "(00)095213210000000032");
-    assert!(
-        matches!(result("B"), Err(TraceError::Ambiguous { candidates, .. }) if candidates.len() == 2)
-    );
+    let Err(TraceError::Ambiguous { candidates, .. }) = result("B") else { panic!("one item") };
+    assert_eq!(candidates.len(), 2);
     assert!(matches!(result("C"), Err(TraceError::Unknown(_))));
     assert!(matches!(result("(01)1"), Err(TraceError::BadIdentifier(_))));
 }
