@@ -1,7 +1,8 @@
 //! OpenAPI document: adds the parts that all operations share.
 //!
 //! The macros at the handlers provide paths, parameters and schemas. Invariant: the schema of a
-//! parameter accepts only values that the handler can parse.
+//! parameter accepts only values that the handler can parse. Descriptions state the rules that no
+//! schema can: checksums, the spellings of times, and combinations of parameters.
 
 mod access;
 mod flat;
@@ -125,6 +126,9 @@ fn restrict(path: &str, parameter: &mut Parameter) {
         ("rate", _) => number(RATE_MAX.into()),
         ("last", _) => number(LAST_MAX as u64),
         ("every", _) => number(EVERY_MAX_MS),
+        ("index" | "from", _) | ("wait", "/v1/agreements/{id}/steps") => unsigned(u64::BITS),
+        ("epoch" | "trust", _) => unsigned(u32::BITS),
+        ("long" | "partial", _) => text("^(0|1|false|true)?$"),
         ("issuer", _) if path.contains("/readings") => text("^(all|t?weft1[02-9ac-hj-np-z]{58})$"),
         ("after", _) if path.ends_with("/readings") => {
             text(r"^[0-9]{1,19}(\.[0-9]{1,19}\.[0-9]{1,4}\.[0-9]{1,4})?$")
@@ -174,6 +178,13 @@ fn text(pattern: &str) -> Object {
 fn number(most: u64) -> Object {
     let number = ObjectBuilder::new().schema_type(Type::Integer);
     number.minimum(Some(1_u64)).maximum(Some(most)).build()
+}
+
+/// An unsigned integer. The macros name the signed format, which has half of the range.
+fn unsigned(bits: u32) -> Object {
+    let format = Some(SchemaFormat::Custom(format!("uint{bits}")));
+    let number = ObjectBuilder::new().schema_type(Type::Integer).format(format);
+    number.minimum(Some(0_u64)).maximum(Some(u64::MAX >> (u64::BITS - bits))).build()
 }
 
 #[cfg(test)]

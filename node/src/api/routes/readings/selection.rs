@@ -47,6 +47,7 @@ pub(super) struct ReadingParams {
     #[cfg_attr(test, param(inline))]
     order: Option<Order>,
     /// Selects the first reading, in this order, of each interval of this many ms; for charts.
+    /// Needs one issuer.
     every: Option<String>,
     /// Selects a query by time without further parameters if set to 1.
     #[serde(rename = "final")]

@@ -56,7 +56,7 @@ struct DownloadParams {
     /// Names of the columns, separated by commas. Default: all, for which the node reads the range
     /// once before the first row.
     columns: Option<String>,
-    /// Selects one row per value, with fixed columns, if set to 1.
+    /// Selects one row per value, with fixed columns, if set to 1. Excludes `columns`.
     long: Option<String>,
     /// Treatment of text. Default: an apostrophe before text that a spreadsheet would execute.
     #[cfg_attr(test, param(inline))]
