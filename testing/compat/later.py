@@ -10,6 +10,13 @@ from program import Server, StepError, Weft, ask, wait
 PROOF = "trip.agreement"
 
 
+def propose(weft: Weft, seller: str, key: str) -> str:
+    """Proposes an agreement to the address `seller`, and returns its id."""
+    terms = ("cold-chain", "--profile", "gdp-2-8", "--pay", "1200", "--arrival-by", "3d")
+    parties = ("--to", seller, "--sensor", f"{seller}/box/temp")
+    return str(weft.value("agree", "new", *terms, *parties, "--key", key)["agreement"])
+
+
 def start_agreement(weft: Weft) -> str:
     """Starts an agreement. Its parties are new accounts, because the bonds return after 30 days."""
     address = {}
@@ -17,10 +24,7 @@ def start_agreement(weft: Weft) -> str:
         weft.run("key", "new", f"{name}.key").ok()
         address[name] = weft.value("address", "--key", f"{name}.key")["address"]
         weft.run("send", address[name], "1000000", "--key", "net/demo0.key").ok()
-    terms = ("cold-chain", "--profile", "gdp-2-8", "--pay", "1200", "--arrival-by", "3d")
-    parties = ("--to", address["seller"], "--sensor", f"{address['seller']}/box/temp")
-    proposed = weft.value("agree", "new", *terms, *parties, "--key", "buyer.key")
-    agreement: str = proposed["agreement"]
+    agreement = propose(weft, address["seller"], "buyer.key")
     weft.run("agree", "accept", agreement, "--yes", "--key", "seller.key").ok()
     return agreement
 

@@ -1,26 +1,40 @@
-"""Runs Schemathesis against a new `weft dev`."""
+"""Runs Schemathesis against a node whose ledger has each kind of object."""
 
+import json
+import os
 import subprocess
 import sys
 import tempfile
+from dataclasses import asdict
 from pathlib import Path
 
+import known
+import sample
 from program import Weft
 
-SETTINGS = Path(__file__).resolve().with_name("schemathesis.toml")
+HERE = Path(__file__).resolve().parent
 SCHEMATHESIS = Path(sys.executable).with_name("schemathesis")
 SECONDS_MAX = 1800
 
 
-def main(program: Path) -> int:
+def main(program: Path, options: list[str]) -> int:
     """Returns the exit code of Schemathesis."""
     with tempfile.TemporaryDirectory() as folder:
         weft = Weft(program, Path(folder))
-        with weft.serve("ready", "dev", "--quiet", "--nodes=1") as dev:
-            url = f"{dev.ready['nodes'][0]['api']}/openapi.json"
-            command = [str(SCHEMATHESIS), "--config-file", str(SETTINGS), "run", "--seed=1", url]
-            return subprocess.run(command, cwd=folder, timeout=SECONDS_MAX, check=False).returncode
+        sample.make(weft)
+        with sample.node(weft) as node:
+            api = node.ready["api"]
+            (weft.folder / known.FILE).write_text(json.dumps(asdict(known.collect(weft, api))))
+            settings = f"--config-file={HERE / 'schemathesis.toml'}"
+            hooks = {"SCHEMATHESIS_HOOKS": "hooks", "PYTHONPATH": f"{HERE}:{HERE.parent}/compat"}
+            return subprocess.run(
+                [SCHEMATHESIS, settings, "run", "--seed=1", *options, f"{api}/openapi.json"],
+                cwd=folder,
+                env=os.environ | hooks,
+                timeout=SECONDS_MAX,
+                check=False,
+            ).returncode
 
 
 if __name__ == "__main__":
-    sys.exit(main(Path(sys.argv[1])))
+    sys.exit(main(Path(sys.argv[1]), sys.argv[2:]))

@@ -4,6 +4,7 @@
 #
 #     sh testing/openapi/run.sh              builds and uses target/release/weft
 #     WEFT=FILE sh testing/openapi/run.sh    with another build
+#     sh testing/openapi/run.sh --seed=2     with options of `schemathesis run`
 #
 # Only in ./check --release, because it takes minutes.
 set -eu
@@ -14,4 +15,4 @@ python=$root/target/tools/openapi
 "$python/bin/pip" install --quiet --disable-pip-version-check schemathesis==4.32.5
 [ -n "${WEFT:-}" ] || (cd "$root" && cargo build --release --package weft)
 export PYTHONPATH="$root/testing/compat"
-exec "$python/bin/python" -B "$root/testing/openapi/conformance.py" "${WEFT:-$root/target/release/weft}"
+exec "$python/bin/python" -B "$root/testing/openapi/conformance.py" "${WEFT:-$root/target/release/weft}" "$@"
