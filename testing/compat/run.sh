@@ -15,10 +15,17 @@ if [ -n "${RELEASED:-}" ]; then
     upgrade "$RELEASED"
     exit
 fi
+# The releases share the build of their libraries. With the present time on all sources (-m), cargo
+# keeps no package of the other release.
+folder=target/released
 for commit in ccb3971 7eac6116; do
-    folder=target/released/$commit
-    mkdir -p "$folder"
-    git archive "$commit" | tar -x -C "$folder"
-    (cd "$folder" && cargo build --locked --package weft --target-dir target)
-    upgrade "$folder/target/debug/weft"
+    if [ ! -x "$folder/weft-$commit" ]; then
+        rm -rf $folder/tree && mkdir -p $folder/tree
+        git archive "$commit" | tar -xm -C $folder/tree
+        (cd $folder/tree && CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false \
+            cargo build --locked --package weft --target-dir ../build)
+        cp $folder/build/debug/weft "$folder/weft-$commit"
+    fi
+    upgrade "$folder/weft-$commit"
 done
+rm -rf $folder/tree $folder/build

@@ -16,6 +16,9 @@ dpkg-deb --extract target/package/weft_*.deb "$work/debian"
 [ -z "${WEFT_DATA:-}" ] || [ -x "$work/debian/usr/bin/weft-data" ]
 python3 -B testing/package/installed.py "$work/debian/usr"
 
-# Without a shared build folder: cargo would take packages that it built from other sources.
-cargo install --locked --git "file://$PWD" --root "$work/cargo" weft
+# With the built libraries, but without Weft's packages: cargo would keep those of other sources.
+mkdir "$work/build"
+cp -a target/release "$work/build"
+rm -r "$work"/build/release/.fingerprint/weft-*
+cargo install --locked --git "file://$PWD" --root "$work/cargo" --target-dir "$work/build" weft
 python3 -B testing/package/installed.py "$work/cargo"
