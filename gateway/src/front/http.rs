@@ -16,6 +16,7 @@ mod handshake;
 mod influx;
 mod login;
 mod readings;
+mod request_slots;
 mod scrape;
 mod websocket;
 

@@ -16,7 +16,7 @@ use axum::{
     response::Response,
     routing::{get, post},
 };
-use tokio::{sync::Semaphore, task::yield_now, time::timeout};
+use tokio::{task::yield_now, time::timeout};
 use weft_core::{time::Time, tx::ContentType};
 use weft_formats::{
     check::{TimeUnit, check_time},
@@ -29,6 +29,7 @@ use super::{
     encoding::read_unpacked,
     login::{self, Authorization},
     problem, problem_text,
+    request_slots::RequestSlots,
 };
 use crate::{
     decode::{Declared, FormatError},
@@ -40,8 +41,7 @@ use crate::{
 /// Maximum length of a request, as sent and unpacked, in bytes. Telegraf splits a longer one.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
 
-/// Maximum concurrent requests. A further request waits for [`BUSY_TIME`], and then gets 503.
-const REQUESTS_MAX: usize = 32;
+/// Longest wait for a request slot. The request then gets 503.
 const BUSY_TIME: Duration = Duration::from_secs(5);
 
 /// Points that wait for the disk together. Other senders are served between two groups.
@@ -59,12 +59,12 @@ pub(super) fn routes() -> Router<Arc<Http>> {
         .route("/api/v2/write", post(write))
         .route("/write", post(write))
         .route("/ping", get((StatusCode::NO_CONTENT, version)))
-        .layer(Extension(Arc::new(Semaphore::new(REQUESTS_MAX))))
+        .layer(Extension(Arc::new(RequestSlots::new())))
 }
 
 async fn write(
     State(http): State<Arc<Http>>,
-    Extension(slots): Extension<Arc<Semaphore>>,
+    Extension(slots): Extension<Arc<RequestSlots>>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
     body: Body,
@@ -75,7 +75,7 @@ async fn write(
     let (device, token) = authenticate(ingest, &headers, &query).map_err(refused)?;
     let precision = parameter(&query, "precision").map(|text| text.parse::<Precision>());
     let precision = precision.transpose().map_err(|error| invalid(error.to_string()))?;
-    let slot = timeout(BUSY_TIME, slots.acquire()).await;
+    let slot = timeout(BUSY_TIME, slots.acquire(&device)).await;
     let _slot = slot.map_err(|_| refused(Refusal::Full { retry_after: BUSY_TIME }))?;
     let body = read_unpacked(&headers, body, REQUEST_BYTES_MAX, too_long).await?;
     let text = str::from_utf8(&body)
