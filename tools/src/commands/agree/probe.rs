@@ -1,7 +1,7 @@
 //! Source probe: tests the device and the newest readings of each source before a party signs.
 //!
-//! Invariant: only a source that would never count, or would mix quantities, is refused. Doubt
-//! gives a warning.
+//! Invariant: only a source that would never count, would mix quantities, or is a misspelling of
+//! another stream of its device, is refused. Doubt gives a warning.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -150,7 +150,7 @@ impl Probe<'_> {
     }
 
     /// The streams to which the device of `stream` has sent, if it has any.
-    async fn sibling_streams(&self, stream: &str) -> Option<String> {
+    async fn sibling_streams(&self, stream: &str) -> Option<Vec<String>> {
         let pattern = format!("{}/*", stream.split_once('/')?.0).parse().ok()?;
         let issuer = self.source.account.text(self.ledger.kind);
         let mut streams = self.ledger.node.streams(Some(&pattern), None).await.ok()?.streams;
@@ -158,8 +158,8 @@ impl Probe<'_> {
             DerivedStream::parse(&stream.name).is_none()
                 && stream.issuers.iter().any(|one| one.issuer == issuer)
         });
-        let names = Vec::from_iter(streams.into_iter().take(LISTED_MAX).map(|one| one.name));
-        (!names.is_empty()).then(|| names.join(", "))
+        let names = Vec::from_iter(streams.into_iter().map(|one| one.name));
+        (!names.is_empty()).then_some(names)
     }
 
     async fn check_silent(&self, stream: &str) -> Result<(), Failure> {
@@ -170,8 +170,15 @@ impl Probe<'_> {
             let next = format!("propose again, with --sensor {stream}");
             return Err(self.refuse("a gateway signs the readings of this device", &next));
         }
+        let siblings = self.sibling_streams(stream).await;
+        if let Some(meant) = siblings.iter().flatten().find(|name| is_misspelling(stream, name)) {
+            let cause = format!("{stream} has no reading, but the device sends to {meant}");
+            return Err(refusal(&cause, &format!("propose again, with the stream {meant}")));
+        }
         self.warn(&format!("{stream} has no reading yet, so the source is not tested"));
-        if let Some(names) = self.sibling_streams(stream).await {
+        if let Some(mut names) = siblings {
+            names.truncate(LISTED_MAX);
+            let names = names.join(", ");
             self.warn(&format!("check the name: the device has sent only to {names}"));
         }
         if self.selection.origin.is_some() {
@@ -249,6 +256,17 @@ fn refusal(cause: &str, next: &str) -> Failure {
     Failure::new(Exit::Refused, clean(cause)).next(clean(next) + "; or add --unchecked")
 }
 
+/// Whether two names differ only by case, by one missing letter, or by two swapped letters. Streams
+/// of one series differ by a digit or a replaced letter.
+fn is_misspelling(typed: &str, known: &str) -> bool {
+    let [one, other] = [typed, known].map(str::to_lowercase);
+    let is_replacement = strsim::hamming(&one, &other) == Ok(1);
+    typed != known
+        && strsim::osa_distance(&one, &other) <= 1
+        && !is_replacement
+        && one.matches(char::is_numeric).eq(other.matches(char::is_numeric))
+}
+
 fn number_names(reading: &Decoded) -> BTreeSet<&str> {
     reading.leaves().filter(|one| one.value.is_some()).map(|one| one.name.as_str()).collect()
 }
@@ -288,6 +306,16 @@ mod tests {
             let readings =
                 texts.map(|text| decode("box/env", ContentType::JSON, text.as_bytes(), 0));
             assert_eq!(has_mixed_objects(&readings.concat()), expected, "{texts:?}");
+        }
+    }
+
+    #[test]
+    fn a_further_stream_of_a_series_is_no_misspelling() {
+        for typed in ["b/tmp-a", "b/tepm-a", "b/Temp-A", "b/tempp-a", "b/temp-a/", "b/tempa"] {
+            assert!(is_misspelling(typed, "b/temp-a"), "{typed}");
+        }
+        for typed in ["b/temp-a", "b/temp-b", "b/temp-a2", "b/temp", "b/door"] {
+            assert!(!is_misspelling(typed, "b/temp-a"), "{typed}");
         }
     }
 }
