@@ -315,6 +315,15 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn the_sample_of_version_1_is_read() {
+        let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testing/compat/files");
+        let reports = load_accepted(&samples.join(ACCEPTED_FILE)).unwrap();
+        let ActiveReport { agreement, since, end, .. } = reports["van-4/air#temp@Cel"];
+        assert!(agreement.to_string().starts_with("6b27e873"));
+        assert_eq!([since, end].map(Time::as_millis), [1_798_410_843_250, 1_799_966_042_454]);
+    }
+
     #[tokio::test]
     async fn an_accepted_report_derives_readings_after_a_restart_until_it_stops() {
         let (dir, now) = (tempfile::tempdir().unwrap(), Time::from_millis(5));

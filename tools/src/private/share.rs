@@ -78,3 +78,19 @@ fn load() -> Result<BTreeMap<String, SavedShare>, Failure> {
         Err(error) => Err(unreadable(&error)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sample_of_version_1_is_read() {
+        let text = include_str!("../../../testing/compat/files/shares.toml");
+        let shares: BTreeMap<String, SavedShare> = toml::from_str(text).unwrap();
+        let SavedShare { device, grant, gateway } = &shares["van-4"];
+        assert!(
+            device.starts_with("tweft16q2wn") && grant.as_ref().unwrap().starts_with("6c338290")
+        );
+        assert_eq!((gateway.host.as_str(), gateway.port), ("127.0.0.1", 4884));
+    }
+}

@@ -161,3 +161,16 @@ fn stored_readings(dir: &Path) -> Result<Vec<(u64, u64)>, StoreError> {
         .map(|one| (one.chunk, one.count.saturating_sub((one.chunk >= blinded_from).into()).into()))
         .collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sample_of_version_1_is_read() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files/sell.source.json");
+        let Cursor { source, sold, position } = load(file.as_ref()).unwrap().unwrap();
+        assert!(source.ends_with("/1/van-4/air"));
+        assert_eq!((sold, position), (3, Position { chunk: 0, skip: 3 }));
+    }
+}
