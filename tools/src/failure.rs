@@ -82,7 +82,8 @@ impl Failure {
         self.exit
     }
 
-    pub(crate) fn cause(&self) -> &str {
+    /// The cause, without the next step.
+    pub fn cause(&self) -> &str {
         &self.cause
     }
 

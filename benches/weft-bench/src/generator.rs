@@ -35,7 +35,7 @@ use crate::{
 };
 
 /// How long to wait for commits after the last body.
-const DRAIN_TIME: Duration = Duration::from_secs(20);
+pub(super) const DRAIN_TIME: Duration = Duration::from_secs(20);
 
 /// Interval for new tips and a new anchor of a node.
 const TIPS_INTERVAL: Duration = Duration::from_millis(250);
@@ -229,7 +229,7 @@ impl Window {
 }
 
 /// Commits that the observed node reports.
-struct CommitWatcher {
+pub(super) struct CommitWatcher {
     /// Bodies without a commit, with their scheduled time if their latency counts.
     open: HashMap<BodyId, Option<Instant>>,
     start: Instant,
@@ -239,8 +239,13 @@ struct CommitWatcher {
 }
 
 impl CommitWatcher {
-    fn new(open: HashMap<BodyId, Option<Instant>>, start: Instant) -> Self {
+    pub(super) fn new(open: HashMap<BodyId, Option<Instant>>, start: Instant) -> Self {
         Self { open, start, latencies: Latencies::default(), finals: Vec::new(), refused: 0 }
+    }
+
+    /// The latencies, unless a committed body had no effect.
+    pub(super) fn latencies_if_applied(&self) -> Option<Latencies> {
+        (self.refused == 0).then(|| self.latencies.clone())
     }
 
     /// Ignores later attachments of a committed body.
@@ -265,7 +270,7 @@ impl CommitWatcher {
 }
 
 /// Follows the events of `node` until all bodies are committed.
-async fn follow(
+pub(super) async fn follow(
     node: NodeClient,
     after: Cursor,
     watch: Arc<Mutex<CommitWatcher>>,

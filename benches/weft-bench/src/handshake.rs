@@ -167,7 +167,7 @@ fn timed<T>(mean_ms: &mut f64, step: impl FnOnce() -> T) -> T {
     result
 }
 
-fn text(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     format!(
         "handshake with one grant, {} validators, median of {} rounds; CPU time\n\
          initiator   {} ms\n\

@@ -25,12 +25,14 @@ mod overload;
 mod peer;
 mod pipeline;
 mod process;
+mod regions;
 mod report;
 mod signatures;
 mod stats;
 mod sync;
 mod testnet;
 mod usage;
+mod wide_area;
 mod workload;
 
 use std::process::ExitCode;
@@ -76,6 +78,10 @@ enum Bench {
     Pipeline(pipeline::Args),
     /// Measure throughput, latency and cost per transaction of a local network
     Network(network::Args),
+    /// Measure the time to final of validators whose links a relay delays
+    WideArea(wide_area::Args),
+    /// Simulate latency and saturation of committees in ten regions, with the costs of this machine
+    Regions(regions::Args),
     /// Overload a local network and measure the latency that honest clients see
     Overload(overload::Args),
     /// Run all benchmarks that need only this machine and write a report
@@ -111,6 +117,8 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Bench::Handshake(args) => handshake::run(&args, output),
         Bench::Pipeline(args) => pipeline::run(args, output).await,
         Bench::Network(args) => network::run(args, output).await,
+        Bench::WideArea(args) => wide_area::run(args, output).await,
+        Bench::Regions(args) => regions::run(args, output).await,
         Bench::Overload(args) => overload::run(args, output).await,
         Bench::Report(args) => report::run(args, output).await,
         Bench::Growth(args) => growth::run(args, output).await,

@@ -64,29 +64,48 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let network = node::network(&folder.path().join("net"), 0)?;
     let sizes = if args.bytes.is_empty() { &SIZES[..] } else { &args.bytes };
     for size in sizes {
-        let (count, bytes) = (args.count as usize, usize::from(*size));
-        output.note(&format!("signing {count} readings of {bytes} bytes"));
-        let mut workload = Workload::new(&network.genesis, bytes)?;
-        let load =
-            Load { registrations: workload.registrations()?, readings: workload.readings(count)? };
-        let (keys, work_bits) = (workload.keys(), network.genesis.params.work_bits);
-        let mut rounds = Vec::new();
-        for round in 0..args.rounds {
-            let dir = folder.path().join(format!("{bytes}-{round}"));
-            let bound = bound::measure(&load.readings, &keys, work_bits, &dir.join("bare"))?;
-            let node = take(&network, &dir.join("node"), &load).await?;
-            output.note(&format!(
-                "round {round}: lower bound {:.1} us, node {:.1} us of CPU time per transaction",
-                bound.sum(),
-                node.cpu_us(count)
-            ));
-            rounds.push(Round { bound, node });
-        }
-        let value = report(count, bytes, &rounds);
+        let value = measure(
+            &network,
+            folder.path(),
+            args.count as usize,
+            (*size).into(),
+            args.rounds,
+            output,
+        )
+        .await?;
         output.show(&value, || text(&value))?;
     }
     folder.remove_if_temporary();
     Ok(())
+}
+
+/// Measures `count` readings of one size, with the stores in `dir`.
+pub(super) async fn measure(
+    network: &Network,
+    dir: &Path,
+    count: usize,
+    bytes: usize,
+    round_count: u8,
+    output: Output,
+) -> Result<Value, Failure> {
+    output.note(&format!("signing {count} readings of {bytes} bytes"));
+    let mut workload = Workload::new(&network.genesis, bytes)?;
+    let load =
+        Load { registrations: workload.registrations()?, readings: workload.readings(count)? };
+    let (keys, work_bits) = (workload.keys(), network.genesis.params.work_bits);
+    let mut rounds = Vec::new();
+    for round in 0..round_count {
+        let dir = dir.join(format!("{bytes}-{round}"));
+        let bound = bound::measure(&load.readings, &keys, work_bits, &dir.join("bare"))?;
+        let node = take(network, &dir.join("node"), &load).await?;
+        output.note(&format!(
+            "round {round}: lower bound {:.1} us, node {:.1} us of CPU time per transaction",
+            bound.sum(),
+            node.cpu_us(count)
+        ));
+        rounds.push(Round { bound, node });
+    }
+    Ok(report(count, bytes, &rounds))
 }
 
 /// Lower bound and node, measured one after the other.

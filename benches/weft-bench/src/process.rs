@@ -79,6 +79,14 @@ pub(super) fn free_ports(count: u16) -> Result<Vec<Ports>, Failure> {
     free_run(first, count).ok_or_else(none)
 }
 
+/// Fails unless another program of Weft is installed.
+pub(super) fn require(name: &str) -> Result<(), Failure> {
+    Command::new(program::find(name)).arg("--version").output().map(drop).map_err(|error| {
+        Failure::failed(format!("cannot run {name}: {error}"))
+            .next(format!("build {name}, and put the program beside weft-bench or in PATH"))
+    })
+}
+
 /// Starts `weft` with `args`, without a wait. `log` gets its standard error.
 pub(super) fn start_weft(args: &[String], log: &Path) -> Result<ChildProcess, Failure> {
     start_with(Stdio::null(), args, log)

@@ -1,6 +1,6 @@
 //! Statistics of benchmarks: latency histograms, medians and rounding.
 
-use std::time::Duration;
+use std::{iter::Sum, time::Duration};
 
 use hdrhistogram::Histogram;
 use serde_json::{Map, Value, json};
@@ -18,6 +18,12 @@ impl Default for Latencies {
     fn default() -> Self {
         let empty = Histogram::new_with_bounds(1, LATENCY_MAX_US, 3);
         Self(empty.expect("1 us to 10 min at three digits"))
+    }
+}
+
+impl Sum for Latencies {
+    fn sum<I: Iterator<Item = Self>>(parts: I) -> Self {
+        parts.fold(Self::default(), |sum, part| Self(sum.0 + part.0))
     }
 }
 

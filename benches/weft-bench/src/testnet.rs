@@ -37,6 +37,8 @@ pub(super) struct Testnet {
     pub(super) validators: Vec<usize>,
     /// The settings of each node that starts, as `SECTION.KEY=VALUE`.
     pub(super) settings: Vec<String>,
+    /// A further setting for each of the first nodes.
+    own_settings: Vec<String>,
 }
 
 impl Testnet {
@@ -59,10 +61,19 @@ impl Testnet {
         work_bits: u8,
     ) -> Result<Self, Failure> {
         let network = create_network(dir, validators, followers, work_bits)?;
+        Self::launch(network, settings, Vec::new()).await
+    }
+
+    /// Starts the nodes of `network`, node N also with `own_settings[N]`.
+    pub(super) async fn launch(
+        network: Network,
+        settings: &[&str],
+        own_settings: Vec<String>,
+    ) -> Result<Self, Failure> {
         let count = network.members.len();
-        let validators = (0..validators.into()).collect();
+        let validators = (0..network.genesis.committee.len()).collect();
         let settings = settings.iter().map(|setting| (*setting).to_owned()).collect();
-        let mut net = Self { network, nodes: Vec::new(), validators, settings };
+        let mut net = Self { network, nodes: Vec::new(), validators, settings, own_settings };
         for index in 0..count {
             net.nodes.push(net.spawn(index).await?);
         }
@@ -82,10 +93,7 @@ impl Testnet {
         let protocol = format!("machine.protocol_max={}", args.protocol);
         let settings = Vec::from_iter(settings.iter().chain([&protocol]).map(String::as_str));
         let net = Self::start(dir, args.nodes, 0, &settings).await?;
-        for node in &net.nodes {
-            let has_all = async || Ok(node.client.peers().await?.len() + 1 >= net.nodes.len());
-            net.wait_for("the connections", has_all).await?;
-        }
+        net.wait_for_mesh().await?;
         if args.protocol > PROTOCOL_GENESIS {
             net.change(&["network", "upgrade"]).await?;
         }
@@ -93,6 +101,15 @@ impl Testnet {
             net.change(&["network", "set", "round_ms", &millis.to_string()]).await?;
         }
         Ok(net)
+    }
+
+    /// Waits until all nodes are connected to each other.
+    pub(super) async fn wait_for_mesh(&self) -> Result<(), Failure> {
+        for node in &self.nodes {
+            let has_all = async || Ok(node.client.peers().await?.len() + 1 >= self.nodes.len());
+            self.wait_for("the connections", has_all).await?;
+        }
+        Ok(())
     }
 
     /// Raises the protocol to the newest one that the nodes support, and kills the nodes.
@@ -115,7 +132,8 @@ impl Testnet {
 
     async fn spawn(&self, index: usize) -> Result<ClusterNode, Failure> {
         let log = self.network.dir().join(format!("node{index}.log"));
-        let args = self.settings.iter().map(|setting| format!("--set={setting}"));
+        let settings = self.settings.iter().chain(self.own_settings.get(index));
+        let args = settings.map(|setting| format!("--set={setting}"));
         ClusterNode::start(&self.network, index, args, &log).await
     }
 

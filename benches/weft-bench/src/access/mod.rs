@@ -14,7 +14,7 @@ mod service;
 use std::{sync::Arc, time::Duration};
 
 use clap::value_parser;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 use weft_cli::{failure::Failure, output::Output};
 use weft_market::store::{FjallStore, Store};
@@ -79,19 +79,27 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         "keys_without_receipt": audit.keys_without_receipt, "findings": audit.findings,
         "keys_per_second": with, "keys_per_second_without_receipts": without, "ratio": ratio,
     });
-    output.show(&value, || {
-        format!(
-            "{} readers, {kills} kills: {keys} keys, {} receipts, {} keys without a receipt\n\
-             {with:.0} keys/s with receipts, {without:.0} without: ratio {ratio:.2}",
-            args.readers, audit.receipts, audit.keys_without_receipt,
-        )
-    })?;
+    output.show(&value, || text(&value))?;
     if keys == 0 || audit.keys_without_receipt > 0 || !audit.findings.is_empty() {
         return Err(fixture.net.failure(&format!("the check of the receipts failed: {value}")));
     }
     drop(fixture);
     folder.remove_if_temporary();
     Ok(())
+}
+
+pub(crate) fn text(value: &Value) -> String {
+    let [with, without, ratio] = ["keys_per_second", "keys_per_second_without_receipts", "ratio"]
+        .map(|name| value[name].as_f64().unwrap_or_default());
+    format!(
+        "{} readers, {} kills: {} keys, {} receipts, {} keys without a receipt\n\
+         {with:.0} keys/s with receipts, {without:.0} without: ratio {ratio:.2}",
+        value["readers"],
+        value["kills"],
+        value["keys"],
+        value["receipts"],
+        value["keys_without_receipt"],
+    )
 }
 
 /// Returns the keys per second with receipts and without them.

@@ -100,7 +100,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         "refunded": refunded, "balances_correct": is_paid,
         "common_commit": net.check_one_chain().await?,
     });
-    output.show(&value, || report(&value))?;
+    output.show(&value, || text(&value))?;
     if received.steps != steps || received.disordered > 0 || !is_paid {
         return Err(net.failure("steps are missing or out of order, or a balance is wrong"));
     }
@@ -159,7 +159,7 @@ async fn balances(net: &Testnet, shipments: &Shipments) -> Result<[u64; 2], Fail
     Ok([balance(&shipments.buyer).await?, balance(&shipments.seller).await?])
 }
 
-fn report(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     format!(
         "{} nodes on {} cores, {} agreements, {} readings at {} per second, {} kills\n\n{}\n\
          steps      {} expected, {} missing, {} out of order, {} delivered twice\n\

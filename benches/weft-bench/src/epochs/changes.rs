@@ -1,6 +1,6 @@
 //! Config changes under load: time until the new epoch, pause, and finality against a steady run.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Duration, sleep};
 use weft_cli::{failure::Failure, output::Output};
 
@@ -63,23 +63,33 @@ fn report(switches: &Latencies, first_commits: &[u64], parts: [Finality; 2]) -> 
     at_switches.for_each(|pause| pauses.record(pause));
     let [steady_p99, p99] = parts.each_ref().map(|part| part.latencies.ms(0.99));
     let [steady_longest, longest] = parts.each_ref().map(|part| part.longest_pause().as_millis());
-    let (count, ratio) = (switches.count(), hundredths(p99 / steady_p99.max(1.0)));
+    let ratio = hundredths(p99 / steady_p99.max(1.0));
     let value = json!({
         "event": "committee", "switch": switches.value(), "pause": pauses.value(), "ratio": ratio,
         "longest_pause_ms": longest, "steady_longest_pause_ms": steady_longest,
         "finality": changing.latencies.value(), "steady_finality": steady.latencies.value(),
     });
-    let text = format!(
-        "changes    {count}; last approval to new epoch p50 {} ms, p99 {} ms\n\
+    Measured { text: text(&value), value }
+}
+
+pub(crate) fn text(value: &Value) -> String {
+    let figure = |path| value.pointer(path).and_then(Value::as_f64).unwrap_or_default();
+    format!(
+        "changes    {}; last approval to new epoch p50 {} ms, p99 {} ms\n\
          pause      between epochs p50 {} ms, max {} ms\n\
-         longest    pause anywhere {longest} ms; without changes {steady_longest} ms\n\
-         finality   p99 {p99} ms; without changes {steady_p99} ms: {ratio}\n",
-        switches.ms(0.5),
-        switches.ms(0.99),
-        pauses.ms(0.5),
-        pauses.ms(1.0),
-    );
-    Measured { value, text }
+         longest    pause anywhere {} ms; without changes {} ms\n\
+         finality   p99 {} ms; without changes {} ms: {}\n",
+        figure("/switch/count"),
+        figure("/switch/p50_ms"),
+        figure("/switch/p99_ms"),
+        figure("/pause/p50_ms"),
+        figure("/pause/max_ms"),
+        figure("/longest_pause_ms"),
+        figure("/steady_longest_pause_ms"),
+        figure("/finality/p99_ms"),
+        figure("/steady_finality/p99_ms"),
+        figure("/ratio"),
+    )
 }
 
 /// The command of the change with this number, and the validators after it. Node 0 stays.

@@ -13,6 +13,7 @@ use clap::value_parser;
 use serde_json::Value;
 use weft_cli::{failure::Failure, output::Output};
 
+pub(crate) use self::changes::text as changes_text;
 use self::load::Load;
 use crate::process::{Folder, FolderArgs};
 use crate::testnet::Testnet;

@@ -183,7 +183,7 @@ fn folder_bytes(path: &Path) -> u64 {
     }
 }
 
-fn text(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     let field = |name| value.get(name).unwrap_or(&Value::Null);
     let checked = format!("{} rows, each exactly once, {} kills", field("rows"), field("kills"));
     if value.get("peak_mib").is_none() {

@@ -206,7 +206,7 @@ impl Args {
     }
 }
 
-fn text(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     let mut text = format!(
         "{} disables of {} devices, {} gateways, {} nodes\n",
         value["disables"], value["sessions"], value["gateways"], value["nodes"]

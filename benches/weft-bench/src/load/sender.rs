@@ -27,7 +27,7 @@ const REGISTER_TIME: Duration = Duration::from_secs(60);
 /// An account and the node it posts to.
 #[derive(Clone)]
 pub(crate) struct Sender {
-    pub(super) poster: Arc<Poster>,
+    pub(crate) poster: Arc<Poster>,
     key: Arc<HostKey>,
 }
 
@@ -44,7 +44,7 @@ impl Sender {
     }
 
     /// Signs `count` readings with `bytes` bytes of content.
-    pub(super) async fn sign(
+    pub(crate) async fn sign(
         &self,
         count: usize,
         bytes: usize,

@@ -7,26 +7,31 @@
 //! ```
 //! Each benchmark is a separate process, so that none inherits the memory of another.
 //!
-//! Invariant: results are written after each benchmark, so they survive a failure of the next one.
+//! Invariant: results are written after each benchmark, and a failed benchmark stops no other one.
 //!
 //! Left out on purpose: `load`, `market` and the kills of `gateway`, which need a running network,
 //! or hours.
 
 mod chart;
+mod list;
 mod machine;
 
 use std::{
     fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    time::Instant,
 };
 
 use clap::builder::PossibleValuesParser;
 use serde_json::{Value, json};
-use tokio::task::spawn_blocking;
+use tokio::task::block_in_place;
 
-use self::machine::Machine;
-use crate::{gateway, growth, network, overload, pipeline, signatures, sync};
+use self::{
+    list::{BENCHES, Bench},
+    machine::Machine,
+};
+use crate::process::require;
 use weft_cli::{failure::Failure, output::Output, time::now_ms};
 
 #[derive(Debug, clap::Args)]
@@ -42,59 +47,49 @@ pub(crate) struct Args {
         long,
         value_name = "BENCH,BENCH..",
         value_delimiter = ',',
-        value_parser = PossibleValuesParser::new(BENCHES.map(|bench| bench.name)),
+        value_parser = PossibleValuesParser::new(BENCHES.iter().map(|bench| bench.name)),
     )]
     only: Vec<String>,
 }
-
-/// A benchmark of the report.
-struct Bench {
-    name: &'static str,
-    /// Arguments for a short run.
-    short: &'static [&'static str],
-    text: fn(&Value) -> String,
-}
-
-const BENCHES: [Bench; 7] = [
-    Bench { name: "signatures", short: &["--rounds", "3"], text: signatures::text },
-    Bench { name: "pipeline", short: &["--count", "5000", "--rounds", "1"], text: pipeline::text },
-    Bench { name: "network", short: &["--count", "4000", "--seconds", "3"], text: network::text },
-    Bench { name: "overload", short: &["--count", "4000", "--seconds", "5"], text: overload::text },
-    Bench { name: "growth", short: &["--sizes", "5000"], text: growth::text },
-    Bench { name: "sync", short: &["--count", "5000", "--busy-seconds", "1"], text: sync::text },
-    Bench { name: "gateway", short: &["--seconds", "3"], text: gateway::text },
-];
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let dir = args.dir.unwrap_or_else(|| format!("weft-report-{}", now_ms()).into());
     let failed = |error| Failure::failed(format!("cannot create {}: {error}", dir.display()));
     fs::create_dir(&dir).map_err(failed)?;
     let mut report = Report { machine: Machine::look()?, is_short: args.short, parts: Vec::new() };
-    let is_asked =
-        |bench: &&Bench| args.only.is_empty() || args.only.iter().any(|asked| asked == bench.name);
-    for bench in BENCHES.iter().filter(is_asked) {
+    let is_named = |bench: &Bench| args.only.iter().any(|name| name == bench.name);
+    let is_default = |bench: &Bench| args.only.is_empty() && !(args.short && bench.is_extra);
+    let mut result = Ok(());
+    for bench in BENCHES.iter().filter(|bench| is_named(bench) || is_default(bench)) {
         output.note(&format!("# weft bench {}", bench.name));
-        let args = if args.short { bench.short } else { &[] };
-        let values = spawn_blocking(move || measure(bench.name, args)).await;
-        report.parts.push((bench, values.map_err(Failure::failed)??));
+        let (arguments, start) =
+            (if args.short { bench.short } else { bench.full }, Instant::now());
+        let measured = match bench.needs.map(require) {
+            Some(Err(missing)) if !is_named(bench) => Err(missing.cause().to_owned()),
+            _ => block_in_place(|| measure(bench.name, arguments)).map_err(|failure| {
+                let cause = failure.cause().to_owned();
+                result = Err(failure);
+                cause
+            }),
+        };
+        report.parts.push(Part { bench, arguments, seconds: start.elapsed().as_secs(), measured });
         report.write(&dir)?;
     }
+    result?;
     let shown = ["report.txt", "report.json", "report.svg"].map(|name| dir.join(name));
     let value = json!({ "event": "report", "files": shown });
     output.show(&value, || report.text())
 }
 
 /// Runs a benchmark and returns its results.
-fn measure(name: &str, args: &[&str]) -> Result<Vec<Value>, Failure> {
-    let mode: &[&str] = if name == "gateway" { &["--throughput"] } else { &[] };
-    let args = [mode, args].concat();
+fn measure(name: &str, args: &str) -> Result<Vec<Value>, Failure> {
     let failed = |what: &str| {
-        let command = format!("weft bench {name} {}", args.join(" "));
+        let command = format!("weft bench {name} {args}");
         Failure::failed(format!("weft bench {name} {what}")).next(format!("run {command}"))
     };
     let program = std::env::current_exe().map_err(Failure::failed)?;
     let mut command = Command::new(program);
-    command.args(["--json", name]).args(&args).stdin(Stdio::null());
+    command.args(["--json", name]).args(args.split_whitespace()).stdin(Stdio::null());
     let ended = command.stderr(Stdio::inherit()).output().map_err(Failure::failed)?;
     if !ended.status.success() {
         return Err(failed(&format!("ended with {}", ended.status)));
@@ -107,16 +102,30 @@ fn measure(name: &str, args: &[&str]) -> Result<Vec<Value>, Failure> {
 struct Report {
     machine: Machine,
     is_short: bool,
-    parts: Vec<(&'static Bench, Vec<Value>)>,
+    parts: Vec<Part>,
+}
+
+/// One run of a benchmark.
+struct Part {
+    bench: &'static Bench,
+    arguments: &'static str,
+    seconds: u64,
+    /// The results, or the reason for their absence.
+    measured: Result<Vec<Value>, String>,
 }
 
 impl Report {
     fn write(&self, dir: &Path) -> Result<(), Failure> {
-        let values: Vec<&Value> = self.parts.iter().flat_map(|(_, values)| values).collect();
+        let values: Vec<&Value> =
+            self.parts.iter().flat_map(|part| &part.measured).flatten().collect();
+        let runs = self.parts.iter().map(|Part { bench, arguments, seconds, measured }| {
+            let (name, error) = (bench.name, measured.as_ref().err());
+            json!({ "name": name, "arguments": arguments, "seconds": seconds, "error": error })
+        });
         let picture = chart::svg(&chart::rows(&values)).map_err(Failure::failed)?;
         let value = json!({
             "weft": env!("CARGO_PKG_VERSION"), "machine": self.machine, "short": self.is_short,
-            "benches": values,
+            "benches": values, "runs": Vec::from_iter(runs),
         });
         let value = serde_json::to_string_pretty(&value).map_err(Failure::failed)?;
         let files =
@@ -135,11 +144,17 @@ impl Report {
         if self.is_short {
             text.push_str("Short run: the results are rough.\n");
         }
-        for (bench, values) in &self.parts {
-            text.push_str(&format!("\n# weft bench {}\n", bench.name));
-            for value in values {
-                text.push_str(&format!("\n{}", (bench.text)(value)));
-            }
+        for Part { bench, arguments, seconds, measured } in &self.parts {
+            let arguments = if arguments.is_empty() { "the defaults" } else { arguments };
+            text.push_str(&format!(
+                "\n# weft bench {}\n{seconds} s with {arguments}\n",
+                bench.name
+            ));
+            let results = match measured {
+                Ok(values) => values.iter().map(bench.text).collect(),
+                Err(cause) => vec![format!("not measured: {cause}")],
+            };
+            text.extend(results.iter().map(|result| format!("\n{}\n", result.trim_end())));
         }
         text
     }
