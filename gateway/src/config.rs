@@ -11,6 +11,7 @@ use weft_core::{
     address::{Address, AddressError},
     time::Span,
 };
+use weft_tls::cors::Origin;
 
 use crate::device::parse_address;
 
@@ -20,7 +21,7 @@ use crate::device::parse_address;
 pub struct Config {
     /// Files, and the connection to the node.
     pub gateway: GatewayConfig,
-    /// Devices without an entry in the registry.
+    /// Devices without an entry in the registry, and web pages.
     pub devices: DevicesConfig,
     /// MQTT listener.
     pub mqtt: MqttConfig,
@@ -71,7 +72,7 @@ impl Default for GatewayConfig {
     }
 }
 
-/// Devices without an entry in the registry.
+/// Devices without an entry in the registry, and web pages.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -79,6 +80,9 @@ pub struct DevicesConfig {
     /// Addresses of owners. Each of their claimed devices gets a token for 24 h from `weft device
     /// login`. Default empty.
     pub owners: Vec<OwnerAddress>,
+    /// Origins of web pages that may call the HTTP routes (CORS), such as `https://example.org`, or
+    /// `*` for all pages. Default none.
+    pub cors_origins: Vec<Origin>,
 }
 
 /// Address of an owner, as text with a valid checksum.

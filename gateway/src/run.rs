@@ -324,7 +324,7 @@ impl Shared {
         listeners: &mut JoinSet<()>,
     ) -> Result<Addresses, StartError> {
         let mqtt_slots = ConnectionSlots::new(config.mqtt.connections_max);
-        let http = Arc::new(HttpHandler::new(Http {
+        let http = HttpHandler::new(Http {
             ingest: self.ingest.clone(),
             control: self.control.clone(),
             logins: self.logins.clone(),
@@ -338,7 +338,8 @@ impl Shared {
             mqtt_slots: mqtt_slots.clone(),
             clock: self.clock.clone(),
             stop: stop.clone(),
-        }));
+        });
+        let http = Arc::new(http.allow_origins(&config.devices.cors_origins));
         let for_mqtt = ConnectionLimits::new(mqtt_slots, usize::MAX, DRAIN_TIME);
         let slots = ConnectionSlots::new(config.http.connections_max);
         let for_http = ConnectionLimits::new(slots, config.http.connections_per_client, DRAIN_TIME);

@@ -10,6 +10,7 @@
 //! Invariant: 201 is sent after the message is stored durably.
 
 mod control;
+mod cors;
 mod encoding;
 mod epcis;
 mod handshake;

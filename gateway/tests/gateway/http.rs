@@ -170,3 +170,28 @@ async fn connections_without_a_request_release_their_slots() {
     assert_eq!(post(&gateway, "/up/a/t", &token, &[], "1").await.0, 201);
     gateway.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_listed_origins_pass_a_preflight_and_they_still_need_a_token() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let mut config = network.config(&unreachable_node());
+    config.devices.cors_origins = vec!["HTTPS://Example.org/".to_owned().try_into().unwrap()];
+    let gateway = network.gateway_with(config).await;
+    let url = format!("http://{}/up/a/t", gateway.addresses().http);
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let (listed, other) = ("https://example.org", "https://example.org.test");
+    for (origin, method, token, status) in [
+        (listed, "OPTIONS", "", 204),
+        (listed, "POST", &token, 201),
+        (listed, "POST", "wrong", 401),
+        (other, "OPTIONS", "", 405),
+        (other, "POST", "wrong", 401),
+    ] {
+        let request = client.request(method.parse().unwrap(), &url).header("origin", origin);
+        let answer = request.bearer_auth(token).body("1").send().await.unwrap();
+        let allowed = answer.headers().get("access-control-allow-origin");
+        assert_eq!(answer.status(), status, "{origin} {method}");
+        assert_eq!(allowed.map(|it| it.to_str().unwrap()), (origin == listed).then_some(listed));
+    }
+}

@@ -9,6 +9,7 @@
 #![forbid(unsafe_code)]
 
 mod clients;
+pub mod cors;
 mod listen;
 
 use std::{

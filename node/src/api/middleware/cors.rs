@@ -5,13 +5,16 @@
 
 use axum::{
     extract::{Request, State},
-    http::{HeaderValue, Method, StatusCode, header},
     middleware::Next,
-    response::{IntoResponse, Response},
+    response::Response,
 };
+use weft_tls::cors::Policy;
 
 use super::classes::RouteClass;
 use crate::api::context::SharedApi;
+
+const POLICY: Policy =
+    Policy { methods: "GET, POST", headers: "authorization, content-type, last-event-id" };
 
 /// Answers preflight requests, and adds the headers of CORS to other responses.
 pub(crate) async fn allow_origins(
@@ -19,27 +22,8 @@ pub(crate) async fn allow_origins(
     request: Request,
     next: Next,
 ) -> Response {
-    let origins = &api.config.cors_origins;
-    if origins.is_empty() || RouteClass::of(&request) == RouteClass::Paid {
+    if RouteClass::of(&request) == RouteClass::Paid {
         return next.run(request).await;
     }
-    let is_allowed = |sent: &HeaderValue| origins.iter().any(|one| one.matches(sent.as_bytes()));
-    let origin = request.headers().get(header::ORIGIN).cloned().filter(is_allowed);
-    let is_preflight = origin.is_some() && request.method() == Method::OPTIONS;
-    let mut response = if is_preflight { preflight() } else { next.run(request).await };
-    let headers = response.headers_mut();
-    headers.append(header::VARY, HeaderValue::from_static("origin"));
-    if let Some(origin) = origin {
-        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-    }
-    response
-}
-
-fn preflight() -> Response {
-    let headers = [
-        (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST"),
-        (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, last-event-id"),
-        (header::ACCESS_CONTROL_MAX_AGE, "600"),
-    ];
-    (StatusCode::NO_CONTENT, headers).into_response()
+    POLICY.apply(&api.config.cors_origins, request, next).await
 }
