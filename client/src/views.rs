@@ -1,6 +1,9 @@
-//! JSON views of devices and Grants, for the node API, the verifier and the commands.
+//! Text forms for nodes, commands and WebAssembly: devices, Grants and stream patterns.
 //!
 //! The comments of the types and fields are their descriptions in the OpenAPI document.
+
+mod stream_filter;
+mod stream_pattern;
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
@@ -10,6 +13,11 @@ use weft_core::{
     codec::Encode,
     device::{AccountRef, Device, DeviceState, Grant, GrantState, Receiver},
     time::Time,
+};
+
+pub use self::{
+    stream_filter::StreamFilter,
+    stream_pattern::{StreamPattern, StreamPatternError},
 };
 
 /// Claimed device.
@@ -212,4 +220,10 @@ fn without(view: impl Serialize, names: &[&str]) -> Map<String, Value> {
 
 fn hex(value: &impl Encode) -> String {
     HEXLOWER.encode(&value.to_bytes())
+}
+
+/// Whether the outcome with this code of the API is final, so that no further attachment of the
+/// body can change the outcome.
+pub fn is_settled(outcome: &str) -> bool {
+    !matches!(outcome, "bad_anchor" | "no_account" | "compute_limit")
 }

@@ -12,13 +12,14 @@
 //! Left out on purpose: encryption at rest, a task for the disk, the service manager or a token
 //! ([`crate::open`]).
 
+mod content;
+
 use std::{
     fmt, fs,
     io::{self, Write as _},
     path::{Path, PathBuf},
 };
 
-use serde::{Deserialize, Serialize};
 use weft_core::{
     digest::NodeId,
     keys::{HostKey, KeyError, Scheme, Sign as _},
@@ -85,13 +86,6 @@ pub enum KeyFileError {
     Key(#[from] KeyError),
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Fields {
-    scheme: String,
-    seed: String,
-}
-
 impl Seed {
     /// Generates a seed with the randomness of the operating system.
     pub fn generate(scheme: Scheme) -> Result<Self, KeyFileError> {
@@ -111,30 +105,14 @@ impl Seed {
     pub(crate) fn read(path: &Path) -> Result<Self, KeyFileError> {
         let content = weft_durable::read_file(path)
             .map_err(|cause| KeyFileError::Unreadable { path: path.into(), cause })?;
-        // Text of that length is a damaged key file; one random seed in 2^32 looks like text.
-        if let Ok(bytes) = content.as_slice().try_into()
-            && !content.is_ascii()
-        {
-            return Ok(Self { scheme: Scheme::MlDsa44, bytes });
-        }
-        let text = String::from_utf8_lossy(&content);
-        let malformed = |cause: String| KeyFileError::Malformed { path: path.into(), cause };
-        // The text contains a secret, so the error must not quote the line.
-        let fields: Fields =
-            toml::from_str(&text).map_err(|error| malformed(error.message().to_owned()))?;
-        let scheme =
-            fields.scheme.parse::<Scheme>().map_err(|error| malformed(error.to_string()))?;
-        let rule = "the seed must be 64 lower-case hexadecimal digits";
-        let seed = fields.seed.parse::<NodeId>().map_err(|_| malformed(rule.into()))?;
-        Ok(Self { scheme, bytes: seed.0 })
+        let (scheme, bytes) = content::parse(&content)
+            .map_err(|cause| KeyFileError::Malformed { path: path.into(), cause })?;
+        Ok(Self { scheme, bytes })
     }
 
     /// Creates a key file. Never overwrites a file.
     pub fn store(&self, path: &Path) -> Result<(), KeyFileError> {
-        let seed = NodeId(self.bytes).to_string();
-        let fields = Fields { scheme: self.scheme.name().into(), seed };
-        let text = toml::to_string(&fields).expect("two texts are TOML");
-        Self::create(path, text.as_bytes())
+        Self::create(path, content::to_text(self.scheme, self.bytes).as_bytes())
     }
 
     /// Creates a file with a new seed in the form of the C and Python clients.

@@ -76,7 +76,7 @@ impl TxOutcome {
 
     /// Whether this outcome is final for all attachments of the body.
     pub fn is_settled(&self) -> bool {
-        !matches!(self.code.as_str(), "bad_anchor" | "no_account" | "compute_limit")
+        crate::views::is_settled(&self.code)
     }
 }
 

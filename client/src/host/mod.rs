@@ -56,8 +56,6 @@ pub mod peer;
 mod poster;
 mod sse;
 mod stream_answers;
-mod stream_filter;
-mod stream_pattern;
 mod text;
 pub mod time_text;
 mod transport;
@@ -86,11 +84,11 @@ pub use poster::{Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Pos
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
 };
-pub use stream_filter::StreamFilter;
-pub use stream_pattern::{StreamPattern, StreamPatternError};
 pub use transport::{Authorities, AuthoritiesError};
 pub use weft_formats as content;
 pub use work::attach_on_all_cores;
+
+pub use crate::views::{StreamFilter, StreamPattern, StreamPatternError};
 
 // Earlier names, which programs may still use.
 #[doc(hidden)]

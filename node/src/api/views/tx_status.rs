@@ -184,8 +184,7 @@ impl TxStatus {
 
     /// Whether the outcome is final, so that no further attachment can change it.
     pub(crate) fn is_settled(&self) -> bool {
-        let code = self.outcome.as_ref().map(|outcome| outcome.code);
-        !matches!(code, None | Some("bad_anchor" | "no_account" | "compute_limit"))
+        self.outcome.as_ref().is_some_and(|outcome| weft_client::views::is_settled(outcome.code))
     }
 }
 

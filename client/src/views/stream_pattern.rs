@@ -2,10 +2,8 @@
 
 use std::{fmt, str::FromStr};
 
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use weft_core::tx::StreamName;
-
-use super::text;
 
 /// Pattern of stream names, such as `hall/*`. A pattern without `*` matches one name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -53,7 +51,7 @@ impl fmt::Display for StreamPattern {
 
 impl<'de> Deserialize<'de> for StreamPattern {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        text::deserialize(from)
+        String::deserialize(from)?.parse().map_err(D::Error::custom)
     }
 }
 
