@@ -9,7 +9,7 @@ use crate::compat::BUILD;
 use crate::report::skipped;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
-use crate::{data, python, suites};
+use crate::{data, js, python, suites};
 
 const TEST: &str = "python3 -m unittest discover --start-directory testing/guides";
 
@@ -42,7 +42,9 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
 /// Runs all pages. The page on analyses needs `weft-data`, Prometheus, Polars and Spark.
 pub(crate) fn all_step(shell: &Shell) -> Result<Passed> {
     let installs = ["sh xtask/setup.sh release", "sh testing/history/install.sh"];
-    for command in installs.into_iter().chain([suites::BUILD, python::WHEEL, data::BUILD_SQL]) {
+    for command in
+        installs.into_iter().chain([suites::BUILD, python::WHEEL, js::ARCHIVE, data::BUILD_SQL])
+    {
         shell.run(&Command::new(command))?;
     }
     shell.run(&Command::new(python::DOWNLOAD))?;

@@ -23,6 +23,7 @@ mod deny;
 mod guides;
 mod header;
 mod inputs;
+mod js;
 mod lints;
 mod lock;
 mod mutants;

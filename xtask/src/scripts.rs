@@ -37,7 +37,6 @@ const EXEMPT: &[&str] = &[
 ];
 
 const PYTHON: &str = "target/tools/python";
-const JAVASCRIPT: &str = "target/tools/javascript";
 const RUFF: &str = "target/tools/python/bin/ruff";
 const MYPY: &str = "target/tools/python/bin/mypy --cache-dir target/tools/mypy \
                     --ignore-missing-imports --no-error-summary";
@@ -57,10 +56,10 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     } else {
         unchecked.push("Python (install python3 and python3-venv first)");
     }
-    let javascript = files(shell, &["*.js", "*.mjs"])?;
+    let javascript = files(shell, &["*.js", "*.mjs", "*.ts"])?;
     if shell.has("npm") {
         check_javascript(shell, &javascript)?;
-        notes.push(format!("{} in JavaScript", javascript.len()));
+        notes.push(format!("{} in JavaScript and TypeScript", javascript.len()));
     } else {
         unchecked.push("JavaScript (install nodejs and npm first)");
     }
@@ -115,15 +114,7 @@ fn is_test(folder: &str) -> bool {
 }
 
 fn check_javascript(shell: &Shell, files: &[String]) -> Result<()> {
-    let wanted = read(shell, "xtask/lint/package-lock.json")?;
-    if read(shell, &format!("{JAVASCRIPT}/installed")).ok().as_ref() != Some(&wanted) {
-        for name in ["package.json", "package-lock.json"] {
-            let text = read(shell, &format!("xtask/lint/{name}"))?;
-            write(shell, &format!("{JAVASCRIPT}/{name}"), &text)?;
-        }
-        shell.run(&Command::new(&format!("npm ci --no-audit --no-fund --prefix {JAVASCRIPT}")))?;
-        write(shell, &format!("{JAVASCRIPT}/installed"), &wanted)?;
-    }
+    shell.run(&Command::new("sh xtask/lint/install.sh"))?;
     let all = files.join(" ");
     shell.run(&Command::new(&format!("{ESLINT} {all}")))?;
     // It reads exempt files too where others import them: what it says of those does not count.

@@ -4,8 +4,8 @@ use anyhow::Result;
 
 use crate::shell::Shell;
 use crate::{
-    alerts, bare, compat, counts, data, deny, guides, lints, mutants, nextest, reference, scripts,
-    semver, suites, tidy, tiny, unit, wasm,
+    alerts, bare, compat, counts, data, deny, guides, js, lints, mutants, nextest, reference,
+    scripts, semver, suites, tidy, tiny, unit, wasm,
 };
 use crate::{
     inputs::{self, Inputs},
@@ -70,6 +70,7 @@ pub(crate) const STEPS: &[Step] = &[
     submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
     submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
     submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step),
+    submission("js", "the TypeScript package works with a node", inputs::JS, js::step),
     submission("features", "no warning with fewer features", inputs::CLIENT, lints::features),
     submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc),
     submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
@@ -85,6 +86,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("openapi", "a node answers as its OpenAPI document says", suites::openapi),
     release("fuzz", "no parser fails within a minute of fuzzing", suites::fuzz),
     release("browser", "the explorer works in Chromium", suites::browser),
+    release("npm", "TypeScript programs outlast kills, and run in Chromium", suites::js),
     release("history", "real engines and servers read tables and messages", suites::history),
     release("all-guides", "the commands of all guides work", guides::all_step),
     release("operators", "four operators start a network on four hosts", suites::operators),

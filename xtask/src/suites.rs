@@ -41,6 +41,10 @@ pub(crate) fn hsm(shell: &Shell) -> Result<Passed> {
     run(shell, "hsm")
 }
 
+pub(crate) fn js(shell: &Shell) -> Result<Passed> {
+    run(shell, "js")
+}
+
 pub(crate) fn mdns(shell: &Shell) -> Result<Passed> {
     run(shell, "mdns")
 }

@@ -83,6 +83,7 @@ fn check_verify(shell: &Shell, has_mcu: bool) -> Result<String> {
         let source = format!("client/c/{folder}/{name}.c");
         shell.run(&Command::new(&format!("{COMPILE} {source} {LIBRARY} -o target/tiny/{name}")))?;
     }
+    shell.run(&Command::new("target/tiny/vectors core/tests/data/clients.txt"))?;
     let vectors = Command::new("target/tiny/vectors core/tests/data/grants.txt");
     let (passed, figures) = shell.output(&vectors)?;
     if !passed {

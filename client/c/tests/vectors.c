@@ -1,6 +1,7 @@
 /*
  * Runs the cases of core/tests/data/grants.txt through weft_verify.h, each with exactly the memory
- * that the header requires. Prints the largest use of memory and stack.
+ * that the header requires. Prints the largest use of memory and stack. Also seals the readings of
+ * clients.txt in the same folder.
  */
 #define _POSIX_C_SOURCE 200809L
 #include <pthread.h>
@@ -18,6 +19,11 @@ struct value {
     char *name, *text;
     uint8_t *bytes;
     size_t length;
+};
+
+struct board {
+    uint8_t flash[2][WEFT_RECORD_BYTES];
+    uint64_t now_ms;
 };
 
 static struct value values[VALUES_MAX];
@@ -147,6 +153,44 @@ static void check_firmware(char **field) {
     expect(weft_update_part(update, image, WEFT_PART_BYTES), WEFT_PART, name);
 }
 
+static int flash_read(void *context, int slot, uint8_t record[WEFT_RECORD_BYTES]) {
+    memcpy(record, ((struct board *)context)->flash[slot], WEFT_RECORD_BYTES);
+    return 0;
+}
+
+static int flash_write(void *context, int slot, const uint8_t record[WEFT_RECORD_BYTES]) {
+    memcpy(((struct board *)context)->flash[slot], record, WEFT_RECORD_BYTES);
+    return 0;
+}
+
+static uint64_t clock_ms(void *context) { return ((struct board *)context)->now_ms; }
+
+static void check_reading(char **field) {
+    static uint8_t out[WEFT_REGISTRATION_BYTES], address[32];
+    const char *name = field[1], *stream = field[5];
+    uint64_t sequence = strtoull(field[3], NULL, 10);
+    struct board board = {{{0}}, strtoull(field[4], NULL, 10)};
+    weft_platform platform = {&board, flash_read, flash_write, clock_ms, NULL};
+    weft_signer signer = {find(field[2])->bytes, weft_seed_public_key, weft_seed_sign};
+    weft_device *device = (weft_device *)memory;
+    weft_sealed sealed;
+    expect(weft_device_init(device, ROOM, find("network")->bytes, &signer, &platform), WEFT_OK,
+           name);
+    if (sequence == 0) {
+        expect(weft_device_register(device, out, sizeof out, &sealed), WEFT_OK, name);
+    } else {
+        struct value *content = find(field[7]);
+        expect(weft_device_address(device, address), WEFT_OK, name);
+        expect(weft_device_sign_for(device, address, sequence), WEFT_OK, name);
+        expect(weft_device_seal(device, stream, strlen(stream), (uint16_t)atoi(field[6]),
+                                content->bytes, content->length, out, sizeof out, &sealed),
+               WEFT_OK, name);
+    }
+    struct value *wanted = find(field[8]);
+    require(sealed.bytes == wanted->length && memcmp(out, wanted->bytes, sealed.bytes) == 0, name,
+            "other bytes");
+}
+
 static void *run(void *file) {
     char *line = NULL;
     size_t room = 0;
@@ -158,7 +202,10 @@ static void *run(void *file) {
             define(field);
             continue;
         }
-        (strcmp(field[0], "access") == 0 ? check_access : check_firmware)(field);
+        /* The C client reads no key files, and verifies no proofs of transactions. */
+        if (strcmp(field[0], "key") == 0 || strcmp(field[0], "proof") == 0) continue;
+        if (strcmp(field[0], "reading") == 0) check_reading(field);
+        else (strcmp(field[0], "access") == 0 ? check_access : check_firmware)(field);
         case_count++;
     }
     free(line);

@@ -7,12 +7,15 @@
     reason = "a test fails if a result is not the expected one"
 )]
 
+mod clients;
+mod vectors;
+
 use weft_client::offline::{
     AccessRequest, FirmwarePolicy, Freshness, ImageParts, Manifest, OfflineError, PART_BYTES,
     ReleaseName, Update, VerifiedState,
 };
 use weft_core::{
-    codec::{Decode, Encode as _},
+    codec::Encode as _,
     commit::merkle,
     device::Actions,
     digest::BodyId,
@@ -22,26 +25,9 @@ use weft_core::{
     time::{Span, Time},
 };
 
-const VECTORS: &str = include_str!("../../core/tests/data/grants.txt");
+use self::vectors::Vectors;
 
-/// The fields of the lines of one kind, from their name on.
-fn lines(kind: &str) -> impl Iterator<Item = Vec<&'static str>> {
-    let fields = VECTORS.lines().filter_map(move |line| line.strip_prefix(kind));
-    fields.map(|fields| fields.split_whitespace().collect())
-}
-
-fn line(kind: &str, name: &str) -> Vec<&'static str> {
-    lines(kind).find(|fields| fields[0] == name).unwrap()
-}
-
-fn bytes(name: &str) -> Vec<u8> {
-    let byte = |pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap();
-    line("value", name)[1].as_bytes().chunks(2).map(byte).collect()
-}
-
-fn value<T: Decode>(name: &str) -> T {
-    T::from_bytes(&bytes(name)).unwrap()
-}
+const GRANTS: Vectors = Vectors(include_str!("../../../core/tests/data/grants.txt"));
 
 fn freshness(fields: &[&str]) -> Freshness {
     let [now, age_max] = fields.last_chunk().unwrap().map(|ms| ms.parse().unwrap());
@@ -54,8 +40,8 @@ fn code<T>(result: Result<T, OfflineError>) -> &'static str {
 
 fn check_release<'a>(case: &[&str], manifest: &'a [u8]) -> Result<Update<'a>, OfflineError> {
     let policy =
-        FirmwarePolicy { manufacturer: value(case[3]), installed: case[4].parse().unwrap() };
-    policy.check(&Manifest::from_bytes(manifest)?, &mut value("committee"), freshness(case))
+        FirmwarePolicy { manufacturer: GRANTS.value(case[3]), installed: case[4].parse().unwrap() };
+    policy.check(&Manifest::from_bytes(manifest)?, &mut GRANTS.value("committee"), freshness(case))
 }
 
 fn image() -> Vec<u8> {
@@ -64,39 +50,41 @@ fn image() -> Vec<u8> {
 
 #[test]
 fn access_vectors_have_their_results() {
-    for case in lines("access") {
+    for case in GRANTS.lines("access") {
         let [name, expected, handovers, proof, device, requester, grant, action, scope, ..] =
             case[..]
         else {
             panic!("{case:?}");
         };
-        let mut trust: Trust = value("committee");
-        handovers.split(',').for_each(|one| trust.advance(&value(one), &DeviceVerifier).unwrap());
+        let mut trust: Trust = GRANTS.value("committee");
+        handovers
+            .split(',')
+            .for_each(|one| trust.advance(&GRANTS.value(one), &DeviceVerifier).unwrap());
         let actions = [Actions::READ, Actions::COMMAND, Actions::DISABLE, Actions::MANAGE];
         let request = AccessRequest {
-            device: value(device),
-            requester: value(requester),
-            grant: (grant != "-").then(|| value(grant)),
+            device: GRANTS.value(device),
+            requester: GRANTS.value(requester),
+            grant: (grant != "-").then(|| GRANTS.value(grant)),
             action: actions.into_iter().find(|one| one.to_string() == action).unwrap(),
             scope,
         };
-        let proof: StateProof = value(proof);
+        let proof: StateProof = GRANTS.value(proof);
         let state = VerifiedState::new(&proof, &trust, freshness(&case));
         assert_eq!(code(state.and_then(|state| state.check_access(&request))), expected, "{name}");
     }
-    assert_eq!(line("access", "device-withheld")[1], "withheld");
+    assert_eq!(GRANTS.line("access", "device-withheld")[1], "withheld");
 }
 
 #[test]
 fn firmware_vectors_have_their_results() {
-    for case in lines("firmware") {
-        assert_eq!(code(check_release(&case, &bytes(case[2]))), case[1], "{}", case[0]);
+    for case in GRANTS.lines("firmware") {
+        assert_eq!(code(check_release(&case, &GRANTS.bytes(case[2]))), case[1], "{}", case[0]);
     }
 }
 
 #[test]
 fn an_altered_or_truncated_manifest_is_refused() {
-    let (case, mut manifest) = (line("firmware", "upgrade"), bytes("manifest"));
+    let (case, mut manifest) = (GRANTS.line("firmware", "upgrade"), GRANTS.bytes("manifest"));
     assert_eq!(Manifest::from_bytes(&manifest).unwrap().to_bytes(), manifest);
     for at in (0..150).step_by(4).chain((150..manifest.len()).step_by(97)) {
         assert!(check_release(&case, &manifest[..at]).is_err(), "{at} bytes");
@@ -108,8 +96,8 @@ fn an_altered_or_truncated_manifest_is_refused() {
 
 #[test]
 fn an_image_needs_each_part_once_and_in_order() {
-    let (manifest, image) = (bytes("manifest"), image());
-    let mut check = check_release(&line("firmware", "upgrade"), &manifest).unwrap().image;
+    let (manifest, image) = (GRANTS.bytes("manifest"), image());
+    let mut check = check_release(&GRANTS.line("firmware", "upgrade"), &manifest).unwrap().image;
     let parts = Vec::from_iter(image.chunks(PART_BYTES));
     for (at, part) in parts.iter().enumerate() {
         assert_eq!(check.finish(), Err(OfflineError::Incomplete(3 - at)));
@@ -123,12 +111,12 @@ fn an_image_needs_each_part_once_and_in_order() {
 
 #[test]
 fn inner_nodes_in_a_manifest_match_no_part() {
-    let (real, image) = (bytes("manifest"), image());
+    let (real, image) = (GRANTS.bytes("manifest"), image());
     let leaves = Vec::from_iter(image.chunks(PART_BYTES).map(ImageParts::digest));
     let digests = [merkle::node(&leaves[0], &leaves[1]), leaves[2]];
     let parts = ImageParts::new(&digests).unwrap();
     let forged = Manifest { parts, ..Manifest::from_bytes(&real).unwrap() }.to_bytes();
-    let mut check = check_release(&line("firmware", "upgrade"), &forged).unwrap().image;
+    let mut check = check_release(&GRANTS.line("firmware", "upgrade"), &forged).unwrap().image;
     let children = leaves[..2].as_flattened();
     for part in [children, &[&[1], children].concat(), &image[..2 * PART_BYTES]] {
         assert_eq!(check.check_part(part), Err(OfflineError::Part(0)));

@@ -1,0 +1,29 @@
+#!/bin/sh
+# Builds the npm package in target/js/package, writes its archive, and prints the path.
+#
+#     sh client/js/pack.sh FOLDER
+#
+# Needs npm, and the target wasm32-unknown-unknown of Rust.
+set -eu
+mkdir -p "${1:?name the folder for the archive}"
+out=$(cd "$1" && pwd)
+cd "$(dirname "$0")/../.."
+package=target/js/package
+
+# The flags of `cargo xtask wasm`: the module has no local paths, and both builds share libraries.
+remaps=
+for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do
+    remaps="$remaps--remap-path-prefix=$registry=/registry$(printf '\037')"
+done
+CARGO_ENCODED_RUSTFLAGS="$remaps--remap-path-prefix=$PWD=/weft" \
+    cargo rustc --locked --package weft-js --profile browser --crate-type cdylib \
+    --target wasm32-unknown-unknown -- -C link-arg=--compress-relocations
+
+sh xtask/lint/install.sh
+rm -rf "$package"
+node target/tools/javascript/node_modules/typescript/bin/tsc --project client/js >&2
+install -m 644 "${CARGO_TARGET_DIR:-target}/wasm32-unknown-unknown/browser/weft_js.wasm" \
+    "$package/dist/weft.wasm"
+cp client/js/package.json client/js/README.md LICENSE "$package"
+archive=$(npm pack --silent --pack-destination "$out" "./$package")
+echo "$out/$archive"

@@ -1,0 +1,40 @@
+// Answers of a node (docs/reference/api.md), as far as this package reads them.
+
+export interface Problem { status: number; code: string; detail: string; retry_after_ms?: number }
+export interface Outcome { code: string; detail: string }
+export interface Account { balance: string; key: string; next: number; registered: boolean }
+export interface Status { finality: { committed: number } }
+export interface Commit { time: number; reference: string }
+export interface BodyStatus { commit: number; outcome?: Outcome; stale?: boolean }
+export interface SubmittedBodies { submitted: { id: string }[]; refused?: Problem }
+export interface NamedValue { name: string; value?: number; text?: string; unit?: string }
+export interface Origin { stream: string; issuer: string; id: string; body: string }
+export interface RawContent { time: number; content_type: number; text?: string; data?: string }
+export interface Row extends RawContent { values: NamedValue[] }
+export interface ReadingsEvent extends Origin { commit: number; leaf: number; decoded: Row[] }
+export interface FinalReading extends Origin, Row {}
+export interface LiveReading extends RawContent { batch: string; chunk: number; place: number }
+
+export interface Tips {
+  genesis: string;
+  network: string;
+  prefix: string;
+  tips: string[];
+  anchor: string;
+  work_bits: number;
+}
+
+export interface ReadingPage {
+  readings: FinalReading[];
+  next: string;
+  more?: boolean;
+  issuer?: string | null;
+  issuer_count?: number;
+  pruned_before?: number | null;
+}
+
+export interface StreamPage {
+  streams: { name: string; issuer: string; readings: number; last?: FinalReading | null }[];
+  next: string;
+  more: boolean;
+}

@@ -1,0 +1,144 @@
+// Client: the calls of a program, for one network and one key.
+
+import type { Account } from "./api.js";
+import { Backoff } from "./backoff.js";
+import { type BuyOptions, type PaidReading, buy } from "./buy.js";
+import { type PostOptions, type Value, draftReading, draftTransfer } from "./draft.js";
+import { RefusedError, UsageError, hasCode } from "./errors.js";
+import { type FollowOptions, follow } from "./follow.js";
+import type { CallOptions } from "./http.js";
+import { Key } from "./key.js";
+import { Nodes } from "./nodes.js";
+import { platform } from "./platform.js";
+import { Poster } from "./poster.js";
+import { type ReadOptions, type Stream, listStreams, scan } from "./query.js";
+import type { FollowedReading, Reading } from "./reading.js";
+import { type Applied, type Posted, Submitter } from "./submitter.js";
+
+export interface ClientOptions {
+  /** A key, or the path of a key file. Default: `WEFT_KEY`, or the default file of `weft`. */
+  key?: Key | string;
+  /** Reader token. Default: `WEFT_TOKEN`. */
+  token?: string;
+  /** Time after which no further retry begins. Default 30,000. */
+  retryMs?: number;
+}
+
+export interface SendOptions extends CallOptions {
+  /** Text for the receiver, at most 64 bytes. */
+  reference?: string;
+}
+
+export interface ProofOptions extends CallOptions {
+  /** Epoch of the committee that the verifier trusts. Default 0, the genesis. */
+  epoch?: number;
+}
+
+const DEFAULT_NODES = "127.0.0.1:14265,127.0.0.1:4811";
+
+/** Client of one network. A client holds no lock between calls, and needs no closing. */
+export class Client {
+  private readonly nodes: Nodes;
+  private readonly submitter: Submitter;
+  private readonly poster: Poster;
+
+  /** @param nodes Addresses, tried in order. Default: `WEFT_NODE`, or a node on this machine. */
+  constructor(nodes?: string | URL | readonly (string | URL)[], options: ClientOptions = {}) {
+    const { key, token = platform.variable("WEFT_TOKEN"), retryMs = 30_000 } = options;
+    if (!(retryMs >= 0)) throw new UsageError(`invalid retryMs ${retryMs}; pass 0 or more`);
+    const addresses = String(nodes ?? platform.variable("WEFT_NODE") ?? DEFAULT_NODES);
+    this.nodes = new Nodes(addresses, token, retryMs);
+    this.submitter = new Submitter(this.nodes);
+    let opened: Key | undefined;
+    const open = async () => (opened ??= key instanceof Key ? key : await platform.openKey(key));
+    this.poster = new Poster(this.nodes, this.submitter, open);
+  }
+
+  /** Returns the address of the key's account. */
+  address({ signal }: CallOptions = {}): Promise<string> {
+    return this.poster.address(signal);
+  }
+
+  /** Returns the balance of an account in base units. Default: the key's account. */
+  async balance(address?: string, { signal }: CallOptions = {}): Promise<bigint> {
+    const path = `/v1/accounts/${encodeURIComponent(address ?? await this.address({ signal }))}`;
+    return BigInt((await this.nodes.json<Account>({ path, signal })).balance);
+  }
+
+  /** Returns once a node has the reading on disk. Concurrent calls share requests, in order. */
+  async post(stream: string, value: Value, options: PostOptions = {}): Promise<Posted> {
+    return this.poster.post(await draftReading(stream, value, options), options.signal);
+  }
+
+  /** Posts values in order. One invalid value refuses all; other errors can leave a first part. */
+  async postMany(
+    stream: string, values: Iterable<Value> & object, options: PostOptions = {},
+  ): Promise<Posted[]> {
+    if (typeof values === "string") throw new UsageError("postMany takes a list; use post()");
+    const drafts = [];
+    for (const value of values) drafts.push(await draftReading(stream, value, options));
+    return this.poster.postAll(drafts, options.signal);
+  }
+
+  /** Pays base units to an address, and returns once the payment took effect. */
+  async send(
+    to: string, amount: bigint | number | string, { reference = "", signal }: SendOptions = {},
+  ): Promise<Posted & Applied> {
+    const draft = await draftTransfer(this.nodes, { to, amount, reference }, signal);
+    const posted = await this.poster.post(draft, signal);
+    return { ...posted, ...await this.wait(posted.body, { signal }) };
+  }
+
+  /** Waits until a body took effect. Another outcome throws a `RefusedError` with its code. */
+  async wait(body: string, { signal }: CallOptions = {}): Promise<Applied> {
+    const { commit, outcome } = await this.submitter.settle(body, signal);
+    if (outcome.code === "applied") return { body, commit };
+    throw new RefusedError(outcome.code, `body ${body} had no effect: ${outcome.detail}`);
+  }
+
+  /** Returns the final readings of a stream or of a pattern, sorted by time. */
+  async read(stream: string, options: ReadOptions = {}): Promise<Reading[]> {
+    const readings = [];
+    for await (const reading of this.scan(stream, options)) readings.push(reading);
+    return readings.sort((one, other) => one.time.getTime() - other.time.getTime());
+  }
+
+  /** Yields the readings of `read` stream by stream, with one page in memory. */
+  scan(stream: string, options: ReadOptions = {}): AsyncGenerator<Reading, void> {
+    return scan(this.nodes, stream, options);
+  }
+
+  /** Yields each final reading once, in the order of the ledger, across failures of nodes. */
+  follow(stream: string, options: FollowOptions = {}): AsyncGenerator<FollowedReading, void> {
+    return follow(this.nodes, stream, options);
+  }
+
+  /** Lists streams. A pattern has `*` for any characters, or the levels `+` and `#` of MQTT. */
+  streams(pattern?: string, { signal }: CallOptions = {}): Promise<Stream[]> {
+    return listStreams(this.nodes, pattern, signal);
+  }
+
+  /** Waits for the proof of a transaction or body. The bytes are a file for `weft verify`. */
+  async proof(id: string, { epoch, signal }: ProofOptions = {}): Promise<Uint8Array> {
+    const backoff = new Backoff(this.nodes.patienceMs, signal);
+    const path = `/v1/proofs/${encodeURIComponent(id)}`;
+    for (;;) {
+      try {
+        return await this.nodes.bytes({ path, query: { trust: epoch }, signal });
+      } catch (error) {
+        if (!hasCode(error, "not_final")) throw error;
+        await backoff.pause(error);
+      }
+    }
+  }
+
+  /** Returns the genesis as the node states it. Compare `Proven.genesis` with a known id. */
+  genesis({ signal }: CallOptions = {}): Promise<Uint8Array> {
+    return this.nodes.bytes({ path: "/v1/genesis", signal });
+  }
+
+  /** Yields the readings of an offer. The first listed node pays, up to its `market.max`. */
+  buy(offer: string, options: BuyOptions): AsyncGenerator<PaidReading, void> {
+    return buy(this.nodes.first, offer, options);
+  }
+}

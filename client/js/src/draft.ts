@@ -1,0 +1,69 @@
+// Drafts: checked bodies without a sequence, from the values of a program.
+
+import type { Commit } from "./api.js";
+import { type Bytes, toHex } from "./bytes.js";
+import { NotFoundError, UsageError, describe } from "./errors.js";
+import type { CallOptions } from "./http.js";
+import type { Nodes } from "./nodes.js";
+import { call } from "./wasm.js";
+
+/** Numbers and strings are posted as text, bytes as `raw`, and all other values as JSON. */
+export type Value = number | bigint | string | boolean | object;
+
+export interface PostOptions extends CallOptions {
+  /** Time of the measurement; a number counts ms since the Unix epoch. Default: now. */
+  time?: Date | number;
+  /** Content type, if it does not follow from the value. */
+  type?: "text" | "raw" | "json" | "cbor" | "senml-json" | "senml-cbor";
+}
+
+/** Time for which a payment can take effect, as for `weft send`. */
+const PAYMENT_LIFETIME_MS = 600_000;
+
+export function draftReading(stream: string, value: Value, options: PostOptions): Promise<string> {
+  const now = Date.now();
+  const time = Math.floor(Number(options.time ?? now));
+  if (!Number.isFinite(time)) throw new UsageError(`invalid time ${options.time}; pass a Date`);
+  const [type, content] = encode(value);
+  const contentType = options.type ?? type;
+  return call("reading", { stream, contentType, content: toHex(content), time, now });
+}
+
+export async function draftTransfer(
+  nodes: Nodes,
+  { to, amount, reference }: { to: string; amount: bigint | number | string; reference: string },
+  signal?: AbortSignal,
+): Promise<string> {
+  if (typeof amount === "number" && !Number.isSafeInteger(amount)) {
+    throw new UsageError(`the amount ${amount} is no exact integer; pass base units as a bigint`);
+  }
+  const { prefix } = await nodes.network(signal);
+  const commit = await nodes.json<Commit>({ path: "/v1/commits/latest", signal }).catch((error) => {
+    if (!(error instanceof NotFoundError)) throw error;
+  });
+  const time = Date.now();
+  const expires = Math.max(time, commit?.time ?? 0) + PAYMENT_LIFETIME_MS;
+  const beacon = commit?.reference;
+  return call("transfer", { to, prefix, amount: String(amount), reference, time, expires, beacon });
+}
+
+function encode(value: Value): [type: string, content: Bytes] {
+  if (typeof value === "string" || typeof value === "bigint") return ["text", String(value)];
+  if (value instanceof ArrayBuffer || value instanceof Uint8Array) return ["raw", value];
+  try {
+    if (value === undefined || value === null) throw new Error("the value is missing");
+    return [typeof value === "number" ? "text" : "json", JSON.stringify(value, refuseLoss)];
+  } catch (error) {
+    const next = "pass finite numbers, strings, plain objects, arrays or a Uint8Array";
+    throw new UsageError(`invalid reading: ${describe(error)}; ${next}`);
+  }
+}
+
+/** JSON would turn NaN into null, and a Map or a Promise into `{}`. */
+function refuseLoss(_name: string, value: unknown): unknown {
+  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (Number.isFinite(value) || /^(Object|Array|String|Boolean|Null|Undefined)$/.test(kind)) {
+    return value;
+  }
+  throw new Error(`JSON has no ${kind === "Number" ? value : kind}`);
+}

@@ -1,0 +1,86 @@
+// Errors. Programs act on the class and on `code`; the message is for people.
+
+/** Base of all errors of this package. An aborted call throws the reason of its signal instead. */
+export class WeftError extends Error {
+  override name = "WeftError";
+
+  /** @param code The code of the API or of the ledger's outcome, where one exists. */
+  constructor(readonly code: string, message: string, options?: { cause?: unknown }) {
+    super(message, options);
+  }
+}
+
+/** An argument or a file is invalid. Nothing was signed. */
+export class UsageError extends WeftError {
+  override name = "UsageError";
+
+  constructor(message: string) {
+    super("usage", message);
+  }
+}
+
+/** No node answered. */
+export class UnreachableError extends WeftError {
+  override name = "UnreachableError";
+
+  constructor(url: string, cause: unknown) {
+    const next = "check the address and the node; a web page also needs api.cors_origins";
+    super("unreachable", `cannot reach ${url}: ${describe(cause)}; ${next}`, { cause });
+  }
+}
+
+/** A signed body may still take effect. Call `Client.wait(body)`: a new call would sign another. */
+export class PendingError extends WeftError {
+  override name = "PendingError";
+
+  constructor(readonly body: string, cause: unknown) {
+    const next = "call wait() with this id before you post or send again";
+    super("late", `body ${body} has no known outcome: ${describe(cause)}; ${next}`, { cause });
+  }
+}
+
+/** A node or the ledger refused the request. */
+export class RefusedError extends WeftError {
+  override name = "RefusedError";
+
+  /** @param status The HTTP status; missing for an outcome of the ledger. */
+  constructor(
+    code: string, message: string, readonly status?: number, readonly retryAfterMs?: number,
+  ) {
+    super(code, message);
+  }
+}
+
+/** The node lacks the requested item. */
+export class NotFoundError extends RefusedError {
+  override name = "NotFoundError";
+
+  constructor(code: string, message: string) {
+    super(code, message, 404);
+  }
+}
+
+/** A proof is invalid, or shows no statement of the issuer that its body names. */
+export class ProofError extends WeftError {
+  override name = "ProofError";
+
+  constructor(cause: string) {
+    super("invalid_proof", `invalid proof: ${cause}; do not rely on its content`);
+  }
+}
+
+/** Whether a retry can help. */
+export function isTransient(error: unknown): error is UnreachableError | RefusedError {
+  return error instanceof UnreachableError
+    || (error instanceof RefusedError && [429, 502, 503, 504].includes(error.status ?? 0));
+}
+
+/** Whether an error of this package or of the operating system has one of `codes`. */
+export function hasCode(error: unknown, ...codes: string[]): boolean {
+  return error instanceof Error && "code" in error && codes.includes(String(error.code));
+}
+
+/** The innermost message: `fetch` hides the cause behind "fetch failed". */
+export function describe(error: unknown): string {
+  return error instanceof Error ? describe(error.cause ?? "") || error.message : String(error);
+}

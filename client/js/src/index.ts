@@ -1,0 +1,15 @@
+// Client of the Weft ledger. This file is the entry for browsers; node/index.ts adds files.
+
+export type { BuyOptions, PaidReading } from "./buy.js";
+export { Client, type ClientOptions, type ProofOptions, type SendOptions } from "./client.js";
+export type { PostOptions, Value } from "./draft.js";
+export {
+  NotFoundError, PendingError, ProofError, RefusedError, UnreachableError, UsageError, WeftError,
+} from "./errors.js";
+export type { FollowOptions } from "./follow.js";
+export type { CallOptions } from "./http.js";
+export { Key } from "./key.js";
+export type { ReadOptions, Stream } from "./query.js";
+export type { Content, FollowedReading, Reading } from "./reading.js";
+export type { Applied, Posted } from "./submitter.js";
+export { type Payment, type Proven, verify } from "./verify.js";

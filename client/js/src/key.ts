@@ -1,0 +1,33 @@
+// Signing keys.
+
+import { type Bytes, randomBytes, toHex } from "./bytes.js";
+import { type KeyLock, localLock } from "./counter.js";
+import { call } from "./wasm.js";
+
+/** A key in memory. In Node.js, prefer the path of a key file, which processes can share. */
+export class Key {
+  /** @internal */
+  lock: KeyLock;
+
+  private constructor(
+    /** Id of the public key. */
+    readonly id: string,
+    /** Returns the secret, as the content of a key file. Logs and JSON of a key omit the secret. */
+    readonly secret: () => string,
+    /** Address of the account, if the key is not its first one. */
+    readonly account?: string,
+  ) {
+    this.lock = localLock(id);
+  }
+
+  /** Creates the key of a new account. Keep its `secret()`: a lost key cannot be restored. */
+  static generate(): Promise<Key> {
+    return Key.from(randomBytes(32));
+  }
+
+  /** Reads the content of a key file. `account` is the address that has rotated to this key. */
+  static async from(content: Bytes, account?: string): Promise<Key> {
+    const { id, text } = await call("key", toHex(content));
+    return new Key(id, () => text, account);
+  }
+}

@@ -1,0 +1,74 @@
+// Key files of the command line, with `KEYFILE.account` of a rotated key.
+
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { link, mkdir, open, readFile, rm, stat } from "node:fs/promises";
+import { homedir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+
+import { UsageError, describe, hasCode } from "../errors.js";
+import { Key } from "../key.js";
+import { fileLock, syncFolder } from "./counter-file.js";
+
+/** A longer file is refused without being read. */
+const FILE_BYTES_MAX = 4_096;
+
+/** Opens a key file. Only the default file is created if it is missing. */
+export async function openKey(named = process.env.WEFT_KEY || undefined): Promise<Key> {
+  // The message must not quote a secret that took the place of the path.
+  if (named && (typeof named !== "string" || /^(agent|credential|pkcs11):|seed *=/.test(named))) {
+    throw new UsageError("unsupported key: pass the path of a key file, or a Key");
+  }
+  const config = process.env.XDG_CONFIG_HOME || join(homedir(), ".config");
+  const path = resolve(named?.replace(/^~(?=\/)/, homedir) ?? join(config, "weft", "key"));
+  try {
+    if (named === undefined && !existsSync(path)) await create(path);
+    const content = await readPrivate(path);
+    const key = await Key.from(content, await rotatedAccount(path, await Key.from(content)));
+    key.lock = fileLock(`${path}.next`);
+    return key;
+  } catch (error) {
+    const next = hasCode(error, "ENOENT") ? "; create one with `weft key new FILE`" : "";
+    throw new UsageError(`cannot use the key file ${path}: ${describe(error)}${next}`);
+  }
+}
+
+async function readPrivate(path: string): Promise<Uint8Array> {
+  const file = await stat(path);
+  if (!file.isFile() || file.size > FILE_BYTES_MAX) throw new Error("not a key");
+  if (process.platform !== "win32" && file.mode & 0o077) {
+    throw new Error(`other users can read the file; run: chmod 600 ${path}`);
+  }
+  return readFile(path);
+}
+
+async function rotatedAccount(path: string, { id }: Key): Promise<string | undefined> {
+  try {
+    const { key, account } = JSON.parse((await readFile(`${path}.account`, "utf8")).trim());
+    if (typeof key === "string" && typeof account === "string") {
+      return key === id ? account : undefined;
+    }
+  } catch (error) {
+    if (hasCode(error, "ENOENT")) return undefined;
+  }
+  throw new Error(`${path}.account does not name an account; restore that file from a backup`);
+}
+
+/** Creates the file whole or not at all. Of several processes, the first one wins. */
+async function create(path: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true });
+  const draft = `${path}.draft-${randomUUID()}`;
+  const file = await open(draft, "wx", 0o600);
+  try {
+    await file.writeFile((await Key.generate()).secret());
+    await file.sync();
+    await link(draft, path);
+    console.warn(`created a key in ${path}; keep the file: a lost key cannot be restored`);
+  } catch (error) {
+    if (!hasCode(error, "EEXIST")) throw error;
+  } finally {
+    await file.close();
+    await rm(draft);
+  }
+  await syncFolder(path);
+}

@@ -1,0 +1,25 @@
+// Differences between platforms. The defaults serve browsers; node/index.ts replaces them.
+
+import { UsageError } from "./errors.js";
+import type { Key } from "./key.js";
+
+export interface Platform {
+  /** Reads a file of this package. */
+  load(url: URL): Promise<BufferSource>;
+  /** Reads an environment variable. */
+  variable(name: string): string | undefined;
+  /** Opens a key file, or the default one. */
+  openKey(path: string | undefined): Promise<Key>;
+}
+
+export const platform: Platform = {
+  async load(url) {
+    const response = await fetch(url);
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    return response.arrayBuffer();
+  },
+  variable: () => undefined,
+  async openKey() {
+    throw new UsageError("this platform has no key files; pass a Key, as from Key.generate()");
+  },
+};

@@ -1,0 +1,139 @@
+// Poster: assigns sequences to the drafts of one key, in the order of the calls.
+//
+// Invariant: the counter is stored, under the lock of the key, before a body leaves. Sequence 0
+// needs no counter: the registration has the same bytes each time.
+
+import type { Account } from "./api.js";
+import { abortable } from "./backoff.js";
+import type { Counter } from "./counter.js";
+import { PendingError, RefusedError, UsageError, isTransient } from "./errors.js";
+import type { Key } from "./key.js";
+import type { Nodes } from "./nodes.js";
+import type { Posted, Submitter } from "./submitter.js";
+import { type Signer, call } from "./wasm.js";
+
+interface Job {
+  draft: string;
+  signal?: AbortSignal;
+  resolve(posted: Posted): void;
+  reject(error: unknown): void;
+}
+
+/** Bodies per lock and request. So many of the longest bodies fit into the node's 1 MiB. */
+const BATCH_MAX = 32;
+
+/** Size of the waiting drafts beyond which a post is refused. */
+const QUEUE_BYTES_MAX = 128 << 20;
+
+export class Poster {
+  private readonly queue: Job[] = [];
+  private queueBytes = 0;
+  private isDraining = false;
+
+  constructor(
+    private readonly nodes: Nodes,
+    private readonly submitter: Submitter,
+    private readonly key: () => Promise<Key>,
+  ) {}
+
+  async address(signal?: AbortSignal): Promise<string> {
+    const { id, account } = await this.key();
+    return call("address", { id, account, prefix: (await this.nodes.network(signal)).prefix });
+  }
+
+  post(draft: string, signal?: AbortSignal): Promise<Posted> {
+    this.requireRoom();
+    return abortable(this.enqueue(draft, signal), signal);
+  }
+
+  postAll(drafts: string[], signal?: AbortSignal): Promise<Posted[]> {
+    this.requireRoom();
+    return abortable(Promise.all(drafts.map((draft) => this.enqueue(draft, signal))), signal);
+  }
+
+  private requireRoom(): void {
+    if (this.queueBytes > QUEUE_BYTES_MAX) {
+      throw new UsageError(`${this.queue.length} posts are waiting; await some of them first`);
+    }
+  }
+
+  private enqueue(draft: string, signal?: AbortSignal): Promise<Posted> {
+    return new Promise((resolve, reject) => {
+      this.queue.push({ draft, signal, resolve, reject });
+      this.queueBytes += draft.length;
+      if (!this.isDraining) void this.drain();
+    });
+  }
+
+  private async drain(): Promise<void> {
+    this.isDraining = true;
+    while (this.queue[0]) {
+      const { signal } = this.queue[0];
+      const end = this.queue.findIndex((job, at) => at === BATCH_MAX || job.signal !== signal);
+      const jobs = this.take(end < 0 ? BATCH_MAX : end);
+      try {
+        signal?.throwIfAborted();
+        const key = await this.key();
+        const { genesis, network } = await this.nodes.network(signal);
+        const signer = { key: key.secret(), address: await this.address(signal), network };
+        await key.lock(genesis, async (counter) => {
+          const first = await this.nextSequence(key, signer, counter, signal);
+          await counter.store(first + jobs.length);
+          await this.send(jobs, signer, first, signal);
+        }, signal);
+      } catch (error) {
+        // The waiting posts would fail too, each batch after its own timeout.
+        const waiting = signal?.aborted ? [] : this.take(Infinity);
+        for (const job of jobs.concat(waiting)) job.reject(error);
+      }
+    }
+    this.isDraining = false;
+  }
+
+  private take(count: number): Job[] {
+    const jobs = this.queue.splice(0, count);
+    for (const { draft } of jobs) this.queueBytes -= draft.length;
+    return jobs;
+  }
+
+  /** Registers the account if needed. The node also knows the sequences of other machines. */
+  private async nextSequence(key: Key, signer: Signer, counter: Counter, signal?: AbortSignal) {
+    const ask = () => this.nodes.json<Account>({ path: `/v1/accounts/${signer.address}`, signal });
+    let account = await ask();
+    if (account.key !== key.id) {
+      const cause = `key ${key.id} is not in force for ${signer.address}`;
+      throw new RefusedError("bad_key", `${cause}; use the current key of the account`);
+    }
+    // With a counter and without the key at this node, the registration is in flight elsewhere.
+    if (account.next === 0 && (counter.next === 0 || account.registered)) {
+      const outcome = await this.submitter.execute(await call("register", signer), signal)
+        .catch((error) => {
+          if (!(error instanceof PendingError)) throw error;
+          throw new RefusedError("late", "the account was not registered in time; call again");
+        });
+      account = await ask();
+      if (account.next === 0 && outcome.code !== "applied") {
+        throw new RefusedError(outcome.code, `cannot register the account: ${outcome.detail}`);
+      }
+    }
+    const next = Math.max(account.next, counter.next, 1);
+    if (!Number.isSafeInteger(next + BATCH_MAX)) {
+      throw new UsageError(`the sequences of ${signer.address} exceed 2^53; use another client`);
+    }
+    return next;
+  }
+
+  private async send(jobs: Job[], signer: Signer, first: number, signal?: AbortSignal) {
+    const bodies = await call("seal", { signer, first, drafts: jobs.map(({ draft }) => draft) });
+    try {
+      for await (const posted of this.submitter.submit(bodies, signal)) {
+        jobs[posted.sequence - first]?.resolve(posted);
+      }
+    } catch (error) {
+      if (isTransient(error)) {
+        bodies.forEach(({ body }, at) => jobs[at]?.reject(new PendingError(body, error)));
+      }
+      throw error;
+    }
+  }
+}

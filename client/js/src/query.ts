@@ -1,0 +1,100 @@
+// Queries by time, and the list of streams. Their cursors are valid at each node.
+
+import type { ReadingPage, StreamPage } from "./api.js";
+import { NotFoundError, UsageError } from "./errors.js";
+import type { CallOptions, Request } from "./http.js";
+import type { Endpoint, Nodes } from "./nodes.js";
+import { type Reading, toReading } from "./reading.js";
+import { call } from "./wasm.js";
+
+export interface ReadOptions extends CallOptions {
+  /** Start, inclusive: a date, a Unix time, RFC 3339, or a span before now such as `"1h"`. */
+  since?: Date | number | string;
+  /** End, exclusive. */
+  until?: Date | number | string;
+  /** Limits the range to this many newest readings of each stream. */
+  last?: number;
+  /** Selects the first reading of each interval of this length, for charts. */
+  everyMs?: number;
+  /** An address, or `"all"`. Default: the account that posted to the stream first. */
+  issuer?: string;
+  /** Accepts a range of which the node has deleted a part, instead of the error `pruned`. */
+  partial?: boolean;
+}
+
+/** A stream, with the figures of the account that posted to it first. */
+export interface Stream {
+  name: string;
+  issuer: string;
+  /** Number of stored readings. */
+  readings: number;
+  last?: Reading;
+}
+
+const PAGE_ITEMS = 1_000;
+
+export async function* scan(
+  nodes: Nodes, pattern: string, options: ReadOptions,
+): AsyncGenerator<Reading, void> {
+  const { hasWildcard } = await call("filter", { pattern });
+  const streams = hasWildcard ? await listStreams(nodes, pattern, options.signal) : [];
+  // A pattern without streams fails as an unknown name does.
+  if (streams.length === 0) yield* scanStream(nodes, pattern, options);
+  for (const { name } of streams) yield* scanStream(nodes, name, options);
+}
+
+async function* scanStream(
+  nodes: Nodes, stream: string, options: ReadOptions,
+): AsyncGenerator<Reading, void> {
+  const { last, everyMs: every, issuer, partial, signal } = options;
+  const [since, until] = [options.since, options.until].map(toParameter);
+  const range = { stream, since, until, last, every, issuer };
+  let checked: Endpoint | undefined;
+  for (let after: string | undefined; ;) {
+    const query = { ...range, final: 1, limit: PAGE_ITEMS, after };
+    const page = await nodes.retry(async (node) => {
+      const request = { path: "/v1/readings", query, signal };
+      const page = await node.json<ReadingPage>(request);
+      if (page.pruned_before && !partial && node !== checked) await requireAll(node, range, signal);
+      checked = node;
+      return page;
+    }, signal);
+    if (page.issuer_count === 0) {
+      const cause = `the stream ${JSON.stringify(stream)} has no final readings`;
+      throw new NotFoundError("not_found", `${cause}; streams() lists the names`);
+    }
+    for (const item of page.readings) yield toReading(item, item);
+    if (!page.more) return;
+    after = page.next;
+    range.issuer ??= page.issuer ?? undefined;
+  }
+}
+
+export async function listStreams(
+  nodes: Nodes, pattern = "*", signal?: AbortSignal,
+): Promise<Stream[]> {
+  const { covering } = await call("filter", { pattern });
+  const streams = [];
+  for (let after: string | undefined; ;) {
+    const query = { pattern: covering, after };
+    const page: StreamPage = await nodes.json({ path: "/v1/streams", query, signal });
+    for (const { name, issuer, readings, last } of page.streams) {
+      if (!(await call("filter", { pattern, name })).matches) continue;
+      streams.push({ name, issuer, readings, last: last ? toReading(last, last) : undefined });
+    }
+    if (!page.more) return streams;
+    after = page.next;
+  }
+}
+
+/** Lets the node decide whether a range is complete: its export refuses a pruned range. */
+async function requireAll(node: Endpoint, range: Request["query"], signal?: AbortSignal) {
+  const rows = await node.open({ path: "/v1/readings.csv", query: { ...range, long: 1 }, signal });
+  await rows.return();
+}
+
+function toParameter(time: ReadOptions["since"]): string | number | undefined {
+  if (!(time instanceof Date)) return time;
+  if (Number.isNaN(time.getTime())) throw new UsageError("since or until is an invalid Date");
+  return time.toISOString();
+}

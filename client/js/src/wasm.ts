@@ -1,0 +1,81 @@
+// Calls into the WebAssembly of client/js/wasm, which has all rules of the protocol.
+//
+// Bytes are hexadecimal text, and times are ms since the Unix epoch.
+
+import type { Row } from "./api.js";
+import { toBytes, toText } from "./bytes.js";
+import { UsageError, WeftError, describe } from "./errors.js";
+import { platform } from "./platform.js";
+
+export interface Signer { key: string; address: string; network: string }
+export interface Sealed { body: string; sequence: number; bytes: string }
+export interface Transaction { id: string; bytes: string }
+
+interface Functions {
+  address(request: { id: string; account?: string; prefix: string }): string;
+  attach(request: {
+    sealed: string; tips: string[]; previous?: string; anchor: string; workBits: number;
+    random: string;
+  }): Transaction | null;
+  decode(request: { stream: string; contentType: number; content: string; time: number }): Row[];
+  filter(request: { pattern: string; name?: string }): {
+    hasWildcard: boolean; covering: string; matches: boolean;
+  };
+  isSettled(outcome: string): boolean;
+  key(file: string): { id: string; text: string };
+  reading(request: {
+    stream: string; contentType: string; content: string; time: number; now: number;
+  }): string;
+  register(signer: Signer): Sealed;
+  seal(request: { signer: Signer; first: number; drafts: string[] }): Sealed[];
+  transfer(request: {
+    to: string; prefix: string; amount: string; reference: string; time: number; expires: number;
+    beacon?: string;
+  }): string;
+  trust(file: string): null;
+  verify(request: { trust: string; proof: string }): {
+    genesis: string; id: string; body: string; issuer: string; commit: number; applied: boolean;
+    outcome: string; notBefore: number | null; notAfter: number; stream: string; rows: Row[];
+    payments: { to: string; amount: string; reference: string }[];
+  };
+}
+
+interface Exports {
+  memory: WebAssembly.Memory;
+  weft_buffer(length: number): number;
+  weft_call(): number;
+}
+
+let loaded: Promise<Exports> | undefined;
+
+/** Calls a function. Invalid arguments throw a `Failure`. Calls finish in their order. */
+export async function call<Name extends keyof Functions>(
+  name: Name,
+  argument: Parameters<Functions[Name]>[0],
+  Failure: new (cause: string) => WeftError = UsageError,
+): Promise<ReturnType<Functions[Name]>> {
+  const module = await (loaded ??= load());
+  const buffer = (length: number) => {
+    // First, because the call can replace the memory.
+    const address = module.weft_buffer(length);
+    return new Uint8Array(module.memory.buffer, address, length);
+  };
+  const request = toBytes(JSON.stringify({ name, argument }));
+  buffer(request.length).set(request);
+  const result = JSON.parse(toText(buffer(module.weft_call())));
+  if ("error" in result) throw new Failure(result.error);
+  return result.ok;
+}
+
+async function load(): Promise<Exports> {
+  // Bundlers recognise this expression, and copy the file.
+  const url = new URL("./weft.wasm", import.meta.url);
+  try {
+    const { instance } = await WebAssembly.instantiate(await platform.load(url));
+    return instance.exports as unknown as Exports;
+  } catch (cause) {
+    loaded = undefined;
+    const message = `cannot load ${url}: ${describe(cause)}; copy dist/weft.wasm to that place`;
+    throw new WeftError("failed", message, { cause });
+  }
+}

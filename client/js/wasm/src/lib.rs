@@ -1,0 +1,84 @@
+//! WebAssembly of the TypeScript client: all rules of the protocol that the client needs.
+//!
+//! ```text
+//! at = weft_buffer(length)    the caller writes a request there: {"name": NAME, "argument": ..}
+//! length = weft_call()
+//! at = weft_buffer(length)    the caller reads {"ok": RESULT} or {"error": CAUSE} there
+//! ```
+//! Bytes are hexadecimal text. `client/js/src/wasm.ts` has the types of requests and results.
+//!
+//! Invariant: a result depends on its request alone. Keys, times and random numbers are arguments.
+
+mod attach;
+mod filter;
+mod json;
+mod key;
+#[path = "../../../keys/src/key_file/content.rs"]
+mod key_file;
+mod proof;
+mod reading;
+mod seal;
+
+use std::{cell::RefCell, fmt::Display};
+
+use serde_json::Value;
+
+use crate::json::{Argument, object};
+
+type Answer<T = Value> = Result<T, Refusal>;
+
+/// Cause why the arguments of a request are invalid.
+struct Refusal(String);
+
+impl<Cause: Display> From<Cause> for Refusal {
+    fn from(cause: Cause) -> Self {
+        Self(cause.to_string())
+    }
+}
+
+thread_local! {
+    static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Sets the length of the buffer, and returns its address.
+#[expect(unsafe_code, reason = "JavaScript finds the function by its name")]
+#[unsafe(no_mangle)]
+extern "C" fn weft_buffer(length: usize) -> *mut u8 {
+    BUFFER.with_borrow_mut(|buffer| {
+        buffer.resize(length, 0);
+        buffer.as_mut_ptr()
+    })
+}
+
+/// Replaces the request in the buffer by its result, and returns the length in bytes.
+#[expect(unsafe_code, reason = "JavaScript finds the function by its name")]
+#[unsafe(no_mangle)]
+extern "C" fn weft_call() -> usize {
+    let result = match handle_request(&BUFFER.take()) {
+        Ok(value) => ("ok", value),
+        Err(Refusal(cause)) => ("error", cause.into()),
+    };
+    BUFFER.set(serde_json::to_vec(&object(vec![result])).unwrap_or_default());
+    BUFFER.with_borrow(Vec::len)
+}
+
+fn handle_request(request: &[u8]) -> Answer {
+    let request = serde_json::from_str(str::from_utf8(request)?)?;
+    let request = Argument::new(&request);
+    let argument = request.field("argument");
+    match request.field("name").text()? {
+        "address" => key::address(argument),
+        "attach" => attach::step(argument),
+        "decode" => reading::decode(argument),
+        "filter" => filter::describe(argument),
+        "isSettled" => Ok(weft_client::views::is_settled(argument.text()?).into()),
+        "key" => key::describe(&argument.bytes()?),
+        "reading" => reading::draft(argument),
+        "register" => seal::register(argument),
+        "seal" => seal::sign(argument),
+        "transfer" => seal::draft_transfer(argument),
+        "trust" => proof::read_trust(&argument.bytes()?).map(|_| Value::Null),
+        "verify" => proof::verify(argument),
+        name => Err(format!("unknown function {name}; use the files of one archive").into()),
+    }
+}

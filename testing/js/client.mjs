@@ -1,0 +1,153 @@
+// The installed package with one real node, beside commands of `weft`.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { after, describe, test } from "node:test";
+
+import {
+  client, eventually, killAll, listen, program, start, startNetwork, take, weft,
+} from "./installed.mjs";
+
+const { Client, Key, NotFoundError, PendingError, UnreachableError, UsageError, verify } = client;
+const node = await startNetwork("--set api.readers=tokens");
+process.env.WEFT_TOKEN = (await weft("token new all --all --config net/node0.toml")).token;
+
+/** @param {string} key the name of a new key file */
+async function withKeyFile(key) {
+  await weft(`key new ${key}`);
+  return new Client(node.api, { key });
+}
+
+/**
+ * Starts a proxy of the node that loses requests, or their answers.
+ * @param {(method?: string) => "request" | "answer" | false} loses
+ */
+function lossy(loses) {
+  return listen(createServer((asked, answer) => {
+    const { method, headers } = asked;
+    const lost = loses(method);
+    if (lost === "request") return void answer.destroy();
+    const forwarded = asked.pipe(request(node.api + asked.url, { method, headers }));
+    once(forwarded, "response").then(([response]) => {
+      if (lost) response.resume().on("end", () => answer.destroy());
+      else response.pipe(answer.writeHead(response.statusCode, response.headers));
+    }, () => answer.destroy());
+  }));
+}
+
+describe("client", { concurrency: true, timeout: 180_000 }, () => {
+  after(killAll);
+
+  test("posts each kind of value, and reads, lists and proves it", async () => {
+    const own = new Client();
+    const sent = [21.5, "öffnen\n\n", { engine: { rpm: 900 } }, new Uint8Array([255]), 2n ** 63n];
+    const time = Date.now() - 60_000;
+    const posts = sent.map((value, at) => own.post("kind/a b", value, { time: time + at }));
+    const [first] = await Promise.all(posts);
+    assert.equal(await own.address(), (await weft("address")).address);
+    await eventually(async () => (await own.streams("kind/#"))[0]?.readings === sent.length);
+    const read = await own.read("kind/+", { since: "1h" });
+    assert.deepEqual(read.map((one) => one.data ?? one.values), [
+      { "a b": 21.5 }, { "a b": sent[1] }, { "engine.rpm": 900 }, sent[3], { "a b": `${sent[4]}` },
+    ]);
+    const range = { since: new Date(time + 1), until: time + 3 };
+    assert.deepEqual(await own.read("kind/a b", range), read.slice(1, 3));
+    const proof = await own.proof(first.id);
+    assert.deepEqual((await verify(proof, await own.genesis())).readings, [read[0]]);
+    writeFileSync("proof", proof);
+    assert.equal((await weft("verify proof --committee net/genesis.toml")).id, first.id);
+    await assert.rejects(own.read("kind/none"), NotFoundError);
+  });
+
+  test("follows one issuer in order with a stream token, and resumes inside a body", async () => {
+    const [own, other] = [await withKeyFile("order.key"), await withKeyFile("other.key")];
+    const { token } = await weft("token new order --read order/* --config net/node0.toml");
+    const reader = new Client([await lossy(() => "request"), node.host], { token });
+    const numbers = [...Array(1_240).keys()];
+    const followed = take(reader.follow("order/*", { after: "0" }), numbers.length);
+    await own.wait((await own.postMany("order/n", numbers.slice(0, 40)))[0].body);
+    await other.wait((await other.post("order/n", -1)).body);
+    for (let at = 40; at < numbers.length; at += 200) {
+      const pack = numbers.slice(at, at + 200).map((v) => ({ n: "n", v, t: 1.7e9 + v }));
+      await own.post("order/n", pack, { type: "senml-json" });
+    }
+    const readings = await followed;
+    assert.deepEqual(readings.map((one) => one.value), numbers);
+    for (const at of [0, 39, 40, 238]) {
+      const resumed = reader.follow("order/n", { after: readings[at].cursor });
+      assert.deepEqual(await take(resumed, 2), readings.slice(at + 1, at + 3));
+    }
+    const all = reader.follow("order/n", { after: "0", issuer: "all" });
+    assert.ok((await take(all, 41)).some((one) => one.value === -1));
+    await eventually(async () => (await reader.read("order/n")).length === numbers.length);
+    assert.equal((await reader.read("order/n", { last: 1_100 })).length, 1_100);
+    await assert.rejects(reader.follow("secret").next(), { code: "forbidden", status: 403 });
+    const signal = AbortSignal.timeout(100);
+    await assert.rejects(reader.follow("order/n", { signal }).next(), { name: "TimeoutError" });
+  });
+
+  test("pays exactly and once, also if an answer or a request is lost", async () => {
+    /** @type {("request" | "answer")[]} */
+    const losses = [];
+    const proxy = await lossy((method) => method === "POST" && (losses.pop() ?? false));
+    const payer = new Client(proxy, { key: "net/faucet.key", retryMs: 0 });
+    const patient = new Client(proxy, { key: "net/faucet.key" });
+    const payee = new Client(node.api, { key: await Key.generate() });
+    const to = await payee.address();
+    const amount = await payer.balance() / 2n + 1n;
+    const { body } = await patient.send(to, amount, { reference: "invoice 7" });
+    const proven = await verify(await payee.proof(body), await payee.genesis());
+    assert.deepEqual(proven.payments, [{ to, amount, reference: "invoice 7" }]);
+    losses.push("request", "answer");
+    await patient.send(to, "10");
+    losses.push("request");
+    const lost = await payer.send(to, 1).catch((error) => error);
+    assert.ok(lost instanceof PendingError);
+    // The node does not know the sequence of the lost body; the key's counter does.
+    await weft(`send ${to} 100 --key net/faucet.key`);
+    await payer.wait(lost.body);
+    assert.equal(await payee.balance(), amount + 111n);
+    await assert.rejects(patient.send(to, 2n ** 64n - 1n), { code: "insufficient" });
+  });
+
+  test("waits for the lock of a command, and signs with a rotated key", async () => {
+    const own = await withKeyFile("shared.key");
+    const command = start(program, "--json post shared - --key shared.key".split(" "));
+    command.input.write("0\n");
+    await command.next('"id"');
+    const signal = AbortSignal.timeout(300);
+    await assert.rejects(own.post("shared", -1, { signal }), { name: "TimeoutError" });
+    const waiting = own.post("shared", 2);
+    command.input.end("1\n");
+    assert.equal((await waiting).sequence, 2);
+    const next = await withKeyFile("next.key");
+    await weft("rotate --key shared.key --to next.key");
+    await next.wait((await next.post("shared", 3)).body);
+    assert.equal(await next.address(), await own.address());
+    await assert.rejects(own.post("shared", 4), { code: "bad_key" });
+  });
+
+  test("refuses invalid input before a sequence is used", async () => {
+    const own = await withKeyFile("invalid.key");
+    const to = await own.address();
+    writeFileSync("empty.key", "", { mode: 0o600 });
+    const values = [NaN, { a: [Infinity] }, new Map(), Promise.resolve(1), "x".repeat(25_000)];
+    const calls = [
+      ...values.map((value) => own.postMany("a", [1, value])),
+      ...["", "a\n", "a".repeat(65)].map((stream) => own.post(stream, 1)),
+      ...[Date.now() / 1000, new Date(""), -1].map((time) => own.post("a", 1, { time })),
+      ...[0, -1, 1.5, 2 ** 53, "1e3", "", 2n ** 64n].map((amount) => own.send(to, amount)),
+      ...["none.key", "empty.key", "."].map((key) => new Client(node.api, { key }).post("a", 1)),
+      own.post("a", "{", { type: "json" }),
+      own.send(to.slice(0, -1), 1),
+      own.follow("a", { after: "17" }).next(),
+    ];
+    await Promise.all(calls.map((call, at) => assert.rejects(call, UsageError, `call ${at}`)));
+    assert.equal((await own.post("a", 1)).sequence, 1);
+    const down = new Client(await lossy(() => "request"), { retryMs: 0 });
+    await assert.rejects(down.streams(), UnreachableError);
+    await assert.rejects(new Client(node.api, { token: "" }).streams(), { code: "unauthorized" });
+  });
+});

@@ -1,0 +1,23 @@
+//! Tests of the TypeScript package, which `testing/js` installs from its archive.
+
+use anyhow::Result;
+
+use crate::compat::BUILD;
+use crate::shell::{Command, Shell};
+use crate::steps::Passed;
+use crate::wasm::{TARGET, has_target};
+
+/// Builds the archive that users get, at the place that the guide names.
+pub(crate) const ARCHIVE: &str = "sh client/js/pack.sh target/package";
+
+/// Runs the quick tests with the program of step `test`.
+pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    if !shell.has("npm") || !has_target(shell, TARGET)? {
+        let line = format!("not checked: client/js; install npm and the target {TARGET} first");
+        return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line) });
+    }
+    shell.run(&Command::new(BUILD))?;
+    let tests = Command::new("sh testing/js/run.sh vectors client");
+    shell.run(&tests.env("WEFT", "target/debug/weft"))?;
+    Ok(Passed::default())
+}
