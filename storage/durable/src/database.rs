@@ -4,6 +4,9 @@
 //! compaction these messages fill the channel, and the worker then blocks for ever on a message to
 //! itself (fjall-rs/fjall#323). So the writer seals each full memtable itself, and waits while too
 //! many are sealed. The channel then holds a few messages per memtable.
+//!
+//! fjall also halts writes at 30 unmerged tables, but only a flush starts a merge, and that merge
+//! can choose another level. The halt would then never end, so the writer merges before it.
 
 use std::{
     error::Error,
@@ -29,6 +32,8 @@ use crate::{
 const WORKERS: usize = 1;
 /// Sealed memtables at which a writer waits. At four, fjall would wait, even for a failed worker.
 const SEALED_MAX: usize = 3;
+/// Unmerged tables and sealed memtables at which a writer merges: one below the halt of fjall.
+const UNMERGED_MAX: usize = 29;
 /// Interval at which a writer looks for the end of a flush.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 /// Wait for a flush from which a database counts as stalled.
@@ -103,8 +108,11 @@ impl Database {
     /// Passes the memtable to the worker, as soon as the worker has room.
     pub fn seal_memtable(&self) -> fjall::Result<()> {
         let start = Instant::now();
-        while self.records.sealed_memtable_count() >= SEALED_MAX {
+        while self.records.sealed_memtable_count() >= SEALED_MAX || self.is_merge_overdue() {
             self.check()?;
+            if self.is_merge_overdue() {
+                self.merge()?;
+            }
             if start.elapsed() > STALL && !self.is_stalled.swap(true, Ordering::Relaxed) {
                 tracing::warn!(dir = %self.dir.display(), "slow disk: writes wait for a flush");
             }
@@ -134,6 +142,18 @@ impl Database {
     /// The database, for statistics and batches with a capacity.
     pub const fn inner(&self) -> &fjall::Database {
         &self.inner
+    }
+
+    fn is_merge_overdue(&self) -> bool {
+        // In this order, a memtable that is flushed meanwhile counts at least once.
+        self.records.sealed_memtable_count() + self.records.tree.l0_run_count() >= UNMERGED_MAX
+    }
+
+    /// Runs the merge that the worker would run after its next flush.
+    fn merge(&self) -> fjall::Result<()> {
+        let strategy = self.records.config.compaction_strategy.clone();
+        let watermark = self.inner.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
+        self.noted(self.records.tree.compact(strategy, watermark).map_err(Into::into))
     }
 
     fn noted(&self, result: fjall::Result<()>) -> fjall::Result<()> {
@@ -189,6 +209,10 @@ pub fn is_disk_full(error: &(dyn Error + 'static), dir: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use fjall::compaction::Leveled;
+
     use super::*;
 
     const MEMTABLE_BYTES: u64 = 64 << 10;
@@ -217,5 +241,28 @@ mod tests {
         });
         records.rotate_memtable_and_wait().unwrap();
         assert_eq!((records.len().unwrap(), database.is_stalled()), (5_000, false));
+    }
+
+    /// Each flush adds more bytes to the first level than one merge of these small tables removes.
+    #[test]
+    fn writes_continue_when_merges_fall_behind() {
+        let dir = tempfile::tempdir().unwrap();
+        let tables = Leveled::default().with_l0_threshold(24).with_table_target_size(4 << 10);
+        let options = KeyspaceCreateOptions::default().compaction_strategy(Arc::new(tables));
+        let (database, records) =
+            Database::open(dir.path(), ("test", options), 1 << 20, MEMTABLE_BYTES).unwrap();
+        for flush in 0..90_u8 {
+            let mut batch = database.batch();
+            for key in 0..16 {
+                batch.insert(&records, [key, flush], [0; 1_000]);
+            }
+            database.write(batch).unwrap();
+            database.seal_memtable().unwrap();
+            while records.sealed_memtable_count() > 0 {
+                thread::sleep(FLUSH_POLL);
+            }
+            assert!(records.tree.l0_run_count() < 30, "the next write would never return");
+        }
+        assert_eq!(records.len().unwrap(), 90 * 16);
     }
 }
