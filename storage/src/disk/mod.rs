@@ -18,6 +18,7 @@ mod extent;
 pub(crate) mod failure;
 mod prune;
 mod read;
+mod recent_bodies;
 mod record_cache;
 mod space;
 mod sweep;
@@ -31,7 +32,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, OnceLock},
 };
 
-use fjall::{Guard, Keyspace, OwnedWriteBatch, PersistMode};
+use fjall::{Guard, Keyspace, OwnedWriteBatch, PersistMode, Slice};
 use weft_core::{
     codec::{Encode as _, encode_list},
     digest::BodyId,
@@ -44,7 +45,7 @@ use weft_durable::Database;
 
 use self::{
     damage::Damage, database::open_database, entries::Entries, extent::Extent, read::ReadError,
-    record_cache::RecordCache, writeback::Writeback,
+    recent_bodies::RecentBodies, record_cache::RecordCache, writeback::Writeback,
 };
 use crate::{
     StoreError, Totals,
@@ -112,6 +113,7 @@ struct Disk {
     /// down until the database merges them away.
     extent: Mutex<Extent>,
     entries: Entries,
+    recent_bodies: Mutex<RecentBodies>,
     record_cache: Mutex<RecordCache>,
     failure: OnceLock<String>,
     damage: Damage,
@@ -138,6 +140,7 @@ impl FjallStore {
             witness: Mutex::new(witness),
             extent: Mutex::default(),
             entries: Entries::default(),
+            recent_bodies: Mutex::default(),
             record_cache: Mutex::default(),
             failure: OnceLock::new(),
             damage: Damage::default(),
@@ -178,11 +181,12 @@ impl Disk {
             let pruned = pruned.map_err(|error| self.stop_reading(&error))?;
             (extent.left, adopted) = (pruned.left, pruned.adopted);
         }
+        let mut bodies = Vec::with_capacity(batch.attached.len());
         for attached in &batch.attached {
             self.check_place(attached, batch, extent.next())?;
             extent.totals = extent.totals.with(&attached.tx);
             let adopted = adopted.contains(&attached.position);
-            self.add(attached, adopted, extent.totals, &mut records);
+            bodies.extend(self.add(attached, adopted, extent.totals, &mut records));
         }
         if drops.is_some() {
             records.insert(&self.records, record::EXTENT, extent.to_bytes());
@@ -214,6 +218,7 @@ impl Disk {
             .write(records)
             .map_err(|error| self.stop_writing("a batch was not written", &error))?;
         lock(&self.record_cache).finish_writes(changed);
+        lock(&self.recent_bodies).remember(bodies);
         *lock(&self.extent) = extent;
         if durable { self.sync(&mut witness, extent.totals) } else { Ok(()) }
     }
@@ -238,19 +243,21 @@ impl Disk {
         Ok(())
     }
 
+    /// Stores an attachment. Returns id and value of its body, if the body is new.
     fn add(
         &self,
         attached: &Attached,
         adopted: bool,
         totals: Totals,
         records: &mut OwnedWriteBatch,
-    ) {
+    ) -> Option<(BodyId, Slice)> {
         let Attached { position, first_of_body, tx, .. } = attached;
         let (id, body) = (tx.id(), tx.body_id());
         let entry = LogEntry::of(attached);
-        if *first_of_body {
-            self.list_body(&body, &tx.transaction().body, &tx.sealed_body(), *position, records);
-        } else if !adopted {
+        let value = first_of_body.then(|| {
+            self.list_body(&body, &tx.transaction().body, &tx.sealed_body(), *position, records)
+        });
+        if !first_of_body && !adopted {
             records.insert(
                 &self.records,
                 record::further_attachment(&body, *position),
@@ -260,9 +267,10 @@ impl Disk {
         records.insert(&self.records, record::transaction(&id), position.to_bytes());
         let log = LogRecord { entry, first_of_body: *first_of_body, totals };
         records.insert(&self.records, record::log(*position), log.value());
+        value.map(|value| (body, value))
     }
 
-    /// Stores a body with its first attachment at `position`.
+    /// Stores a body with its first attachment at `position`. Returns the stored value.
     fn list_body(
         &self,
         id: &BodyId,
@@ -270,13 +278,15 @@ impl Disk {
         sealed: &[u8],
         position: Position,
         records: &mut OwnedWriteBatch,
-    ) {
-        records.insert(&self.records, record::body(id), record::placed(position, sealed));
+    ) -> Slice {
+        let value = Slice::from(record::placed(position, sealed));
+        records.insert(&self.records, record::body(id), value.clone());
         let (reading, issued) = record::listed(body, position);
         if let Some(reading) = reading {
             records.insert(&self.records, reading, []);
         }
         records.insert(&self.records, issued, *id.as_bytes());
+        value
     }
 
     /// Syncs the journal, then updates the witness.

@@ -7,7 +7,7 @@
 use std::{ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
-use fjall::{Guard, Readable as _, Snapshot};
+use fjall::{Guard, Readable as _, Slice, Snapshot};
 use weft_core::{
     address::Address,
     codec::{Decode as _, DecodeError, Encode as _, Reader},
@@ -99,10 +99,7 @@ impl Disk {
     }
 
     fn try_sealed_body(&self, at: &Snapshot, id: &BodyId) -> Read<Option<Bytes>> {
-        let Some(value) = at.get(&self.records, record::body(id))? else { return Ok(None) };
-        let (_, sealed) = record::split_placed(&value)?;
-        let start = value.len() - sealed.len();
-        Ok(Some(Bytes::from_owner(value).slice(start..)))
+        at.get(&self.records, record::body(id))?.map(sealed_bytes).transpose()
     }
 
     /// The floor of the log. Read before a snapshot is taken, so it is never above the snapshot's
@@ -193,6 +190,13 @@ impl Disk {
     }
 }
 
+/// The body and the seal in a value of [`record::placed`].
+fn sealed_bytes(value: Slice) -> Read<Bytes> {
+    let (_, sealed) = record::split_placed(&value)?;
+    let start = value.len() - sealed.len();
+    Ok(Bytes::from_owner(value).slice(start..))
+}
+
 fn log_record(guard: Guard) -> Read<LogRecord> {
     let (key, value) = guard.into_inner()?;
     Ok(LogRecord::parse(&key, &value)?)
@@ -207,7 +211,12 @@ impl Reads for FjallStore {
     }
 
     fn sealed_body(&self, id: &BodyId) -> Option<Bytes> {
-        self.answer(self.disk.try_sealed_body(&self.disk.database.snapshot(), id))
+        let floor = self.disk.floor();
+        let recent = lock(&self.disk.recent_bodies).find(id, floor);
+        self.answer(match recent {
+            Some(value) => sealed_bytes(value).map(Some),
+            None => self.disk.try_sealed_body(&self.disk.database.snapshot(), id),
+        })
     }
 
     fn has_body(&self, id: &BodyId) -> bool {
