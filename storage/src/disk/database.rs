@@ -1,7 +1,7 @@
 //! Database configuration.
 //!
 //! ```text
-//! journal -> memory, 22 to 24 MiB -> table -> 8 tables -> merged into the next level
+//! journal -> memory, 22 to 24 MiB -> table -> 16 tables -> merged into the next level
 //! ```
 //! Each arrow is background work on the cores and the disk of the node. Compaction therefore runs
 //! in small portions and at low priority (`docs/decisions/storage.md`).
@@ -28,13 +28,13 @@ use super::Config;
 /// No store was created with a size below the end of this range.
 const MEMTABLE_BYTES: Range<u64> = (22 << 20)..(24 << 20);
 
-/// Number of tables merged into the next level at once. Twice fjall's default, so that the same
-/// number of bytes is merged as often.
-const TABLES_MERGED: u8 = 8;
+/// Number of tables merged into the first level at once. Each merge rewrites that whole level, so
+/// rare merges cost less. From 20 tables on fjall delays writes, and three memtables can be sealed.
+const TABLES_MERGED: u8 = 16;
 
-/// Size of a merged table. The first level holds as many tables as are merged at once, so this is
-/// half of fjall's default too.
-const TABLE_BYTES: u64 = 32 << 20;
+/// Size of a merged table. The first level holds as many tables as are merged at once: 256 MiB.
+/// A flush starts one merge, so smaller tables would leave that level more slowly than data enters.
+const TABLE_BYTES: u64 = 16 << 20;
 
 /// Priority of the database threads (`nice`), on systems with thread priorities: a merge can wait
 /// for a second, a round of checkpoints cannot.
@@ -74,7 +74,8 @@ fn lower_priority() {
 }
 
 /// Values are not compressed, since signatures and readings do not shrink (LZ4 is not built in).
-/// Bodies are stored separately and stay in place while tables of keys are merged.
+/// Bodies are stored separately and stay in place while tables of keys are merged. An existing
+/// keyspace keeps the options of its creation.
 fn try_open_database(path: &Path, config: Config) -> fjall::Result<(Database, Keyspace)> {
     let tables =
         Leveled::default().with_table_target_size(TABLE_BYTES).with_l0_threshold(TABLES_MERGED);
