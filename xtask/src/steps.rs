@@ -79,7 +79,7 @@ pub(crate) const STEPS: &[Step] = &[
     submission("data", "weft-data passes lints and tests", inputs::DATA, data::step),
     release("sql", "weft-data passes with the feature sql", data::sql_step),
     release("engines", "V8 and wasmi agree on random modules", suites::engines),
-    release("delivery", "MQTT clients lose no reading when a gateway dies", suites::delivery),
+    release("delivery", "clients lose no reading or event in a crash", suites::delivery),
     release("wheel", "Python programs outlast kills, and pass mypy", suites::python),
     release("mdns", "devices find each other by multicast DNS", suites::mdns),
     release("hsm", "node, gateway and commands sign through PKCS #11", suites::hsm),
