@@ -16,6 +16,7 @@ import http_api
 import later
 import sample
 import sessions
+import traces
 import upgrade
 from expect import breaks, stable
 from program import StepError, Weft
@@ -44,6 +45,7 @@ def observe(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> dict
         if not sample.is_expired(facts):
             found |= sessions.market(weft, facts)
         found |= later.answers(weft, url, facts)
+        found |= traces.answers(weft, url, facts)
         found |= commands.changes(weft, facts)
         found |= commands.texts(weft, facts)
         found |= http_api.metrics(url, "node")

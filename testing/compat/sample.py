@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import later
+import traces
 from expect import loosen
 from program import PATIENCE, Server, StepError, Weft, ask, wait
 
@@ -84,6 +85,7 @@ def make(weft: Weft) -> None:
         devices(weft)
         later.make_agreement(weft, facts)
         shutil.copy(Path(__file__).parent / "gateway.toml", weft.folder)
+        traces.make(weft, facts, validator.ready["api"])
         shown = weft.run("config", "print", "--config", CONFIGURATION).ok().out
         (weft.folder / ALL_SETTINGS).write_bytes(shown)
         weft.run("key", "new", "follower.key").ok()
@@ -92,6 +94,7 @@ def make(weft: Weft) -> None:
         with weft.serve("ready", "node", *of) as follower:
             gateway(weft, facts, validator, follower)
         later.make_fleet(weft, facts, validator.ready["api"])
+        traces.queue_event(weft, facts, validator.ready["api"])
     with node(weft):
         list_facts(weft, facts)
         prove(weft, facts)
