@@ -8,7 +8,7 @@
 
 use std::{
     hash::Hasher as _,
-    io::{self},
+    io,
     path::{Path, PathBuf},
 };
 
