@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import ctypes
 import fcntl
 import json
 import logging
@@ -18,10 +19,11 @@ from itertools import islice
 from pathlib import Path
 from subprocess import PIPE, Popen
 from typing import Any
+from unittest.mock import patch
 from urllib.error import HTTPError
 
 import weft_client as weft
-from network import Network, free_port
+from network import ROOT, Network, free_port
 from program import PATIENCE, Server, ask, poll
 
 FUNDED = "weft-dev/demo0.key"
@@ -210,6 +212,8 @@ class ClientTest(unittest.TestCase):
             "probe.seed", self.dev.ready["gateway"]["http"], "probe", token, network
         )
 
+        self.addCleanup(vars(device)["_lock"].close)
+
         def registration() -> str | None:
             with suppress(HTTPError):
                 return device.register()
@@ -220,3 +224,44 @@ class ClientTest(unittest.TestCase):
             device.post("probe/t", value)
         texts = [one.text for one in self.followed("probe/t", 3)]
         self.assertCountEqual(texts, ["21.5", "22", '{"rpm":900}'])
+
+    def test_vectors(self) -> None:
+        """Keys, sealed readings and proofs give the results that all clients share."""
+        lines = (ROOT / "core/tests/data/clients.txt").read_text(encoding="utf-8").splitlines()
+        folder, kinds = Path("vectors"), set()
+        folder.mkdir()
+        for kind, name, *rest in (line.split() for line in lines if line[:1].isalpha()):
+            kinds.add(kind)
+            with self.subTest(f"{kind} {name}"):
+                if kind == "value":
+                    (folder / name).touch(0o600)
+                    (folder / name).write_bytes(bytes.fromhex(rest[0]))
+                elif kind == "key":
+                    self.assertEqual(self.net.client(f"{folder}/{rest[0]}").address(), rest[1])
+                elif kind == "reading":
+                    self.assertEqual(_seal(folder, *rest[:-1]), (folder / rest[-1]).read_bytes())
+                elif rest[0] == "ok":
+                    proven = weft.verify(folder / rest[2], folder / rest[1])
+                    stated = [proven.issuer, proven.payload["stream"], proven.payload["text"]]
+                    self.assertEqual(stated, [*rest[3:5], (folder / rest[5]).read_text()])
+                else:
+                    self.assertRaises(
+                        weft.ProofError, weft.verify, folder / rest[2], folder / rest[1]
+                    )
+        self.assertEqual(kinds, {"value", "key", "reading", "proof"})
+
+
+def _seal(
+    folder: Path, key: str, sequence: str, time_ms: str, stream: str, kind: str, content: str
+) -> object:
+    """Seals with a fixed clock and sequence, which only the inside of `Device` can set."""
+    network, library = (folder / "network").read_bytes().hex(), vars(weft.device)["_LIBRARY"]
+    with patch.object(weft.Device, "_now", staticmethod(lambda _: int(time_ms))):
+        device: Any = weft.Device(folder / key, "http://127.0.0.1", "", "", network)
+    with device._lock, patch.object(device, "send", lambda body, _: body):
+        if sequence == "0":
+            return device.register()
+        address = ctypes.create_string_buffer(32)
+        library.weft_device_address(device._memory, address)
+        library.weft_device_sign_for(device._memory, address, ctypes.c_uint64(int(sequence)))
+        return device.post(stream, (folder / content).read_bytes(), int(kind))
