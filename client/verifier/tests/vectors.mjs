@@ -1,4 +1,4 @@
-// Runs the access cases of core/tests/data/grants.txt through the served WebAssembly verifier.
+// Runs the access cases of core/tests/data/grants.txt and a trace file through the served modules.
 //
 //     node client/verifier/tests/vectors.mjs
 
@@ -30,4 +30,12 @@ for (const [, name, expected, handovers, proof, device, requester, grant, ...res
 }
 assert.ok(cases.length > 0);
 for (const name of ["weft_state", "weft_access"]) assert.equal(call(name, []).code, "argument");
+
+const tracer = bind((await WebAssembly.instantiate(read("node/explorer/trace.wasm"))).instance);
+const committee = read("client/trace/tests/data/committee.toml");
+const file = read("client/trace/tests/data/lot.trace").toString();
+/** @param {string} text */
+const faults = (text) => tracer.call("weft_trace", [committee, text]).proven.verification.faults;
+assert.deepEqual(faults(file), []);
+assert.match(faults(file.replace("North", "South")).join(), /was changed/);
 console.log(`${cases.length} vectors`);

@@ -4,6 +4,7 @@
 
 mod documents;
 mod events;
+mod files;
 mod identifiers;
 mod model;
 mod queries;
