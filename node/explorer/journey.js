@@ -44,13 +44,14 @@ export const counted = (count, noun) => `${whole(count)} ${noun}${count === 1 ? 
 export const when = (ms) => moment(ms, { withDay: true });
 
 /**
- * The companies in the order of their first events.
+ * The companies in the order of their first events. A company without events is listed too, since
+ * its readings can supply names and quantities.
  * @param {Trace} trace
  * @param {Batch[]} batches
  */
 export function timelines({ events }, batches) {
-  const ids = [...new Set(events.map((event) => event.company.id))];
-  return el("div", { class: "journeys" }, ids.map((id) => timeline(
+  const companies = new Map([...events, ...batches].map(({ company }) => [company.id, company]));
+  return el("div", { class: "journeys" }, [...companies].map(([id, company]) => timeline(company,
     events.filter((event) => event.company.id === id),
     batches.filter((batch) => batch.company.id === id))));
 }
@@ -73,18 +74,18 @@ export function intervals({ contents, contacts, loggers, names }) {
 }
 
 /**
- * @param {TracedEvent[]} events of one company
+ * @param {Company} company
+ * @param {TracedEvent[]} events of that company
  * @param {Batch[]} batches of that company
  */
-function timeline(events, batches) {
-  const { id, name } = events[0].company;
+function timeline({ id, name }, events, batches) {
   const latest = batches.reduce((time, batch) => Math.max(time, batch.not_after), 0);
   // Any gateway can give a device any name, so only the address identifies a company.
   const origin = batches.length === 0 ? ["No proof confirms this company."] : [
     "Stated by the gateway ", accountLink(id.split("/")[0]),
     ` before ${when(Math.ceil(latest / 1000) * 1000)}`];
   const unproved = new Set(events.filter((event) => !event.proved).slice(0, ROWS_FIRST));
-  return panel(name, counted(events.length, "event"),
+  return panel(name, events.length > 0 ? counted(events.length, "event") : "other readings only",
     el("p", { class: "note origin" }, origin),
     growing(events, (shown) => el("ol", { class: "journey", "aria-label": `Events of ${name}` },
       shown.map(entry)), unproved));

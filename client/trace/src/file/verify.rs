@@ -22,7 +22,8 @@ use crate::{Company, Entry, MemoryLookup, Record, Trace, trace};
 
 /// The limits of a verification, which each display of its result states.
 pub const NOT_COVERED: &str = "A proof shows which gateway stated an event, and when. It does not \
-    show that the event is true, that nobody withdrew it, or that the file has all events.";
+    show that the event is true, that nobody withdrew it, or that the file has all events. \
+    Names and the contents of containers can come from any company in the file.";
 
 /// The result of [`TraceFile::verify`]. The file is valid if there are no faults.
 #[derive(Clone, Debug, Default, Serialize)]

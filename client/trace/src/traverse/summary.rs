@@ -36,7 +36,13 @@ pub(super) fn line(trace: &Trace, facts: &Facts, goods: &[(Role, Goods)]) -> Str
     };
     let what = match (facts.kind, &facts.parent) {
         _ if goods.iter().any(|(role, _)| *role != Role::Subject) => {
-            format!("{} -> {}", side(Role::Input), side(Role::Output))
+            // The process stands for a side that other events have.
+            let process = facts.process.as_deref().and_then(|uri| Id::parse(uri).ok());
+            let sides = [Role::Input, Role::Output].map(|role| match (side(role), &process) {
+                (goods, Some(process)) if goods.is_empty() => process.label(),
+                (goods, _) => goods,
+            });
+            sides.join(" -> ")
         }
         (Kind::Containment(relation), Some(parent)) => {
             let children = match facts.lines.as_slice() {

@@ -79,6 +79,14 @@ fn lines_and_recall_rows_have_the_quantities_in_containers() {
 }
 
 #[test]
+fn a_process_stands_for_the_missing_side_of_a_transformation() {
+    let parts = [transformation(1, &[lot("F", 2)], &[]), transformation(2, &[], &[lot("B", 3)])];
+    let store = store(parts.map(|part| with(part, json!({"transformationID": thing("run")}))));
+    let summaries = trace(&store, "B").events.into_iter().map(|event| event.summary);
+    assert_eq!(Vec::from_iter(summaries), ["2 of F -> run", "run -> 3 of B"]);
+}
+
+#[test]
 fn loggers_apply_only_while_the_goods_are_there() {
     let links = ["pallet", "field", "hall", "elsewhere"].map(|host| logger(0, "ADD", host));
     let later = [logger(6, "ADD", "c1"), logger(7, "DELETE", "c1"), logger(20, "ADD", "north")];
