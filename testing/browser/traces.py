@@ -27,7 +27,7 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
         with weft.serve("ready", *DEV.split()) as dev:
             url, owner = dev.ready["nodes"][0]["api"], dev.ready["accounts"][0]
             weft.use(url)
-            save_files(weft, owner)
+            save_files(weft, owner, dev.ready["gateway"]["http"])
             for screen in screens(url):
                 check_valid(screen, weft.folder)
                 check_changed(screen, weft.folder)
@@ -59,11 +59,11 @@ def spreadsheets(issuer: str) -> dict[str, list[str]]:
     }
 
 
-def save_files(weft: Weft, owner: dict[str, str]) -> None:
+def save_files(weft: Weft, owner: dict[str, str], gateway: str) -> None:
     """Writes the trace file of the shop, a changed copy and a cut copy."""
     sheets, key = spreadsheets(owner["address"]), ("--key", owner["key"])
     for company in sheets:
-        weft.run("device", "new", company, "--company", *key).ok()
+        weft.run("device", "new", company, "--company", "--gateway", gateway, *key).ok()
     for company, lines in sheets.items():
         capture = ["trace", "capture", "-", "--zone", "UTC", "--company", company]
         if company != "north":
