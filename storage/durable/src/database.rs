@@ -209,10 +209,6 @@ pub fn is_disk_full(error: &(dyn Error + 'static), dir: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use fjall::compaction::Leveled;
-
     use super::*;
 
     const MEMTABLE_BYTES: u64 = 64 << 10;
@@ -243,26 +239,23 @@ mod tests {
         assert_eq!((records.len().unwrap(), database.is_stalled()), (5_000, false));
     }
 
-    /// Each flush adds more bytes to the first level than one merge of these small tables removes.
+    /// Direct flushes start no merge, as if each merge of the worker had chosen another level.
     #[test]
-    fn writes_continue_when_merges_fall_behind() {
+    fn the_writer_merges_before_fjall_halts() {
         let dir = tempfile::tempdir().unwrap();
-        let tables = Leveled::default().with_l0_threshold(24).with_table_target_size(4 << 10);
-        let options = KeyspaceCreateOptions::default().compaction_strategy(Arc::new(tables));
+        let options = KeyspaceCreateOptions::default();
         let (database, records) =
             Database::open(dir.path(), ("test", options), 1 << 20, MEMTABLE_BYTES).unwrap();
-        for flush in 0..90_u8 {
+        for flush in 0..40_u8 {
             let mut batch = database.batch();
-            for key in 0..16 {
-                batch.insert(&records, [key, flush], [0; 1_000]);
-            }
+            batch.insert(&records, [0, flush], []);
+            batch.insert(&records, [1, flush], []);
             database.write(batch).unwrap();
-            database.seal_memtable().unwrap();
-            while records.sealed_memtable_count() > 0 {
-                thread::sleep(FLUSH_POLL);
-            }
+            records.tree.flush_active_memtable(0).unwrap();
             assert!(records.tree.l0_run_count() < 30, "the next write would never return");
+            // The memtable is empty, so the worker gets no message.
+            database.seal_memtable().unwrap();
         }
-        assert_eq!(records.len().unwrap(), 90 * 16);
+        assert_eq!(records.len().unwrap(), 80);
     }
 }
