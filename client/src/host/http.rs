@@ -10,6 +10,7 @@ mod access;
 mod agreements;
 mod batch;
 mod devices;
+mod epcis;
 mod event_source;
 mod failover;
 mod gateway;
@@ -46,6 +47,7 @@ use super::{
 };
 
 pub use access::{Access, Readers};
+pub use epcis::{CaptureJob, EpcisClient, EpcisCompany};
 pub use failover::DEFAULT_NODES;
 pub use gateway::{GatewayClient, GatewayLogin, LoginError};
 
@@ -334,17 +336,21 @@ impl NodeClient {
         Err(Problem::read(status, retry_after, &body).into())
     }
 
-    async fn read(&self, mut response: Response) -> Result<Bytes, ClientError> {
+    async fn read(&self, response: Response) -> Result<Bytes, ClientError> {
+        self.read_up_to(response, ANSWER_BYTES_MAX).await
+    }
+
+    async fn read_up_to(&self, mut response: Response, bytes: usize) -> Result<Bytes, ClientError> {
         let mut body = BytesMut::new();
         loop {
             let chunk = response.chunk().await;
             match chunk.map_err(|error| ClientError::transport(self.url(), &error))? {
                 None => return Ok(body.freeze()),
-                Some(chunk) if body.len() + chunk.len() <= ANSWER_BYTES_MAX => {
+                Some(chunk) if body.len() + chunk.len() <= bytes => {
                     body.extend_from_slice(&chunk);
                 }
                 Some(_) => {
-                    let reason = format!("the response exceeds {ANSWER_BYTES_MAX} bytes");
+                    let reason = format!("the response exceeds {bytes} bytes");
                     return Err(ClientError::NotANode { url: self.url().to_owned(), reason });
                 }
             }

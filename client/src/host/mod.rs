@@ -75,7 +75,8 @@ pub use final_answers::{
     SequenceGap, TxOutcome, TxState, TxStatus,
 };
 pub use http::{
-    Access, DEFAULT_NODES, GatewayClient, GatewayLogin, LoginError, NodeClient, Readers,
+    Access, CaptureJob, DEFAULT_NODES, EpcisClient, EpcisCompany, GatewayClient, GatewayLogin,
+    LoginError, NodeClient, Readers,
 };
 pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, LedgerChannel, ListedOffer, MarketPage, OfferTerms,
