@@ -9,7 +9,7 @@ use crate::{
         address, agree, balance, bench, committee, completions, config, context, dev, device,
         doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key, label,
         market, network, node, org, peer, post, proof, read, recovery, rotate, send, sql, status,
-        streams, tail, token, verify,
+        streams, tail, token, trace, verify,
     },
     devices::names::nearby_registry,
     failure::EXIT_CODES,
@@ -81,6 +81,8 @@ pub(crate) enum Command {
     Firmware(firmware::Args),
     /// Let sensor data decide about payments and devices
     Agree(agree::Args),
+    /// Record the way of goods, and trace a lot backward and forward (EPCIS 2.0)
+    Trace(trace::Args),
     /// Manage the tokens that let others read streams
     Token(token::Args),
     /// Create and show keys, or sign for other programs as an agent
@@ -121,7 +123,7 @@ pub(crate) enum Command {
     Faucet(faucet::Args),
     /// Download a file that proves to others, offline, that a transaction is final
     Proof(proof::Args),
-    /// Verify such a proof file, or a saved agreement, offline
+    /// Verify such a proof file, a saved agreement or a trace file, offline
     Verify(verify::Args),
     /// Run benchmarks (needs the program weft-bench)
     Bench(bench::Args),

@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Maximum number of readings in a page of a node.
-const PAGE_READINGS: u16 = 1_000;
+pub(crate) const PAGE_READINGS: u16 = 1_000;
 
 /// Time for which a query that has begun waits for a node, such as a node that restarts.
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
@@ -252,7 +252,7 @@ pub(crate) async fn retry<T>(
     }
 }
 
-fn time_zone(local: bool) -> Result<TimeZone, Failure> {
+pub(crate) fn time_zone(local: bool) -> Result<TimeZone, Failure> {
     if !local {
         return Ok(TimeZone::UTC);
     }

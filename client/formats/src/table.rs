@@ -127,7 +127,8 @@ impl CellStyle {
         (u32::from(decoded.part)..).zip(values).map(row).collect()
     }
 
-    fn text(self, text: &str) -> String {
+    /// The cell of any text.
+    pub fn text(self, text: &str) -> String {
         match self {
             Self::Raw => text.into(),
             Self::Guarded => foreign::cell(text).into(),

@@ -1,11 +1,8 @@
 //! `weft context`: saves, selects and lists contexts. Needs no node.
 
-use std::path::{self, PathBuf};
-
 use serde_json::json;
 use weft_client::host::{Authorities, NodeClient};
 use weft_gateway::device::Registry;
-use weft_keys::Location;
 
 use crate::{
     failure::Failure,
@@ -60,7 +57,7 @@ enum Action {
 pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.action {
         Action::Save { name, values } => {
-            let Context { node, key, devices, ca } = check(values)?;
+            let Context { node, key, devices, ca, company, company_token } = check(values)?;
             Contexts::update(|all| {
                 let old = all.contexts.remove(&name).unwrap_or_default();
                 let new = Context {
@@ -68,6 +65,8 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
                     key: key.or(old.key),
                     devices: devices.or(old.devices),
                     ca: ca.or(old.ca),
+                    company: company.or(old.company),
+                    company_token: company_token.or(old.company_token),
                 };
                 all.contexts.insert(name.clone(), new);
                 Ok(())
@@ -95,16 +94,14 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Validates the values, and makes them independent of the current folder.
-fn check(Context { node, key, devices, ca }: Context) -> Result<Context, Failure> {
+fn check(values: Context) -> Result<Context, Failure> {
+    let Context { node, key, devices, ca, company, .. } = &values;
+    company.as_deref().map(NodeClient::new).transpose()?;
     node.as_deref().map(NodeClient::new).transpose()?;
     key.as_deref().map(key_source::open).transpose()?;
     devices.as_deref().map(Registry::load).transpose()?;
     ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
-    let absolute =
-        |file: Option<PathBuf>| file.map(path::absolute).transpose().map_err(Failure::usage);
-    let is_uri = key.as_deref().is_some_and(|key| !Location::of(key).is_file());
-    let key = if is_uri { key } else { absolute(key)? };
-    Ok(Context { node, key, devices: absolute(devices)?, ca: absolute(ca)? })
+    values.absolute()
 }
 
 fn select(name: Option<&str>, output: Output) -> Result<(), Failure> {
@@ -124,16 +121,17 @@ fn select(name: Option<&str>, output: Output) -> Result<(), Failure> {
 }
 
 fn show(all: &Contexts, name: &str, output: Output) -> Result<(), Failure> {
-    let Context { node, key, devices, ca } = all.named(name)?;
+    let Context { node, key, devices, ca, company, .. } = all.named(name)?;
     let is_active = all.active_name().as_deref() == Some(name);
     let value = json!({
         "context": name, "active": is_active, "node": node, "key": key, "devices": devices,
-        "ca": ca,
+        "ca": ca, "company": company,
     });
     output.show(&value, || {
         let line = |flag| Some(format!("\n  {flag:<8} {}", value.get(flag)?.as_str()?));
-        let lines =
-            String::from_iter(["node", "key", "devices", "ca"].into_iter().filter_map(line));
+        let lines = String::from_iter(
+            ["node", "key", "devices", "ca", "company"].into_iter().filter_map(line),
+        );
         format!("{name}{}{lines}", if is_active { " (in use)" } else { "" })
     })
 }

@@ -5,6 +5,7 @@
 
 mod batch;
 mod claim;
+mod company;
 mod entry;
 mod history;
 mod list;
@@ -105,7 +106,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::On(args) => switch::on(&file, args, output).await,
         Action::Off { device, reason } => switch::off(&file, device, reason, output).await,
         Action::Token { name } => {
-            entry::show_token(&file, &name, &entry::replace_token(&file, &name)?, output)
+            entry::show_token(&file, &name, &entry::replace_token(&file, &name)?, None, output)
         }
         Action::Report(args) => report::run(&file, args, output).await,
         Action::Claim(args) => claim::run(&file, args, output).await,

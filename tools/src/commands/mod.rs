@@ -38,4 +38,5 @@ pub(crate) mod status;
 pub(crate) mod streams;
 pub(crate) mod tail;
 pub(crate) mod token;
+pub(crate) mod trace;
 pub(crate) mod verify;

@@ -8,6 +8,7 @@
 //! of all its bytes, so there is no shorter proof of a single reading.
 
 mod batch_reading;
+mod trace_file;
 
 use std::path::PathBuf;
 
@@ -23,6 +24,7 @@ use weft_core::{
     tx::{Data, Payload},
 };
 use weft_market::access::FLEET_STREAM;
+use weft_trace::TraceFile;
 
 use self::batch_reading::BatchReading;
 use crate::{
@@ -36,7 +38,7 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Proof file, created by `weft proof` or `weft agree save`
+    /// Proof file, created by `weft proof`, `weft agree save` or `weft trace --out`
     file: PathBuf,
     /// Trusted committee: the genesis file of the network, or a file of `weft committee save`
     #[arg(long, value_name = "FILE")]
@@ -55,11 +57,12 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let bytes = weft_durable::read_file(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
     if saved::is_agreement(&bytes) {
-        if args.reading.is_some() || args.path.is_some() {
-            let cause = format!("{name} is an agreement");
-            return Err(Failure::usage(cause).next("omit --reading and --path"));
-        }
+        args.check_no_reading("an agreement")?;
         return saved::verify(&args.file, &bytes, &trust, output);
+    }
+    if TraceFile::is_file(&bytes) {
+        args.check_no_reading("a trace file")?;
+        return trace_file::verify(&args.file, &bytes, &trust, output);
     }
     let linked = EpochProof::from_bytes(&bytes)
         .map_err(|error| Failure::usage(format!("{name} is not a proof: {error}")))?;
@@ -85,6 +88,16 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (handovers, reading) = (later.count(), reading.as_ref());
     let shown = VerifiedProof { proof, proven, sizes, trust, handovers, reading };
     output.show(&shown.value(), || shown.text(signers.committee.quorum()) + &shown.trusted(signers))
+}
+
+impl Args {
+    fn check_no_reading(&self, kind: &str) -> Result<(), Failure> {
+        if self.reading.is_none() && self.path.is_none() {
+            return Ok(());
+        }
+        let cause = format!("{} is {kind}", self.file.display());
+        Err(Failure::usage(cause).next("omit --reading and --path"))
+    }
 }
 
 /// Sizes of the parts of a proof, in bytes.

@@ -23,6 +23,8 @@ pub(crate) const DEV_REGISTRY: &str = "weft-dev/devices.toml";
 /// File beside a registry with the id of the account of the gateway that started last.
 pub(crate) const GATEWAY_FILE: &str = "gateway.id";
 
+/// Folder beside a registry with the keys with which its companies follow each other.
+pub(crate) const READER_KEYS: &str = "trace-keys";
 /// Key files of a gateway beside its registry: the default, and that of `weft dev`.
 const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
 

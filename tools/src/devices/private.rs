@@ -16,7 +16,7 @@ pub(crate) struct Args {
     /// Keep the readings at the gateway, and post only sealed batches. Readers need a grant, and
     /// each access leaves a receipt. The device must be claimed under this name
     #[arg(long)]
-    private: bool,
+    pub(crate) private: bool,
     /// UDP address on which the gateway serves the readers of all private devices [default:
     /// unchanged, at first 127.0.0.1:4884]
     #[arg(long, value_name = "ADDRESS:PORT", requires = "private", value_parser = parse_listen)]

@@ -39,7 +39,7 @@ pub(crate) struct SignerArgs {
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     pub(crate) key: Option<PathBuf>,
     #[command(flatten)]
-    target: Target,
+    pub(crate) target: Target,
 }
 
 /// Read access to the devices of a network.

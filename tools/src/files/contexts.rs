@@ -1,11 +1,18 @@
-//! Contexts: saved values of `--node`, `--key`, `--devices` and `--ca`, in `contexts.toml`.
+//! Contexts: saved values of flags such as `--node` and `--key`, in `contexts.toml`.
 //!
 //! Invariant: a flag or its variable wins over the context. No command runs with other values in
 //! place of those of an unreadable or unknown context.
 
-use std::{collections::BTreeMap, env, ffi::OsStr, path::PathBuf, sync::LazyLock};
+use std::{
+    collections::BTreeMap,
+    env,
+    ffi::OsStr,
+    path::{self, PathBuf},
+    sync::LazyLock,
+};
 
 use serde::{Deserialize, Serialize};
+use weft_keys::Location;
 
 use super::settings_file::SettingsFile;
 use crate::failure::Failure;
@@ -41,6 +48,12 @@ pub(crate) struct Context {
     /// PEM file with additional trusted certificate authorities
     #[arg(long, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
+    /// EPCIS address of your company, such as `http://127.0.0.1:4880/epcis/packer`
+    #[arg(long, value_name = "URL", requires = "company_token")]
+    pub(crate) company: Option<String>,
+    /// Device token of your company
+    #[arg(long, value_name = "TOKEN")]
+    pub(crate) company_token: Option<String>,
 }
 
 /// The context of this process; without values if none is selected.
@@ -84,12 +97,22 @@ impl Contexts {
 }
 
 impl Context {
+    /// Makes the paths independent of the current folder.
+    pub(crate) fn absolute(self) -> Result<Self, Failure> {
+        let absolute =
+            |file: Option<PathBuf>| file.map(path::absolute).transpose().map_err(Failure::usage);
+        let is_uri = self.key.as_deref().is_some_and(|key| !Location::of(key).is_file());
+        let key = if is_uri { self.key } else { absolute(self.key)? };
+        Ok(Self { key, devices: absolute(self.devices)?, ca: absolute(self.ca)?, ..self })
+    }
+
     /// The saved value of the flag that also reads `variable`.
     pub(crate) fn value(&self, variable: &str) -> Option<&OsStr> {
         match variable {
             "WEFT_NODE" => self.node.as_ref().map(AsRef::as_ref),
             "WEFT_KEY" => self.key.as_ref().map(AsRef::as_ref),
             "WEFT_DEVICES" => self.devices.as_ref().map(AsRef::as_ref),
+            "WEFT_TRACE" => self.company.as_ref().map(AsRef::as_ref),
             "WEFT_CA_FILE" => self.ca.as_ref().map(AsRef::as_ref),
             _ => None,
         }

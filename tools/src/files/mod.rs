@@ -2,6 +2,7 @@
 
 pub(crate) mod committee_file;
 pub(crate) mod contexts;
+pub(crate) mod destination;
 pub(crate) mod labels;
 pub(crate) mod private_file;
 pub(crate) mod public_key_file;

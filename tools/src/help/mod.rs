@@ -32,6 +32,7 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Readings", "post streams read tail export forward sql"),
             ("Devices", "device gateway peer firmware"),
             ("Sharing, sale and payment", "grant token market agree"),
+            ("Goods", "trace"),
             ("Accounts", "address balance send history label key rotate recovery org"),
             ("Transactions and proofs", "get proof verify"),
             ("Nodes and networks", "init node config status doctor committee network bench"),

@@ -20,7 +20,7 @@ pub(crate) mod options;
 #[cfg(test)]
 mod samples;
 pub(crate) mod source;
-mod table;
+pub(crate) mod table;
 pub(crate) mod telemetry;
 pub(crate) mod text;
 pub(crate) mod timestamp;

@@ -26,7 +26,7 @@ pub(crate) struct FormatOptions {
     pub(super) time_format: Option<TimeFormat>,
     /// Encoding of the text, such as windows-1252
     #[arg(long, value_name = "NAME", requires = "rows", value_parser = parse_encoding)]
-    pub(super) encoding: Option<&'static Encoding>,
+    pub(crate) encoding: Option<&'static Encoding>,
     /// Column separator: one character, or `tab`
     #[arg(long, value_name = "CHARACTER", requires = "csv", value_parser = parse_separator)]
     pub(super) separator: Option<u8>,

@@ -96,7 +96,7 @@ impl TextFile {
 }
 
 /// The encoding that a byte-order mark declares, or UTF-16 if every second byte is zero.
-pub(super) fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
+pub(crate) fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
     if let Some((_, what, next)) = BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
         return Err(Failure::usage(format!("the file is {what}, not text")).next(next));
     }

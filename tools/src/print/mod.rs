@@ -3,3 +3,4 @@
 pub(crate) mod describe;
 pub(crate) mod money;
 pub(crate) mod retention;
+pub(crate) mod trace;

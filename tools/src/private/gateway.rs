@@ -67,7 +67,7 @@ impl GatewayArgs {
 
 impl RemoteGateway {
     /// Opens a socket. The default of `trust` is the genesis that the node reports.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         node: &NodeClient,
         peer: &FixedPeer,
         (account, key): (Address, Arc<Key>),
@@ -128,7 +128,7 @@ impl RemoteGateway {
 }
 
 /// The endpoint of the gateway that reads `registry`, for a reader on this machine.
-pub(super) fn local_endpoint(registry: &Path) -> Result<FixedPeer, Failure> {
+pub(crate) fn local_endpoint(registry: &Path) -> Result<FixedPeer, Failure> {
     let private = PrivateDevices::load(registry)?.ok_or_else(|| {
         let path = PrivateDevices::path(registry);
         Failure::usage(format!("no gateway is selected, and {} does not exist", path.display()))

@@ -3,6 +3,7 @@
 mod names;
 mod private;
 mod sharing;
+mod trace;
 
 use std::{
     fs,

@@ -15,7 +15,7 @@ use weft_gateway::{
 };
 
 use crate::{
-    devices::names::GATEWAY_FILE,
+    devices::names::{GATEWAY_FILE, READER_KEYS},
     failure::Failure,
     files::private_file,
     network::Network,
@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 13] = [
+pub(super) const NAMES: [&str; 16] = [
     "gateway",
     "gateway.key",
     GATEWAY_FILE,
@@ -39,6 +39,9 @@ pub(super) const NAMES: [&str; 13] = [
     "operator.token",
     "private.toml",
     "private.toml.new",
+    "trace.toml",
+    "trace.toml.new",
+    READER_KEYS,
     TOKEN_FILE,
 ];
 

@@ -4,9 +4,14 @@
 
 use std::{fs, path::Path};
 
+use clap::{ArgGroup, builder::Resettable};
 use weft_gateway::device::{Device, DeviceName, Quota, Registrar, Registry};
 
-use super::{name::SignedBy, plain};
+use super::{
+    company::{self, CompanyArgs},
+    name::SignedBy,
+    plain,
+};
 use crate::{
     devices::{
         SignerArgs,
@@ -19,7 +24,10 @@ use crate::{
 };
 
 #[derive(Debug, clap::Args)]
-#[command(mut_arg("signed_by", |argument| argument.requires("claim")))]
+#[command(mut_arg("signed_by", |argument| argument.requires("claimed")))]
+#[command(mut_arg("listen", |argument| argument.requires(Resettable::Reset).requires("sealed")))]
+#[command(group = ArgGroup::new("claimed").args(["claim", "company"]).multiple(true))]
+#[command(group = ArgGroup::new("sealed").args(["private", "company"]).multiple(true))]
 pub(super) struct NewArgs {
     /// Name: 1 to 48 letters, digits or characters of `._-:@`
     name: DeviceName,
@@ -45,12 +53,18 @@ pub(super) struct NewArgs {
     #[command(flatten)]
     private: private::Args,
     #[command(flatten)]
+    company: CompanyArgs,
+    #[command(flatten)]
     input: InputArgs,
     #[command(flatten)]
     signer: SignerArgs,
 }
 
-pub(super) async fn add(file: &Path, args: NewArgs, output: Output) -> Result<(), Failure> {
+pub(super) async fn add(file: &Path, mut args: NewArgs, output: Output) -> Result<(), Failure> {
+    let context = args.company.context(file, &args.name, &args.signer)?;
+    if context.is_some() {
+        (args.claim, args.batch, args.private.private) = (true, true, true);
+    }
     let (name, usual) = (&args.name, Quota::default());
     // The claim comes first: a refused claim leaves no entry whose token nobody has seen.
     if args.claim {
@@ -72,7 +86,14 @@ pub(super) async fn add(file: &Path, args: NewArgs, output: Output) -> Result<()
     let device = Device { batch: args.batch, quota, ..Device::new(token.hash) };
     registrar.registry.devices.insert(name.clone(), device);
     registrar.store()?;
-    show_token(file, name, &token, output)
+    show_token(
+        file,
+        name,
+        &token,
+        context.as_ref().and_then(|one| one.company.as_deref()),
+        output,
+    )?;
+    context.map_or(Ok(()), |context| company::save(name, context, &token.token, output))
 }
 
 impl NewArgs {
@@ -111,10 +132,12 @@ pub(super) fn not_listed(file: &Path, name: &DeviceName) -> Failure {
         .next("list the devices with `weft device list`")
 }
 
+/// Prints a new token. `epcis` is the address of a company.
 pub(super) fn show_token(
     file: &Path,
     name: &DeviceName,
     Credential { token, endpoint, .. }: &Credential,
+    epcis: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {
     // A damaged file of names must not hide the token.
@@ -126,6 +149,7 @@ pub(super) fn show_token(
     let mut fields = vec![("device", name.as_str()), ("token", token), ("file", &path)];
     fields.extend(endpoint.map(|endpoint| ("gateway", endpoint)));
     fields.extend(address.map(|address| ("address", address)));
+    fields.extend(epcis.map(|url| ("epcis", url)));
     output.show(&serde_json::Value::from_iter(fields), || {
         let mut lines = vec![format!("device  {name}\ntoken   {token}  (shown only once)")];
         lines.extend(address.map(|address| format!("claimed {address}")));
@@ -137,7 +161,10 @@ pub(super) fn show_token(
                 format!("private refuses readings until claimed: {claim}\nthen    {publish}")
             }
             (Some(_), None) => format!("try     {publish}"),
-            (Some(_), Some(_)) => format!("private readers need a grant\ntry     {publish}"),
+            (Some(_), Some(_)) => match epcis {
+                Some(url) => format!("epcis   {url}\ntry     weft trace capture FILE"),
+                None => format!("private readers need a grant\ntry     {publish}"),
+            },
         });
         lines.extend(endpoint.map(|endpoint| format!("readers use --gateway {endpoint}")));
         lines.push(match is_dev {

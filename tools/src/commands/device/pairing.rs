@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// HTTP address of a gateway with default settings.
-const DEFAULT_GATEWAY: &str = "http://127.0.0.1:4880";
+pub(super) const DEFAULT_GATEWAY: &str = "http://127.0.0.1:4880";
 
 /// Pause between two requests to a gateway.
 pub(super) const POLL_PAUSE: Duration = Duration::from_millis(250);

@@ -63,7 +63,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     }
     let Some(token) = token else { return Ok(()) };
     change(registry, name, |device| device.enabled = true)?;
-    show_token(registry, name, &token, output)
+    show_token(registry, name, &token, None, output)
 }
 
 /// The part of a replacement on the ledger.

@@ -5,7 +5,6 @@
 //!
 //! Invariant: the output file appears only when the export is complete.
 
-mod destination;
 mod parquet;
 mod rows;
 mod tables;
@@ -25,7 +24,6 @@ use weft_core::tx::{ContentType, StreamName};
 use weft_job::ExportedReading;
 
 use self::{
-    destination::Destination,
     parquet::Parquet,
     rows::{CellFormat, JsonLines, LongCsv},
     tables::TableArgs,
@@ -34,7 +32,7 @@ use self::{
 use crate::{
     data::{self, RemoteArgs, SourceArgs},
     failure::{Exit, Failure},
-    files::contexts,
+    files::{contexts, destination::Destination},
     output::Output,
     query::{MergedQuery, Query, QueryArgs},
 };

@@ -49,7 +49,7 @@ pub(super) enum ColumnType {
 
 /// The first value for each possible decimal mark, with its line.
 #[derive(Clone, Debug, Default)]
-struct Marks {
+pub(super) struct Marks {
     point: Option<(u64, String)>,
     comma: Option<(u64, String)>,
     either: Option<(u64, String)>,
@@ -233,7 +233,7 @@ impl Column {
 }
 
 impl Marks {
-    fn add(&mut self, line: u64, field: &str) {
+    pub(super) fn add(&mut self, line: u64, field: &str) {
         let place = match number::evidence(field) {
             Evidence::None => return,
             Evidence::Certain(Decimal::Point) => &mut self.point,
@@ -250,7 +250,7 @@ impl Marks {
         }
     }
 
-    fn decimal(&self, separator: u8) -> Result<Decimal, Failure> {
+    pub(super) fn decimal(&self, separator: u8) -> Result<Decimal, Failure> {
         let next = "set the decimal mark: --decimal . or --decimal ,";
         // Programs that separate columns by commas write points in numbers.
         let is_plain = separator == b',' && (self.point.is_some() || self.is_pointed);

@@ -12,7 +12,7 @@ use super::{
 use crate::{failure::Failure, import::options::FormatOptions};
 
 /// Separators to try if the arguments do not set one.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+pub(super) const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
 /// Position of the rows, and names of the columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) struct Layout {
     /// Number of columns up to the last one with a name.
     pub(super) width: usize,
     /// The names as written, which joined files repeat.
-    fields: csv::StringRecord,
+    pub(super) fields: csv::StringRecord,
 }
 
 impl Layout {

@@ -4,7 +4,7 @@
 //! records   fields of each row, with line numbers
 //! layout    separator and column names; header: the line of the names
 //! columns   types, decimal mark, totals; units: the unit of each column
-//! object    rows as JSON
+//! object    rows as JSON; sheet: rows as text, for known columns
 //! cell      kinds of fields; number: number formats
 //! ```
 
@@ -15,6 +15,7 @@ mod layout;
 mod number;
 mod object;
 mod records;
+mod sheet;
 mod units;
 
 use std::io::{BufRead, BufReader, Read};
@@ -29,6 +30,7 @@ use super::{entry::Entry, options::FormatOptions, text::TextFile};
 use crate::failure::Failure;
 
 pub(super) use number::Decimal;
+pub(crate) use sheet::Sheet;
 pub(super) use units::UNIT_SUFFIX;
 
 /// Size of the text that is examined to find the layout.

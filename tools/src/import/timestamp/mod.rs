@@ -12,7 +12,7 @@ mod zone;
 use jiff::{
     Timestamp,
     civil::DateTime,
-    tz::{AmbiguousOffset, TimeZone},
+    tz::{AmbiguousOffset, Offset, TimeZone},
 };
 use weft_core::time::Time;
 
@@ -63,6 +63,15 @@ impl TimestampReader {
 
     /// Converts the timestamp of a line.
     pub(super) fn time(&mut self, line: u64, text: &str) -> Result<Time, Failure> {
+        self.time_with_offset(line, text).map(|(time, _)| time)
+    }
+
+    /// Converts the timestamp of a line, and returns the offset from UTC in which it is written.
+    pub(super) fn time_with_offset(
+        &mut self,
+        line: u64,
+        text: &str,
+    ) -> Result<(Time, Offset), Failure> {
         let parsed = self.parse(line, text)?;
         let mut dates = parsed.dates.iter().filter(|(order, _)| self.orders.contains(order));
         let Some((_, date)) = dates.next() else {
@@ -75,7 +84,7 @@ impl TimestampReader {
         }
         let date = if parsed.is_day_end { date.tomorrow().unwrap_or(*date) } else { *date };
         let moment = date.to_datetime(parsed.time);
-        let moment = match (parsed.offset, parsed.abbreviation) {
+        let instant = match (parsed.offset, parsed.abbreviation) {
             (Some(offset), _) => offset.to_timestamp(moment).ok(),
             (None, Some(name)) => {
                 let offset = zone::resolve(&name, moment, self.zone.as_ref()).ok_or_else(|| {
@@ -86,10 +95,12 @@ impl TimestampReader {
             }
             (None, None) => Some(self.local(line, text, moment)?),
         };
-        let ms = moment.and_then(|moment| u64::try_from(moment.as_millisecond()).ok());
+        let ahead = instant.map(|instant| moment.duration_since(Offset::UTC.to_datetime(instant)));
+        let ms = instant.and_then(|instant| u64::try_from(instant.as_millisecond()).ok());
         // Zero means that a reading has no time.
         let ms = ms.filter(|ms| *ms > 0);
         ms.map(Time::from_millis)
+            .zip(ahead.and_then(|ahead| Offset::try_from(ahead).ok()))
             .ok_or_else(|| Failure::usage(format!("line {line}: {text:?} is before 1970")))
     }
 

@@ -11,7 +11,7 @@ use weft_client::host::content::foreign;
 use crate::failure::Failure;
 
 /// An open destination. Dropping the value removes an incomplete file.
-pub(super) struct Destination {
+pub(crate) struct Destination {
     /// `None` for standard output.
     path: Option<PathBuf>,
     /// `FILE.part`, until the export is complete. A pipe or a device has none.
@@ -19,14 +19,14 @@ pub(super) struct Destination {
 }
 
 impl Destination {
-    pub(super) fn open(path: Option<PathBuf>) -> Result<(Self, Box<dyn Write + Send>), Failure> {
+    pub(crate) fn open(path: Option<PathBuf>) -> Result<(Self, Box<dyn Write + Send>), Failure> {
         let mut destination = Self { path: path.filter(|it| it.as_os_str() != "-"), part: None };
         let writer = destination.create().map_err(|error| destination.failure(&error))?;
         Ok((destination, writer))
     }
 
     /// Creates a file without a name, in the output folder if there is one.
-    pub(super) fn temporary_file(&self) -> io::Result<File> {
+    pub(crate) fn temporary_file(&self) -> io::Result<File> {
         match self.part.as_ref().and_then(|(part, _)| part.parent()) {
             Some(folder) => tempfile::tempfile_in(Path::new(".").join(folder)),
             None => tempfile::tempfile(),
@@ -34,7 +34,7 @@ impl Destination {
     }
 
     /// Syncs the file and gives the file its name. Returns that name.
-    pub(super) fn complete(mut self) -> Result<Option<PathBuf>, Failure> {
+    pub(crate) fn complete(mut self) -> Result<Option<PathBuf>, Failure> {
         let (Some(path), Some((part, file))) = (&self.path, &self.part) else { return Ok(None) };
         let renamed = file.sync_all().and_then(|()| weft_durable::rename(part, path));
         renamed.map_err(|error| self.failure(&error))?;
@@ -42,15 +42,13 @@ impl Destination {
         Ok(self.path.take())
     }
 
-    pub(super) fn failure(&self, error: &io::Error) -> Failure {
+    pub(crate) fn failure(&self, error: &io::Error) -> Failure {
         let name = self.path.as_deref().unwrap_or(Path::new("the export")).display();
         let cause = format!("cannot write {name}: {error}");
         match error.kind() {
             io::ErrorKind::BrokenPipe => Failure::closed(),
             io::ErrorKind::InvalidData => Failure::usage(cause),
-            _ => {
-                Failure::failed(cause).next("select a writable folder with free space: --out FILE")
-            }
+            _ => Failure::failed(cause).next("select a writable folder with free space"),
         }
     }
 

@@ -1,0 +1,77 @@
+//! `weft trace`: records events of goods, shares them with partners, and traces an item.
+//!
+//! ```text
+//! capture, withdraw   send events; input: reads a file; sheet: converts its rows
+//! show                the trace; sensors: its logger readings; recall: its recall list
+//! share, follow       partners and sources, at the machine of the gateway
+//! company             the connection to the gateway
+//! ```
+
+mod capture;
+mod company;
+mod follow;
+mod input;
+mod recall;
+mod sensors;
+mod share;
+mod sheet;
+mod show;
+mod withdraw;
+
+use weft_gateway::device::DeviceName;
+
+use self::company::CompanyArgs;
+use crate::{failure::Failure, output::Output};
+
+#[derive(Debug, clap::Args)]
+#[command(subcommand_negates_reqs = true)]
+#[command(after_help = "`weft device new NAME --company` creates a company.")]
+pub(crate) struct Args {
+    /// Lot code, serial number or container; also as (01)..(10).., EPC URN or Digital Link
+    #[arg(required = true, value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    item: Option<String>,
+    #[command(flatten)]
+    show: show::ShowArgs,
+    #[command(flatten)]
+    company: CompanyArgs,
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Store the events of spreadsheets (CSV) and EPCIS documents (JSON)
+    Capture(capture::Args),
+    /// Declare an event of your company as wrong, also to the partners that have it
+    Withdraw(withdraw::Args),
+    /// Add a partner, which then reads the events that you capture for it
+    Share(share::Args),
+    /// Let your gateway receive the events that another company shares
+    Follow(follow::Args),
+    /// End the following of another company; the received events stay
+    Unfollow {
+        /// Name of your company
+        company: DeviceName,
+        /// Your name for the other company
+        source: DeviceName,
+    },
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let (own, registry, target) =
+        (&args.company, &args.company.registry.devices, &args.company.target);
+    match (args.item, args.action) {
+        (Some(item), None) => show::run(own, &item, &args.show, output).await,
+        (None, Some(Action::Capture(args))) => capture::run(own, &args, output).await,
+        (None, Some(Action::Withdraw(args))) => withdraw::run(own, &args, output).await,
+        (None, Some(Action::Share(args))) => share::run(registry, &args, output).await,
+        (None, Some(Action::Follow(args))) => follow::run(registry, target, &args, output).await,
+        (None, Some(Action::Unfollow { company, source })) => {
+            follow::end(registry, &company, &source, output)
+        }
+        _ => {
+            Err(Failure::usage("expected either an item or a command")
+                .next("see `weft help trace`"))
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Spreadsheets of events: converts each row to one EPCIS event, or to master data.
+//!
+//! ```text
+//! columns   the meaning of each column
+//! row       the cells of a row as identifiers
+//! event     the event of a row; words: its step, unit and document type
+//! ```
+//!
+//! Invariant: the id of an event follows from the values of its row, and from the number of equal
+//! rows above. So a file that is sorted, extended or saved in another form adds no event twice.
+
+mod columns;
+mod event;
+mod row;
+#[cfg(test)]
+mod tests;
+mod words;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use clap::{Arg, builder::Resettable};
+use serde_json::Value;
+use weft_trace::{Invalid, Record, derived_id};
+
+use self::{
+    columns::{Column, Columns},
+    row::Row,
+};
+use crate::{
+    failure::Failure,
+    import::{options::FormatOptions, table::Sheet, text::TextFile},
+};
+
+pub(super) const COLUMNS_HELP: &str = "\
+Columns of a spreadsheet, with one row per event:
+  time, step               steps: commissioning, shipping, receiving, packing, unpacking, input,
+                           output, installing, removing, describe, or another step of GS1's CBV
+  gtin, lot, serial, item  the goods; item also takes (01)..(10).., a URI or a container
+  quantity, unit           the amount of a lot
+  container                the pallet, crate or truck
+  location, from, to       places
+  process                  the name that joins input and output rows
+  document, document_type  a delivery note or an order
+  logger                   for installing and removing: a stream, such as logger-7/temp
+  text                     for describe: the name of a product or a place
+  share                    the partners that read the row";
+const HEADING: &str = "Options for spreadsheets";
+
+/// Options for spreadsheets.
+#[derive(Debug, Default, clap::Args)]
+#[command(next_help_heading = HEADING, mut_args(detach_from_post))]
+pub(super) struct SheetArgs {
+    /// Meaning of a column with another name, such as Charge=lot; NAME= ignores a column
+    #[arg(long, value_name = "NAME=COLUMN", value_parser = columns::parse_meaning)]
+    column: Vec<(String, Option<Column>)>,
+    /// Step of the rows without one, such as shipping
+    #[arg(long)]
+    step: Option<String>,
+    #[command(flatten)]
+    pub(super) format: FormatOptions,
+}
+
+/// A record, and the partners that read it.
+pub(super) struct SharedRecord {
+    pub(super) record: Record,
+    pub(super) partners: BTreeSet<String>,
+}
+
+/// A table with the columns of events.
+pub(super) struct EventSheet<'a> {
+    sheet: Sheet<'a>,
+    columns: Columns,
+    default_step: Option<&'a str>,
+}
+
+impl<'a> EventSheet<'a> {
+    pub(super) fn read(file: &TextFile, args: &'a SheetArgs) -> Result<Self, Failure> {
+        let sheet = Sheet::read(file, &args.format, |name| args.meaning(name).is_some())?;
+        let columns = Columns::find(&Vec::from_iter(sheet.names()), args)?;
+        if sheet.rows().next().is_none() {
+            return Err(Failure::usage("the table has no rows").next("select another file"));
+        }
+        Ok(Self { sheet, columns, default_step: args.step.as_deref() })
+    }
+
+    /// The cells of the column `logger`.
+    pub(super) fn loggers(&self) -> BTreeSet<&str> {
+        self.sheet
+            .rows()
+            .filter_map(|(_, cells)| self.columns.assign(&cells).remove(&Column::Logger))
+            .collect()
+    }
+
+    /// Converts all rows for the company at `address`. `loggers` has the URI of each logger. Also
+    /// returns notes on cells without effect.
+    pub(super) fn records(
+        &self,
+        address: &str,
+        loggers: &BTreeMap<&str, String>,
+    ) -> Result<(Vec<SharedRecord>, Vec<String>), Failure> {
+        let times = self.sheet.times(&self.columns.positions(&[Column::Date, Column::Time]))?;
+        let quantities = self.sheet.numbers(self.columns.positions(&[Column::Quantity]).pop())?;
+        let (mut records, mut seen, mut remarks) = (Vec::new(), HashMap::new(), BTreeMap::new());
+        for (((line, cells), time), quantity) in self.sheet.rows().zip(times).zip(quantities) {
+            let cells = self.columns.assign(&cells);
+            let mut row = Row { cells, time, quantity, address, loggers, remarks: Vec::new() };
+            let record = self.record(&mut row, &mut seen);
+            records.push(record.map_err(|failure| failure.during(format!("line {line}")))?);
+            for remark in row.remarks {
+                remarks.entry(remark).or_insert(line);
+            }
+        }
+        let remarks = remarks.into_iter().map(|(remark, line)| format!("line {line}: {remark}"));
+        Ok((records, self.columns.note().into_iter().chain(remarks).collect()))
+    }
+
+    fn record(
+        &self,
+        row: &mut Row<'_>,
+        seen: &mut HashMap<String, u64>,
+    ) -> Result<SharedRecord, Failure> {
+        let step = row.take(Column::Step).or(self.default_step);
+        let step = &words::step(step.ok_or_else(|| row::missing("a step"))?)?;
+        let partners = row.take(Column::Share).unwrap_or_default().split([',', ';', '|', ' ']);
+        let partners = partners.filter(|name| !name.is_empty()).map(str::to_owned).collect();
+        let record = match step.as_str() {
+            "describe" => event::description(row)?,
+            _ => identified(event::of_row(row, step)?, seen).map_err(Failure::usage)?,
+        };
+        row.remark_on_unused(step);
+        Ok(SharedRecord { record, partners })
+    }
+}
+
+/// Gives an event its id. `seen` counts the equal events of the file.
+fn identified(mut event: Value, seen: &mut HashMap<String, u64>) -> Result<Record, Invalid> {
+    let first = Record::from_event(event.clone())?;
+    let id = first.event().map(|event| event.id().to_owned()).unwrap_or_default();
+    let count = *seen.entry(id.clone()).and_modify(|count| *count += 1).or_default();
+    let Some(members) = event.as_object_mut().filter(|_| count > 0) else { return Ok(first) };
+    members.insert("eventID".to_owned(), derived_id(format!("{id} {count}").as_bytes()).into());
+    Record::from_event(event)
+}
+
+/// Frees the options of the format from the flags and texts of `weft post`.
+fn detach_from_post(argument: Arg) -> Arg {
+    if argument.get_help_heading().is_none() {
+        return argument;
+    }
+    let argument = argument.requires(Resettable::Reset).help_heading(HEADING);
+    if argument.get_id() != "time" {
+        return argument;
+    }
+    argument.help("Column with the time; use it twice for a date column and a time column")
+}

@@ -1,0 +1,172 @@
+//! `weft trace ITEM`: prints the trace of an item, and writes recall list and trace file.
+//!
+//! Invariant: an unreadable logger fails the command only after all other results are written.
+
+use std::{
+    io::Write as _,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+use weft_client::host::{
+    machine_time,
+    time_text::{self, TimeZone},
+};
+use weft_trace::{Trace, TraceFile, format_time};
+
+use super::{
+    company::{self, CompanyArgs},
+    recall,
+    sensors::{self, LoggerSummary},
+};
+use crate::{
+    failure::Failure,
+    files::destination::Destination,
+    output::Output,
+    print::trace::{TraceText, counted},
+    query::time_zone,
+};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ShowArgs {
+    /// Only the item and its origin
+    #[arg(long)]
+    backward: bool,
+    /// Only the item and the goods that were made from it
+    #[arg(long)]
+    forward: bool,
+    /// Also list the items that were in one container with it at the same time
+    #[arg(long)]
+    contact: bool,
+    /// Only events from this time on: 2026-12-15, "2026-12-15 14:00", or a span such as 30d
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// Only events before this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    /// Read and show times in the time zone of TZ or of this machine [default: UTC]
+    #[arg(long)]
+    local: bool,
+    /// Show the id of each event
+    #[arg(long)]
+    ids: bool,
+    /// Summarize the readings of loggers for the time that they spent with the goods
+    #[arg(long)]
+    sensors: bool,
+    /// Write the recall list as CSV, with one row per lot and event; - for standard output
+    #[arg(long, value_name = "FILE")]
+    recall: Option<PathBuf>,
+    /// Write the recall list so that a spreadsheet changes no text, such as the lot 007
+    #[arg(long, requires = "recall")]
+    spreadsheet: bool,
+    /// Write a trace file with the proof of each event, for `weft verify` and the explorer
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+/// The answer of the gateway to a request with proofs.
+#[derive(Deserialize)]
+struct TraceWithFile {
+    trace: Trace,
+    file: TraceFile,
+}
+
+/// The output as JSON.
+#[derive(Serialize)]
+struct Report<'a> {
+    #[serde(flatten)]
+    trace: &'a Trace,
+    sensors: Option<&'a [LoggerSummary]>,
+}
+
+pub(super) async fn run(
+    own: &CompanyArgs,
+    item: &str,
+    args: &ShowArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    if args.out.is_some() && args.out == args.recall {
+        return Err(Failure::usage("--recall and --out name one file").next("select two files"));
+    }
+    let (client, zone) = (own.client()?, time_zone(args.local)?);
+    let options = args.options(&zone)?;
+    let answer = match args.out {
+        Some(_) => client
+            .trace(item, &options)
+            .await
+            .map(|TraceWithFile { trace, file }| (trace, Some(file))),
+        None => client.trace(item, &options).await.map(|trace| (trace, None)),
+    };
+    let (mut trace, file) = answer.map_err(company::failure)?;
+    let notes = args.write_files(&trace, file.as_ref())?;
+    let (loggers, read) = if args.sensors {
+        sensors::summarize(&own.target.client()?, &mut trace, output).await
+    } else {
+        (Vec::new(), Ok(()))
+    };
+    if args.recall.iter().chain(&args.out).all(|file| file != "-") {
+        output.show(
+            &Report { trace: &trace, sensors: args.sensors.then_some(&loggers) },
+            || {
+                let text = TraceText { trace: &trace, zone, has_ids: args.ids };
+                text.render(loggers.iter().map(|logger| logger.line(&text)))
+            },
+        )?;
+    } else {
+        trace.warnings.iter().for_each(|warning| output.note(&format!("warning: {warning}")));
+    }
+    notes.iter().for_each(|note| output.note(note));
+    read
+}
+
+impl ShowArgs {
+    fn options(&self, zone: &TimeZone) -> Result<Vec<(&'static str, String)>, Failure> {
+        let now = machine_time();
+        let parse = |flag: &str, text: Option<&str>| {
+            let time = text.map(|text| time_text::parse_past(text, now, zone)).transpose();
+            let time = time.map_err(|error| Failure::usage(error).during(flag))?;
+            Ok::<_, Failure>(time.map(|time| time.as_millis().cast_signed()))
+        };
+        let since = parse("--since", self.since.as_deref())?;
+        let until = parse("--until", self.until.as_deref())?;
+        if until.is_some() && until <= since {
+            return Err(Failure::usage("the range is empty").next("set --until after --since"));
+        }
+        let direction = if self.backward { "backward" } else { "forward" };
+        let options = [
+            ("direction", (self.backward != self.forward).then(|| direction.to_owned())),
+            ("contact", self.contact.then(|| "true".to_owned())),
+            ("sensors", self.sensors.then(|| "true".to_owned())),
+            ("proofs", self.out.is_some().then(|| "true".to_owned())),
+            ("since", since.map(format_time)),
+            ("until", until.map(format_time)),
+        ];
+        Ok(options.into_iter().filter_map(|(name, value)| Some((name, value?))).collect())
+    }
+
+    /// Returns notes for the user.
+    fn write_files(&self, trace: &Trace, file: Option<&TraceFile>) -> Result<Vec<String>, Failure> {
+        let mut notes = Vec::new();
+        if let Some(path) = &self.recall {
+            let rows = trace.recall_rows();
+            write(path, &recall::csv(&rows, self.spreadsheet)?)?;
+            notes.push(format!("wrote {}: {}", path.display(), counted(rows.len(), "row", "rows")));
+            notes.extend(recall::empty_cells(&rows));
+        }
+        if let Some((path, file)) = self.out.as_ref().zip(file) {
+            write(path, &file.to_bytes())?;
+            notes.push(format!("wrote {}; its holder can read these events", path.display()));
+            if trace.events.iter().any(|event| !event.proved) {
+                notes.push("warning: the file lacks proofs; write it again later".to_owned());
+            }
+        }
+        Ok(notes)
+    }
+}
+
+fn write(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
+    let (destination, mut writer) = Destination::open(Some(path.to_owned()))?;
+    let written = writer.write_all(bytes).and_then(|()| writer.flush());
+    written.map_err(|error| destination.failure(&error))?;
+    destination.complete().map(drop)
+}

@@ -1,0 +1,145 @@
+//! Sheets: tables whose column names the caller knows, with all cells as text.
+//!
+//! Invariant: a cell becomes a number or a time only on request, so identifiers keep each digit.
+
+use std::io::BufReader;
+
+use jiff::tz::Offset;
+use unicode_normalization::UnicodeNormalization as _;
+use weft_core::time::Time;
+
+use super::{
+    columns::Marks,
+    head,
+    layout::{Layout, SEPARATORS},
+    number::{self, Decimal},
+    records::{Record, Records},
+    rows,
+};
+use crate::{
+    failure::Failure,
+    import::{
+        options::FormatOptions,
+        text::TextFile,
+        timestamp::{TimestampReader, zone_of_name},
+    },
+};
+
+/// A table in memory.
+pub(crate) struct Sheet<'a> {
+    layout: Layout,
+    rows: Vec<Record>,
+    options: &'a FormatOptions,
+}
+
+impl<'a> Sheet<'a> {
+    /// Reads all rows below the line with the most known names.
+    pub(crate) fn read(
+        file: &TextFile,
+        options: &'a FormatOptions,
+        is_known: impl Fn(&str) -> bool,
+    ) -> Result<Self, Failure> {
+        let (head, is_cut) = head(file)?;
+        let layout = Layout::find(&head, is_cut, &locate_names(&head, options, is_known))?;
+        let mut rows: Vec<_> =
+            rows(BufReader::new(file.text()?), &layout)?.collect::<Result<_, _>>()?;
+        rows.retain(|row| !layout.is_repeated_by(row));
+        rows.iter().try_for_each(|row| layout.check(row))?;
+        for row in &mut rows {
+            row.fields = row.fields.iter().map(|cell| normal_form(plain(cell))).collect();
+        }
+        Ok(Self { layout, rows, options })
+    }
+
+    /// The column names as written.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.layout.fields.iter()
+    }
+
+    /// The line number and the cells of each row.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = (u64, Vec<&str>)> {
+        self.rows.iter().map(|row| (row.line, row.fields.iter().collect()))
+    }
+
+    /// The number in `column` of each row; `None` for an empty cell.
+    pub(crate) fn numbers(&self, column: Option<usize>) -> Result<Vec<Option<f64>>, Failure> {
+        let mut marks = Marks::default();
+        self.joined(column.as_slice()).for_each(|(line, text)| marks.add(line, &text));
+        let decimal =
+            self.options.decimal.map_or_else(|| marks.decimal(self.layout.separator), Ok)?;
+        self.convert(column.as_slice(), |line, text| {
+            let number = number::json(text, decimal).and_then(|json| json.parse().ok());
+            number.or_else(|| text.parse::<u32>().ok().map(f64::from)).ok_or_else(|| {
+                Failure::usage(format!("line {line}: {text:?} is not a number"))
+                    .next("write the number alone, and its unit in another column")
+            })
+        })
+    }
+
+    /// The time in `columns` of each row, with its offset from UTC; `None` for empty cells.
+    pub(crate) fn times(&self, columns: &[usize]) -> Result<Vec<Option<(Time, Offset)>>, Failure> {
+        let named = || columns.iter().find_map(|at| zone_of_name(self.layout.names.get(*at)?));
+        let zone = self.options.zone.clone().or_else(named);
+        let mut clock = TimestampReader::new(zone, self.options.time_format);
+        self.convert(columns, |line, text| clock.learn(line, text))?;
+        // This pass finds the hours that occur twice.
+        self.convert(columns, |line, text| clock.time(line, text))?;
+        clock.check()?;
+        self.convert(columns, |line, text| clock.time_with_offset(line, text))
+    }
+
+    fn convert<T>(
+        &self,
+        columns: &[usize],
+        mut convert: impl FnMut(u64, &str) -> Result<T, Failure>,
+    ) -> Result<Vec<Option<T>>, Failure> {
+        self.joined(columns)
+            .map(|(line, text)| (!text.is_empty()).then(|| convert(line, &text)).transpose())
+            .collect()
+    }
+
+    fn joined(&self, columns: &[usize]) -> impl Iterator<Item = (u64, String)> {
+        self.rows.iter().map(move |row| {
+            let cells = columns.iter().filter_map(|at| row.fields.get(*at));
+            (row.line, Vec::from_iter(cells.filter(|cell| !cell.is_empty())).join(" "))
+        })
+    }
+}
+
+/// Sets the separator and the first line that give the most known names, if those are several.
+fn locate_names(
+    head: &str,
+    options: &FormatOptions,
+    is_known: impl Fn(&str) -> bool,
+) -> FormatOptions {
+    let (mut found, mut most) = (options.clone(), 1);
+    for separator in options.separator.map_or(SEPARATORS.to_vec(), |declared| vec![declared]) {
+        for record in Records::new(head.as_bytes(), separator, 0).map_while(Result::ok) {
+            let count = record.fields.iter().filter(|name| is_known(name)).count();
+            if count > most && options.header.is_none_or(|line| line == record.line) {
+                (found.separator, found.header, most) = (Some(separator), Some(record.line), count);
+            }
+        }
+    }
+    found
+}
+
+/// One spelling of texts that look equal: composed accents, and plain single spaces between words.
+/// A narrow space between digits stays, because it groups the digits of a number.
+fn normal_form(cell: &str) -> String {
+    if [Decimal::Point, Decimal::Comma].iter().any(|mark| number::json(cell, *mark).is_some()) {
+        return cell.to_owned();
+    }
+    let words = cell.split(|one: char| one.is_whitespace() || "\0\u{200b}\u{feff}".contains(one));
+    Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ").nfc().collect()
+}
+
+/// Removes the marks that keep digits as text in a spreadsheet (`="007"`, `'007`), and the marks
+/// of an empty cell. `#12` and `Na` can be codes, so they stay.
+fn plain(cell: &str) -> &str {
+    const EMPTY: [&str; 12] =
+        ["-", "--", "–", "—", "NA", "N/A", "n/a", "#N/A", "NULL", "null", "NaN", "None"];
+    let formula = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
+    let digits = || cell.strip_prefix('\'').filter(|rest| rest.starts_with(char::is_numeric));
+    if EMPTY.contains(&cell) { "" } else { formula.or_else(digits).unwrap_or(cell) }
+}

@@ -1,0 +1,90 @@
+//! A trace as text, for `weft trace` and `weft verify`.
+//!
+//! Invariant: the text of a company can add no line.
+
+use jiff::{Timestamp, tz::TimeZone};
+use weft_client::host::content::foreign;
+use weft_trace::{Direction, Stay, Trace, TracedEvent};
+
+/// Width to which names are padded. A longer name shifts its own line only.
+const COLUMN_CHARS_MAX: usize = 24;
+
+/// A trace with the options of its display.
+pub(crate) struct TraceText<'a> {
+    pub(crate) trace: &'a Trace,
+    pub(crate) zone: TimeZone,
+    pub(crate) has_ids: bool,
+}
+
+impl TraceText<'_> {
+    /// The whole text, with the lines of `sensors` before the warnings.
+    pub(crate) fn render(&self, sensors: impl IntoIterator<Item = String>) -> String {
+        let Trace { item, events, contents, contacts, warnings, .. } = self.trace;
+        let name = Some(self.trace.name(item)).filter(|name| *name != item.label());
+        let proved = events.iter().filter(|event| event.proved).count();
+        let companies = counted(self.trace.companies(), "company", "companies");
+        [
+            section("item", [format!("{item}  {}", name.unwrap_or_default())]),
+            section("backward", self.events(Direction::Backward)),
+            section("forward", self.events(Direction::Forward)),
+            section("contents", contents.iter().map(|stay| self.stay(stay))),
+            section("contact", contacts.iter().map(|stay| self.stay(stay))),
+            section("sensors", sensors),
+            section("warning", warnings.iter().cloned()),
+            format!(
+                "{} of {companies}, {proved} proved\n",
+                counted(events.len(), "event", "events")
+            ),
+        ]
+        .concat()
+    }
+
+    pub(crate) fn interval(&self, from_ms: i64, until_ms: Option<i64>) -> String {
+        match until_ms {
+            Some(until_ms) => format!("{} to {}", self.time(from_ms), self.time(until_ms)),
+            None => format!("since {}", self.time(from_ms)),
+        }
+    }
+
+    fn events(&self, direction: Direction) -> impl Iterator<Item = String> {
+        let events = &self.trace.events;
+        let width = |text: fn(&TracedEvent) -> &str| {
+            let longest = events.iter().map(|event| text(event).chars().count()).max();
+            longest.unwrap_or(0).min(COLUMN_CHARS_MAX)
+        };
+        let (names, steps) = (width(|event| &event.company.name), width(|event| &event.step));
+        events.iter().filter(move |event| event.direction == direction).map(move |event| {
+            let TracedEvent { company, step, summary, id, .. } = event;
+            let time = self.time(event.time);
+            let mut line = format!("{time}  {:names$}  {step:steps$}  {summary}", company.name);
+            line.extend(event.corrected.then_some(" (corrected)"));
+            line.extend((!event.proved).then_some(" (not proved)"));
+            line.extend(self.has_ids.then(|| format!("  {id}")));
+            line
+        })
+    }
+
+    fn stay(&self, Stay { item, container, from, until, .. }: &Stay) -> String {
+        format!("{}  {item} in {}", self.interval(*from, *until), self.trace.name(container))
+    }
+
+    fn time(&self, ms: i64) -> String {
+        let Ok(instant) = Timestamp::from_millisecond(ms) else { return format!("{ms} ms") };
+        let offset = self.zone.to_offset(instant);
+        let local = offset.to_datetime(instant);
+        let zone = if offset.is_zero() { "Z".to_owned() } else { offset.to_string() };
+        format!("{} {:02}:{:02}{zone}", local.date(), local.hour(), local.minute())
+    }
+}
+
+/// Lines with a title in front of the first one.
+pub(crate) fn section(mut title: &str, lines: impl IntoIterator<Item = String>) -> String {
+    String::from_iter(lines.into_iter().map(|line| {
+        format!("{:<9} {}\n", std::mem::take(&mut title), foreign::line(line.trim_end()))
+    }))
+}
+
+/// A number with its noun.
+pub(crate) fn counted(count: usize, singular: &str, plural: &str) -> String {
+    format!("{count} {}", if count == 1 { singular } else { plural })
+}

@@ -1,0 +1,60 @@
+//! `weft trace`: from a spreadsheet to the trace file of a partner, with the exit codes.
+
+use super::{private::wait_until, *};
+
+const EVENTS: &str = "\
+time,step,item,lot,container,logger,share
+2025-12-17 10:00Z,installing,,,crate-1,thermo-1/temp,shop
+2025-12-17 12:00Z,packing,berries,B1217,crate-1,,shop
+2025-12-17 12:30Z,packing,plums,B1217,crate-2,,
+2025-12-17 14:00Z,shipping,,,crate-1,,shop
+2025-12-17 17:00Z,unpacking,,,crate-1,,shop
+";
+
+#[test]
+fn a_partner_traces_and_proves_the_shared_rows() {
+    let dev = Dev::start();
+    let (gateway, port) = (dev.gateway["http"].as_str().unwrap(), base_port());
+    for name in ["shop", "packer"] {
+        let addresses = format!("--gateway {gateway} --listen 127.0.0.1:{port}");
+        dev.run(&format!("device new {name} --company {addresses} {ANN}")).ok();
+    }
+    fs::write(dev.path("events.csv"), EVENTS).unwrap();
+    dev.local("trace capture events.csv").fails(2, &["\"shop\"", "weft trace share"]);
+    dev.local("trace B1217").fails(5, &["B1217"]);
+    let share = || dev.field("trace share packer shop", "grant");
+    assert_eq!(share(), share());
+    let [first, second] = [(); 2].map(|()| dev.lines("trace capture events.csv").remove(0));
+    assert_eq!([&first["stored"], &second["stored"]], [5, 0]);
+    dev.local("trace B1217").fails(2, &["berries", "plums"]);
+    dev.local("trace B1217 --company-token wrong").fails(4, &["WEFT_TRACE_TOKEN"]);
+    dev.local(&format!("trace B1217 --company {gateway}/epcis/other")).fails(2, &["no token"]);
+
+    let withdraw = format!("trace withdraw {}", first["events"][3].as_str().unwrap());
+    dev.local(&format!("{withdraw} --company shop")).fails(5, &["no event"]);
+    dev.local(&withdraw).ok();
+    let trace = "trace B1217 --company shop --sensors --out b.trace";
+    log_temperatures(&dev, gateway);
+    wait_until(|| dev.local(trace).out.contains("2 events of 1 company, 2 proved"));
+    let shown = dev.local(trace).ok();
+    assert!(shown.contains("2 readings  temp min 3  max 9  longest gap 4 hours"), "{shown}");
+
+    let verify = || dev.local("verify b.trace --committee weft-dev/genesis.toml");
+    assert!(verify().ok().contains("2 events of 1 company, 2 proved"));
+    let file = fs::read_to_string(dev.path("b.trace")).unwrap();
+    assert!(!file.contains("plums"));
+    fs::write(dev.path("b.trace"), file.replace("T17:00", "T16:00")).unwrap();
+    verify().fails(6, &["invalid trace file"]);
+}
+
+/// Sends readings from just before the packing until the unpacking.
+fn log_temperatures(dev: &Dev, gateway: &str) {
+    const PACKED_S: i64 = 1_765_972_800;
+    let pack = [(-1, 20), (0, 3), (3_600, 9), (18_000, 21)].map(
+        |(after, value)| serde_json::json!({ "n": "temp", "t": PACKED_S + after, "v": value }),
+    );
+    let (address, token) = (gateway.trim_start_matches("http://"), dev.gateway["token"].as_str());
+    http(address, "POST", "/up/thermo-1/temp", token.unwrap(), &Value::from(pack).to_string())
+        .unwrap();
+    wait_until(|| dev.run("read thermo-1/temp").out.ends_with("21\n"));
+}
