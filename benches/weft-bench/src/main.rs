@@ -31,6 +31,7 @@ mod signatures;
 mod stats;
 mod sync;
 mod testnet;
+mod trace;
 mod usage;
 mod wide_area;
 mod workload;
@@ -98,6 +99,8 @@ enum Bench {
     Access(access::Args),
     /// Run agreements while nodes are killed, and measure the time from a reading to its webhook
     Agree(agree::Args),
+    /// Measure traces in a large store, and check the events of a gateway that is killed
+    Trace(trace::Args),
     /// Change the committee or lose disks under load, and measure the pause
     Committee(epochs::CommitteeArgs),
     /// Upgrade a network node by node under load
@@ -126,6 +129,7 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Bench::Sync(args) => sync::run(args, output).await,
         Bench::Market(args) => market::run(args, output).await,
         Bench::Access(args) => access::run(args, output).await,
+        Bench::Trace(args) => trace::run(args, output).await,
         Bench::Agree(args) => agree::run(args, output).await,
         Bench::Committee(args) => epochs::committee(args, output).await,
         Bench::Upgrade(args) => epochs::upgrade(args, output).await,

@@ -7,6 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
+use serde_json::Value;
 use tokio::task::spawn_blocking;
 use weft_cli::{
     failure::Failure,
@@ -113,6 +114,21 @@ pub(super) async fn spawn(
     let last = log_text.lines().last().unwrap_or("no message").to_owned();
     Err(Failure::failed(format!("the {what} did not start: {last}"))
         .next(format!("check {}", log.display())))
+}
+
+/// Runs `weft` in `dir`, and returns a text field of its output.
+pub(super) async fn command(dir: &Path, line: &str, field: &str) -> Result<String, Failure> {
+    let mut command = Command::new(program::find("weft"));
+    command.args(line.split(' ')).arg("--json").stdin(Stdio::null());
+    command.current_dir(dir).env_remove("WEFT_DEVICES").env("WEFT_CONTEXT", "");
+    let ended = spawn_blocking(move || command.output()).await.map_err(Failure::failed)?;
+    let ended = ended.map_err(Failure::failed)?;
+    if !ended.status.success() {
+        let errors = String::from_utf8_lossy(&ended.stderr);
+        return Err(Failure::failed(format!("`weft {line}` failed: {}", errors.trim())));
+    }
+    let value: Value = serde_json::from_slice(&ended.stdout).map_err(Failure::failed)?;
+    Ok(value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned())
 }
 
 fn start_with(output: Stdio, args: &[String], log: &Path) -> Result<ChildProcess, Failure> {

@@ -2,14 +2,11 @@
 
 use std::{
     path::{Path, PathBuf},
-    process::{Command, Stdio},
     sync::Arc,
 };
 
 use rumqttc::{AsyncClient, MqttOptions, QoS};
-use serde_json::Value;
-use tokio::task::spawn_blocking;
-use weft_cli::{failure::Failure, program};
+use weft_cli::failure::Failure;
 use weft_client::host::market::BuyerEndpoint;
 use weft_core::{
     address::{Address, NetworkKind},
@@ -24,7 +21,7 @@ use weft_node::key_file::Seed;
 use weft_testing::ChildProcess;
 
 use crate::{
-    process::{free_ports, spawn},
+    process::{command, free_ports, spawn},
     testnet::Testnet,
 };
 
@@ -139,19 +136,4 @@ impl Fixture {
         let stream = StreamName::parse(STREAM).map_err(Failure::failed)?;
         Ok(Query::Chunks(ChunkQuery { grant, stream, next, follow: false }))
     }
-}
-
-/// Runs `weft` in `dir`, and returns a text field of its output.
-async fn command(dir: &Path, line: &str, field: &str) -> Result<String, Failure> {
-    let mut command = Command::new(program::find("weft"));
-    command.args(line.split(' ')).arg("--json").stdin(Stdio::null());
-    command.current_dir(dir).env_remove("WEFT_DEVICES");
-    let ended = spawn_blocking(move || command.output()).await.map_err(Failure::failed)?;
-    let ended = ended.map_err(Failure::failed)?;
-    if !ended.status.success() {
-        let errors = String::from_utf8_lossy(&ended.stderr);
-        return Err(Failure::failed(format!("`weft {line}` failed: {}", errors.trim())));
-    }
-    let value: Value = serde_json::from_slice(&ended.stdout).map_err(Failure::failed)?;
-    Ok(value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned())
 }

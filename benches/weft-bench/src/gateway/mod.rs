@@ -11,7 +11,7 @@ mod devices;
 pub(crate) mod disable;
 mod fleet;
 mod ledger;
-mod process;
+pub(crate) mod process;
 mod report;
 mod throughput;
 

@@ -24,49 +24,50 @@ use crate::{
 const PORTS: std::ops::Range<u16> = 21_000..25_000;
 
 /// Files of the gateway.
-pub(super) struct Files(Folder);
+pub(crate) struct Files(Folder);
 
 impl Files {
     /// Uses `dir`, or creates a temporary folder.
-    pub(super) fn make(dir: Option<&Path>, stamp: u64) -> Result<Self, Failure> {
+    pub(crate) fn make(dir: Option<&Path>, stamp: u64) -> Result<Self, Failure> {
         Folder::create(dir, &format!("weft-bench-gateway-{stamp}")).map(Self)
     }
 
-    pub(super) fn dir(&self) -> &Path {
+    pub(crate) fn dir(&self) -> &Path {
         self.0.path()
     }
 
-    pub(super) fn devices(&self) -> PathBuf {
+    pub(crate) fn devices(&self) -> PathBuf {
         self.dir().join("devices.toml")
     }
 
-    pub(super) fn key(&self) -> PathBuf {
+    pub(crate) fn key(&self) -> PathBuf {
         self.dir().join("gateway.key")
     }
 
     /// Log file of the gateway.
-    pub(super) fn log(&self) -> PathBuf {
+    pub(crate) fn log(&self) -> PathBuf {
         self.dir().join("gateway.log")
     }
 
-    pub(super) fn remove_if_temporary(&self) {
+    pub(crate) fn remove_if_temporary(&self) {
         self.0.remove_if_temporary();
     }
 }
 
 /// A running gateway. Killed when dropped.
-pub(super) struct Process {
+pub(crate) struct Process {
     child: ChildProcess,
     args: Vec<String>,
     log: PathBuf,
     mqtt_port: u16,
+    http_port: u16,
     /// Bytes written by earlier processes.
     written_bytes: u64,
 }
 
 impl Process {
     /// Starts a gateway and waits until it accepts connections.
-    pub(super) async fn start(files: &Files, node: &str, more: &[String]) -> Result<Self, Failure> {
+    pub(crate) async fn start(files: &Files, node: &str, more: &[String]) -> Result<Self, Failure> {
         let mut free =
             PORTS.filter(|port| is_tcp_free(loopback(*port)) && is_udp_free(loopback(*port)));
         let mut place = || {
@@ -90,21 +91,26 @@ impl Process {
         args.extend(more.iter().flat_map(|set| ["--set".to_owned(), set.clone()]));
         let log = files.log();
         let child = spawn("gateway", &args, &log).await?;
-        Ok(Self { child, args, log, mqtt_port, written_bytes: 0 })
+        Ok(Self { child, args, log, mqtt_port, http_port: http, written_bytes: 0 })
     }
 
     /// Process id of the gateway.
-    pub(super) fn id(&self) -> u32 {
+    pub(crate) fn id(&self) -> u32 {
         self.child.id()
     }
 
     /// MQTT port of the gateway.
-    pub(super) const fn mqtt_port(&self) -> u16 {
+    pub(crate) const fn mqtt_port(&self) -> u16 {
         self.mqtt_port
     }
 
+    /// HTTP port of the gateway.
+    pub(crate) const fn http_port(&self) -> u16 {
+        self.http_port
+    }
+
     /// Kills the gateway and starts it again. Returns how long it was unavailable.
-    pub(super) async fn kill_and_start(&mut self) -> Result<Duration, Failure> {
+    pub(crate) async fn kill_and_start(&mut self) -> Result<Duration, Failure> {
         self.check()?;
         self.written_bytes = self.written_bytes()?;
         let began = Instant::now();
@@ -114,12 +120,12 @@ impl Process {
     }
 
     /// Bytes written to disk by all processes of the gateway.
-    pub(super) fn written_bytes(&self) -> Result<u64, Failure> {
+    pub(crate) fn written_bytes(&self) -> Result<u64, Failure> {
         Ok(self.written_bytes + Usage::of(self.child.id())?.written_bytes)
     }
 
     /// Fails if the gateway has stopped by itself.
-    pub(super) fn check(&mut self) -> Result<(), Failure> {
+    pub(crate) fn check(&mut self) -> Result<(), Failure> {
         match self.child.ended() {
             Ok(None) => Ok(()),
             ended => Err(Failure::failed(format!("the gateway stopped by itself: {ended:?}"))
