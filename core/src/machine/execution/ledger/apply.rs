@@ -44,6 +44,9 @@ impl Ledger {
                 None => remove(&change.key, self.snapshot, tables),
             }
             object_index::update(change.before.as_ref(), change.after.as_ref(), tables);
+            if let Some(due) = change.after.as_ref().and_then(object_index::due) {
+                self.quiet_until = self.quiet_until.min(due);
+            }
             if let (Some(Object::Module(expired)), None) = (&change.before, &change.after) {
                 self.modules.forget(&expired.id);
             }

@@ -10,7 +10,7 @@ use super::{
     Ledger, Moment, agreements, devices,
     market::{MarketEffect, ObjectChange},
     object,
-    object_index::due_between,
+    object_index::{due_between, next_due},
     plan::{Effect, paid},
 };
 use crate::{
@@ -29,6 +29,9 @@ const TIMERS_AT_ONCE: usize = 64;
 impl Ledger {
     /// Runs the timers and settles the objects that were due before the time of this record.
     pub(crate) fn settle_due(&mut self, at: Moment, tables: &mut Tables<'_>) {
+        if at.time <= self.quiet_until {
+            return;
+        }
         if self.config.protocol >= PROTOCOL_AGREEMENTS {
             self.run_timers(at, tables);
         }
@@ -56,6 +59,8 @@ impl Ledger {
             };
             self.write(effect, tables);
         }
+        let next_timer = next_due(Table::Timers, self.timers_from, tables);
+        self.quiet_until = next_due(Table::Due, self.due_from, tables).min(next_timer);
     }
 
     /// Runs due timers while the compute budget lasts. The others wait for later records.

@@ -89,6 +89,8 @@ pub(crate) struct Ledger {
     due_from: Time,
     /// The same for the next timer.
     timers_from: Time,
+    /// No change and no timer is due up to this time, so most records need no search.
+    quiet_until: Time,
     members: devices::MemberCache,
     modules: agreements::Modules,
 }
@@ -129,9 +131,19 @@ impl Ledger {
     }
 
     fn new(config: Arc<NetworkConfig>, supply: Amount, snapshot: Option<CommitIndex>) -> Self {
-        let (total, due_from, timers_from) = (supply.0.into(), Time::ZERO, Time::ZERO);
+        let (total, [due_from, timers_from, quiet_until]) = (supply.0.into(), [Time::ZERO; 3]);
         let (members, modules) = Default::default();
-        Self { config, supply, total, snapshot, due_from, timers_from, members, modules }
+        Self {
+            config,
+            supply,
+            total,
+            snapshot,
+            due_from,
+            timers_from,
+            quiet_until,
+            members,
+            modules,
+        }
     }
 
     /// Executes one body, in the record `at`.

@@ -41,7 +41,7 @@ pub(super) fn update(before: Option<&Object>, after: Option<&Object>, tables: &m
 }
 
 /// The ledger time after which an object is due.
-fn due(object: &Object) -> Option<Time> {
+pub(super) fn due(object: &Object) -> Option<Time> {
     match object {
         Object::Listing(one) => Some(one.offer.expiry),
         Object::Channel(one) => Some(one.due()),
@@ -89,15 +89,21 @@ pub(super) fn due_between(
     limit: usize,
     tables: &Tables<'_>,
 ) -> Vec<ObjectKey> {
-    let (from, to) = (from.as_millis().to_be_bytes(), to.as_millis().to_be_bytes());
-    let is_due = |place: &[u8]| place.get(..8) < Some(to.as_slice());
-    // Mostly nothing is due, and one record is enough to see that.
-    if !tables.range(table, &from, 1).iter().any(|(place, _)| is_due(place)) {
+    if next_due(table, from, tables) >= to {
         return Vec::new();
     }
+    let (from, to) = (from.as_millis().to_be_bytes(), to.as_millis().to_be_bytes());
+    let is_due = |place: &[u8]| place.get(..8) < Some(to.as_slice());
     let found = tables.range(table, &from, limit);
     let due = found.iter().take_while(|(place, _)| is_due(place));
     due.map(|(_, key)| key_at(key)).collect()
+}
+
+/// The first instant in `table` at or after `from`, or the end of time.
+pub(super) fn next_due(table: Table, from: Time, tables: &Tables<'_>) -> Time {
+    let first = tables.range(table, &from.as_millis().to_be_bytes(), 1).pop();
+    let instant = first.and_then(|(place, _)| place.first_chunk().copied());
+    Time::from_millis(instant.map_or(u64::MAX, u64::from_be_bytes))
 }
 
 /// The ids that an index has under one prefix.
