@@ -34,7 +34,6 @@ use core::cmp::Ordering;
 use super::{
     components::Components,
     consensus::CheckpointStatus,
-    execution::Execution,
     interface::{Context, Source, SubmitRefusal, Timer},
     mempool::ReadyTx,
     network::Item,
@@ -173,7 +172,7 @@ impl Components {
                 }
             }
             let Some(mut ready) = entering.pop() else { break };
-            ready.flow = Execution::flow(&ready.tx.transaction().body, &cx.tables());
+            ready.flow = self.flow_of(&ready, cx);
             let in_flight = self.dag.citations.in_flight();
             if self.mempool.scheduler.try_admit(cx.now, in_flight, &ready) {
                 admitted.push(ready);

@@ -6,14 +6,15 @@ use proptest::prelude::*;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng as _};
 use weft_core::{
     digest::TxId,
-    machine::{Event, Input, Limits, Source, SubmitRefusal},
+    machine::{Event, Input, Limits, Source, SubmitRefusal, ToNet},
+    message::Message,
     time::Span,
     units::Position,
 };
 
 use crate::{
     drawing::{TestTangle, attach, body, drawn},
-    node::Node,
+    node::{Node, PEER},
 };
 
 /// A random order of all transactions in `drawn`, with some repeated.
@@ -176,4 +177,35 @@ fn waiting_transactions_are_limited_in_bytes_and_age() {
         }
         assert_eq!(edges(&node).len(), 40);
     }
+}
+
+/// The answer to such a request would count against the peer.
+#[test]
+fn announced_transaction_is_not_requested_after_its_arrival() {
+    let slow = Limits { take_bytes_per_s: 1, take_bytes_burst: 1, ..Limits::default() };
+    // They are attached, rejected as redundant, or queued. The last one never arrives.
+    let all: Vec<_> = (0..7).map(|nonce| attach(body("a"), [TxId::ZERO; 2], nonce)).collect();
+    for limits in [Limits::default(), slow] {
+        let mut node = Node::new(limits);
+        let message = Message::Have(all.iter().map(|tx| tx.id()).collect());
+        node.input(Input::Message { from: PEER, message });
+        node.group(all[..6].iter().map(Node::gossip));
+        let requested = node.wait(Span::from_secs(5)).into_iter().flat_map(|sent| match sent {
+            ToNet::Ask { message: Message::GetTransactions(ids), .. } => ids,
+            _ => Vec::new(),
+        });
+        assert_eq!(requested.collect::<Vec<_>>(), [all[6].id()]);
+    }
+}
+
+#[test]
+fn issuer_does_not_wait_behind_repeats_of_its_body() {
+    let slow = Limits { take_bytes_per_s: 5_000, take_bytes_burst: 1, ..Limits::default() };
+    let mut node = Node::new(slow);
+    let attachment = |(content, nonce)| attach(body(content), [TxId::ZERO; 2], nonce);
+    let all = [("a", 0), ("a", 1), ("a", 2), ("a", 3), ("b", 0)].map(attachment);
+    node.group(all.iter().map(Node::gossip));
+    node.wait(Span::from_secs(10));
+    assert_eq!(node.store.log.len(), 5);
+    assert!(node.store.log[..3].iter().any(|entry| entry.id == all[4].id()));
 }

@@ -148,7 +148,6 @@ impl Gossip {
         mesh: Mesh<'_>,
         out: &mut Outbox,
     ) -> Time {
-        self.handle_arrival(&tx.id());
         let enters_mesh = !from.is_some_and(|from| mesh.contains(&from));
         let receivers = mesh.receivers(&tx.id(), from, |peer| self.links.contains_key(peer));
         for (peer, link) in &mut self.links {

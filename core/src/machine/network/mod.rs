@@ -85,8 +85,10 @@ impl Network {
         }
     }
 
-    /// Ends the requests for a transaction that is here, or that is not needed.
+    /// Ends the requests for a transaction that is here, or that is not needed. An announcement
+    /// would start a new one, whose answer would count as empty.
     pub(crate) fn end_requests(&mut self, id: TxId) {
+        self.gossip.handle_arrival(&id);
         self.requests.complete(Item::Ancestors(id));
         self.requests.complete(Item::Transaction(id));
     }
@@ -102,9 +104,7 @@ impl Network {
         cx: &mut Context<'_>,
     ) {
         let is_new = match source {
-            Source::Answer(peer) if self.requests.is_bulk(&peer) => {
-                return self.gossip.handle_arrival(&tx.id());
-            }
+            Source::Answer(peer) if self.requests.is_bulk(&peer) => return,
             Source::Answer(_) => false,
             Source::Gossip(_) => cx.now.since(since) <= cx.shared.limits.graft_delay,
             Source::Local => true,

@@ -10,8 +10,9 @@ use super::super::{
     network::Item,
 };
 use crate::{
+    address::Address,
     admit::Verified,
-    digest::{NodeId, TxId},
+    digest::{KeyId, NodeId, TxId},
     keys::PublicKey,
 };
 
@@ -100,10 +101,19 @@ impl Components {
         cx.out.events.push(Event::KeyKnown(id));
     }
 
+    /// The flow of a transaction in fair queueing. Any peer can attach a live body again, so that
+    /// is not charged to the issuer.
+    pub(super) fn flow_of(&self, ready: &ReadyTx, cx: &mut Context<'_>) -> Address {
+        let is_repeated = !self.dag.tangle.attachments(&ready.tx.body_id()).is_empty();
+        if is_repeated && ready.source != Source::Local {
+            return Address::of(KeyId::ZERO);
+        }
+        Execution::flow(&ready.tx.transaction().body, &cx.tables())
+    }
+
     /// Adds a transaction to the admission queue.
     pub(super) fn enqueue(&mut self, ready: ReadyTx, cx: &mut Context<'_>) {
         let id = ready.tx.id();
-        self.network.gossip.handle_arrival(&id);
         self.network.end_requests(id);
         let weight = Execution::weight(&ready.flow, cx.shared.limits.shares, &cx.tables());
         self.mempool.enqueue(ready, weight, cx);
