@@ -49,6 +49,8 @@ pub(crate) fn bounds(node: &Node) -> Result<(), Violation> {
     // The oldest transactions leave only after all attached ones are stored.
     let live_max = limits.live_count_max as u64 + node.attached_last;
     let fixed = status.peers.iter().filter(|peer| peer.fixed).count();
+    // A validator connects to its whole committee, also beyond the setting.
+    let peers_max = limits.peers_max.max(status.epoch.validators.len());
     let within = [
         ("waiting bytes", status.waiting_bytes, limits.waiting_bytes_max),
         ("queued bytes", status.queued_bytes, limits.queue_bytes_max),
@@ -58,7 +60,7 @@ pub(crate) fn bounds(node: &Node) -> Result<(), Violation> {
         ("live bytes", status.live_bytes, limits.live_bytes_max),
         ("tips", status.tip_count as u64, limits.tips_max as u64),
         ("announced tips", status.tips.len() as u64, limits.tips_shown as u64),
-        ("peers", (status.peers.len() - fixed) as u64, limits.peers_max as u64),
+        ("peers", (status.peers.len() - fixed) as u64, peers_max as u64),
         ("addresses", status.known_addresses as u64, limits.addresses_max as u64),
         ("held bytes", node.held_bytes() as u64, HeldLimits::default().bytes_per_peer),
         ("idle wake-ups in a second", node.step_stats.idle_max, IDLE_MAX),
