@@ -11,6 +11,7 @@ from typing import Any
 
 # Text for people, and what changes by itself: only the type of these fields is promised.
 LOOSE = {
+    "busy_ms",
     "buy",
     "cause",
     "certified",
