@@ -14,12 +14,9 @@ use crate::{
 };
 
 /// Number of rounds below an own checkpoint whose checkpoints are sent along, if the validator does
-/// not show that it has them.
-const RECENT_ROUNDS: u64 = 6;
-
-/// The newest of those rounds, which are left out. The references of a distant validator arrive
-/// that late, and each other validator would send it a copy meanwhile.
-const UNCONFIRMED_ROUNDS: u64 = 3;
+/// not show that it has them. The last round is left out, because no checkpoint can reference it
+/// yet.
+const RECENT_ROUNDS: u64 = 4;
 
 impl Consensus {
     /// Sends an own checkpoint to all connected validators, with recent ones that they may lack.
@@ -32,7 +29,7 @@ impl Consensus {
         let oldest = Round(own.round().0.saturating_sub(RECENT_ROUNDS));
         let recent = self.engine.accepted_from(oldest).map(|one| one.reference());
         let recent: Vec<CheckpointRef> =
-            recent.take_while(|one| one.round.0 + UNCONFIRMED_ROUNDS < own.round().0).collect();
+            recent.take_while(|reference| reference.round.0 + 1 < own.round().0).collect();
         for peer in connected {
             let Some(author) = cx.shared.committee.author_of(&peer) else { continue };
             self.known.note(author, own.reference());
