@@ -229,7 +229,11 @@ impl Components {
         // A failed read returns "not found". A machine restored from that, or a panic over it, must
         // not count: the disk is the cause.
         self.store.health()?;
-        Ok((restored?, retrying))
+        let (mut machine, store) = (restored?, self.store.clone());
+        if let Some(writes) = machine.take_initial_writes() {
+            blocking(move || store.commit(&writes, false)).await??;
+        }
+        Ok((machine, retrying))
     }
 
     async fn start_indexer(

@@ -71,7 +71,7 @@ pub struct Machine {
     timers: Timers,
     random: ChaCha8Rng,
     now: Time,
-    /// Records of a new store, written with its first batch.
+    /// Records that the store lacks at the start, written with the first batch.
     initial: Option<Records>,
 }
 
@@ -90,6 +90,12 @@ impl Machine {
             Restored::read(setup, now, reads);
         let initial = (!initial.is_empty()).then_some(initial);
         Self { shared, components, timers, random, now, initial }
+    }
+
+    /// The writes that the first input would add to its outbox. A caller that shows the status
+    /// before that input takes and commits them first.
+    pub fn take_initial_writes(&mut self) -> Option<Batch> {
+        self.initial.take().map(|records| Batch { records, ..Batch::default() })
     }
 
     /// Handles one input. Its output is added to `out`, which the caller empties in order before it

@@ -65,7 +65,7 @@ pub(super) struct Restored {
     pub(super) components: Components,
     pub(super) timers: Timers,
     pub(super) random: ChaCha8Rng,
-    /// Records that a new store lacks.
+    /// Records that the store lacks: the genesis, or the newest certificate.
     pub(super) initial: Records,
 }
 
@@ -88,7 +88,10 @@ impl Restored {
             horizons: tables.horizons(),
             prune_below: CommitIndex::ZERO,
         };
-        let execution = read_execution(&shared, &mut tables);
+        let mut execution = read_execution(&shared, &mut tables);
+        let engine = read_engine(&shared, &tables);
+        let accepted: Vec<_> = engine.accepted().map(|one| one.checkpoint()).collect();
+        execution.restore_certificate(&accepted, &shared.committee, &mut tables);
         let open_bodies = OpenBodies::restore(now, execution.anchor.round, &mut tables);
         let is_lost = tables.state_bytes(StateKey::Syncing).is_some();
         let limits = &shared.limits;
@@ -99,7 +102,7 @@ impl Restored {
                 scheduler: Scheduler::new(limits),
             },
             dag: empty_dag(&shared, IdHasher::from_seed(seed)),
-            consensus: Consensus::new(read_engine(&shared, &tables), &shared, &tables),
+            consensus: Consensus::new(engine, &shared, &tables),
             execution,
             epochs: EpochChange::default(),
             sync: StateSync::new(is_lost),

@@ -9,7 +9,11 @@ mod upgrade;
 
 use std::sync::Arc;
 
-use weft_core::{epoch::NetworkConfig, machine::Status, time::Span};
+use weft_core::{
+    epoch::NetworkConfig,
+    machine::{Archive, Status},
+    time::Span,
+};
 use weft_simulations::{
     Links, Settings, World,
     world::{
@@ -149,5 +153,28 @@ fn stopped_validator_delays_a_change_until_it_leaves_the_window() {
     let waited = status(&world, 1).epoch.current.start.count() - stopped;
     assert!((63..70).contains(&waited), "{waited} rounds");
     world.fault(&Fault::Restart(0));
+    conclude(&mut world);
+}
+
+#[test]
+fn restart_without_a_quorum_keeps_the_newest_certificate() {
+    let mut world = started(local(14, 4), 4, secs(10));
+    for changes in [&[][..], &[Change::Protocol(3)], &[Change::Weight(1, 2)]] {
+        if !changes.is_empty() {
+            change(&mut world, changes);
+        }
+        world.run(secs(1)).unwrap();
+        let certified = status(&world, 0).certified;
+        // Later checkpoints sync the votes to the disk.
+        world.run(ms(200)).unwrap();
+        (0..4).for_each(|node| world.fault(&Fault::Crash(node)));
+        world.fault(&Fault::Restart(0));
+        world.run(ms(100)).unwrap();
+        let restored = status(&world, 0).certified;
+        assert!(restored >= certified, "{changes:?}: {restored} after {certified}");
+        assert!(Archive::new(world.node(0).store()).certificate(restored).is_some());
+        (1..4).for_each(|node| world.fault(&Fault::Restart(node)));
+        world.run(secs(1)).unwrap();
+    }
     conclude(&mut world);
 }

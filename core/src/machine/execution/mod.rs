@@ -39,7 +39,8 @@ use crate::{
     authenticity::Authentic,
     checkpoint::{Checkpoint, CheckpointRef, Vote},
     codec::Encode as _,
-    commit::{CommitRecord, Leaf, Signer},
+    commit::{Certificate, CommitRecord, Leaf, Signer},
+    committee::Committee,
     digest::{DIGEST_BYTES, KeyId},
     epoch::{PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
     machine::{
@@ -175,6 +176,29 @@ impl Execution {
     pub(crate) fn set_voted(&mut self, last: Vote, cx: &mut Context<'_>) {
         self.next_vote = CommitIndex(last.index.0 + 1);
         cx.tables().write_state(StateKey::NextVote, &self.next_vote);
+    }
+
+    /// Makes the newest certificate again from the `accepted` checkpoints, and writes it. Few
+    /// certificates are stored, and a node that restarts without a quorum gets no further one.
+    pub(crate) fn restore_certificate(
+        &mut self,
+        accepted: &[&Checkpoint],
+        committee: &Committee,
+        tables: &mut Tables<'_>,
+    ) {
+        let mut certifier = Certifier::new(self.chain.vote());
+        let counted = accepted.iter().map(|one| certifier.vote(Signer::from(*one), committee));
+        let executed =
+            |one: &Certificate| self.chain.votes(one.vote.index, 1, tables) == [one.vote];
+        let newest = counted.flat_map(|counted| counted.certificates).filter(executed).last();
+        let stored = self.certifier.certified().map(|vote| vote.index);
+        let Some(mut newest) = newest.filter(|one| Some(one.vote.index) > stored) else { return };
+        // All voters, for the reason in `cosign`.
+        for voter in accepted.iter().filter(|one| one.votes.contains(&newest.vote)) {
+            Signer::from(*voter).join(&mut newest.signers);
+        }
+        tables.write(Table::Certificate, &newest.vote.index.0.to_be_bytes(), &newest);
+        self.certifier.note_certified(newest.vote);
     }
 
     /// Counts the votes of an accepted checkpoint. Writes and reports the certificates that follow.
