@@ -160,7 +160,7 @@ impl SourceReader {
     ) -> Result<(), Interruption> {
         let cursor = self.prover.cursor().await?;
         self.touch(cursor.contact);
-        let mut client = self.connect(cursor.next_chunk).await?;
+        let mut client = self.resume(cursor.next_chunk).await?;
         let mut is_up_to_date = false;
         loop {
             let event = tokio::select! {
@@ -190,7 +190,26 @@ impl SourceReader {
         }
     }
 
-    async fn connect(&self, next: u64) -> Result<AccessClient, Interruption> {
+    /// Opens a session after the `received` chunks, or at chunk 0 if the source lacks the last one.
+    async fn resume(&self, received: u64) -> Result<AccessClient, Interruption> {
+        if let Some(last) = received.checked_sub(1) {
+            let mut client = self.connect(last, received).await?;
+            let body = match client.next_event().await? {
+                ChunkEvent::Chunk(chunk, _) => Some(chunk.body),
+                ChunkEvent::UpToDate => None,
+                _ => return Err(Interruption::no_stream(received)),
+            };
+            if self.prover.can_resume(body).await? {
+                return Ok(client);
+            }
+            let cause = "the source has lost chunks; reading its stream again".to_owned();
+            let answered = self.progress.borrow().answered;
+            self.report(SourceState::Connecting, Some(cause), answered);
+        }
+        self.connect(0, received).await
+    }
+
+    async fn connect(&self, next: u64, received: u64) -> Result<AccessClient, Interruption> {
         let SourceTarget { endpoint, ref host, device, ref stream, grant, account, .. } =
             self.target;
         let unreachable = |cause| Interruption(SourceState::Unreachable, cause);
@@ -204,7 +223,7 @@ impl SourceReader {
         let (peer, request) =
             (PeerAddress { id: endpoint, address }, Request { account, device, query });
         AccessClient::connect(&**socket, peer, request, &key).await.map_err(|error| match error {
-            AccessClientError::Denied(Denial::NoStream) => Interruption::no_stream(next),
+            AccessClientError::Denied(Denial::NoStream) => Interruption::no_stream(received),
             error => error.into(),
         })
     }
@@ -243,7 +262,7 @@ impl SourceReader {
         let Origin { name, stream, .. } = &self.prover.origin;
         let before = self.progress.borrow().status.clone();
         match state {
-            _ if state == before.state => {}
+            _ if state == before.state && state != SourceState::Connecting => {}
             SourceState::Following | SourceState::Empty => {
                 tracing::info!(name, %stream, ?state, "source connected");
             }

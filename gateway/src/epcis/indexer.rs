@@ -53,8 +53,8 @@ impl Indexer {
     }
 
     /// Returns the first chunk of `stream` that is not indexed.
-    pub(super) async fn next_chunk(&self, stream: &StreamName) -> Result<u64, EpcisError> {
-        Ok(self.prover(stream).cursor().await?.next_chunk)
+    pub(super) async fn next_chunk(&self, stream: &PrivateStream) -> Result<u64, EpcisError> {
+        next_chunk(&self.prover(&stream.name), stream).await
     }
 
     fn prover(&self, stream: &StreamName) -> StreamProver {
@@ -76,12 +76,21 @@ async fn index(prover: StreamProver, stream: PrivateStream) -> Infallible {
     }
 }
 
+/// Returns the cursor, or 0 if the chunks are from an older backup than the trace store.
+async fn next_chunk(prover: &StreamProver, stream: &PrivateStream) -> Result<u64, EpcisError> {
+    let next = prover.cursor().await?.next_chunk;
+    let Some(last) = next.checked_sub(1) else { return Ok(0) };
+    let chunk = prover.context.chunks.open().await?.read_local(stream, last).await?;
+    let body = chunk.and_then(|chunk| chunk.body);
+    Ok(if prover.can_resume(body).await? { next } else { 0 })
+}
+
 async fn copy_chunks(
     prover: &StreamProver,
     stream: &PrivateStream,
 ) -> Result<Infallible, EpcisError> {
     let chunks = prover.context.chunks.open().await?;
-    let (mut finished, mut next) = (chunks.follow(stream), prover.cursor().await?.next_chunk);
+    let (mut finished, mut next) = (chunks.follow(stream), next_chunk(prover, stream).await?);
     loop {
         while let Some(LocalChunk { body: Some(body), batch, readings, .. }) =
             chunks.read_local(stream, next).await?

@@ -9,6 +9,7 @@ use tokio::time::{sleep, timeout};
 use weft_client::host::{codes, market::BatchProver};
 use weft_core::{
     codec::Encode as _,
+    digest::BodyId,
     epoch::Trust,
     time::Backoff,
     tx::{ContentType, Data},
@@ -44,6 +45,13 @@ pub(super) struct InvalidProof(String);
 impl StreamProver {
     pub(super) async fn cursor(&self) -> Result<Cursor, EpcisError> {
         self.with_store(|this| this.store.cursor(&this.cursor_id)).await
+    }
+
+    /// Whether the cursor holds for a stream that has the body `last` just before the cursor. A
+    /// stream that was restored from a backup reuses its sequences, and must be read again.
+    pub(super) async fn can_resume(&self, last: Option<BodyId>) -> Result<bool, EpcisError> {
+        let Some(body) = last else { return Ok(false) };
+        self.with_store(move |this| this.store.has_chunk(&this.origin, body)).await
     }
 
     pub(super) async fn note_contact(&self) -> Result<(), EpcisError> {

@@ -21,6 +21,7 @@ use tokio::sync::watch;
 use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode, Encode as _},
+    digest::BodyId,
     market::batch::Reading,
     time::Time,
     tx::StreamName,
@@ -129,6 +130,12 @@ impl TraceStore {
         Ok(found.map(|value| Cursor::from_bytes(&value)).transpose()?.unwrap_or_default())
     }
 
+    /// Whether the store has the chunk of `origin` whose batch is in `body`.
+    pub(crate) fn has_chunk(&self, origin: &Origin, body: BodyId) -> Result<bool, EpcisError> {
+        let Some(number) = self.number_of(origin.device, &origin.stream) else { return Ok(false) };
+        Ok(self.records.contains_key(body_key(number, body))?)
+    }
+
     /// Stores the time of the last contact with a source.
     pub(crate) fn set_contact(&self, id: &[u8; 32], contact: Time) -> Result<(), EpcisError> {
         let _appending = lock(&self.next_position);
@@ -150,7 +157,7 @@ impl TraceStore {
         let cursor = Cursor { next_chunk: posted.batch.chunk.saturating_add(1), contact: now };
         batch.insert(&self.records, key(CURSOR, &[cursor_id]), cursor.to_bytes());
         batch.insert(&self.records, key(ORIGIN, &[&number.to_le_bytes()]), origin.to_bytes());
-        let body = key(BODY, &[&number.to_le_bytes(), posted.body.as_bytes()]);
+        let body = body_key(number, posted.body);
         if self.records.contains_key(&body)? {
             return self.commit(batch);
         }
@@ -257,6 +264,10 @@ impl TraceStore {
             EpcisError::Storage(cause)
         })
     }
+}
+
+fn body_key(origin: OriginNumber, body: BodyId) -> Vec<u8> {
+    key(BODY, &[&origin.to_le_bytes(), body.as_bytes()])
 }
 
 fn unproved_key(origin: OriginNumber, first: u64) -> Vec<u8> {

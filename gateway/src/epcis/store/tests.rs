@@ -3,7 +3,7 @@
 use serde_json::json;
 use tempfile::TempDir;
 use weft_core::{
-    digest::{BodyId, KeyId},
+    digest::KeyId,
     market::batch::{Chunk, SealLevel},
     tx::ContentType,
 };

@@ -127,3 +127,31 @@ async fn a_source_stops_at_a_chunk_that_differs_from_the_ledger() {
     gateway.shutdown().await;
     fleet.node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreachable_source_is_named_and_read_again_after_a_loss_of_its_chunks() {
+    let (fleet, far) = (Fleet::start(Readers::Open, &[20, 21]).await, TestNetwork::new());
+    let (farm, shop) = (Company::new(&fleet.network, "farm", 20), Company::new(&far, "shop", 21));
+    follow(&fleet, &shop, &farm, "farm/epcis").await;
+    let there = open(far.config(fleet.api.url()), 8, &Clock::default()).await;
+    let publish = async |name: &str, expected: &str| {
+        let here = fleet.network.gateway(fleet.api.url()).await;
+        until(async || farm.get(&here, "").await.0 == 200).await;
+        farm.wait(&here, &farm.capture(&here, &[event(name)]).await).await;
+        assert_eq!(farm.query(&here, "/events").await, expected);
+        wait_for_source(&shop, &there, "following").await;
+        assert_eq!(shop.query(&there, "/events").await, expected);
+        here.shutdown().await;
+        drop(closed_store(&fleet.network).await);
+    };
+    publish("a", "a").await;
+    let (events, warnings) = shop.trace(&there).await;
+    assert!(events == "a" && warnings.contains("source farm"), "{events}: {warnings}");
+    assert!(warnings.contains("the result can be incomplete"), "{warnings}");
+
+    // The next event gets the sequence of the lost chunk.
+    std::fs::remove_dir_all(fleet.network.path("gateway/private")).unwrap();
+    publish("b", "a b").await;
+    there.shutdown().await;
+    fleet.node.shutdown().await;
+}
