@@ -3,10 +3,14 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use futures_util::future::join_all;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
+};
 use weft_core::device::AccountRef;
 
 use super::{
@@ -24,6 +28,9 @@ use crate::{
 
 /// Maximum captures, queries and traces of a company at once. Further requests wait.
 const REQUESTS_MAX: usize = 4;
+
+/// Maximum wait for a running capture, after which its events count as missing.
+const CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An open company. Dropping the company ends its tasks.
 pub(crate) struct Company {
@@ -78,12 +85,27 @@ impl Company {
         join_all(statuses).await
     }
 
-    /// Returns the reasons why a trace can be incomplete.
-    pub(crate) async fn warnings(&self, refresh: bool) -> Result<Vec<String>, EpcisError> {
-        let (sources, store) = (self.sources(refresh).await, self.store.clone());
-        let skipped = blocking(move || store.warnings()).await?;
-        let now = self.context.now();
-        Ok(sources.iter().filter_map(|(name, it)| it.warning(name, now)).chain(skipped).collect())
+    /// Returns the reasons why a later view of `scope` can be incomplete.
+    pub(crate) async fn warnings(
+        &self,
+        scope: &Scope,
+        refresh: bool,
+    ) -> Result<Vec<String>, EpcisError> {
+        let mut warnings = Vec::new();
+        if *scope == Scope::All {
+            let (sources, store) = (self.sources(refresh).await, self.store.clone());
+            let now = self.context.now();
+            for (name, status) in sources {
+                warnings.extend(status.warning(&name, now));
+            }
+            warnings.extend(blocking(move || store.warnings()).await?);
+        }
+        if !timeout(CAPTURE_TIMEOUT, self.captures.is_complete()).await.unwrap_or(false) {
+            let text =
+                "captured events are not final or not indexed yet; the result can be incomplete";
+            warnings.push(text.to_owned());
+        }
+        Ok(warnings)
     }
 
     /// Follows exactly `sources`. The events of a removed source stay in the store.

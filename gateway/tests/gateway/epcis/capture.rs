@@ -80,6 +80,13 @@ async fn events_of_an_outage_are_stored_once_and_proved_when_the_node_allows() {
     let ((shared, _), events) = (packer.share("shop"), ["a", "b", "c"].map(event));
     let gateway = network.gateway(&unreachable_node()).await;
     let early = packer.capture(&gateway, &events[..2]).await;
+    for company in [&packer, &shared] {
+        assert!(company.trace(&gateway).await.1.contains("not final"));
+        for path in ["/events", "/events/urn:event:a"] {
+            let response = request(&gateway, company, &format!("{}{path}", company.base)).await;
+            assert!(response.headers()["weft-warning"].to_str().unwrap().contains("not final"));
+        }
+    }
     gateway.shutdown().await;
     drop(closed_store(&network).await);
 
@@ -113,14 +120,19 @@ async fn events_of_an_outage_are_stored_once_and_proved_when_the_node_allows() {
 
 /// Follows the links of a query, and returns the names of the events of each page.
 async fn pages(gateway: &Gateway, company: &Company, query: &str) -> String {
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let (mut next, mut pages) = (Some(format!("{}{query}", company.base)), Vec::new());
     while let Some(path) = next {
-        let request = client.get(format!("http://{}{path}", gateway.addresses().http));
-        let response = request.header("x-api-key", &company.token).send().await.unwrap();
+        let response = request(gateway, company, &path).await;
+        assert_eq!(response.headers().get("weft-warning"), None);
         let link = response.headers().get("link").map(|link| link.to_str().unwrap());
         next = link.map(|link| link[1..].strip_suffix(">; rel=\"next\"").unwrap().to_owned());
         pages.push(names(events_of(&response.json().await.unwrap()), "eventID"));
     }
     pages.join(",")
+}
+
+async fn request(gateway: &Gateway, company: &Company, path: &str) -> reqwest::Response {
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let request = client.get(format!("http://{}{path}", gateway.addresses().http));
+    request.header("x-api-key", &company.token).send().await.unwrap()
 }

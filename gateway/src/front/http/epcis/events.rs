@@ -15,6 +15,9 @@ use crate::epcis::Scope;
 
 const PAGE_TOKEN: &str = "nextPageToken";
 
+/// Maximum length of the header with warnings, in bytes. Proxies refuse long headers.
+const WARNING_BYTES_MAX: usize = 1_000;
+
 pub(super) async fn all(
     State(http): State<Arc<Http>>,
     caller: Caller,
@@ -41,13 +44,15 @@ pub(super) async fn by_id(
     uri: Uri,
 ) -> Result<Response, Problem> {
     let ((scope, _), id) = (parse(&caller, &uri)?, caller.id.clone());
+    let warning = warning_header(&caller, &scope).await?;
     let found = caller.company.read(scope, move |view| find_by_id(view, &id)).await??;
     if found.is_empty() {
         let detail =
             format!("unknown event {:?}; check the id, or wait for its capture", caller.id);
-        return Err(Problem::new(ProblemKind::NotFound, detail));
+        return Ok((warning, Problem::new(ProblemKind::NotFound, detail)).into_response());
     }
-    Ok(document(&http, &Vec::from_iter(found.into_iter().map(|(_, entry)| entry))))
+    let entries = Vec::from_iter(found.into_iter().map(|(_, entry)| entry));
+    Ok((warning, document(&http, &entries)).into_response())
 }
 
 fn parse(caller: &Caller, uri: &Uri) -> Result<(Scope, Query), Problem> {
@@ -69,12 +74,24 @@ async fn page(
     scope: Scope,
     query: Query,
 ) -> Result<Response, Problem> {
+    let warning = warning_header(caller, &scope).await?;
     let response = caller.company.read(scope, move |view| {
         let page = query.run(view)?;
         let link = page.next.map(|token| [(LINK, next_link(&uri, &token))]);
-        Ok((link, document(&http, &page.entries)).into_response())
+        Ok((link, warning, document(&http, &page.entries)).into_response())
     });
     response.await?
+}
+
+/// An `EPCISQueryDocument` has no field that marks a result as incomplete.
+async fn warning_header(
+    caller: &Caller,
+    scope: &Scope,
+) -> Result<Option<[(&'static str, String); 1]>, Problem> {
+    let warnings = caller.company.warnings(scope, false).await?.join(" | ");
+    let mut text = warnings.replace(|one: char| !one.is_ascii_graphic(), " ");
+    text.truncate(WARNING_BYTES_MAX);
+    Ok((!text.is_empty()).then_some([("weft-warning", text)]))
 }
 
 /// The link has no host and no scheme, because a proxy can change both.

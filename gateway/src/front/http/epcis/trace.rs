@@ -25,10 +25,7 @@ struct ProvenTrace {
 
 pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem> {
     let TraceOptions { request, proofs, refresh } = TraceOptions::parse(&caller.id, &uri)?;
-    let warnings = match caller.partner {
-        None => caller.company.warnings(refresh).await?,
-        Some(_) => Vec::new(),
-    };
+    let warnings = caller.company.warnings(&caller.scope(), refresh).await?;
     let response = caller.company.read(caller.scope(), move |view| {
         let mut trace = weft_trace::trace(view, &request).map_err(|error| match error {
             // A missing source can be the cause.
