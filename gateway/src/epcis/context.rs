@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use tokio::sync::{OnceCell, watch};
+use tokio::sync::OnceCell;
 use weft_client::host::{NodeClient, market::BuyerEndpoint};
 use weft_core::{address::Address, epoch::Trust, time::Time};
 
@@ -31,8 +31,6 @@ pub(crate) struct Context {
     pub(super) trust: OnceCell<Trust>,
     /// Opened for the first source.
     pub(super) socket: OnceCell<Arc<BuyerEndpoint>>,
-    /// Set to the cause when the gateway must stop.
-    pub(super) stuck: watch::Sender<Option<String>>,
     backlog: Arc<Mutex<Backlog>>,
     clock: Clock,
 }
@@ -48,7 +46,6 @@ impl Context {
             node: queue.node.clone(),
             trust: OnceCell::new(),
             socket: OnceCell::new(),
-            stuck: queue.stuck.clone(),
             backlog: queue.backlog.clone(),
             clock: queue.clock.clone(),
         }

@@ -114,6 +114,11 @@ impl Epcis {
             }
             let slots = Vec::from_iter(lock(&self.slots).values().cloned());
             for slot in slots {
+                if slot.company.get().is_some_and(|company| company.store.needs_reopening()) {
+                    self.close(&slot);
+                    reported.remove(&slot.folder());
+                    continue;
+                }
                 if let Err(error) = self.update(slot.clone()).await
                     && reported.insert(slot.folder())
                 {
@@ -122,6 +127,13 @@ impl Epcis {
             }
             sleep(REGISTRY_POLL_PERIOD).await;
         }
+    }
+
+    /// Closes a company after its running requests. The next use opens the company again.
+    fn close(&self, slot: &Slot) {
+        let Slot { device, kind, .. } = *slot;
+        let closed = Arc::new(Slot { device, kind, company: OnceCell::new() });
+        lock(&self.slots).insert((device.address, device.generation), closed);
     }
 
     /// Opens a company and applies its settings. A sold or disabled device has no settings.
@@ -159,8 +171,8 @@ impl Epcis {
     async fn open_company(&self, slot: Arc<Slot>) -> Result<Arc<Company>, EpcisError> {
         let Slot { device, kind, .. } = *slot;
         let open = async || {
-            let (dir, stuck) = (self.dir.join(slot.folder()), self.context.stuck.clone());
-            let store = blocking(move || TraceStore::open(&dir, (device.address, kind), stuck));
+            let dir = self.dir.join(slot.folder());
+            let store = blocking(move || TraceStore::open(&dir, (device.address, kind)));
             Ok(Arc::new(Company::start(self.context.clone(), store.await?, device)))
         };
         slot.company.get_or_try_init(open).await.cloned()
@@ -177,7 +189,7 @@ impl ChunkConsumer for Epcis {
         Box::pin(async move {
             let Some(slot) = EventStream::parse(name.as_str()).and(slot) else { return false };
             let Ok(company) = self.open_company(slot).await else { return true };
-            !company.captures.is_complete().await
+            !company.captures.is_complete().await || company.store.check_writable().is_err()
         })
     }
 }

@@ -13,11 +13,11 @@ mod view;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::Mutex,
+    sync::{Mutex, OnceLock},
+    time::{Duration, Instant},
 };
 
 use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
-use tokio::sync::watch;
 use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode, Encode as _},
@@ -26,7 +26,10 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
-use weft_durable::{Database, DirectoryError, LockedDirectory, full_disk_text, is_disk_full};
+use weft_durable::{
+    Database, DirectoryError, DiskSpace, FREE_BYTES_MIN, LockedDirectory, full_disk_text,
+    is_disk_full,
+};
 
 use self::records::{
     BODY, CHUNK, CURSOR, ORIGIN, OriginNumber, PROOF, READING, StoredReading, TOKEN, UNPROVED, key,
@@ -49,6 +52,9 @@ const CACHE_BYTES: u64 = 32 << 20;
 /// Size of a memtable, in bytes.
 const MEMTABLE_BYTES: u64 = 32 << 20;
 
+/// Minimum time between a failed write and the next opening of the store.
+const REOPEN_PAUSE: Duration = Duration::from_secs(10);
+
 /// Store of one company.
 pub(crate) struct TraceStore {
     database: Database,
@@ -61,8 +67,8 @@ pub(crate) struct TraceStore {
     unproved: Mutex<BTreeSet<(OriginNumber, u64)>>,
     /// Position of the next reading. Locked during an append.
     next_position: Mutex<u64>,
-    /// Gets the cause of a failed write, after which only a restart opens the database again.
-    stuck: watch::Sender<Option<String>>,
+    /// Time of the first failed write. The store then only reads, until it is opened again.
+    failed: OnceLock<Instant>,
     /// The last field, because the lock must outlive the database.
     directory: LockedDirectory,
 }
@@ -81,7 +87,6 @@ impl TraceStore {
     pub(crate) fn open(
         dir: &Path,
         (device, kind): (Address, NetworkKind),
-        stuck: watch::Sender<Option<String>>,
     ) -> Result<Self, EpcisError> {
         let directory = lock_directory(dir).map_err(|cause| {
             EpcisError::Storage(format!("cannot open the trace store {}: {cause}", dir.display()))
@@ -98,7 +103,7 @@ impl TraceStore {
             origins,
             unproved,
             next_position,
-            stuck,
+            failed: OnceLock::new(),
             directory,
         };
         store.load()?;
@@ -109,6 +114,20 @@ impl TraceStore {
     /// Returns the address of the company.
     pub(crate) fn address(&self) -> String {
         self.device.text(self.kind)
+    }
+
+    /// Fails after a failed write. The newest records can then be missing on disk.
+    pub(crate) fn check_writable(&self) -> Result<(), EpcisError> {
+        match self.failed.get() {
+            None => Ok(()),
+            Some(_) => Err(write_failure()),
+        }
+    }
+
+    /// Whether a write has failed, and the disk has room for a new attempt.
+    pub(crate) fn needs_reopening(&self) -> bool {
+        self.failed.get().is_some_and(|time| time.elapsed() >= REOPEN_PAUSE)
+            && DiskSpace::of(self.directory.path()).is_none_or(|space| space.free >= FREE_BYTES_MIN)
     }
 
     pub(crate) fn has_token(&self, token: &TokenHash) -> Result<bool, EpcisError> {
@@ -153,6 +172,7 @@ impl TraceStore {
         now: Time,
     ) -> Result<(), EpcisError> {
         let (mut next, mut batch) = (lock(&self.next_position), self.database.batch());
+        self.check_writable()?;
         let (number, first) = (self.register(origin), *next);
         let cursor = Cursor { next_chunk: posted.batch.chunk.saturating_add(1), contact: now };
         batch.insert(&self.records, key(CURSOR, &[cursor_id]), cursor.to_bytes());
@@ -188,6 +208,9 @@ impl TraceStore {
         let found = lock(&self.unproved).range((number, from)..=(number, u64::MAX)).next().copied();
         let Some((_, first)) = found else { return Ok(None) };
         let _appended = lock(&self.next_position);
+        if self.check_writable().is_err() {
+            return Ok(None);
+        }
         Ok(Some((first, self.read(CHUNK, first)?)))
     }
 
@@ -254,16 +277,28 @@ impl TraceStore {
     }
 
     fn commit(&self, batch: OwnedWriteBatch) -> Result<(), EpcisError> {
+        self.check_writable()?;
         self.database.write(batch).and_then(|()| self.database.sync()).map_err(|error| {
             let dir = self.directory.path();
             let cause = match is_disk_full(&error, dir) {
                 true => full_disk_text(dir),
                 false => format!("cannot write to {}: {error}; check the disk", dir.display()),
             };
-            self.stuck.send_replace(Some(cause.clone()));
-            EpcisError::Storage(cause)
+            tracing::error!(
+                cause,
+                "a trace store has failed; it opens again when the disk has room"
+            );
+            self.failed.get_or_init(Instant::now);
+            write_failure()
         })
     }
+}
+
+/// The text has no path, because the warning for a source shows it to the company.
+fn write_failure() -> EpcisError {
+    EpcisError::Storage(
+        "cannot write to the trace store; check the disk of this gateway".to_owned(),
+    )
 }
 
 fn body_key(origin: OriginNumber, body: BodyId) -> Vec<u8> {

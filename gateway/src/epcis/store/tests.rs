@@ -19,7 +19,7 @@ const FARM: &str = "farm/epcis/0000000b";
 const PACKER: Address = Address::of(KeyId([1; 32]));
 
 pub(crate) fn open(dir: &TempDir) -> TraceStore {
-    TraceStore::open(dir.path(), (PACKER, NetworkKind::Test), watch::Sender::new(None)).unwrap()
+    TraceStore::open(dir.path(), (PACKER, NetworkKind::Test)).unwrap()
 }
 
 pub(crate) fn stream(name: &str) -> StreamName {
@@ -94,6 +94,22 @@ fn views_show_each_event_once_also_after_a_restart_and_a_rebuild() {
     store.commit(batch).unwrap();
     drop(store);
     check(open(&dir));
+}
+
+#[test]
+fn a_failed_store_only_reads_until_it_is_opened_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, token) = (open(&dir), TokenHash::of(b"token"));
+    append(&store, OWN, vec![event(1, 1).to_reading([0; 16])]);
+    assert!(!store.needs_reopening());
+    store.failed.set(Instant::now()).unwrap();
+    assert!(store.add_token(&token).is_err() && !store.has_token(&token).unwrap());
+    assert_eq!(store.next_unproved(&origin(OWN), 0).unwrap(), None);
+    assert_eq!(events(&store, &Scope::All), ["packer urn:event:1 false"]);
+    drop(store);
+    let store = open(&dir);
+    store.add_token(&token).unwrap();
+    assert!(store.next_unproved(&origin(OWN), 0).unwrap().is_some());
 }
 
 #[test]
