@@ -19,6 +19,7 @@ mod login;
 mod readings;
 mod request_slots;
 mod scrape;
+mod unread_body;
 mod websocket;
 
 use std::{
@@ -36,6 +37,7 @@ use axum::{
         HeaderMap, HeaderValue, StatusCode,
         header::{CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE},
     },
+    middleware::from_fn,
     response::{IntoResponse, Response},
     routing::{get, post},
 };
@@ -127,6 +129,7 @@ impl HttpHandler {
             .route("/healthz", get(health))
             .method_not_allowed_fallback(method_not_allowed)
             .fallback(not_found)
+            .layer(from_fn(unread_body::discard_after_refusal))
             .with_state(Arc::new(http));
         Self(router)
     }

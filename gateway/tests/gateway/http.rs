@@ -195,3 +195,25 @@ async fn only_listed_origins_pass_a_preflight_and_they_still_need_a_token() {
         assert_eq!(allowed.map(|it| it.to_str().unwrap()), (origin == listed).then_some(listed));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_first_sends_a_large_body_gets_its_refusal() {
+    let network = TestNetwork::new();
+    let (token, body) = (network.device("a"), " ".repeat(12 << 20));
+    let gateway = network.gateway(&unreachable_node()).await;
+    for (path, token, status) in [
+        ("/epcis/a/capture", "wrong", 401),
+        ("/api/v2/write", "wrong", 401),
+        ("/up/a/t", token.as_str(), 413),
+        ("/nowhere", "wrong", 404),
+    ] {
+        let request = format!(
+            "POST {path} HTTP/1.1\r\nHost: gateway\r\nAuthorization: Bearer {token}\r\n\
+             Connection: close\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        let answer = exchange(&gateway, &request).await;
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{path}: {answer}");
+    }
+    gateway.shutdown().await;
+}

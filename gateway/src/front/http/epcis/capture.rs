@@ -2,20 +2,16 @@
 //!
 //! Invariant: 202 is sent after all records and their copies are stored durably.
 
-use std::{future::ready, time::Duration};
-
 use axum::{
     Json,
-    body::{Body, HttpBody as _},
+    body::Body,
     http::{
         HeaderMap, StatusCode, Uri,
-        header::{CONTENT_TYPE, EXPECT, LOCATION},
+        header::{CONTENT_TYPE, LOCATION},
     },
     response::{IntoResponse, Response},
 };
-use futures_util::StreamExt as _;
 use serde::Serialize;
-use tokio::time::timeout;
 
 use super::{Caller, Problem, ProblemKind, ROOT, time_text};
 use crate::{
@@ -25,9 +21,6 @@ use crate::{
 
 /// Maximum size of a document, as sent and unpacked, in bytes. A larger one gets 413.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
-
-/// Time for which the body of a larger document is discarded before the refusal.
-const DISCARD_TIME: Duration = Duration::from_secs(5);
 
 /// A job as EPCIS describes it. A document is checked before its job exists, so no job fails.
 #[derive(Serialize)]
@@ -81,15 +74,7 @@ fn view(job: CaptureJob, counts: Option<CaptureCounts>) -> Json<JobView> {
 }
 
 async fn read_document(headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Problem> {
-    let stated = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    let result = if stated > DOCUMENT_BYTES_MAX && !headers.contains_key(EXPECT) {
-        // Many clients read no response before they have sent the whole body.
-        let _ = timeout(DISCARD_TIME, body.into_data_stream().all(|it| ready(it.is_ok()))).await;
-        Err(too_long(stated))
-    } else {
-        read_unpacked(headers, body, DOCUMENT_BYTES_MAX, too_long).await
-    };
-    match result {
+    match read_unpacked(headers, body, DOCUMENT_BYTES_MAX, too_long).await {
         Ok(document) => Ok(document),
         Err(refusal) => Err(Problem::of_body(refusal).await),
     }
