@@ -174,14 +174,20 @@ class ClientTest(unittest.TestCase):
         seller = self.net.sell(30, price=100)
         [offer] = self.client.offers("paid/count")
         for limit, count, values in (
-            (1_500, 7, range(7)),
-            (1_500, 99, range(5, 10)),
-            (2_500, 99, range(10, 20)),
+            (1_500, 2, range(2)),
+            (2_400, 17, range(17)),
+            (2_400, 99, range(15, 20)),
+            (2_400, 99, range(0)),
         ):
             bought = islice(self.client.buy(offer, limit, first_chunk=0), count)
             self.assertEqual([one.value for one in bought], list(values))
+        # A rest that buys no chunk ends the command with 4, and a raised limit continues.
+        command = f"market buy {offer.id} --from 0 --dir command --key {FUNDED} --max".split()
+        for limit, code, count in ((1_000, 4, 5), (1_000, 4, 0), (1_800, 0, 10)):
+            ended = self.net.weft.run(*command, str(limit))
+            self.assertEqual((ended.code, len(ended.out.splitlines())), (code, count))
         seller.process.terminate()
-        self.assertEqual(seller.next("summary")["ticks"], "24")
+        self.assertEqual(seller.next("summary")["ticks"], "42")
 
     def test_private_stream(self) -> None:
         """A Grant opens a private stream for its reader alone."""

@@ -25,7 +25,7 @@ use crate::{
     devices::{PAGE, for_each},
     failure::Failure,
     market::{
-        DIRECTORY_LOCKED,
+        DIRECTORY_LOCKED, SPENDING_LIMIT,
         context::ContextArgs,
         purchase::{Purchase, parse_level},
         trust::TrustArgs,
@@ -69,8 +69,20 @@ impl Client {
         Ok(offers)
     }
 
+    /// The spending limit is the regular end, also of a run that can buy nothing.
     pub(super) async fn buy(&self, args: Args, caller: &Caller) -> Result<(), Failure> {
+        match self.deliver(args, caller).await {
+            Err(failure) if failure.code() == Some(SPENDING_LIMIT) => {
+                NOTES.note(failure.cause());
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    async fn deliver(&self, args: Args, caller: &Caller) -> Result<(), Failure> {
         let mut purchase = self.open_purchase(args).await?;
+        purchase.renews_after_payment = true;
         let offer = purchase.stream.listing().offer.clone();
         let (stream, issuer) =
             (offer.stream.as_str(), &offer.source.text(self.node.tips().await?.kind));

@@ -7,7 +7,7 @@ use weft_market::{
     store::StoreError,
 };
 
-use super::DIRECTORY_LOCKED;
+use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::failure::{Exit, Failure};
 
 impl From<MarketError> for Failure {
@@ -87,10 +87,12 @@ fn from_store(error: &StoreError) -> Failure {
 pub(super) fn from_end(reason: &EndReason) -> Failure {
     let failure = Failure::new(Exit::Refused, reason);
     match reason {
-        EndReason::SpendCap { limit, .. } => failure.next(format!("raise --max above {limit}")),
-        EndReason::DepositUsed | EndReason::ChainUsed | EndReason::Settled => {
-            failure.next("repeat the command with a higher --max, which opens another channel")
+        EndReason::SpendCap { limit, .. } => {
+            failure.with_code(SPENDING_LIMIT).next(format!("raise --max above {limit}"))
         }
+        EndReason::DepositUsed | EndReason::ChainUsed | EndReason::Settled => failure
+            .with_code("channel_used")
+            .next("repeat the command with a higher --max, which opens another channel"),
         EndReason::TooDear { .. } => failure.next("raise --exposure"),
         EndReason::NotAsSealed { .. } | EndReason::Broken(_) => {
             failure.next("the chunk was not paid; choose another offer")

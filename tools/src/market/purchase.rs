@@ -23,6 +23,9 @@ use crate::{
 /// A purchase with an open channel. Other commands can use its key.
 pub(crate) struct Purchase {
     pub(crate) stream: StreamPurchase,
+    /// Whether a run that uses up a resumed channel opens the next one. A command ends with its
+    /// released exit code instead, and its next run opens the channel.
+    pub(crate) renews_after_payment: bool,
     node: NodeClient,
     end: Option<EndReason>,
     output: Output,
@@ -51,11 +54,11 @@ impl Purchase {
             Err(error) => return Err(describe_opening_error(error, &context.node).await),
         };
         output.note(&format!("channel {}", stream.channel()));
-        Ok(Self { stream, node: context.node, end: None, output })
+        Ok(Self { stream, renews_after_payment: false, node: context.node, end: None, output })
     }
 
     /// Confirms the previous reading and returns the next one; `None` after a stop or at the
-    /// spending limit. Cancel safe.
+    /// spending limit. A rest that pays a unit but no chunk is a failure. Cancel safe.
     pub(crate) async fn next(&mut self) -> Result<Option<PurchasedReading>, Failure> {
         loop {
             if let Some(bought) = self.next_of_channel().await? {
@@ -72,6 +75,9 @@ impl Purchase {
     }
 
     async fn renew(&mut self) -> Result<bool, Failure> {
+        if self.stream.has_paid() && !self.renews_after_payment {
+            return Ok(false);
+        }
         match self.stream.renew().await {
             Ok(true) => {
                 self.output.note(&format!("channel {}", self.stream.channel()));

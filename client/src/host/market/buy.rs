@@ -102,8 +102,9 @@ pub struct StreamPurchase {
     spent: Amount,
     /// Amount that the current channel can pay in total.
     capacity: Amount,
-    /// Whether an earlier run opened the channel, and made all of its payments.
-    is_leftover: bool,
+    /// Whether an earlier run opened the channel, and the purchase was not stopped.
+    is_renewable: bool,
+    has_paid: bool,
     buyer: BuyerParts,
 }
 
@@ -159,7 +160,7 @@ impl StreamPurchase {
         // A crash may have left several channels. All of them count.
         let past = resume_channel(&*ledger, records, &listing).await?;
         let left = Amount(budget.max.saturating_sub(past.spent.0));
-        let is_leftover = past.resumed.is_some();
+        let is_renewable = past.resumed.is_some();
         let resumed = match past.resumed {
             Some(resumed) => resumed,
             None if left < listing.offer.price && past.spent > Amount::ZERO => {
@@ -169,21 +170,27 @@ impl StreamPurchase {
             None => start_channel(&*ledger, &*dial, records, &listing, budget, left).await?,
         };
         let buyer = BuyerParts { budget, records: records.clone(), writer, key, ledger, dial };
-        Ok(Self { is_leftover, ..Self::start(buyer, listing, resumed, past.spent) })
+        Ok(Self { is_renewable, ..Self::start(buyer, listing, resumed, past.spent) })
     }
 
     /// Continues in a new channel after the purchase ended with [`EndReason::ChainUsed`], if an
-    /// earlier run left less than the price of a chunk. Returns whether it opened a channel.
+    /// earlier run opened the used one. Returns whether it opened a channel. Fails with
+    /// [`EndReason::SpendCap`] if the budget allows no more than the used channel could pay.
     pub async fn renew(&mut self) -> Result<bool, MarketError> {
+        let (before, limit) =
+            (Amount(self.before.0.saturating_add(self.spent.0)), Amount(self.buyer.budget.max));
+        let beyond_channel = limit.0.saturating_sub(self.before.0).saturating_sub(self.capacity.0);
+        if beyond_channel < self.listing.offer.price.0 {
+            return Err(EndReason::SpendCap { spent: before, limit }.into());
+        }
         // At most once, so that a seller cannot make the buyer lock one deposit after the other.
-        if !mem::take(&mut self.is_leftover) {
+        if !mem::take(&mut self.is_renewable) {
             return Ok(false);
         }
         let BuyerParts { budget, records, ledger, dial, .. } = &self.buyer;
         let (stored, listing) = (records.clone(), self.listing.clone());
         let next = spawn_blocking(move || next_unpaid_chunk(&stored, listing.id)).await;
         let budget = Budget { from: Some(next.map_err(|_| OpenError::Stopping)??), ..*budget };
-        let before = Amount(self.before.0.saturating_add(self.spent.0));
         let left = Amount(budget.max.saturating_sub(before.0));
         let channel = start_channel(&**ledger, &**dial, records, &listing, budget, left).await?;
         *self = Self::start(self.buyer.clone(), listing, channel, before);
@@ -208,7 +215,8 @@ impl StreamPurchase {
             session: BuyerSession::new(options, resumed, key, ledger, dial, writer),
             ready: VecDeque::new(),
             blinding: None,
-            is_leftover: false,
+            is_renewable: false,
+            has_paid: false,
             listing,
             before,
             buyer,
@@ -225,6 +233,11 @@ impl StreamPurchase {
         self.channel
     }
 
+    /// Whether this run has paid through the current channel.
+    pub const fn has_paid(&self) -> bool {
+        self.has_paid
+    }
+
     /// The blinding of the chunk with the last returned reading. Evidence of the chunk needs it.
     pub const fn blinding(&self) -> Option<&Reading> {
         self.blinding.as_ref()
@@ -232,6 +245,7 @@ impl StreamPurchase {
 
     /// Stops paying. Readings that are already paid still arrive, then the purchase ends.
     pub fn stop(&mut self) {
+        self.is_renewable = false;
         self.session.stop();
     }
 
@@ -267,7 +281,7 @@ impl StreamPurchase {
                     }
                     Event::Began { .. } => continue,
                     Event::Paid { spent, .. } => {
-                        (self.spent, self.is_leftover) = (spent, false);
+                        (self.spent, self.has_paid) = (spent, true);
                         continue;
                     }
                     Event::Gap { from, to } => PurchaseEvent::Gap { from, to },
@@ -283,10 +297,10 @@ impl StreamPurchase {
     fn end_of_budget(&self, end: EndReason) -> EndReason {
         let spent = Amount(self.before.0.saturating_add(self.spent.0));
         let limit = Amount(self.buyer.budget.max);
-        let beyond_channel = limit.0.saturating_sub(self.before.0).saturating_sub(self.capacity.0);
+        let next = spent.0.saturating_add(self.listing.offer.price.0);
         match end {
             EndReason::ChainUsed | EndReason::DepositUsed | EndReason::SpendCap { .. }
-                if beyond_channel < self.listing.offer.price.0 =>
+                if next > limit.0 =>
             {
                 EndReason::SpendCap { spent, limit }
             }
