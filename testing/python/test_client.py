@@ -186,8 +186,12 @@ class ClientTest(unittest.TestCase):
         for limit, code, count in ((1_000, 4, 5), (1_000, 4, 0), (1_800, 0, 10)):
             ended = self.net.weft.run(*command, str(limit))
             self.assertEqual((ended.code, len(ended.out.splitlines())), (code, count))
+        # A channel without a rest is not resumed. The next one starts after the bought chunks.
+        for limit, values in ((1_200, range(10)), (2_400, range(10, 20))):
+            readings = self.client.buy(offer, limit, first_chunk=0, directory="exact")
+            self.assertEqual([one.value for one in readings], list(values))
         seller.process.terminate()
-        self.assertEqual(seller.next("summary")["ticks"], "42")
+        self.assertEqual(seller.next("summary")["ticks"], "66")
 
     def test_private_stream(self) -> None:
         """A Grant opens a private stream for its reader alone."""

@@ -158,6 +158,11 @@ async fn payments_and_refund_add_up_to_the_deposit() {
     let seller_after = market.owns(0, "net/demo1.key");
     assert_eq!(buyer_before - buyer_after, readings * PRICE);
     assert_eq!(seller_after + bond - seller_before, readings * PRICE);
+
+    // With `--from 0`, the next channel starts after the chunks of the closed one.
+    let seller = market.sell(&["--sample-delay", "0"]);
+    assert_eq!(event(&seller, "open")["offer"], offer.as_str());
+    assert_eq!(market.buy(&offer, 5_000, &["--limit", "1"]).json()["chunk"], readings);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -19,7 +19,7 @@ use weft_market::{
         BuyerChannel, BuyerSession, BuyerSessionEvent, ChannelSettings, Dial, GroupCommitWriter,
         Ledger, OpenError, SellerTerms, open_channel, request_terms, resume_channel,
     },
-    store::{BuyerRecords, FjallStore, Store, StoreError},
+    store::{BuyerRecords, FjallStore, Store},
 };
 
 use super::{BuyerEndpoint, HttpLedger, MarketError};
@@ -34,7 +34,8 @@ pub struct Budget {
     pub exposure: Exposure,
     /// Minimum trust level of the readings. Default: sealed by the gateway.
     pub level: SealLevel,
-    /// First chunk to buy; `None` for the next one. A resumed channel ignores it.
+    /// First chunk to buy; `None` for the next one. A resumed channel ignores it. If the directory
+    /// has bought this chunk, a new channel starts at the next chunk that it has not bought.
     pub from: Option<u64>,
     /// Number of options readings. Nothing is paid after the chunk that contains the last of them.
     pub readings: Option<u64>,
@@ -188,9 +189,10 @@ impl StreamPurchase {
             return Ok(false);
         }
         let BuyerParts { budget, records, ledger, dial, .. } = &self.buyer;
-        let (stored, listing) = (records.clone(), self.listing.clone());
-        let next = spawn_blocking(move || next_unpaid_chunk(&stored, listing.id)).await;
-        let budget = Budget { from: Some(next.map_err(|_| OpenError::Stopping)??), ..*budget };
+        let (stored, used, listing) = (records.clone(), self.channel, self.listing.clone());
+        let counter = spawn_blocking(move || stored.counter(&used)).await;
+        let counter = counter.map_err(|_| OpenError::Stopping)??;
+        let budget = Budget { from: Some(counter.next), ..*budget };
         let left = Amount(budget.max.saturating_sub(before.0));
         let channel = start_channel(&**ledger, &**dial, records, &listing, budget, left).await?;
         *self = Self::start(self.buyer.clone(), listing, channel, before);
@@ -341,18 +343,10 @@ async fn start_channel(
     // Asks the seller first, so that nothing is locked for an unreachable one.
     let quote = request_terms(ledger, dial, listing, budget.level, false).await?.quote;
     let first = budget.from.map_or(quote.next, |from| from.max(quote.first));
+    let (stored, offer) = (records.clone(), listing.id);
+    let first = spawn_blocking(move || stored.first_unbought(&offer, first)).await;
+    let first = first.map_err(|_| OpenError::Stopping)??;
     Ok(open_channel(ledger, records, listing, ChannelSettings::of(deposit), first).await?)
-}
-
-/// The chunk after all chunks that the stored channels of `offer` have paid.
-fn next_unpaid_chunk(records: &BuyerRecords, offer: BodyId) -> Result<u64, StoreError> {
-    let mut next = 0;
-    for purchase in records.purchases()? {
-        if purchase.terms().is_some_and(|terms| terms.offer == offer) {
-            next = next.max(records.counter(&purchase.channel())?.next);
-        }
-    }
-    Ok(next)
 }
 
 /// Requests terms and sample readings from the seller of `offer`, and verifies them against the
