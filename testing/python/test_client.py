@@ -192,6 +192,11 @@ class ClientTest(unittest.TestCase):
             self.assertEqual([one.value for one in readings], list(values))
         seller.process.terminate()
         self.assertEqual(seller.next("summary")["ticks"], "66")
+        self.assertRaisesRegex(weft.RefusedError, "sealed", self.client.table, "paid/count")
+        self.client.post("paid/open", 1)
+        with self.assertLogs("weft_client") as notes:
+            self.assertEqual(self.followed("paid/*", 1)[0].stream, "paid/open")
+        self.assertIn("sealed paid/count", str(notes.output))
 
     def test_private_stream(self) -> None:
         """A Grant opens a private stream for its reader alone."""

@@ -1,6 +1,6 @@
 //! Call `follow`: reports final readings in ledger order, each with a cursor for every node.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, mem, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
@@ -12,7 +12,7 @@ use weft_core::{tx::StreamName, units::CommitIndex};
 use super::{
     caller::{Caller, NOTES, parse_some},
     client::Client,
-    read::ALL_ISSUERS,
+    read::{ALL_ISSUERS, OPEN_SEALED, is_sealed},
 };
 use crate::{
     failure::Failure,
@@ -61,7 +61,7 @@ impl Client {
         let (issuer, prefix) = select_issuer(node, named, name).await?;
         let mut feed =
             node.final_feed(pattern.is_none().then(|| name.to_owned()), issuer, first).await?;
-        let mut defaults = StreamIssuers::new(true);
+        let (mut defaults, mut has_warned) = (StreamIssuers::new(true), false);
         caller.item(()).await?;
         loop {
             match feed.next().await? {
@@ -73,6 +73,11 @@ impl Client {
                         && (args.issuer.is_some()
                             || defaults.admit(node, stream, issuer, NOTES).await)
                     {
+                        if readings.decoded.iter().any(is_sealed)
+                            && !mem::replace(&mut has_warned, true)
+                        {
+                            NOTES.note(&format!("note: skipping sealed {stream}; {OPEN_SEALED}"));
+                        }
                         report(&readings, after, caller).await?;
                     }
                 }
@@ -91,7 +96,7 @@ async fn report(
     let position = HistoryPosition::new(CommitIndex(readings.commit), readings.leaf);
     for (row, decoded) in readings.decoded.iter().enumerate() {
         let cursor = RowCursor { position, row };
-        if Some(cursor) > after {
+        if Some(cursor) > after && !is_sealed(decoded) {
             caller
                 .item(Row { decoded, stream, issuer, id, body, cursor: cursor.to_string() })
                 .await?;

@@ -3,8 +3,8 @@
 use std::{mem, num::NonZeroU32};
 
 use serde::Deserialize;
-use weft_client::host::FinalReading;
-use weft_core::tx::StreamName;
+use weft_client::host::{FinalReading, content::Decoded};
+use weft_core::tx::{ContentType, StreamName};
 
 use super::{
     caller::{Caller, NOTES, parse_some},
@@ -12,13 +12,22 @@ use super::{
     columns::Columns,
 };
 use crate::{
-    failure::Failure,
+    failure::{Exit, Failure},
     private::page::PrivateArgs,
     query::{MergedQuery, Query, QueryArgs, streams::matching_page},
 };
 
 /// The argument `issuer` that selects all issuers.
 pub(super) const ALL_ISSUERS: &str = "all";
+
+/// Next step after sealed batches.
+pub(super) const OPEN_SEALED: &str =
+    "`read` and `table` open a private stream with --key and --share; `buy` opens a paid stream";
+
+/// Whether `decoded` is the public record of a private or paid chunk, which has no reading.
+pub(super) const fn is_sealed(decoded: &Decoded) -> bool {
+    decoded.content_type == ContentType::SEALED_BATCH.0
+}
 
 #[derive(Deserialize)]
 pub(super) struct Args {
@@ -85,8 +94,24 @@ impl Client {
         };
         let query = Query::with_node(self.node.clone(), stream, &args, None).await?;
         let mut merged = MergedQuery::open(&query, &args, NOTES).await?;
+        let (mut sealed, mut has_readings) = (0_u64, false);
         while let Some(reading) = merged.next_reading(NOTES).await? {
-            visit(reading).await?;
+            if is_sealed(&reading.decoded) {
+                sealed += 1;
+            } else {
+                has_readings = true;
+                visit(reading).await?;
+            }
+        }
+        match (sealed, has_readings) {
+            (0, _) => {}
+            (_, true) => {
+                NOTES.note(&format!("note: skipped {sealed} sealed batches; {OPEN_SEALED}"))
+            }
+            (_, false) => {
+                let refusal = Failure::new(Exit::Refused, "the readings are sealed");
+                return Err(refusal.with_code("sealed").next(OPEN_SEALED));
+            }
         }
         let start = query.selection.since.unwrap_or_default().as_millis();
         if let Some(before) =
