@@ -133,8 +133,8 @@ class ClientTest(unittest.TestCase):
 
     def test_payment_and_proof(self) -> None:
         """A payment arrives with each digit, and its proof fails after a change."""
-        weft.create_key("payee.key")
-        payee, faucet = self.net.client("payee.key"), self.net.client("weft-dev/faucet.key")
+        weft.create_key("~/payee.key")
+        payee, faucet = self.net.client("~/payee.key"), self.net.client("weft-dev/faucet.key")
         amount = faucet.balance() // 2 + 1
         proof = faucet.proof(faucet.send(payee.address(), amount, reference="rent"))
         self.assertEqual(payee.balance(), amount)

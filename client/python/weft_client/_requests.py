@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from pathlib import Path
 from typing import Literal
 
 from ._calls import request
-from ._values import FilePath, When, time_text
+from ._values import FilePath, When, expand_home, time_text
 from .errors import WeftError
 from .results import Offer, Posted, Reading
 
@@ -32,9 +31,9 @@ class Requests:
         """
         self._settings = {
             "nodes": nodes if nodes is None or isinstance(nodes, str) else ",".join(nodes),
-            "key": _expand_home(key),
+            "key": expand_home(key),
             "token": token,
-            "ca_file": _expand_home(ca_file),
+            "ca_file": expand_home(ca_file),
         }
 
     def _request(self, name: str, **arguments: object) -> bytes:
@@ -57,7 +56,8 @@ class Requests:
     def _buy(
         self, offer: str | Offer, max_spend: int, directory: FilePath, **more: object
     ) -> bytes:
-        more.update(max_spend=str(max_spend), directory=_expand_home(directory))
+        more.update(max_spend=str(max_spend), directory=expand_home(directory))
+        more.update(committee=expand_home(more["committee"]))
         return self._request("buy", offer=getattr(offer, "id", offer), **more)
 
 
@@ -70,7 +70,3 @@ def acknowledgements() -> Iterator[list[Posted]]:
     except WeftError as error:
         error.posted = posted
         raise
-
-
-def _expand_home(path: FilePath | None) -> FilePath | None:
-    return Path(path).expanduser() if path and str(path).startswith("~") else path

@@ -10,6 +10,7 @@ from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from itertools import count, islice, zip_longest
 from numbers import Number
+from pathlib import Path
 from typing import Any, SupportsFloat, Union
 
 from .errors import UsageError
@@ -66,6 +67,11 @@ def plain(value: Any) -> object:
         # A 32-bit float keeps its own shortest digits: 21.3, not 21.299999237060547.
         return float(str(value)) if isinstance(listed, float) else listed
     raise TypeError(f"{value!r:.40} has no JSON form")
+
+
+def expand_home(path: object) -> object:
+    """Replaces a leading `~` in a path argument, as a shell does."""
+    return Path(str(path)).expanduser() if str(path).startswith("~") else path
 
 
 def time_text(when: When | None) -> str | None:

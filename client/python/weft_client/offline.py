@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from . import _items
 from ._calls import request, run
-from ._values import FilePath
+from ._values import FilePath, expand_home
 from .results import Proven
 
 
@@ -19,11 +19,11 @@ def verify(proof: bytes | FilePath, trust: bytes | FilePath) -> Proven:
 
 def create_key(path: FilePath) -> str:
     """Creates a key file as `weft key new` does, and returns the key's id. Replaces no file."""
-    [key] = run(request({}, "create_key", path=path))
+    [key] = run(request({}, "create_key", path=expand_home(path)))
     return str(key)
 
 
 def _input(given: bytes | FilePath) -> dict[str, object]:
     if isinstance(given, (bytes, bytearray, memoryview)):
         return {"bytes": given.hex()}
-    return {"file": given}
+    return {"file": expand_home(given)}
