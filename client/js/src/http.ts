@@ -110,7 +110,7 @@ async function* exchange(url: string, request: Request): Chunks {
 }
 
 function target({ path, query = {} }: Request): string {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined);
+  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null);
   const pairs = given.map(([name, value]) => [name, String(value)]);
   return pairs.length > 0 ? `${path}?${new URLSearchParams(pairs)}` : path;
 }

@@ -50,8 +50,12 @@ async function* scanStream(
   const [since, until] = [options.since, options.until].map(toParameter);
   const range = { stream, since, until, last, every, issuer };
   let checked: Endpoint | undefined;
+  // After a cursor, a node also returns readings that arrived since the first page.
+  let remaining = last ?? Infinity;
   for (let after: string | undefined; ;) {
-    const query = { ...range, final: 1, limit: PAGE_ITEMS, after };
+    // The cursor replaces the start: a span such as `1h` moves with the clock, past the cursor.
+    const start = after ? { after, since: undefined } : {};
+    const query = { ...range, ...start, final: 1, limit: PAGE_ITEMS };
     const page = await nodes.retry(async (node) => {
       const request = { path: "/v1/readings", query, signal };
       const page = await node.json<ReadingPage>(request);
@@ -63,8 +67,9 @@ async function* scanStream(
       const cause = `the stream ${JSON.stringify(stream)} has no final readings`;
       throw new NotFoundError("not_found", `${cause}; streams() lists the names`);
     }
-    for (const item of page.readings) yield toReading(item, item);
-    if (!page.more) return;
+    for (const item of page.readings.slice(0, remaining)) yield toReading(item, item);
+    remaining -= page.readings.length;
+    if (!page.more || remaining <= 0) return;
     after = page.next;
     range.issuer ??= page.issuer ?? undefined;
   }
