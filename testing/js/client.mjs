@@ -20,18 +20,21 @@ async function withKeyFile(key) {
   return new Client(node.api, { key });
 }
 
+/** @typedef {"request" | "answer" | number} Loss a number replaces the answer by that status */
+
 /**
  * Starts a proxy of the node that loses requests, or their answers.
- * @param {(method?: string) => "request" | "answer" | false} loses
+ * @param {(method?: string, url?: string) => Loss | false} loses
  */
 function lossy(loses) {
   return listen(createServer((asked, answer) => {
     const { method, headers } = asked;
-    const lost = loses(method);
+    const lost = loses(method, asked.url);
     if (lost === "request") return void answer.destroy();
     const forwarded = asked.pipe(request(node.api + asked.url, { method, headers }));
     once(forwarded, "response").then(([response]) => {
-      if (lost) response.resume().on("end", () => answer.destroy());
+      const lose = () => typeof lost === "number" ? answer.writeHead(lost).end() : answer.destroy();
+      if (lost) response.resume().on("end", lose);
       else response.pipe(answer.writeHead(response.statusCode, response.headers));
     }, () => answer.destroy());
   }));
@@ -82,14 +85,27 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     const all = reader.follow("order/n", { after: "0", issuer: "all" });
     assert.ok((await take(all, 41)).some((one) => one.value === -1));
     await eventually(async () => (await reader.read("order/n")).length === numbers.length);
-    assert.equal((await reader.read("order/n", { last: 1_100 })).length, 1_100);
+    /** @type {boolean[]} */
+    const hasStart = [];
+    const watched = new Client(await lossy((_, url) => {
+      if (url?.startsWith("/v1/readings")) hasStart.push(url.includes("since="));
+      return false;
+    }));
+    const scanned = [];
+    for await (const { value } of watched.scan("order/n", { since: 1.6e9, last: 1_100 })) {
+      if (scanned.push(value) > 1) continue;
+      await own.post("order/n", -2);
+      await eventually(async () => (await own.read("order/n", { last: 1 }))[0].value === -2);
+    }
+    assert.deepEqual(scanned, [...numbers.slice(180), ...numbers.slice(0, 40)]);
+    assert.deepEqual(hasStart, [true, false], "a moving start could pass the cursor");
     await assert.rejects(reader.follow("secret").next(), { code: "forbidden", status: 403 });
     const signal = AbortSignal.timeout(100);
     await assert.rejects(reader.follow("order/n", { signal }).next(), { name: "TimeoutError" });
   });
 
   test("pays exactly and once, also if an answer or a request is lost", async () => {
-    /** @type {("request" | "answer")[]} */
+    /** @type {Loss[]} */
     const losses = [];
     const proxy = await lossy((method) => method === "POST" && (losses.pop() ?? false));
     const payer = new Client(proxy, { key: "net/faucet.key", retryMs: 0 });
@@ -110,6 +126,29 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     await payer.wait(lost.body);
     assert.equal(await payee.balance(), amount + 111n);
     await assert.rejects(patient.send(to, 2n ** 64n - 1n), { code: "insufficient" });
+  });
+
+  test("each failure of a payment that a node got is a PendingError", async () => {
+    const own = await withKeyFile("pending.key");
+    await own.post("pending", 1);
+    const to = await new Client(node.api, { key: await Key.generate() }).address();
+    /** @type {(Loss | "abort")[][]} */
+    const failures = [[500, 403], ["answer", 400], [200], ["abort"]];
+    for (const route of ["/v1/transactions/batch", "/v1/bodies/"]) {
+      for (const [...losses] of failures) {
+        const controller = new AbortController();
+        const proxy = await lossy((_, url) => {
+          const loss = url?.startsWith(route) && losses.shift();
+          if (loss !== "abort") return loss ?? false;
+          controller.abort();
+          return "request";
+        });
+        const payer = new Client(proxy, { key: "pending.key" });
+        const failed = await payer.send(to, 5_000, controller).catch((error) => error);
+        assert.ok(failed instanceof PendingError, `${route}: ${failed}`);
+        await assert.rejects(payer.wait(failed.body), { code: "insufficient" });
+      }
+    }
   });
 
   test("waits for the lock of a command, and signs with a rotated key", async () => {

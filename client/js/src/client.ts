@@ -1,10 +1,10 @@
 // Client: the calls of a program, for one network and one key.
 
-import type { Account } from "./api.js";
+import type { Account, Outcome } from "./api.js";
 import { Backoff } from "./backoff.js";
 import { type BuyOptions, type PaidReading, buy } from "./buy.js";
 import { type PostOptions, type Value, draftReading, draftTransfer } from "./draft.js";
-import { RefusedError, UsageError, hasCode } from "./errors.js";
+import { PendingError, RefusedError, UsageError, hasCode } from "./errors.js";
 import { type FollowOptions, follow } from "./follow.js";
 import type { CallOptions } from "./http.js";
 import { Key } from "./key.js";
@@ -80,20 +80,24 @@ export class Client {
     return this.poster.postAll(drafts, options.signal);
   }
 
-  /** Pays base units to an address, and returns once the payment took effect. */
+  /**
+   * Pays base units to an address, and returns once the payment took effect. While the payment can
+   * still take effect, each failure is a `PendingError`, also an abort.
+   */
   async send(
     to: string, amount: bigint | number | string, { reference = "", signal }: SendOptions = {},
   ): Promise<Posted & Applied> {
     const draft = await draftTransfer(this.nodes, { to, amount, reference }, signal);
-    const posted = await this.poster.post(draft, signal);
-    return { ...posted, ...await this.wait(posted.body, { signal }) };
+    const posted = await this.poster.postPayment(draft, signal);
+    const settled = await this.submitter.settle(posted.body, signal).catch((error) => {
+      throw error instanceof PendingError ? error : new PendingError(posted.body, error);
+    });
+    return { ...posted, ...requireApplied(posted.body, settled) };
   }
 
   /** Waits until a body took effect. Another outcome throws a `RefusedError` with its code. */
   async wait(body: string, { signal }: CallOptions = {}): Promise<Applied> {
-    const { commit, outcome } = await this.submitter.settle(body, signal);
-    if (outcome.code === "applied") return { body, commit };
-    throw new RefusedError(outcome.code, `body ${body} had no effect: ${outcome.detail}`);
+    return requireApplied(body, await this.submitter.settle(body, signal));
   }
 
   /** Returns the final readings of a stream or of a pattern, sorted by time. */
@@ -139,6 +143,12 @@ export class Client {
 
   /** Yields the readings of an offer. The first listed node pays, up to its `market.max`. */
   buy(offer: string, options: BuyOptions): AsyncGenerator<PaidReading, void> {
+    if (!options?.token) throw new UsageError("buy needs a token; pass that of market.token");
     return buy(this.nodes.first, offer, options);
   }
+}
+
+function requireApplied(body: string, { commit, outcome }: { commit: number; outcome: Outcome }) {
+  if (outcome.code === "applied") return { body, commit };
+  throw new RefusedError(outcome.code, `body ${body} had no effect: ${outcome.detail}`);
 }

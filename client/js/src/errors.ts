@@ -71,8 +71,8 @@ export class ProofError extends WeftError {
 
 /** Whether a retry can help. */
 export function isTransient(error: unknown): error is UnreachableError | RefusedError {
-  return error instanceof UnreachableError
-    || (error instanceof RefusedError && [429, 502, 503, 504].includes(error.status ?? 0));
+  if (!(error instanceof RefusedError)) return error instanceof UnreachableError;
+  return error.status === 429 || (error.status ?? 0) >= 500;
 }
 
 /** Whether an error of this package or of the operating system has one of `codes`. */

@@ -15,6 +15,8 @@ import { type Signer, call } from "./wasm.js";
 interface Job {
   draft: string;
   signal?: AbortSignal;
+  /** Gets the body id before the body leaves. */
+  onSigned?: (body: string) => void;
   resolve(posted: Posted): void;
   reject(error: unknown): void;
 }
@@ -46,6 +48,17 @@ export class Poster {
     return abortable(this.enqueue(draft, signal), signal);
   }
 
+  /** As `post`, but an abort after the signature throws a `PendingError`. */
+  async postPayment(draft: string, signal?: AbortSignal): Promise<Posted> {
+    this.requireRoom();
+    let signed: string | undefined;
+    try {
+      return await abortable(this.enqueue(draft, signal, (body) => (signed = body)), signal);
+    } catch (error) {
+      throw signed && signal?.aborted ? new PendingError(signed, error) : error;
+    }
+  }
+
   postAll(drafts: string[], signal?: AbortSignal): Promise<Posted[]> {
     this.requireRoom();
     return abortable(Promise.all(drafts.map((draft) => this.enqueue(draft, signal))), signal);
@@ -57,9 +70,9 @@ export class Poster {
     }
   }
 
-  private enqueue(draft: string, signal?: AbortSignal): Promise<Posted> {
-    return new Promise((resolve, reject) => {
-      this.queue.push({ draft, signal, resolve, reject });
+  private enqueue(draft: string, signal?: AbortSignal, onSigned?: Job["onSigned"]) {
+    return new Promise<Posted>((resolve, reject) => {
+      this.queue.push({ draft, signal, onSigned, resolve, reject });
       this.queueBytes += draft.length;
       if (!this.isDraining) void this.drain();
     });
@@ -125,13 +138,15 @@ export class Poster {
 
   private async send(jobs: Job[], signer: Signer, first: number, signal?: AbortSignal) {
     const bodies = await call("seal", { signer, first, drafts: jobs.map(({ draft }) => draft) });
+    bodies.forEach(({ body }, at) => jobs[at]?.onSigned?.(body));
     try {
       for await (const posted of this.submitter.submit(bodies, signal)) {
         jobs[posted.sequence - first]?.resolve(posted);
       }
     } catch (error) {
-      if (isTransient(error)) {
-        bodies.forEach(({ body }, at) => jobs[at]?.reject(new PendingError(body, error)));
+      for (const [at, sealed] of bodies.entries()) {
+        const isPending = isTransient(error) || this.submitter.mayHaveArrived(sealed);
+        if (isPending) jobs[at]?.reject(new PendingError(sealed.body, error));
       }
       throw error;
     }

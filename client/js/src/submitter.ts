@@ -5,7 +5,7 @@
 import type { BodyStatus, Outcome, SubmittedBodies, Tips } from "./api.js";
 import { Backoff, sleep } from "./backoff.js";
 import { fromHex, randomBytes, toHex } from "./bytes.js";
-import { NotFoundError, PendingError, hasCode, isTransient } from "./errors.js";
+import { NotFoundError, PendingError, RefusedError, hasCode, isTransient } from "./errors.js";
 import { refusal } from "./http.js";
 import type { Nodes } from "./nodes.js";
 import { type Sealed, type Transaction, call } from "./wasm.js";
@@ -37,8 +37,14 @@ const KEPT_MAX = 256;
 export class Submitter {
   private previous?: { id: string; until: number };
   private readonly kept: Sealed[] = [];
+  private readonly unanswered = new WeakSet<Sealed>();
 
   constructor(private readonly nodes: Nodes) {}
+
+  /** Whether a try ended without a clear answer. The refusal of a later try then proves nothing. */
+  mayHaveArrived(sealed: Sealed): boolean {
+    return this.unanswered.has(sealed);
+  }
 
   /** Submits bodies in their order, and yields each acknowledgement. */
   async *submit(bodies: Sealed[], signal?: AbortSignal): AsyncGenerator<Posted, void> {
@@ -51,7 +57,7 @@ export class Submitter {
       if (chain.length === 0) chain = await this.attach(open, signal);
       let stored: { id: string }[] = [];
       try {
-        stored = await this.send(chain, signal);
+        stored = await this.send(chain, open.slice(0, chain.length), signal);
         chain.splice(0, stored.length);
         backoff = undefined;
       } catch (error) {
@@ -132,13 +138,21 @@ export class Submitter {
   }
 
   /** Returns the first transactions of `chain` that a node has stored, at least one. */
-  private send(chain: Transaction[], signal?: AbortSignal): Promise<{ id: string }[]> {
+  private send(
+    chain: Transaction[], bodies: Sealed[], signal?: AbortSignal,
+  ): Promise<{ id: string }[]> {
     const body = fromHex(chain.map(({ bytes }) => bytes).join(""));
     const request = { path: "/v1/transactions/batch", body, signal };
     return this.nodes.retry(async (node) => {
-      const { submitted, refused } = await node.json<SubmittedBodies>(request);
-      if (refused && submitted.length === 0) throw refusal(refused);
-      return submitted;
+      try {
+        const { submitted, refused } = await node.json<SubmittedBodies>(request);
+        if (refused && submitted.length === 0) throw refusal(refused);
+        return submitted;
+      } catch (error) {
+        const isRefused = error instanceof RefusedError && (error.status ?? 0) < 500;
+        if (!isRefused) for (const sealed of bodies) this.unanswered.add(sealed);
+        throw error;
+      }
     }, signal);
   }
 }
