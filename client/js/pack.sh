@@ -19,11 +19,12 @@ CARGO_ENCODED_RUSTFLAGS="$remaps--remap-path-prefix=$PWD=/weft" \
     cargo rustc --locked --package weft-js --profile browser --crate-type cdylib \
     --target wasm32-unknown-unknown -- -C link-arg=--compress-relocations
 
-sh xtask/lint/install.sh
+# With NODE_ENV=production, npm would leave out the compiler.
+npm_config_include=dev sh xtask/lint/install.sh
 rm -rf "$package"
 node target/tools/javascript/node_modules/typescript/bin/tsc --project client/js >&2
 install -m 644 "${CARGO_TARGET_DIR:-target}/wasm32-unknown-unknown/browser/weft_js.wasm" \
     "$package/dist/weft.wasm"
 cp client/js/package.json client/js/README.md LICENSE "$package"
-archive=$(npm pack --silent --pack-destination "$out" "./$package")
+archive=$(npm pack --loglevel error --pack-destination "$out" "./$package")
 echo "$out/$archive"
