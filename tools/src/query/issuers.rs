@@ -2,13 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_client::host::{NodeClient, TimeQuery};
+use weft_client::host::{ClientError, NodeClient, TimePage, TimeQuery};
 use weft_core::time::Time;
 
+use super::RETRY_PAUSE;
 use crate::{devices::resolver, files::labels::labelled, output::Output, query::STREAMS_MAX};
 
 /// Maximum number of further issuers that get a note.
 const NOTES_MAX: usize = 16;
+
+/// Code of a node whose time index is damaged. Only its operator can repair the index.
+const INDEX_DAMAGED: &str = "index";
 
 /// Filter for a command without `--issuer` and `--all-issuers`.
 pub(crate) struct StreamIssuers {
@@ -36,9 +40,12 @@ impl StreamIssuers {
             if self.defaults.len() == STREAMS_MAX {
                 self.defaults.pop_last();
             }
-            let own =
-                if self.hides_others { resolver::default_issuer(node, stream).await } else { None };
-            let default = if own.is_some() { own } else { look_up(node, stream).await.0 };
+            let default = if self.hides_others {
+                let first = wait_for_first_issuer(node, stream, output).await;
+                resolver::default_issuer(node, stream).await.or(first)
+            } else {
+                look_up(node, stream).await.0
+            };
             self.defaults.extend(default.map(|default| (stream.to_owned(), default)));
         }
         self.admit_issuer(stream, issuer, output)
@@ -65,14 +72,57 @@ impl StreamIssuers {
 /// Returns the default issuer of `stream` and the node's `pruned_before`. Both are optional,
 /// because a node without a time index still serves events.
 pub(crate) async fn look_up(node: &NodeClient, stream: &str) -> (Option<String>, Option<u64>) {
-    let empty_range = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
-    let page = node.readings_by_time(stream, &empty_range).await;
+    let page = empty_page(node, stream).await;
     page.map(|page| (page.issuer, page.pruned_before)).unwrap_or_default()
+}
+
+/// Outlasts an outage, because a guessed default would hide the readings of the true one.
+async fn wait_for_first_issuer(node: &NodeClient, stream: &str, output: Output) -> Option<String> {
+    loop {
+        match empty_page(node, stream).await {
+            Err(error) if error.is_transient() && !error.has_code(INDEX_DAMAGED) => {
+                output.note(&format!("waiting: {error}"));
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+            page => return page.ok()?.issuer,
+        }
+    }
+}
+
+async fn empty_page(node: &NodeClient, stream: &str) -> Result<TimePage, ClientError> {
+    let empty_range = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
+    node.readings_by_time(stream, &empty_range).await
 }
 
 #[cfg(test)]
 mod tests {
+    use std::{
+        io::{BufRead as _, BufReader, Write as _},
+        net::TcpListener,
+        thread,
+    };
+
     use super::*;
+
+    #[tokio::test]
+    async fn an_outage_does_not_make_a_stranger_the_default() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let node = NodeClient::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        let page = r#"{"readings": [], "next": "", "more": false, "issuer": "a", "issuers": [],
+            "issuer_count": 2}"#;
+        thread::spawn(move || {
+            for (status, body) in [("503 Unavailable", ""), ("200 OK", page)] {
+                let (mut socket, _) = listener.accept().unwrap();
+                assert!(BufReader::new(&socket).lines().any(|line| line.unwrap().is_empty()));
+                let head = format!("connection: close\r\ncontent-length: {}", body.len());
+                let answer = format!("HTTP/1.1 {status}\r\n{head}\r\n\r\n{body}");
+                socket.write_all(answer.as_bytes()).unwrap();
+            }
+        });
+        let mut filter = StreamIssuers::new(true);
+        assert!(!filter.admit(&node, "s", "b", Output::new(false)).await);
+        assert!(filter.admit(&node, "s", "a", Output::new(false)).await);
+    }
 
     #[test]
     fn hides_further_issuers_only_on_request() {
