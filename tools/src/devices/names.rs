@@ -8,10 +8,12 @@ use std::{
 use weft_core::{address::Address, keys::Sign as _};
 use weft_gateway::device::{Claim, Claims, DeviceName, Registrar};
 
+use super::private::Credential;
 use crate::{
     failure::Failure,
     files::{contexts, labels},
     key_source,
+    output::Output,
 };
 
 /// Registry in the current folder.
@@ -119,12 +121,42 @@ impl DeviceNames {
 
     /// Names a device. Concurrent changes wait for the lock of the registry.
     ///
-    /// An earlier name stays, so that a gateway continues to refuse the token of a seller.
-    pub(crate) fn add(registry: &Path, name: DeviceName, claim: Claim) -> Result<(), Failure> {
+    /// An earlier name stays, so that a gateway continues to refuse the token of a seller. A name
+    /// that passes to a buyer first loses its device token.
+    pub(crate) fn add(
+        registry: &Path,
+        name: DeviceName,
+        claim: Claim,
+        output: Output,
+    ) -> Result<(), Failure> {
+        if Self::end_token_of_seller(registry, &name, &claim)? {
+            output.note(&format!(
+                "the owner has changed, so the device token has ended; get a new one with \
+                 `weft device token {name}`"
+            ));
+        }
         let registrar = Registrar::open(registry)?;
         let mut names = Self::load(registry)?;
         names.check_free(&name, &claim.address)?;
         names.0.devices.insert(name, claim);
         registrar.store_claims(&names.0).map_err(Failure::failed)
+    }
+
+    /// Returns whether `name` had a device token under an earlier owner of the device of `claim`.
+    fn end_token_of_seller(
+        registry: &Path,
+        name: &DeviceName,
+        claim: &Claim,
+    ) -> Result<bool, Failure> {
+        let mut registrar = Registrar::open(registry)?;
+        let is_earlier =
+            |old: &Claim| old.address == claim.address && old.generation < claim.generation;
+        let is_sold = Self::load(registry)?.claims().get(name).is_some_and(is_earlier);
+        let Some(device) = registrar.registry.devices.get_mut(name).filter(|_| is_sold) else {
+            return Ok(false);
+        };
+        device.token = Credential::generate(registry, name)?.hash;
+        registrar.store()?;
+        Ok(true)
     }
 }

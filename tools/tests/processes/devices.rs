@@ -229,7 +229,7 @@ fn admit(dev: &Dev) {
     dev.govern("members all");
 }
 
-/// Only the claim names the registry of the gateway, so each later change comes from the ledger.
+/// No switch, sale or retirement names the registry, so each refusal comes from the ledger.
 #[test]
 fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
     let dev = Dev::start();
@@ -245,14 +245,21 @@ fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
     dev.run(&format!("device sell {sensor} --price 1 {ANN}")).ok();
     dev.run(&format!("device buy {sensor} --max 1 --new-key new.key {BOB}")).ok();
     dev.until_gateway_answers(401);
-    let file = dev.path("weft-dev/claimed.toml");
-    let claims = fs::read_to_string(&file).unwrap();
-    fs::write(&file, claims.replace("generation = 1", "generation = 2")).unwrap();
-    dev.until_gateway_answers(201);
+    let token_hash = || {
+        let stored = weft_gateway::device::Registry::load(&dev.path("weft-dev/devices.toml"));
+        Vec::from_iter(stored.unwrap().devices.into_values().map(|device| device.token))
+    };
+    let (sellers, name) = (token_hash(), format!("device name {sensor} thermo-1 {registry} {BOB}"));
+    dev.run(&name).ok();
+    assert_ne!(token_hash(), sellers, "the token of the seller has ended");
+    let issued = json(&dev.local(&format!("device token thermo-1 {registry} --json")).ok());
+    let token = issued["token"].as_str().unwrap();
+    dev.run(&name).ok();
+    dev.until_answer("thermo-1", token, 201);
     dev.run(&format!("device retire {sensor} --yes {BOB}")).ok();
-    dev.until_gateway_answers(401);
-    fs::remove_file(file).unwrap();
-    dev.until_gateway_answers(201);
+    dev.until_answer("thermo-1", token, 401);
+    fs::remove_file(dev.path("weft-dev/claimed.toml")).unwrap();
+    dev.until_answer("thermo-1", token, 201);
 }
 
 #[test]

@@ -89,7 +89,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     applied.show("claimed", &address, &[("device", address.clone())])?;
     let Some(name) = name else { return Ok(()) };
     let generation = session.ledger.node.device(&address).await.map_or(1, |one| one.generation);
-    DeviceNames::add(registry, name.clone(), Claim::new(address, generation))?;
+    DeviceNames::add(registry, name.clone(), Claim::new(address, generation), output)?;
     output.note(&format!("`weft device name {name}` publishes the name for other machines"));
     Ok(())
 }

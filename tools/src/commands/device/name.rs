@@ -145,7 +145,7 @@ impl Naming<'_> {
     ) -> Result<(), Failure> {
         let address = self.device.address.text(session.ledger.kind);
         let claim = Claim::new(address.clone(), self.device.generation);
-        DeviceNames::add(registry, self.name.clone(), claim)?;
+        DeviceNames::add(registry, self.name.clone(), claim, session.ledger.output)?;
         match session.ledger.node.name_of(&address).await? {
             Some(old) if old.name == self.name.as_str() && old.signer == self.signer => {
                 return Ok(());

@@ -214,7 +214,7 @@ pub(super) async fn buy(registry: &Path, args: BuyArgs, output: Output) -> Resul
         output.note("the device is disabled until `weft device key` or `weft device replace`");
     }
     let claim = Claim::new(address, device.generation.saturating_add(1));
-    args.name.map_or(Ok(()), |name| DeviceNames::add(registry, name, claim))
+    args.name.map_or(Ok(()), |name| DeviceNames::add(registry, name, claim, output))
 }
 
 /// The value of the account of a device.
