@@ -17,11 +17,19 @@ pub fn format_time(ms: i64) -> String {
 
 /// Whether the text is a time in the strict form that all readers of EPCIS accept.
 pub(crate) fn is_rfc_3339(text: &str) -> bool {
-    let bytes = text.as_bytes();
-    matches!(
-        bytes.get(16..),
-        Some([b':', .., b'Z' | b'z'] | [b':', .., b'+' | b'-', _, _, b':', _, _])
-    ) && parse_time(text).is_some()
+    let Some((start, rest)) = text.split_at_checked(19) else { return false };
+    let has_layout = start.bytes().zip(*b"0000-00-00T00:00:00").all(|(byte, layout)| {
+        if layout == b'0' { byte.is_ascii_digit() } else { byte.eq_ignore_ascii_case(&layout) }
+    });
+    let offset = rest
+        .strip_prefix('.')
+        .map_or(rest, |fraction| fraction.trim_start_matches(|one: char| one.is_ascii_digit()));
+    let has_offset = match *offset.as_bytes() {
+        [b'Z' | b'z'] => true,
+        [b'+' | b'-', tens, ones, b':', _, _] => [tens, ones] < *b"24",
+        _ => false,
+    };
+    has_layout && has_offset && parse_time(text).is_some()
 }
 
 /// A [`Timestamp`] cannot be 9999-12-31, which business software writes for "no end".
