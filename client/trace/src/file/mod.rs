@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use weft_core::{codec::Encode as _, commit::merkle::Path, market::batch::Reading};
 
 pub use self::verify::{NOT_COVERED, ProvenBatch, Verification};
-use crate::{Company, Request, Trace};
+use crate::{Company, Request, Trace, TracedEvent, format_time};
 
 const FORMAT: &str = "weft.trace";
 const VERSION: u32 = 1;
@@ -22,7 +22,7 @@ pub struct TraceFile {
     format: String,
     version: u32,
     request: Request,
-    /// The warnings that the author saw.
+    /// The warnings and corrections that the author saw.
     notes: Vec<String>,
     /// The batches that contain the records of [`Trace::evidence`].
     pub batches: Vec<FileBatch>,
@@ -69,11 +69,15 @@ pub enum FileError {
 impl TraceFile {
     /// A file for `trace`, still without batches.
     pub fn new(trace: &Trace) -> Self {
+        let corrected = trace.events.iter().filter(|event| event.corrected);
+        let corrections = corrected.map(|TracedEvent { step, time, id, .. }| {
+            format!("corrected: {step} at {}, {id}", format_time(*time))
+        });
         Self {
             format: FORMAT.to_owned(),
             version: VERSION,
             request: trace.request.clone(),
-            notes: trace.warnings.clone(),
+            notes: trace.warnings.iter().cloned().chain(corrections).collect(),
             batches: Vec::new(),
         }
     }

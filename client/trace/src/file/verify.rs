@@ -34,7 +34,7 @@ pub struct Verification {
     pub faults: Vec<String>,
     /// The batches with a valid proof.
     pub batches: Vec<ProvenBatch>,
-    /// Warnings of the author that do not follow from the readings. No proof covers them.
+    /// Notes of the author that do not follow from the readings. No proof covers them.
     pub notes: Vec<String>,
 }
 

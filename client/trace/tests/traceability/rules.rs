@@ -5,7 +5,7 @@ use std::{cell::Cell, convert::Infallible, ops::RangeInclusive};
 use serde_json::{Value, json};
 use weft_trace::{
     Entry, Id, IndexKey, Lookup, MemoryLookup, Order, Record, Request, Scan, Trace, TraceError,
-    withdrawn_by,
+    TraceFile, withdrawn_by,
 };
 
 use crate::events::{
@@ -141,6 +141,8 @@ fn a_correction_replaces_its_event_and_keeps_it_out_of_the_evidence() {
     store.push(entry("farm", 9, declaration));
     let trace = trace(&store, "B");
     assert_eq!(lines(&trace), ["forward shipping 96"]);
+    let file = serde_json::to_value(TraceFile::new(&trace)).unwrap();
+    assert_eq!(file["notes"], json!(["corrected: shipping at 1970-01-01T00:01:00Z, event:right"]));
     assert_eq!((trace.events[0].corrected, trace.evidence), (true, vec![1]));
 }
 
