@@ -33,7 +33,8 @@ pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Resul
         Failure::new(Exit::NotFound, format!("your company has no event {id}"))
             .next("`weft trace ITEM --ids` shows the id and the company of each event")
     })?;
-    if records.iter().filter_map(Record::event).any(Event::is_declaration) {
+    let is_withdrawn = records.iter().filter_map(Record::event).any(Event::is_declaration);
+    if is_withdrawn && args.corrected_by.is_empty() {
         output.note("the event was withdrawn before; that declaration stays unchanged");
     } else {
         let declaration =

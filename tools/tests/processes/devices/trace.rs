@@ -33,6 +33,8 @@ fn a_partner_traces_and_proves_the_shared_rows() {
     let withdraw = format!("trace withdraw {}", first["events"][3].as_str().unwrap());
     dev.local(&format!("{withdraw} --company shop")).fails(5, &["no event"]);
     dev.local(&withdraw).ok();
+    dev.local(&format!("{withdraw} --corrected-by {}", first["events"][4].as_str().unwrap())).ok();
+    assert!(dev.local("trace crate-1").ok().contains("(corrected)"));
     let trace = "trace B1217 --company shop --sensors --out b.trace";
     log_temperatures(&dev, gateway);
     wait_until(|| dev.local(trace).out.contains("2 events of 1 company, 2 proved"));
