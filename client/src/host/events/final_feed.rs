@@ -26,14 +26,14 @@ use crate::host::{
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[non_exhaustive]
 pub struct FinalReadings {
-    /// Stream name.
-    pub stream: String,
-    /// Address of the issuer.
-    pub issuer: String,
     /// Index of the commit.
     pub commit: u64,
     /// Index of the transaction in the commit.
     pub leaf: u32,
+    /// Stream name.
+    pub stream: String,
+    /// Address of the issuer.
+    pub issuer: String,
     /// Transaction id.
     #[serde(with = "text")]
     pub id: TxId,
