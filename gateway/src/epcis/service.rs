@@ -86,7 +86,7 @@ impl Epcis {
         }
         let slot = devices.claim_entry(name).and_then(|claim| self.slot(&claim));
         let slot = slot.ok_or_else(|| EpcisError::NotClaimed(name.clone()))?;
-        // A buyer who keeps the name of the device also keeps the token that the seller knows.
+        // A registry that an earlier program or an editor changed can keep the seller's token.
         for former in self.former_slots(slot.device) {
             let store = self.open_company(former).await?.store.clone();
             if blocking(move || store.has_token(&token)).await? {
