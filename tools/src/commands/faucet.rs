@@ -6,6 +6,7 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use crate::{
@@ -41,6 +42,9 @@ pub(crate) struct Args {
     /// init` created
     #[arg(long, value_name = "FILE", env = "WEFT_FAUCET_KEY", default_value = DEV_FAUCET)]
     faucet_key: PathBuf,
+    /// Wait, instead of failing, if the address got test money less than a minute ago
+    #[arg(long)]
+    wait: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -57,9 +61,22 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let address = args.account.address(&node).await?;
     // The lock of the account also protects the file of payments.
     let mut account = Account::open(Some(&args.faucet_key), output)?;
+    if args.wait
+        && let Some(seconds) = Payments::open(account.stem()).pause(&address, now_ms())
+    {
+        output.note(&format!("waiting {seconds} s, because {address} has just got test money"));
+        // Other addresses get value meanwhile.
+        drop(account);
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        account = Account::open(Some(&args.faucet_key), output)?;
+    }
     let mut payments = Payments::open(account.stem());
     let now = now_ms();
-    payments.check_pause(&address, now)?;
+    if let Some(seconds) = payments.pause(&address, now) {
+        let cause = format!("{address} got test money less than a minute ago");
+        return Err(Failure::new(Exit::Refused, cause)
+            .next(format!("retry in {seconds} s, or use `weft send` with another account")));
+    }
     let payment = Payment { to: &address, amount: args.amount, reference: "faucet" };
     let (value, text) = payment.pay(&mut account, node, true).await?;
     payments.record(&address, now)?;
@@ -81,17 +98,10 @@ impl Payments {
         Self { file, times: serde_json::from_str(&text).unwrap_or_default() }
     }
 
-    fn check_pause(&self, address: &str, now: u64) -> Result<(), Failure> {
-        let since = self.times.get(address).map(|then| now.saturating_sub(*then));
-        match since.filter(|since| *since < PAUSE_MS) {
-            None => Ok(()),
-            Some(since) => {
-                let seconds = (PAUSE_MS - since).div_ceil(1_000);
-                let cause = format!("{address} got test money less than a minute ago");
-                Err(Failure::new(Exit::Refused, cause)
-                    .next(format!("retry in {seconds} s, or use `weft send` with another account")))
-            }
-        }
+    /// Time until `address` can get value again, in seconds.
+    fn pause(&self, address: &str, now: u64) -> Option<u64> {
+        let since = now.saturating_sub(*self.times.get(address)?);
+        (since < PAUSE_MS).then(|| (PAUSE_MS - since).div_ceil(1_000))
     }
 
     fn record(&mut self, address: &str, now: u64) -> Result<(), Failure> {
@@ -113,11 +123,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let key = dir.path().join("faucet.key");
         let mut payments = Payments::open(&key);
-        payments.check_pause("a", 1_000).unwrap();
+        assert_eq!(payments.pause("a", 1_000), None);
         payments.record("a", 1_000).unwrap();
         let payments = Payments::open(&key);
-        assert_eq!(payments.check_pause("a", 60_999).unwrap_err().exit(), Exit::Refused);
-        payments.check_pause("a", 61_000).unwrap();
-        payments.check_pause("b", 1_000).unwrap();
+        assert_eq!(payments.pause("a", 60_999), Some(1));
+        assert_eq!(payments.pause("a", 61_000), None);
+        assert_eq!(payments.pause("b", 1_000), None);
     }
 }

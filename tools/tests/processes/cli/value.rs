@@ -70,6 +70,16 @@ fn faucet_pays_once_a_minute() {
     run(dir, &ask).fails(4, &["less than a minute ago", "next:"]);
     let balance = ["balance", "--key", "mine.key", "--node", &url];
     assert!(run(dir, &balance).ok().starts_with("1000000\n"));
+
+    // Leaves at most 2 s of the minute.
+    let file = dir.join("net/faucet.key.given");
+    let mut times = json(&fs::read_to_string(&file).unwrap().replace('\n', ""));
+    for time in times.as_object_mut().unwrap().values_mut() {
+        *time = (time.as_u64().unwrap() - 58_000).into();
+    }
+    fs::write(file, times.to_string()).unwrap();
+    run(dir, &[&ask[..], &["--wait"]].concat()).ok();
+    assert!(run(dir, &balance).ok().starts_with("2000000\n"));
 }
 
 #[test]
