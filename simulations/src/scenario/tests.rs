@@ -95,7 +95,11 @@ fn override_requires_an_existing_parameter() {
     );
     assert!(set("load.tps", "many").unwrap_err().contains("load.tps=\"many\": invalid type"));
     assert!(set("net.loss", "2").unwrap_err().contains("from 0 to 0.5"));
-    assert_eq!(set("costs.source", "").unwrap().costs.unwrap().verify_us, 0);
+    let mut costs = set("costs.source", "").unwrap().costs.unwrap();
+    assert_eq!(costs.verify_us, 0);
+    assert!(costs.line().starts_with("only the network"));
+    costs.verify_us = 7;
+    assert!(costs.line().starts_with("costs of the scenario: verify 7 us"));
 }
 
 #[test]

@@ -94,21 +94,17 @@ impl Costs {
 
     /// One line for captions.
     pub(crate) fn line(&self) -> String {
-        if self.source.is_empty() {
+        let Self { verify_us, hash_us, work_us, handle_us, store_us, batch_us, sync_us, .. } =
+            *self;
+        if [verify_us, hash_us, work_us, handle_us, store_us, batch_us, sync_us] == [0; 7] {
             return "only the network takes time: rates are no prediction".into();
         }
         format!(
-            "costs of {}: verify {} us on {} cores, hash {}, work {}, handle {}, store {}, batch \
-             {}, sync {} us; modelled, not measured here",
-            self.source,
-            self.verify_us,
+            "costs of {}: verify {verify_us} us on {} cores, hash {hash_us}, work {work_us}, \
+             handle {handle_us}, store {store_us}, batch {batch_us}, sync {sync_us} us; modelled, \
+             not measured here",
+            if self.source.is_empty() { "the scenario" } else { &self.source },
             self.cores.max(1),
-            self.hash_us,
-            self.work_us,
-            self.handle_us,
-            self.store_us,
-            self.batch_us,
-            self.sync_us,
         )
     }
 }
