@@ -3,14 +3,13 @@
 use weft_core::machine::{Phase, Signing};
 use weft_simulations::{
     Links, Settings, World,
-    dst::{CampaignKind, Plan},
     world::{
         byzantine_validator::Behaviour, disk::Boundary, faults::Fault, operators::Change,
         transition::Transition,
     },
 };
 
-use super::{change, conclude, epoch, local, params, propose, started, status};
+use super::{DISTANT, change, conclude, epoch, local, params, propose, started, status};
 use crate::{ms, secs};
 
 /// Three validators tolerate no fault, so the network needs the one that crashes.
@@ -43,12 +42,25 @@ fn ambush_on_the_last_leader_does_not_stop_the_change() {
     assert!(convicted > 0, "no node saw both versions");
 }
 
-/// In these runs, nodes have accepted different readiness signals when they commit the same leader.
+/// Each change waits for a validator that was paused. On uneven links, only some nodes have
+/// accepted its readiness signal when they commit a leader.
 #[test]
 fn nodes_with_different_views_choose_one_last_leader() {
-    for seed in [34, 41, 62] {
-        Plan::draw(CampaignKind::Epochs, seed).run().unwrap();
+    let links = Links { delay: [ms(1), ms(80)], jitter: ms(60), ..Links::default() };
+    let mut world = started(Settings { links, ..local(15, 4) }, 4, secs(2));
+    for (number, bits) in (1..=20).zip((0..2).cycle()) {
+        world.run(secs(2)).unwrap();
+        world.fault(&Fault::Pause(3));
+        propose(&mut world, DISTANT, &[params(bits)]);
+        let is_pending = |world: &World| status(world, 0).epoch.pending.is_some();
+        world.reach("the approval", secs(60), is_pending).unwrap();
+        world.run(secs(1)).unwrap();
+        world.fault(&Fault::Resume(3));
+        let has_changed = |world: &World| (0..4).all(|node| epoch(world, node) == number);
+        world.reach("the next epoch", secs(20), has_changed).unwrap();
+        world.run_until_changed(secs(10)).unwrap();
     }
+    conclude(&mut world);
 }
 
 /// The second proposal of each pair is executed while validators signal readiness for the first.
