@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use weft_simulations::dst::{CampaignKind, Plan};
 
-/// Seeds that together have all of [`EVENTS`].
-const SEEDS: [u64; 6] = [0, 6, 7, 8, 10, 16];
+/// Seeds that together have all of [`EVENTS`], and kill the mutants of agreements.
+const SEEDS: [u64; 8] = [0, 1, 2, 6, 7, 8, 10, 16];
 
 /// Events that must occur in some run; otherwise the campaign does not test them.
 const EVENTS: [&str; 38] = [
