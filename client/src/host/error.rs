@@ -179,7 +179,10 @@ impl From<ProblemAnswer> for Problem {
 impl Problem {
     /// Whether the same request may succeed later.
     pub const fn is_transient(&self) -> bool {
+        // The failure of a proxy is no refusal: the node may have accepted the request.
+        let is_of_proxy = matches!(self.code.as_bytes(), [] | [b'h', b't', b't', b'p', b'_', ..]);
         matches!(self.status, 429 | 502..=504)
+            || (is_of_proxy && matches!(self.status, 500 | 506..))
     }
 
     #[doc(hidden)]
@@ -231,5 +234,18 @@ mod tests {
         let problem = Problem::read(StatusCode::NOT_FOUND, Some("soon"), b"");
         assert_eq!(problem.retry_after, None);
         assert!(!ClientError::from(problem).is_transient());
+    }
+
+    #[test]
+    fn the_failure_of_a_proxy_is_no_refusal() {
+        let is_transient = |status, body: &str| {
+            Problem::read(StatusCode::from_u16(status).unwrap(), None, body.as_bytes())
+                .is_transient()
+        };
+        for body in ["", "<h1>Error</h1>", r#"{"message": "error"}"#] {
+            assert!([500, 502, 520, 524].iter().all(|status| is_transient(*status, body)));
+            assert!(!is_transient(403, body) && !is_transient(501, body));
+        }
+        assert!(!is_transient(500, r#"{"status": 500, "code": "store", "detail": "damaged"}"#));
     }
 }
