@@ -12,6 +12,7 @@ use tokio::{
     time::timeout,
 };
 use weft_core::device::AccountRef;
+use weft_trace::Trace;
 
 use super::{
     Context, EpcisError, Scope, View, blocking,
@@ -106,6 +107,20 @@ impl Company {
             warnings.push(text.to_owned());
         }
         Ok(warnings)
+    }
+
+    /// Returns a warning for each removed source that has an event in `trace`.
+    pub(crate) fn removed_sources(&self, trace: &Trace) -> Vec<String> {
+        let authors = trace.events.iter().map(|event| (&event.company.id, &event.company.name));
+        let mut removed = BTreeMap::from_iter(authors);
+        removed.remove(&self.address());
+        for follower in lock(&self.followers).values() {
+            removed.remove(&self.store.company_id(follower.target.device));
+        }
+        let warning = |name| {
+            format!("source {name}: no longer followed; later events and corrections are missing")
+        };
+        removed.into_values().map(warning).collect()
     }
 
     /// Follows exactly `sources`. The events of a removed source stay in the store.

@@ -113,7 +113,12 @@ impl TraceStore {
 
     /// Returns the address of the company.
     pub(crate) fn address(&self) -> String {
-        self.device.text(self.kind)
+        self.company_id(self.device)
+    }
+
+    /// Returns the id under which traces show the events of `device`.
+    pub(crate) fn company_id(&self, device: Address) -> String {
+        device.text(self.kind)
     }
 
     /// Fails after a failed write. The newest records can then be missing on disk.

@@ -76,7 +76,7 @@ impl Lookup for View<'_> {
         Ok(Some(Entry {
             record: Record::from_reading(&reading.bytes)?,
             // The Grant names the device. The issuer of a batch without proof is only a claim.
-            company: Company { id: origin.device.text(self.store.kind), name: origin.name },
+            company: Company { id: self.store.company_id(origin.device), name: origin.name },
             recorded: reading.time.as_millis().cast_signed(),
             proved: !lock(&self.store.unproved).contains(&(number, position - u64::from(item))),
         }))

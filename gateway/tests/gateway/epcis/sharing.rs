@@ -92,6 +92,10 @@ async fn partners_trace_the_shared_events_until_the_access_ends() {
     to_shop.capture(&here, &[event("late")]).await;
     let (events, warnings) = shop.trace(&there).await;
     assert!(events == "sent" && warnings.contains("revoked"), "{events}: {warnings}");
+    assert!(!warnings.contains("no longer followed"), "{warnings}");
+    shop.edit(|all| all.company_mut(&shop.name, &shop.claim).sources.clear());
+    let (events, warnings) = shop.trace(&there).await;
+    assert!(events == "sent" && warnings.contains("packer: no longer followed"), "{warnings}");
     fleet.update(21, DeviceOperation::Retire).await;
     until(async || packer.get(&here, "/events").await.0 == 401).await;
     let kept = Company { base: format!("/epcis/{}-1", address_text(21)), ..packer };
@@ -99,6 +103,8 @@ async fn partners_trace_the_shared_events_until_the_access_ends() {
     let token = OperatorToken::beside(&kept.registry).load_or_create().unwrap();
     let operator = Company { token, ..kept };
     until(async || operator.trace(&here).await.0 == "harvest late own rival sent").await;
+    until(async || operator.trace(&here).await.1.contains("farm: no longer followed")).await;
+    assert!(!operator.trace(&here).await.1.contains("source packer"));
     assert_eq!(operator.post(&here, document(&[event("new")])).await.0, 401);
     tokio::join!(here.shutdown(), there.shutdown());
     fleet.node.shutdown().await;

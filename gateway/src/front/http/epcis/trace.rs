@@ -26,6 +26,7 @@ struct ProvenTrace {
 pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem> {
     let TraceOptions { request, proofs, refresh } = TraceOptions::parse(&caller.id, &uri)?;
     let warnings = caller.company.warnings(&caller.scope(), refresh).await?;
+    let company = caller.company.clone();
     let response = caller.company.read(caller.scope(), move |view| {
         let mut trace = weft_trace::trace(view, &request).map_err(|error| match error {
             // A missing source can be the cause.
@@ -35,6 +36,7 @@ pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem>
             error => error.into(),
         })?;
         trace.warnings.extend(warnings);
+        trace.warnings.extend(company.removed_sources(&trace));
         Ok(match proofs {
             true => Json(ProvenTrace { file: view.trace_file(&trace)?, trace }).into_response(),
             false => Json(trace).into_response(),
