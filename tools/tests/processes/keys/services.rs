@@ -34,25 +34,26 @@ async fn validator_waits_for_its_agent_without_an_alarm() {
     run(dir, &args).fails(4, &["--allow message"]);
     agent.kill();
 
-    let start = || serve(dir, "net/node0/node.key", &["--allow", "message"]);
-    let agent = start();
+    let start = |kinds| serve(dir, "net/node0/node.key", &["--allow", kinds]);
+    let agent = start("message,governance-proposal,governance-approval");
     let node = Process::start(dir, "node0", &args);
     assert_eq!(node.json()["event"], "ready");
+    nodes.wait_for_first_upgrade();
     // A commit needs the checkpoints of both validators.
     let receiver = address(dir, "net/faucet.key");
     let pay = || run(dir, &["send", &receiver, "5", "--key", "net/demo1.key", "--node", &other]);
     pay().ok();
     agent.kill();
     waits_for_key(&node, 1).await;
-    let agent = start();
+    let agent = start("message");
     pay().ok();
     agent.kill();
     waits_for_key(&node, 2).await;
     assert!(node.terminate().success());
     let log = std::fs::read_to_string(dir.join("node0.log")).unwrap();
-    assert!(!log.contains("alarm"), "{log}");
+    assert!(log.contains("shutdown ends the wait for the key") && !log.contains("alarm"), "{log}");
 
-    let _agent = start();
+    let _agent = start("message");
     let node = Process::start(dir, "node0", &args);
     assert_eq!(node.json()["event"], "ready");
     pay().ok();

@@ -49,6 +49,11 @@ impl Nodes {
     /// Starts all nodes, and waits for the first upgrade.
     pub(crate) fn started(mut self) -> Self {
         (0..self.running.len()).for_each(|index| self.start(index));
+        self.wait_for_first_upgrade();
+        self
+    }
+
+    pub(crate) fn wait_for_first_upgrade(&self) {
         let start = Instant::now();
         for index in 0..self.running.len() {
             let address = self.url(index).replace("http://", "");
@@ -57,7 +62,6 @@ impl Nodes {
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
-        self
     }
 
     /// Starts a node and waits until it is ready.
