@@ -4,7 +4,10 @@ use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};
 
 const CONSENSUS: &str = "-p weft-core --all-features --lib -- consensus";
-const CORE: &str = "-p weft-core --all-features --lib";
+const BODIES: &str = "-p weft-core --all-features --lib -- ledger::tests::bodies";
+const MARKET: &str = "-p weft-core --all-features --lib -- tests::market tests::due";
+const SCHEDULER: &str = "-p weft-core --all-features --lib -- scheduler::";
+const SNAPSHOTS: &str = "-p weft-core --all-features --lib -- snapshot";
 const ATTACHMENTS: &str = "--test worlds attachments::";
 const FAIRNESS: &str = "--test worlds fairness::";
 const FINALITY: &str = "--test worlds finality::";
@@ -99,7 +102,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "fresh",
         change: Body("Ok(())"),
-        tests: CORE,
+        tests: BODIES,
     },
     Mutant {
         name: "value-from-nothing",
@@ -107,7 +110,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "pay",
         change: Swap("issuer.balance = kept", ""),
-        tests: CORE,
+        tests: BODIES,
     },
     Mutant {
         name: "claim-past-due",
@@ -115,7 +118,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "channel",
         change: Swap("!channel.is_over(at.time)", "true"),
-        tests: CORE,
+        tests: MARKET,
     },
     Mutant {
         name: "claim-unchecked",
@@ -123,7 +126,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "claimed",
         change: If(1, "false"),
-        tests: CORE,
+        tests: MARKET,
     },
     Mutant {
         name: "settled-too-early",
@@ -131,7 +134,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "due_between",
         change: Swap("<", "<="),
-        tests: CORE,
+        tests: MARKET,
     },
     Mutant {
         name: "index-of-another-ledger",
@@ -139,7 +142,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Ledger::replace_part",
         change: Without("update"),
-        tests: CORE,
+        tests: MARKET,
     },
     Mutant {
         name: "snapshot-of-later",
@@ -147,7 +150,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "preserve",
         change: Swap("tables.bytes(Table::Before, &place).is_none()", "true"),
-        tests: CORE,
+        tests: SNAPSHOTS,
     },
     Mutant {
         name: "short-window",
@@ -155,7 +158,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "is_before_window",
         change: Swap("horizon.keep_rounds(last)", "horizon.keep_rounds(last).min(1)"),
-        tests: CORE,
+        tests: SNAPSHOTS,
     },
     Mutant {
         name: "part-unchecked",
@@ -163,7 +166,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Page::answers",
         change: Swap("record.order_root == merkle::root(leaves)", "true"),
-        tests: CORE,
+        tests: "-p weft-core --all-features --lib -- sync::",
     },
     Mutant {
         name: "forgets-stored-orders",
@@ -187,7 +190,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "is_expired",
         change: Body("false"),
-        tests: CORE,
+        tests: "-p weft-core --all-features --lib -- citations::",
     },
     Mutant {
         name: "window-without-bound",
@@ -195,7 +198,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "AdmissionWindow::admission",
         change: Swap("in_flight as u64", "in_flight as u64 / 1_000"),
-        tests: CORE,
+        tests: SCHEDULER,
     },
     Mutant {
         name: "no-smaller-window",
@@ -203,7 +206,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "AdmissionWindow::admission",
         change: Swap("UNFUNDED_GAIN_CONTENDED", "UNFUNDED_GAIN"),
-        tests: CORE,
+        tests: SCHEDULER,
     },
     Mutant {
         name: "standstill-is-throughput",
@@ -211,7 +214,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "Throughput::record",
         change: Swap("(0, now)", "(count, now)"),
-        tests: CORE,
+        tests: SCHEDULER,
     },
     Mutant {
         name: "store-never-asked",
@@ -243,7 +246,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         package: "core",
         function: "complete",
         change: Swap("committee.quorum()", "1"),
-        tests: CORE,
+        tests: "-p weft-core --all-features --lib -- certify::",
     },
     Mutant {
         name: "votes-of-old-leaders",
