@@ -307,6 +307,10 @@ impl DeviceDirectory {
         lock(&self.private_names).contains(name)
     }
 
+    pub(crate) fn has_private(&self) -> bool {
+        !lock(&self.private_names).is_empty()
+    }
+
     /// Returns address and seed of the endpoint for readers; `None` without `private.toml`.
     pub(crate) fn endpoint(&self) -> Option<(SocketAddr, EndpointSeed)> {
         *lock(&self.endpoint)

@@ -130,6 +130,11 @@ impl Ingest {
         }
     }
 
+    /// Whether a new reading can become part of a private chunk or a fleet chunk.
+    pub(crate) fn seals_readings(&self) -> bool {
+        self.privacy.fleet_except.is_some() || self.devices.has_private()
+    }
+
     /// Sets the network of the ledger, once it is known.
     pub(crate) fn set_network(&self, network: NetworkId) {
         // The network is the same each time, because a queue belongs to one network.

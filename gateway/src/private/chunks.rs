@@ -82,6 +82,11 @@ impl ChunkStore {
         Handle::current().block_on(finished).map_err(|error| StoreError::Disk(self.report(&error)))
     }
 
+    /// Whether this run or an earlier one has created the store.
+    pub(super) fn exists(&self) -> bool {
+        self.dir.exists()
+    }
+
     pub(crate) async fn open(&self) -> Result<&PrivateStore, ChunkError> {
         let dir = self.dir.clone();
         let open = async || {

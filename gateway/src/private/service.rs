@@ -1,6 +1,7 @@
-//! Private service: opens the endpoint for readers as soon as `private.toml` exists.
+//! Private service: opens the endpoint for readers that `private.toml` names.
 //!
-//! Invariant: a gateway without that file opens no further port and creates no further folder.
+//! Invariant: a gateway without that file, or with nothing to serve, opens no further port and
+//! creates no further folder. The file can belong to a fleet gateway with the same registry.
 
 use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -79,6 +80,9 @@ impl PrivateService {
 
     async fn serve(&self, consumer: &dyn ChunkConsumer) -> Infallible {
         self.endpoint_other_than(None).await;
+        while !self.ingest.seals_readings() && !self.chunks.exists() {
+            sleep(REGISTRY_POLL_PERIOD).await;
+        }
         let store = loop {
             match self.chunks.open().await {
                 Ok(store) => break store,
@@ -105,7 +109,8 @@ impl PrivateService {
                 Err(error) = accept_readers(address, seed, service) => error,
                 _ = self.endpoint_other_than(Some(endpoint)) => continue,
             };
-            tracing::error!(%error, %address, "cannot serve readers; edit listen in private.toml");
+            let next = "edit listen in private.toml; give each gateway its own registry folder";
+            tracing::error!(%error, %address, "cannot serve readers; {next}");
             sleep(RETRY_PAUSE).await;
         }
     }

@@ -1,10 +1,15 @@
 //! `queue.seal = "fleet"`: the readings of all devices share one sealed batch.
 
+use std::{fs, net::UdpSocket};
+
 use weft_client::host::Cursor;
 use weft_core::{codec::Decode as _, tx::Transaction};
-use weft_gateway::config::SealMode;
+use weft_gateway::{PrivateDevices, config::SealMode};
 
-use crate::support::{TestNetwork, final_receipt, get, post, readings, unreachable_node};
+use crate::{
+    fleet::until,
+    support::{TestNetwork, final_receipt, get, post, readings, unreachable_node},
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn queued_readings_of_several_devices_form_one_batch_after_a_restart() {
@@ -41,5 +46,33 @@ async fn queued_readings_of_several_devices_form_one_batch_after_a_restart() {
     assert_eq!(batch.count, 4, "three readings and the blinding");
     assert_eq!(client.readings("a/t", Cursor(0), 1, None).await.unwrap().items, []);
     gateway.shutdown().await;
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_gateway_with_something_to_serve_takes_the_address_for_readers() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let mut private = PrivateDevices::generate().unwrap();
+    private.listen = weft_testing::reserve_address();
+    fs::write(network.path("private.toml"), toml::to_string(&private).unwrap()).unwrap();
+    let is_free = || UdpSocket::bind(private.listen).is_ok();
+
+    let (node, client) = network.node().await;
+    let mut config = network.config(client.url());
+    let gateway = network.gateway_with(config.clone()).await;
+    assert_eq!(post(&gateway, "/up/a/t", &token, &[], "21.4").await.0, 201);
+    readings(&client, "a/t", 1).await;
+    assert!(is_free() && !config.gateway.data_dir.join("private").exists());
+    gateway.shutdown().await;
+
+    // The store of a fleet stays readable after a change of the setting.
+    for seal in [SealMode::Fleet, config.queue.seal] {
+        config.queue.seal = seal;
+        let gateway = network.gateway_with(config.clone()).await;
+        until(async || !is_free()).await;
+        gateway.shutdown().await;
+        until(async || is_free()).await;
+    }
     node.shutdown().await;
 }
