@@ -1,6 +1,8 @@
 //! Run of a check: selects the steps, runs them in order, and names each check that did not run.
 
+use std::collections::BTreeMap;
 use std::io::{Write as _, stdout};
+use std::mem::discriminant;
 use std::panic::resume_unwind;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -10,7 +12,7 @@ use anyhow::{Result, bail};
 use crate::inputs::Changes;
 use crate::report::tail;
 use crate::shell::Shell;
-use crate::steps::{MUTANTS, Passed, STEPS, Step, Tier};
+use crate::steps::{BACKGROUND, Passed, STEPS, Step, Tier};
 
 /// Extent of a check. Each scope includes the commit tier.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,20 +36,26 @@ pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
     let omissions = omissions.collect::<Result<Vec<_>>>()?;
     let mut summary = Summary::default();
     thread::scope(|threads| {
-        let mut early = None;
-        for (step, omission) in STEPS.iter().zip(omissions) {
+        let steps = || STEPS.iter().zip(omissions.iter().copied());
+        let in_background = |(step, omission): (&'static Step, Option<_>)| {
+            (omission.is_none() && BACKGROUND.contains(&step.name)).then_some(step)
+        };
+        let mut waiting: Vec<_> = steps().filter_map(in_background).collect();
+        let mut running = BTreeMap::new();
+        for (step, omission) in steps() {
             let has_stopped = !summary.failed.is_empty() && scope != Scope::Release;
             if let Some(reason) = omission.or(has_stopped.then_some("an earlier step failed")) {
                 summary.omit(step, reason);
                 continue;
             }
-            if scope == Scope::Release && matches!(step.tier, Tier::Release) {
-                early.get_or_insert_with(|| threads.spawn(|| StepRun::of(&MUTANTS)));
+            let tier = discriminant(&step.tier);
+            for early in waiting.extract_if(.., |early| discriminant(&early.tier) == tier) {
+                running.insert(early.name, threads.spawn(|| StepRun::of(early)));
             }
             print!("{:<10} ", step.name);
             // Standard output is buffered by line, and the name must appear before the step ends.
             stdout().flush()?;
-            let run = match early.take_if(|_| step.name == MUTANTS.name) {
+            let run = match running.remove(step.name) {
                 Some(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
                 None => StepRun::of(step),
             };

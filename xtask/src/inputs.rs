@@ -47,6 +47,9 @@ pub(crate) const PYTHON: Inputs = &[
     "testing/python",
     "testing/compat/program.py",
 ];
+/// The program, and the suite with the module that it shares.
+pub(crate) const YEAR: Inputs =
+    &["*.rs", "*/Cargo.toml", "testing/year", "testing/compat/program.py"];
 /// Tests also read data files, so only docs are no input.
 pub(crate) const TESTED: Inputs = &[".", ":!*.md"];
 

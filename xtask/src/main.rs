@@ -42,6 +42,7 @@ mod tidy;
 mod tiny;
 mod unit;
 mod wasm;
+mod year;
 
 const HELP: &str = "\
 usage: cargo xtask <command>

@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::shell::Shell;
 use crate::{
     alerts, bare, compat, counts, data, deny, guides, js, lints, mutants, nextest, reference,
-    scripts, semver, suites, tidy, tiny, unit, wasm,
+    scripts, semver, suites, tidy, tiny, unit, wasm, year,
 };
 use crate::{
     inputs::{self, Inputs},
@@ -74,6 +74,7 @@ pub(crate) const STEPS: &[Step] = &[
     submission("features", "no warning with fewer features", inputs::CLIENT, lints::features),
     submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc),
     submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
+    submission("year", "one validator and its users run for a year", inputs::YEAR, year::step),
     submission("slow", "the slow tests", inputs::TESTED, nextest::slow_step),
     submission("counts", "the hot paths take no more instructions", inputs::COUNTED, counts::step),
     submission("data", "weft-data passes lints and tests", inputs::DATA, data::step),
@@ -91,14 +92,15 @@ pub(crate) const STEPS: &[Step] = &[
     release("all-guides", "the commands of all guides work", guides::all_step),
     release("operators", "four operators start a network on four hosts", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
+    release("full-year", "four validators and their users run for a year", year::full_step),
     release("package", "the Debian package and `cargo install` work", suites::package),
     release("semver", "the released Rust API is unchanged", semver::step),
-    MUTANTS,
+    release("mutants", "a test fails for each rule that is broken on purpose", mutants::step),
 ];
 
-/// The longest step. It has its own sources and build, so it runs beside the other release steps.
-pub(crate) const MUTANTS: Step =
-    release("mutants", "a test fails for each rule that is broken on purpose", mutants::step);
+/// Steps that run beside the earlier steps of their tier. The year mostly waits for timers, and the
+/// mutants have their own sources and build.
+pub(crate) const BACKGROUND: [&str; 2] = ["year", "mutants"];
 
 /// The step of that name.
 pub(crate) fn find(name: &str) -> Option<&'static Step> {

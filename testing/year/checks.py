@@ -1,0 +1,175 @@
+"""The rules that hold after each stage.
+
+A check returns its complaint, or None. Readings and payments are in flight when a stage ends, so a
+check is repeated until it has no complaint, and fails with the last one.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING
+
+from plant import (
+    BANK,
+    COLLEAGUE,
+    CUSTOMER,
+    LOT,
+    METER_DEPOSIT,
+    OWNER,
+    PRIVATE,
+    PUBLIC,
+    READING_PRICE,
+    SOLD,
+    Plant,
+)
+from program import StepError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from random import Random
+
+GENESIS = ("--committee", "net/genesis.toml")
+
+
+def check_all(plant: Plant, random: Random) -> None:
+    """Fails unless all rules hold. Commands use a random node."""
+    for node in plant.net.indices:
+        require(plant, partial(check_public_readings, plant, node))
+        require(plant, partial(check_money, plant, node))
+    require(plant, partial(check_commits, plant))
+    node = random.choice(plant.net.indices)
+    for check in (check_private_readings, check_agreement):
+        require(plant, partial(check, plant, node))
+    for other in (check_reader, check_buyer, check_trace):
+        require(plant, partial(other, plant))
+    check_accounts(plant, random)
+
+
+def require(plant: Plant, check: Callable[[], str | None]) -> None:
+    """Waits until a check has no complaint."""
+    end = time.monotonic() + plant.weft.patience
+    while complaint := check():
+        if time.monotonic() > end:
+            raise StepError(complaint)
+        time.sleep(0.2)
+
+
+def compare(subject: str, found: list[str], wanted: list[str]) -> str | None:
+    """Complains unless the texts are the wanted ones, each once and in order."""
+    if found == wanted:
+        return None
+    missing = list(Counter(wanted) - Counter(found))
+    extra = list(Counter(found) - Counter(wanted))
+    return f"{subject}: missing {missing}, doubled or unknown {extra}, last {found[-3:]}"
+
+
+def check_public_readings(plant: Plant, node: int) -> str | None:
+    """Each reading became final once. A node has it, or says that its data begins later."""
+    page = plant.net.get(node, f"/v1/readings?stream={PUBLIC}&final=1&issuer=all&limit=1000")
+    if "readings" not in page:
+        return f"node {node} answers {page}"
+    final = plant.record.final
+    for reading in page["readings"]:
+        body, _ = final.setdefault(reading["text"], (reading["body"], reading["committed"]))
+        if body != reading["body"]:
+            raise StepError(f"{reading['text']} is final twice: in {body} and {reading['body']}")
+    found = [reading["text"] for reading in page["readings"]]
+    begin = page["pruned_before"] or 0
+    pruned = {text for text, (_, committed) in final.items() if committed < begin} - set(found)
+    wanted = [text for text in plant.record.sent[PUBLIC] if text not in pruned]
+    return compare(f"{PUBLIC} at node {node}", found, wanted)
+
+
+def check_private_readings(plant: Plant, node: int) -> str | None:
+    """The owner gets each private reading, or a note of the gap. No node has one in the clear."""
+    page = plant.net.get(node, f"/v1/readings?stream={PRIVATE}&issuer=all&limit=1000")
+    if public := [reading["text"] for reading in page["readings"] if reading.get("text")]:
+        raise StepError(f"private readings are on the ledger: {public}")
+    place = ("--node", plant.net.url(node), *GENESIS)
+    read = plant.weft.run("--json", "grant", "read", PRIVATE, "--key", OWNER, *place)
+    if read.code != 0:
+        return f"{read.command}: ended with {read.code}: {read.err}"
+    found = [row["text"] for row in read.lines() if "text" in row]
+    return compare_with_gap(plant, PRIVATE, found, read.err)
+
+
+def check_trace(plant: Plant) -> str | None:
+    """The trace has each shipment or warns of the gap, and an inspector can verify it."""
+    (plant.folder / "lot.trace").unlink(missing_ok=True)
+    traced = plant.weft.run("--json", "trace", LOT, "--company", "packer", "--out", "lot.trace")
+    if traced.code != 0:
+        return f"{traced.command}: ended with {traced.code}: {traced.err}"
+    verified = plant.weft.value("verify", "lot.trace", *GENESIS)
+    documents = [event["documents"][0]["id"] for event in verified["trace"]["events"]]
+    found = sorted(document.rsplit(":", 1)[1] for document in documents)
+    return compare_with_gap(plant, LOT, found, traced.out.decode() + traced.err)
+
+
+def compare_with_gap(plant: Plant, stream: str, found: list[str], notes: str) -> str | None:
+    """Only texts whose store was replaced can be missing, and then the notes must say so."""
+    lost = set(plant.record.sent[stream]) & set(plant.record.lost) - set(found)
+    if lost and "gap" not in notes:
+        return f"{stream} lacks {sorted(lost)} without a note of the gap: {notes[-400:]}"
+    return compare(stream, found, [text for text in plant.record.sent[stream] if text not in lost])
+
+
+def check_reader(plant: Plant) -> str | None:
+    """The colleague has followed all year, and so has each reading."""
+    plant.reader.require_running()
+    return compare("the reader", plant.reader.texts(), plant.record.sent[PRIVATE])
+
+
+def check_buyer(plant: Plant) -> str | None:
+    """The buyer has each reading, and has paid for no more."""
+    plant.buyer.require_running()
+    bought = plant.buyer.texts()
+    if complaint := compare("the buyer", bought, plant.record.sent[SOLD]):
+        return f"{complaint}; {plant.buyer.notes()[-400:]}"
+    paid = plant.record.customer_funds - plant.bill() - plant.funds(CUSTOMER, 0)
+    if not 0 <= paid <= READING_PRICE * len(bought):
+        return f"the buyer paid {paid} for {len(bought)} readings"
+    return None
+
+
+def check_agreement(plant: Plant, node: int) -> str | None:
+    """The supplier has the price of each kWh, and both parties can prove the agreement."""
+    which = (plant.record.agreement, "--node", plant.net.url(node))
+    shown = plant.weft.value("agree", "show", *which)
+    paid = METER_DEPOSIT - int(shown["parties"][0]["remaining"])
+    if (shown["status"], paid) != ("active", plant.bill()):
+        return f"the agreement is {shown['status']} and has paid {paid} of {plant.bill()}"
+    plant.weft.run("agree", "show", *which, "--steps").ok()
+    (plant.folder / "bill.proof").unlink(missing_ok=True)
+    plant.weft.run("agree", "save", *which, "bill.proof").ok()
+    plant.weft.run("verify", "bill.proof", *GENESIS).ok()
+    return None
+
+
+def check_money(plant: Plant, node: int) -> str | None:
+    """Balances, bonds and deposits add up to the money of the genesis."""
+    total = sum(plant.funds(key, node) for key in plant.record.addresses)
+    return None if total == plant.record.supply else f"node {node} counts {total} units"
+
+
+def check_commits(plant: Plant) -> str | None:
+    """All nodes have one chain, and no validator has signed a round twice."""
+    net = plant.net
+    index = min(net.finality(node)["committed"] for node in net.indices)
+    ids = {net.get(node, f"/v1/commits/{index}").get("id") for node in net.indices}
+    evidence = [found for node in net.indices if (found := net.get(node, "/v1/evidence"))]
+    return f"commit {index} has the ids {ids}; {evidence}" if len(ids) > 1 or evidence else None
+
+
+def check_accounts(plant: Plant, random: Random) -> None:
+    """Each active account can act, and so can one that was quiet since the first day."""
+
+    def at_any_node() -> tuple[str, str]:
+        return "--node", plant.net.url(random.choice(plant.net.indices))
+
+    receiver = plant.record.addresses["net/faucet.key"]
+    for key in (OWNER, CUSTOMER, BANK, plant.record.sleepers.pop()):
+        plant.weft.run("send", receiver, "1", "--key", key, *at_any_node()).ok()
+    plant.record.customer_funds -= 1
+    plant.weft.run("post", "notes", "--data", "1", "--key", COLLEAGUE, *at_any_node()).ok()

@@ -1,0 +1,36 @@
+//! Test of a year: `testing/year` runs real processes through 400 days of a moved clock.
+
+use std::fs;
+
+use anyhow::{Context as _, Result};
+
+use crate::shell::{Command, Shell};
+use crate::steps::Passed;
+use crate::{compat, suites};
+
+/// Other steps run meanwhile, and can replace the program in `target/debug`.
+const COPY: &str = "target/debug/weft-year";
+
+/// Runs the year with one validator and the program of step `test`.
+pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    if !shell.has("python3") {
+        let line = "not checked: the test of a year; install python3 first";
+        return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
+    }
+    shell.run(&Command::new(compat::BUILD))?;
+    let root = shell.root();
+    fs::copy(root.join("target/debug/weft"), root.join(COPY))
+        .with_context(|| format!("cannot write {COPY}"))?;
+    shell.run(&Command::new(&format!("sh testing/year/run.sh {COPY} --short")))?;
+    Ok(Passed::default())
+}
+
+/// Runs the year with four validators and the release program, in three orders.
+pub(crate) fn full_step(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new(suites::BUILD))?;
+    for seed in 1..=3 {
+        let suite = format!("sh testing/year/run.sh target/release/weft --seed {seed}");
+        shell.run(&Command::new(&suite))?;
+    }
+    Ok(Passed::default())
+}
