@@ -77,6 +77,12 @@ impl Account {
         self.key.unwrap_or(address.first_key())
     }
 
+    /// The id of the key in force, unless that is the first key.
+    #[cfg(feature = "machine")]
+    pub(crate) const fn rotated_key(&self) -> Option<KeyId> {
+        self.key
+    }
+
     /// Makes `key` the current key.
     pub fn rotate(&mut self, address: &Address, key: KeyId) {
         // As in a body, `None` means the first key.

@@ -14,7 +14,7 @@ pub use golden::Golden;
 use crate::{
     address::{Address, NetworkKind},
     admit::{Candidate, Rules, reattached},
-    agreement::{AgreementProof, Step},
+    agreement::{AgreementProof, PartialProof, Step},
     codec::{Decode, Encode as _},
     commit::{Certificate, CommitRecord},
     committee::Committee,
@@ -106,6 +106,7 @@ pub fn proof_round_trip(data: &[u8]) {
     round_trip::<StateProof>(data);
     round_trip::<BatchProof>(data);
     round_trip::<AgreementProof>(data);
+    round_trip::<PartialProof>(data);
     round_trip::<Step>(data);
     if let Ok(proof) = Proof::from_bytes(data) {
         let verdict =

@@ -293,6 +293,10 @@ impl Reads for MemoryStore {
         self.contents().keys.get(id).cloned()
     }
 
+    fn key_ids(&self, from: &KeyId, limit: usize) -> Vec<KeyId> {
+        self.contents().keys.range(from..).take(limit).map(|(id, _)| *id).collect()
+    }
+
     fn log(&self, from: Position, limit: usize) -> Vec<LogEntry> {
         let contents = self.contents();
         let left_out = from.0.saturating_sub(contents.floor().0);

@@ -17,6 +17,7 @@ mod event;
 mod evidence;
 mod module;
 mod object;
+mod partial_proof;
 mod proof;
 mod spec;
 mod step;
@@ -35,6 +36,7 @@ pub use self::{
     evidence::ReadingEvidence,
     module::StoredModule,
     object::{Agreement, SettlementVote, Status, VotePeriod},
+    partial_proof::PartialProof,
     proof::{AgreementProof, Invocation, ProvenAgreement, ReplayError},
     spec::{Party, Pledge, Source, Spec},
     step::{Action, Step},

@@ -47,6 +47,11 @@ pub enum InvalidStep {
     Rejected(u16),
 }
 
+/// The digest over `step` and the steps that gave `history`.
+pub(super) fn history_after(history: &[u8; DIGEST_BYTES], step: &Step) -> [u8; DIGEST_BYTES] {
+    Hasher::personal(b"weft.agh").chain(history).chain(&step.to_bytes()).finish()
+}
+
 impl Agreement {
     /// The agreement after step 0. `None` if `step` is no proposal.
     pub fn proposed(step: &Step) -> Option<Self> {
@@ -112,8 +117,7 @@ impl Agreement {
     }
 
     fn extend_history(&mut self, step: &Step) {
-        let hasher = Hasher::personal(b"weft.agh").chain(&self.history);
-        self.history = hasher.chain(&step.to_bytes()).finish();
+        self.history = history_after(&self.history, step);
         self.steps += 1;
     }
 

@@ -11,6 +11,7 @@ use super::{
     dag::Dag,
     epochs::EpochChange,
     execution::Execution,
+    keys::KeySync,
     mempool::Mempool,
     network::Network,
     open_bodies::OpenBodies,
@@ -27,6 +28,7 @@ pub(super) struct Components {
     pub(super) execution: Execution,
     pub(super) epochs: EpochChange,
     pub(super) sync: StateSync,
+    pub(super) keys: KeySync,
     pub(super) join: Join,
     pub(super) open_bodies: OpenBodies,
 }

@@ -28,6 +28,7 @@ impl Components {
             Input::Message { from, message } => self.handle_message(from, message, cx),
             Input::Part { from, ticket, bytes } => match ticket.into() {
                 id @ RequestId::Report(_) => self.epochs.reports.add_bytes(&from, id, &bytes),
+                id @ RequestId::Keys(_) => self.keys.listings.add_bytes(&from, id, &bytes),
                 id => self.sync.add_bytes(id, &bytes),
             },
             Input::Request { from, ticket, message } => {
@@ -71,6 +72,7 @@ impl Components {
                 return self.consensus.request_missing(&is_connected, any, cx);
             }
             Timer::Sync => self.continue_sync(cx),
+            Timer::Keys => return self.continue_key_sync(cx),
             Timer::Epoch => return Some(self.watch_epoch(cx)),
             Timer::Turn => self.admit_queued(cx),
             Timer::Frontier => {

@@ -15,6 +15,7 @@
 //! | `execution` | ledger, commit records, certificates, snapshots |
 //! | `epochs` | closing phase, handovers, reports of peers |
 //! | `sync` | state sync of a node that is far behind |
+//! | `keys` | public keys that a snapshot did not bring |
 //! | `open_bodies` | acknowledged bodies without a settled outcome |
 //!
 //! Components do not call each other. `dispatch` and `step` compose them: read `step` first.
@@ -27,6 +28,7 @@ mod epochs;
 mod execution;
 mod fair_queue;
 mod interface;
+mod keys;
 mod mempool;
 mod network;
 mod open_bodies;
@@ -164,6 +166,7 @@ impl Machine {
             open_bodies: self.components.open_bodies.len(),
             is_joining: self.components.is_joining(),
             lacks_chain: self.components.lacks_chain(),
+            missing_keys: self.components.keys.missing.count(),
         }
     }
 

@@ -21,6 +21,7 @@ use super::{
         Context, Epoch, Limits, LogEntry, Outbox, Reads, Records, Shared, StateKey, Table, Tables,
         Timer, Timers, scan,
     },
+    keys::{KeySync, Listings, MissingKeys},
     mempool::{Mempool, Scheduler, Solidifier},
     network::Network,
     open_bodies::OpenBodies,
@@ -94,6 +95,7 @@ impl Restored {
         execution.restore_certificate(&accepted, &shared.committee, &mut tables);
         let open_bodies = OpenBodies::restore(now, execution.anchor.round, &mut tables);
         let is_lost = tables.state_bytes(StateKey::Syncing).is_some();
+        let missing = MissingKeys::restore(execution.floor.commit > CommitIndex(1), &tables);
         let limits = &shared.limits;
         let mut components = Components {
             network: Network::new(limits, own, reads.addresses()),
@@ -106,6 +108,7 @@ impl Restored {
             execution,
             epochs: EpochChange::default(),
             sync: StateSync::new(is_lost),
+            keys: KeySync { missing, listings: Listings::default() },
             join: Join::default(),
             open_bodies,
         };
@@ -127,6 +130,7 @@ impl Restored {
         timers.set(Timer::Dial, now);
         timers.set(Timer::Pace, now);
         timers.set(Timer::Sync, now);
+        timers.set(Timer::Keys, now);
         Self { shared, components, timers, random, initial }
     }
 }

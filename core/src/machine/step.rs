@@ -11,13 +11,14 @@
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
 //! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `recovery`,
 //! `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`, `commit`, `attach`,
-//! `epoch_status`, `handover`.
+//! `keys`, `epoch_status`, `handover`.
 
 mod attach;
 mod commit;
 mod epoch_status;
 mod handover;
 mod join;
+mod keys;
 mod node_policy;
 mod peers;
 mod recovery;

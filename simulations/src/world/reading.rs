@@ -130,6 +130,10 @@ impl<A: Answer> Reads for Through<A> {
         self.0.answer(|store| store.key(id))
     }
 
+    fn key_ids(&self, from: &KeyId, limit: usize) -> Vec<KeyId> {
+        self.0.answer(|store| store.key_ids(from, limit))
+    }
+
     fn log(&self, from: Position, limit: usize) -> Vec<LogEntry> {
         self.0.answer(|store| store.log(from, limit))
     }

@@ -166,6 +166,12 @@ impl Disk {
         Ok(found.map(|value| PublicKey::from_bytes(&value)).transpose()?)
     }
 
+    fn try_key_ids(&self, from: &KeyId, limit: usize) -> Read<Vec<KeyId>> {
+        let range = record::public_key(from)..=record::public_key(&KeyId([u8::MAX; 32]));
+        let id = |guard: Guard| Ok(KeyId::from_bytes(guard.key()?.get(1..).unwrap_or_default())?);
+        self.database.snapshot().range(&self.records, range).take(limit).map(id).collect()
+    }
+
     fn try_addresses(&self) -> Read<Vec<PeerAddress>> {
         let Some(value) = self.records.get(record::ADDRESSES)? else { return Ok(Vec::new()) };
         let mut reader = Reader::new(&value);
@@ -229,6 +235,10 @@ impl Reads for FjallStore {
 
     fn key(&self, id: &KeyId) -> Option<PublicKey> {
         self.answer(self.disk.try_key(id))
+    }
+
+    fn key_ids(&self, from: &KeyId, limit: usize) -> Vec<KeyId> {
+        self.answer(self.disk.try_key_ids(from, limit))
     }
 
     fn log(&self, from: Position, limit: usize) -> Vec<LogEntry> {

@@ -125,6 +125,16 @@ impl Reads for View<'_> {
         self.newest_first().find_map(|layer| layer.key(*id)).cloned().or_else(|| self.store.key(id))
     }
 
+    fn key_ids(&self, from: &KeyId, limit: usize) -> Vec<KeyId> {
+        let unwritten = self.layers.iter().flat_map(|layer| &layer.batch.keys).map(PublicKey::id);
+        let mut ids = self.store.key_ids(from, limit);
+        ids.extend(unwritten.filter(|id| id >= from));
+        ids.sort_unstable();
+        ids.dedup();
+        ids.truncate(limit);
+        ids
+    }
+
     fn log(&self, from: Position, limit: usize) -> Vec<LogEntry> {
         let from = from.max(self.floor);
         let stored = self.store.log(from, limit).into_iter().filter(self.is_older());

@@ -262,6 +262,9 @@ impl Model {
             );
             let known = self.keys.contains(&key).then_some(key.clone());
             assert_eq!(store.key(&key.id()), known);
+            let ids = BTreeSet::from_iter(self.keys.iter().map(|key| key.id()));
+            let above = Vec::from_iter(ids.range(key.id()..).take(2).copied());
+            assert_eq!(store.key_ids(&key.id(), 2), above);
         }
         assert_eq!(store.addresses(), self.addresses);
         for table in TABLES {

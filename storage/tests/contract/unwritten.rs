@@ -80,6 +80,7 @@ impl Reads for Lagging {
         has_body(id: &BodyId) -> bool;
         registration_attachments(issuer: &Address) -> Vec<TxId>;
         key(id: &KeyId) -> Option<PublicKey>;
+        key_ids(from: &KeyId, limit: usize) -> Vec<KeyId>;
         log(from: Position, limit: usize) -> Vec<LogEntry>;
         newest(limit: usize) -> Vec<LogEntry>;
         addresses() -> Vec<PeerAddress>;
@@ -122,6 +123,7 @@ fn assert_same(stores: [&dyn Reads; 2], world: &[Arc<Verified>]) {
     for issuer in 0..ISSUERS {
         same(stores, |store| store.registration_attachments(&address(issuer)));
         same(stores, |store| store.key(&key(issuer).id()));
+        same(stores, |store| store.key_ids(&key(issuer).id(), 2));
     }
     for tx in world {
         same(stores, |store| store.entry(&tx.id()));

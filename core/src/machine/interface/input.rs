@@ -13,6 +13,7 @@ use crate::{
     checkpoint::{CheckpointRefusal, VerifiedCheckpoint},
     codec::DecodeError,
     digest::{KeyId, NodeId, TxId},
+    keys::PublicKey,
     message::{End, Message},
     units::Position,
 };
@@ -133,6 +134,22 @@ pub enum Input {
     },
     /// The time of [`Machine::deadline`](super::super::Machine::deadline) has come.
     Tick,
+}
+
+impl Input {
+    /// The sender of inputs that a client causes. No key has this id, so no peer has.
+    pub(crate) const CLIENT: NodeId = NodeId::ZERO;
+
+    /// A client needs a key. The machine asks its peers if the ledger needs the key too.
+    pub const fn key_needed(key: KeyId) -> Self {
+        Self::KeyMissing { from: Self::CLIENT, key }
+    }
+
+    /// A client supplied a key, which passed
+    /// [`Archive::refers_to_key`](super::super::Archive::refers_to_key). The machine stores it.
+    pub const fn key_supplied(key: PublicKey) -> Self {
+        Self::Message { from: Self::CLIENT, message: Message::Key(key) }
+    }
 }
 
 /// Origin of a transaction or checkpoint.

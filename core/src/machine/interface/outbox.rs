@@ -281,7 +281,8 @@ pub enum SubmitRefusal {
     },
     /// The issuer's key is unknown.
     #[error(
-        "unknown key {key}; submit the account's transaction with sequence 0 first: it has the key"
+        "unknown key {key}; submit the account's transaction with sequence 0 first, or supply the \
+        key of an older account with POST /v1/accounts/ADDRESS/key"
     )]
     UnknownKey {
         /// The key.

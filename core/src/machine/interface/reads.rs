@@ -69,6 +69,11 @@ pub trait Reads {
     }
     /// A key.
     fn key(&self, id: &KeyId) -> Option<PublicKey>;
+    /// Ids of at most `limit` keys at or above `from`, ascending. Empty for a store that cannot
+    /// list its keys.
+    fn key_ids(&self, _from: &KeyId, _limit: usize) -> Vec<KeyId> {
+        Vec::new()
+    }
     /// At most `limit` log entries at or above `from`, ascending.
     fn log(&self, from: Position, limit: usize) -> Vec<LogEntry>;
     /// At most `limit` newest log entries, descending. Cost grows with `limit` alone.

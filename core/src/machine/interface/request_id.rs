@@ -8,6 +8,7 @@ const CHECKPOINTS: u64 = 1 << 63;
 const NEWEST: u64 = 1 << 62;
 const SYNC: u64 = 1 << 61;
 const REPORT: u64 = NEWEST | SYNC;
+const KEYS: u64 = CHECKPOINTS | SYNC;
 
 /// An own request to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +23,8 @@ pub(crate) enum RequestId {
     Sync(u64),
     /// The report of a peer, with handovers.
     Report(u64),
+    /// A page of key ids.
+    Keys(u64),
 }
 
 impl From<RequestId> for Ticket {
@@ -32,6 +35,7 @@ impl From<RequestId> for Ticket {
             RequestId::Newest(number) => number | NEWEST,
             RequestId::Sync(number) => number | SYNC,
             RequestId::Report(number) => number | REPORT,
+            RequestId::Keys(number) => number | KEYS,
         })
     }
 }
@@ -44,6 +48,7 @@ impl From<Ticket> for RequestId {
             NEWEST => Self::Newest(number),
             SYNC => Self::Sync(number),
             REPORT => Self::Report(number),
+            KEYS => Self::Keys(number),
             _ => Self::Items(ticket),
         }
     }
@@ -61,6 +66,7 @@ mod tests {
                 RequestId::Checkpoints(number),
                 RequestId::Newest(number),
                 RequestId::Sync(number),
+                RequestId::Keys(number),
             ] {
                 assert_eq!(RequestId::from(Ticket::from(id)), id);
             }

@@ -8,9 +8,11 @@ use bytes::Bytes;
 
 use super::{Records, Table, Tables};
 use crate::{
+    address::Address,
     codec::{Decode, Encode},
     committee::Author,
-    digest::BodyId,
+    digest::{BodyId, KeyId},
+    object::ObjectKey,
 };
 
 /// A value in [`Table::State`].
@@ -28,6 +30,10 @@ pub(crate) enum StateKey {
     Closing,
     /// Head of the chain of commits.
     ChainHead,
+    /// Position of the audit of keys, and the number of missing keys.
+    KeyAudit,
+    /// Mark of a missing public key.
+    MissingKey(ObjectKey),
     /// Own checkpoints that the disk lacks, until the validator signs again.
     SigningLoss,
     /// Newest accepted checkpoint of a validator.
@@ -47,6 +53,16 @@ pub(crate) enum StateKey {
 }
 
 impl StateKey {
+    /// The mark of the public key `id`.
+    pub(crate) fn missing_key(id: &KeyId) -> Self {
+        Self::MissingKey(ObjectKey::account(&Address::of(*id)))
+    }
+
+    /// The name in a stored key of [`Self::MissingKey`].
+    pub(crate) fn parse_missing_key(stored: &[u8]) -> Option<ObjectKey> {
+        stored.strip_prefix(b"k")?.try_into().ok().map(ObjectKey)
+    }
+
     /// The key as it is stored.
     pub(crate) fn to_bytes(self) -> Vec<u8> {
         let letter = match self {
@@ -56,6 +72,8 @@ impl StateKey {
             Self::Consensus => b'c',
             Self::Closing => b'e',
             Self::ChainHead => b'h',
+            Self::KeyAudit => b'K',
+            Self::MissingKey(name) => return [b"k".as_slice(), &name.0].concat(),
             Self::SigningLoss => b'l',
             Self::NewestCheckpoint(author) => {
                 let [high, low] = author.0.to_be_bytes();
@@ -116,6 +134,7 @@ mod tests {
             StateKey::Alarm,
             StateKey::Consensus,
             StateKey::ChainHead,
+            StateKey::KeyAudit,
             StateKey::SigningLoss,
             StateKey::NewestCheckpoint(Author(0)),
             StateKey::NewestCheckpoint(Author(1)),

@@ -168,4 +168,6 @@ pub struct SubmissionStatus {
     pub is_joining: bool,
     /// Whether the node signs nothing, because it could start a second chain.
     pub lacks_chain: bool,
+    /// Number of public keys that the ledger needs and the store lacks.
+    pub missing_keys: u64,
 }

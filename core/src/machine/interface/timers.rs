@@ -34,10 +34,12 @@ pub(crate) enum Timer {
     Sync,
     /// The admission window has room for queued transactions.
     Turn,
+    /// Key sync continues.
+    Keys,
 }
 
 impl Timer {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Epoch,
         Self::Tips,
         Self::Waiting,
@@ -51,6 +53,7 @@ impl Timer {
         Self::Catchup,
         Self::Sync,
         Self::Turn,
+        Self::Keys,
     ];
 }
 

@@ -73,6 +73,18 @@ impl Network {
         }
     }
 
+    /// Requests an item at once, from `source` first. An empty answer is no fault. Returns whether
+    /// the request had room.
+    pub(crate) fn request_unclaimed(
+        &mut self,
+        item: Item,
+        source: NodeId,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let due = self.requests.add_unclaimed(cx.now, item, source, Span::default());
+        due.inspect(|due| cx.timers.set(Timer::Ask, *due)).is_some()
+    }
+
     /// Requests transactions that the mempool dropped although others depend on them. The peer that
     /// sent each of them may have dropped it since.
     pub(crate) fn request_dropped(&mut self, dropped: Vec<(TxId, NodeId)>, cx: &mut Context<'_>) {

@@ -121,9 +121,18 @@ impl RequestManager {
 
     /// Number of items that can still be added with `source` as their first source.
     pub(crate) fn capacity_for(&self, source: &NodeId) -> usize {
-        let of_peer = self.by_owner.get(source).copied().unwrap_or(0);
-        let capacity = self.limits.missing_per_peer.saturating_sub(of_peer);
+        let capacity = self.limits.missing_per_peer.saturating_sub(self.count_of(source));
         capacity.min(self.limits.missing_max.saturating_sub(self.missing.len()))
+    }
+
+    /// Number of items whose first source was `source`.
+    pub(crate) fn count_of(&self, source: &NodeId) -> usize {
+        self.by_owner.get(source).copied().unwrap_or(0)
+    }
+
+    /// Whether an item is in its first request, or waits for it.
+    pub(crate) fn is_active(&self, item: &Item) -> bool {
+        self.missing.get(item).is_some_and(|one| one.attempts <= u32::from(one.request.is_some()))
     }
 
     /// Whether the ancestors of a transaction are missing.

@@ -30,6 +30,7 @@ impl Components {
         self.dag = empty_dag(shared, self.dag.tangle.hasher());
         self.load_transactions(cx);
         self.resume(held, cx);
+        cx.timers.set(Timer::Keys, cx.now);
     }
 
     /// Starts the epoch of `handover`, whose last commit this node has executed.

@@ -97,6 +97,7 @@ impl Components {
         if cx.reads.key(&id).is_none() {
             cx.out.writes.keys.push(key);
         }
+        self.keys.missing.remove(&id, &mut cx.tables());
         self.network.requests.complete(Item::Key(id));
         cx.out.events.push(Event::KeyKnown(id));
     }

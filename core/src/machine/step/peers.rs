@@ -11,7 +11,8 @@ use super::super::{
     components::Components,
     epochs::{ReportAnswer, Reports},
     execution::{Archive, KeyRange},
-    interface::{Context, Fault, RequestId, Ticket, Timer},
+    interface::{Context, Fault, Input, RequestId, Ticket, Timer},
+    keys::KeyList,
     network::{Item, Mesh, Server},
     sync::{Objects, Page, PartRequest},
 };
@@ -49,6 +50,9 @@ impl Components {
         key: KeyId,
         cx: &mut Context<'_>,
     ) {
+        if from == Input::CLIENT {
+            return self.request_client_key(key, cx);
+        }
         // The answer brought a transaction, though it cannot be verified yet.
         self.network.requests.record_progress(cx.now, from, false);
         if cx.view().key(&key).is_none() {
@@ -104,9 +108,12 @@ impl Components {
             Message::Graft(ids) => self.handle_graft(from, &ids, cx),
             Message::Peers(addresses) => self.network.add_addresses(from, addresses, cx),
             Message::Key(key) => {
-                if self.network.requests.complete(Item::Key(key.id())) {
+                if from == Input::CLIENT
+                    || self.network.requests.complete(Item::Key(key.id()))
+                    || self.keys.missing.contains(&key.id(), &cx.tables())
+                {
                     self.add_key(key, cx);
-                } else if cx.reads.key(&key.id()).is_none() {
+                } else if cx.view().key(&key.id()).is_none() {
                     // A known key came from another peer while this answer was in flight.
                     self.network.report_fault(from, Fault::UnwantedKey, cx);
                 }
@@ -169,6 +176,9 @@ impl Components {
                 let whole = page.filter(|page| page.rest.is_empty());
                 server.value(whole.map(|page| Objects(page.objects)), &mut spend)
             }
+            Message::GetCommits(request) if KeyList::is_requested(request) => {
+                server.value(Some(KeyList::of(request, reads)), &mut spend)
+            }
             Message::GetCommits(request)
                 if let Some((snapshot, range)) = PartRequest::parse(request) =>
             {
@@ -194,7 +204,9 @@ impl Components {
         cx: &mut Context<'_>,
     ) {
         let id = RequestId::from(ticket);
+        self.wake_key_sync(cx);
         match id {
+            RequestId::Keys(_) => self.end_key_listing(from, id, cx),
             RequestId::Sync(_) if self.sync.is_open(id) => self.end_sync_request(id, end, cx),
             RequestId::Report(_) => self.end_report(from, (id, end.is_some()), cx),
             RequestId::Checkpoints(_) => {
@@ -239,6 +251,7 @@ impl Components {
         }
         self.send_frontier(&[peer], cx);
         self.consensus.send_newest(peer, cx);
+        self.wake_key_sync(cx);
         if self.is_joining() {
             self.request_report(peer, cx);
         }
@@ -253,6 +266,8 @@ impl Components {
     pub(in crate::machine) fn remove_peer(&mut self, peer: &NodeId, cx: &mut Context<'_>) {
         self.network.gossip.handle_disconnect(peer);
         self.epochs.reports.handle_disconnect(peer);
+        self.keys.listings.handle_disconnect(peer);
+        self.wake_key_sync(cx);
         self.network.peers.remove_connection(cx.now, peer);
         if self.sync.handle_disconnect(peer) {
             cx.timers.set(Timer::Sync, cx.now);

@@ -146,6 +146,7 @@ impl Components {
             let floor = &self.execution.floor;
             if by == By::Snapshot {
                 floor.raised_to(offer.state.window).write(&mut tables);
+                self.keys.missing.begin_audit(&mut tables);
             }
             for checkpoint in fetch.causal_history() {
                 floor.write_checkpoint(&checkpoint, &mut tables);

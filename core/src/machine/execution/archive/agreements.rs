@@ -8,7 +8,7 @@ use crate::{
     agreement::{Agreement, ReadingEvidence, Step, StoredModule},
     codec::{Decode as _, Encode as _},
     commit::Path,
-    digest::{BodyId, ModuleId, TxId},
+    digest::{BodyId, DIGEST_BYTES, ModuleId, TxId},
     machine::execution::ledger::agreements::{self, steps},
     outcome::Outcome,
     tx::SealedBody,
@@ -42,6 +42,17 @@ impl Archive<'_> {
     /// has the steps of the stored commits that this node executed.
     pub fn steps(&self, id: &BodyId, from: u64, limit: usize) -> Vec<(u64, Step)> {
         steps::page(id, from, limit, self.reads())
+    }
+
+    /// The digest over the steps before the stored step `number`, which commit `index` executed.
+    /// `None` if an older program stored the step.
+    pub fn history_before(
+        &self,
+        id: &BodyId,
+        number: u64,
+        index: CommitIndex,
+    ) -> Option<[u8; DIGEST_BYTES]> {
+        steps::history_before((id, number), index, self.reads())
     }
 
     /// Agreement and number of each step of a commit, ascending.

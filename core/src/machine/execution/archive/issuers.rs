@@ -1,9 +1,16 @@
-//! Archive queries on issuers: authenticity of stored bodies, and refused registrations.
+//! Archive queries on issuers: authenticity of stored bodies, keys, and refused registrations.
 
 use alloc::vec::Vec;
 
 use super::Archive;
-use crate::{address::Address, authenticity::Authentic, digest::TxId, outcome::Outcome, tx::Body};
+use crate::{
+    address::Address,
+    authenticity::Authentic,
+    digest::{KeyId, TxId},
+    machine::interface::{StateKey, Table},
+    outcome::Outcome,
+    tx::Body,
+};
 
 impl Archive<'_> {
     /// Checks a body by the outcomes of its `attachments`. Until the ledger has checked the key of
@@ -15,6 +22,22 @@ impl Archive<'_> {
         let is_refused = outcomes.contains(&Outcome::BadKey);
         let executed = outcomes.into_iter().find_map(|outcome| Authentic::executed(body, outcome));
         executed.or_else(|| Authentic::under(body, account.as_ref()).filter(|_| !is_refused))
+    }
+
+    /// Whether the ledger refers to the key `id` for an account that has used a sequence: as its
+    /// first key, its key in force, or the key of the disabled device. A node takes no other key
+    /// from a client, so each stored key has cost a transaction.
+    pub fn refers_to_key(&self, address: &Address, id: &KeyId) -> bool {
+        self.account(address).is_some_and(|account| {
+            !account.next().registers()
+                && ([address.first_key(), account.key_in_force(address)].contains(id)
+                    || self.device(address).is_some_and(|device| device.key == Some(*id)))
+        })
+    }
+
+    /// Whether the ledger needs the key `id`, and this node has not fetched it yet.
+    pub fn lacks_key(&self, id: &KeyId) -> bool {
+        self.0.record(Table::State, &StateKey::missing_key(id).to_bytes()).is_some()
     }
 
     /// Whether the newest registration of an account has a settled outcome that used no sequence.

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     address::Address,
     agreement::{Action, Agreement, Answer, Effect, Event, InvalidStep, Spec, Step},
-    digest::BodyId,
+    digest::{BodyId, DIGEST_BYTES},
     object::{Object, ObjectKey},
     outcome::Outcome,
     units::{Amount, CommitIndex},
@@ -34,7 +34,7 @@ impl Course {
         let mut agreement = Agreement::proposed(&step).expect("the step is a proposal");
         agreement.proposed_at = set.is_corrected.then_some(at.time);
         let course = Self { agreement, at, body };
-        course.store(step, set);
+        course.store(step, [0; DIGEST_BYTES], set);
         course
     }
 
@@ -67,6 +67,7 @@ impl Course {
     /// Takes a step, and makes the changes that follow from it.
     pub(super) fn take(&mut self, action: Action, set: &mut Changeset<'_>) -> Result<(), Outcome> {
         let step = Step { commit: self.at.index, time: self.at.time, body: self.body, action };
+        let history = self.agreement.history;
         let effects = self.agreement.apply(&step).map_err(|error| match error {
             InvalidStep::Status => Outcome::NoAgreement,
             InvalidStep::Member => Outcome::NotYours,
@@ -94,7 +95,7 @@ impl Course {
             let locked = (0..).zip(&self.agreement.holders).filter(|(_, holder)| holder.is_some());
             locked.for_each(|(device, _)| self.pledged(device).unlock(set));
         }
-        self.store(step, set);
+        self.store(step, history, set);
         Ok(())
     }
 
@@ -105,10 +106,10 @@ impl Course {
         devices.flat_map(|device| spec.parties.iter().map(move |party| (device, party.address)))
     }
 
-    fn store(&self, step: Step, set: &mut Changeset<'_>) {
+    fn store(&self, step: Step, history: [u8; DIGEST_BYTES], set: &mut Changeset<'_>) {
         let Agreement { id, steps, .. } = self.agreement;
         set.set(ObjectKey::agreement(&id), Some(Object::Agreement(self.agreement.clone().into())));
-        set.add_step(NumberedStep { agreement: id, number: steps - 1, step });
+        set.add_step(NumberedStep { agreement: id, number: steps - 1, step, history });
     }
 
     fn party(&self, index: u8) -> Address {

@@ -2,20 +2,19 @@
 //!
 //! ```text
 //! Steps         id 32 | number 8 (big-endian)                          -> Step
-//! CommitSteps   commit 8 (big-endian) | id 32 | number 8 (big-endian)  -> nothing
+//! CommitSteps   commit 8 (big-endian) | id 32 | number 8 (big-endian)  -> history before the step 32
 //! ```
 //!
 //! Invariant: both tables have the same steps. They are not part of the state root, so a node that
-//! started from a snapshot lacks earlier steps.
+//! started from a snapshot lacks earlier steps. The digest before a step links the stored steps to
+//! the certified agreement without those. Older programs wrote an empty value in its place.
 
 use alloc::vec::Vec;
-
-use bytes::Bytes;
 
 use crate::{
     agreement::Step,
     codec::Decode as _,
-    digest::BodyId,
+    digest::{BodyId, DIGEST_BYTES},
     machine::interface::{Reads, Table, Tables, scan},
     units::CommitIndex,
 };
@@ -26,12 +25,23 @@ pub(in super::super) struct NumberedStep {
     pub(super) agreement: BodyId,
     pub(super) number: u64,
     pub(super) step: Step,
+    /// Digest over the earlier steps.
+    pub(super) history: [u8; DIGEST_BYTES],
 }
 
 pub(in super::super) fn write(step: &NumberedStep, tables: &mut Tables<'_>) {
     let key = key(&step.agreement, step.number);
     tables.write(Table::Steps, &key, &step.step);
-    tables.pending.set(Table::CommitSteps, &place(step.step.commit, &key), Some(Bytes::new()));
+    tables.write(Table::CommitSteps, &place(step.step.commit, &key), &step.history);
+}
+
+/// The digest over the steps before a stored step of commit `index`.
+pub(crate) fn history_before(
+    (id, number): (&BodyId, u64),
+    index: CommitIndex,
+    reads: &dyn Reads,
+) -> Option<[u8; DIGEST_BYTES]> {
+    reads.record(Table::CommitSteps, &place(index, &key(id, number)))?.as_ref().try_into().ok()
 }
 
 /// Removes the steps of a stored commit.
