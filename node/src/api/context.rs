@@ -2,6 +2,7 @@
 
 mod grants;
 pub(super) mod index_scan;
+mod keys;
 pub(super) mod ledger_state;
 pub(super) mod retention;
 pub(super) mod wait;

@@ -88,6 +88,7 @@ const ROUTES: &[&str] = &[
     "/v1/accounts/{address}/agreements",
     "/v1/accounts/{address}/channels",
     "/v1/accounts/{address}/history",
+    "/v1/accounts/{address}/key",
     "/v1/accounts/{address}/locks",
     "/v1/accounts/{address}/received",
     "/v1/accounts/{address}/recovery",

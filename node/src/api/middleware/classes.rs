@@ -39,7 +39,9 @@ impl RouteClass {
             );
             // These handlers require a signature: of the node key, or of the receiver of a Grant.
             let is_signed = matches!(route, "/v1/network/recovery" | "/v1/access/tokens");
-            return (submits || is_signed).then_some(Self::Public);
+            // A key is checked against the ledger.
+            let is_key = route == "/v1/accounts/{address}/key";
+            return (submits || is_signed || is_key).then_some(Self::Public);
         }
         Some(match route {
             "/"

@@ -1,21 +1,28 @@
-//! Queries of public keys by id.
+//! Public keys: queries by id, and keys that clients supply.
 
-use axum::{Json, extract::State};
+use axum::{Json, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use weft_core::digest::KeyId;
+use weft_client::host::codes;
+use weft_core::{codec::Decode as _, digest::KeyId, keys::PublicKey};
 
 use super::table::{Routes, routes};
 use crate::api::{
     context::SharedApi,
     http::{
-        params::Segment,
+        params::{Octets, Segment},
         problem::{ApiResult, Problem},
     },
 };
 
+/// Length limit of a supplied key, in bytes: more than the longest scheme needs.
+const KEY_BYTES_MAX: usize = 4 << 10;
+
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/keys/{id}" => key }
+    routes! {
+        get "/v1/keys/{id}" => key,
+        post "/v1/accounts/{address}/key" => supply_key,
+    }
 }
 
 /// Public key. Its id is its digest, so a client can check the answer.
@@ -43,10 +50,57 @@ async fn key(
     State(api): State<SharedApi>,
     Segment(id): Segment<KeyId>,
 ) -> ApiResult<Json<KeyView>> {
+    api.fetch_key(id).await?;
     let found = api.read(move |store| store.key(&id)).await?;
     let found = found.ok_or_else(|| {
-        Problem::not_found(format!("key {id} is unknown: its account has not posted anything yet"))
+        Problem::not_found(format!(
+            "key {id} is unknown: its account has not posted anything yet, or only before the \
+             snapshot at which this node began; ask another node"
+        ))
     })?;
-    let (scheme, key) = (found.scheme().name(), HEXLOWER.encode(found.as_bytes()));
-    Ok(Json(KeyView { id: id.to_string(), scheme, key }))
+    Ok(Json(KeyView::of(&found)))
+}
+
+/// Supplies the public key of an account after the error `unknown_key`: the tag of its scheme (1
+/// byte), then the key. The node takes only a key that the ledger refers to for this account, once
+/// the account has used a sequence. Other nodes fetch the key from this one.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/accounts/{address}/key", tag = "submit", params(("address" = String,)),
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses(
+        (status = 200, description = "The node has the key", body = KeyView),
+        (status = 400, description = "Malformed address or key", body = Problem),
+        (status = 413, description = "Request too long", body = Problem),
+        (status = 422, description = "The ledger does not refer to the key", body = Problem),
+        (status = 503, description = "Syncing, overloaded or stopping", body = Problem),
+    )
+))]
+async fn supply_key(
+    State(api): State<SharedApi>,
+    Segment(text): Segment<String>,
+    Octets(bytes): Octets<KEY_BYTES_MAX>,
+) -> ApiResult<Json<KeyView>> {
+    let account = api.address(&text)?;
+    let key = PublicKey::from_bytes(&bytes).map_err(|error| {
+        let detail = format!("invalid key: {error}; send the tag of the scheme, then the key");
+        Problem::new(StatusCode::BAD_REQUEST, "malformed", detail)
+    })?;
+    api.submitter.joined().await?;
+    let view = KeyView::of(&key);
+    if api.accept_key(account, key).await? {
+        return Ok(Json(view));
+    }
+    let detail = format!(
+        "the ledger does not refer to key {} for {text}; supply the key in force, or register a \
+         new account with its transaction of sequence 0",
+        view.id
+    );
+    Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, codes::UNKNOWN_KEY, detail))
+}
+
+impl KeyView {
+    fn of(key: &PublicKey) -> Self {
+        let (id, scheme) = (key.id().to_string(), key.scheme().name());
+        Self { id, scheme, key: HEXLOWER.encode(key.as_bytes()) }
+    }
 }

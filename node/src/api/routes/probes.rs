@@ -130,6 +130,7 @@ impl Api {
             round: status.round.count(),
             unordered: status.unordered,
             open_bodies,
+            missing_keys: self.missing_keys(),
             lowest: status.lowest.0,
             sync_target: status.sync.map_or(0, |sync| sync.to.0),
             signing: signing_kind(status.signing),

@@ -81,6 +81,8 @@ struct StatusAnswer {
     held: Volume,
     /// Missing transactions and keys that are requested from peers.
     wanted: usize,
+    /// Public keys of accounts that this node lacks since a snapshot.
+    missing_keys: u64,
     /// Number of connected peers.
     peers: usize,
     /// Number of known addresses of other nodes.
@@ -205,6 +207,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
         waiting: Volume { count: status.waiting_count, bytes: status.waiting_bytes },
         held: Volume { count, bytes },
         wanted: status.wanted,
+        missing_keys: api.missing_keys(),
         peers: status.peers.len(),
         known_addresses: status.known_addresses,
         syncing: status.fetching || status.sync.is_some(),

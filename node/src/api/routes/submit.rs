@@ -111,6 +111,7 @@ async fn post_transaction(
         let tx = Transaction::from_bytes(candidate.bytes()).map_err(Refusal::from)?;
         api.check_space(&tx.body.payload)?;
     }
+    api.fetch_key(candidate.signing_key()).await?;
     let acknowledged = api.acknowledged(candidate, false).await;
     api.settled(acknowledged, body, finality).await
 }
@@ -203,6 +204,13 @@ impl Api {
     /// Checks a body and determines whether this node has to attach it.
     async fn known_or_due(&self, sealed: &SealedBody) -> ApiResult<Attachable> {
         self.submitter.joined().await?;
+        match &sealed.seal.key {
+            // A registration supplies its key, even if it is refused as a repetition.
+            Some(key) if self.missing_keys() > 0 => {
+                self.accept_key(sealed.body.issuer, key.clone()).await?;
+            }
+            _ => self.fetch_key(sealed.body.signing_key()).await?,
+        }
         let bits = self.check_body(sealed).await.inspect_err(|problem| {
             self.metrics.refusal("local", problem.code());
         })?;

@@ -48,6 +48,7 @@ pub(crate) struct Gauges {
     pub(crate) round: u64,
     pub(crate) unordered: usize,
     pub(crate) open_bodies: usize,
+    pub(crate) missing_keys: u64,
     pub(crate) lowest: u64,
     /// The commit that state sync will reach; 0 if the node is synced.
     pub(crate) sync_target: u64,
@@ -134,6 +135,9 @@ const COUNTS: &[Definition] = &[
     ),
     ("open_bodies", "Acknowledged bodies without a settled outcome", "open_bodies", |g| {
         g.open_bodies as u64
+    }),
+    ("missing_keys", "Public keys of accounts that the node lacks", "missing_keys", |g| {
+        g.missing_keys
     }),
     ("lowest_commit_index", "Index of the oldest commit that is kept", "lowest_commit", |g| {
         g.lowest

@@ -1,5 +1,6 @@
 //! JSON representation of steps and their effects.
 
+use data_encoding::HEXLOWER;
 use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
@@ -67,6 +68,9 @@ pub(crate) struct StepView {
     /// Result, if the module ends the agreement.
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<u16>,
+    /// Digest over all earlier steps, in hexadecimal. Absent if an older program stored the step.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history_before: Option<String>,
     /// The Step, encoded in Base64.
     bytes: String,
 }
@@ -159,6 +163,9 @@ impl StepView {
             commit: step.commit.0,
             time: step.time.as_millis(),
             body: step.body.map(|body| body.to_string()),
+            history_before: archive
+                .history_before(agreement, number, step.commit)
+                .map(|digest| HEXLOWER.encode(&digest)),
             bytes: base64(step),
             ..view
         }

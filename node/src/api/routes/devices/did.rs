@@ -58,7 +58,8 @@ async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> Ap
         let key =
             api.read(move |store| find_key(store, &address, &id)).await?.ok_or_else(|| {
                 Problem::not_found(format!(
-                    "this node lacks key {id} of the device; ask another node"
+                    "this node lacks key {id} of the device; ask an archive node, or let the \
+                     device post"
                 ))
             })?;
         methods.extend(json_web_key(&key).map(|jwk| {

@@ -110,6 +110,9 @@ pub(super) async fn post_transactions(
 ) -> ApiResult<Json<SubmittedBodies>> {
     let transactions: Vec<Transaction> = parse(&bytes, "transactions")?;
     api.submitter.joined().await?;
+    let keyless = transactions.iter().filter(|tx| tx.seal.key.is_none());
+    let fetched = join_all(keyless.map(|tx| api.fetch_key(tx.body.signing_key()))).await;
+    fetched.into_iter().collect::<ApiResult<()>>()?;
     let mut queued = Vec::with_capacity(transactions.len());
     let result = transactions.iter().try_for_each(|tx| {
         // A copy, because a slice would keep the whole request in memory.
