@@ -64,6 +64,25 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     await assert.rejects(own.read("kind/none"), NotFoundError);
   });
 
+  test("supplies its key to a node that lacks it", async () => {
+    const key = await Key.generate();
+    await new Client(node.api, { key }).post("supplied/n", 1);
+    let isSupplied = false;
+    const proxy = await listen(createServer((asked, answer) => {
+      const { method, headers, url = "" } = asked;
+      if (method === "POST" && !isSupplied && !url.endsWith("/key")) {
+        const problem = JSON.stringify({ status: 422, code: "unknown_key", detail: "unknown key" });
+        return void answer.writeHead(422, { "content-type": "application/json" }).end(problem);
+      }
+      asked.pipe(request(node.api + url, { method, headers }, (response) => {
+        isSupplied ||= url.endsWith("/key") && response.statusCode === 200;
+        response.pipe(answer.writeHead(response.statusCode ?? 502, response.headers));
+      }));
+    }));
+    await new Client(proxy, { key }).post("supplied/n", 2);
+    assert.ok(isSupplied);
+  });
+
   test("follows one issuer in order with a stream token, and resumes inside a body", async () => {
     const [own, other] = [await withKeyFile("order.key"), await withKeyFile("other.key")];
     const { token } = await weft("token new order --read order/* --config net/node0.toml");

@@ -48,7 +48,7 @@ export class Client {
     if (!(retryMs >= 0)) throw new UsageError(`invalid retryMs ${retryMs}; pass 0 or more`);
     const addresses = String(nodes ?? platform.variable("WEFT_NODE") ?? DEFAULT_NODES);
     this.nodes = new Nodes(addresses, token, retryMs);
-    this.submitter = new Submitter(this.nodes);
+    this.submitter = new Submitter(this.nodes, (signal) => this.poster.supplyKey(signal));
     let opened: Key | undefined;
     const open = async () => (opened ??= key instanceof Key ? key : await platform.openKey(key));
     this.poster = new Poster(this.nodes, this.submitter, open);

@@ -12,6 +12,8 @@ export class Key {
   private constructor(
     /** Id of the public key. */
     readonly id: string,
+    /** @internal Returns scheme and public key, in hexadecimal. */
+    readonly publicKey: () => string,
     /** Returns the secret, as the content of a key file. Logs and JSON of a key omit the secret. */
     readonly secret: () => string,
     /** Address of the account, if the key is not its first one. */
@@ -27,7 +29,7 @@ export class Key {
 
   /** Reads the content of a key file. `account` is the address that has rotated to this key. */
   static async from(content: Bytes, account?: string): Promise<Key> {
-    const { id, text } = await call("key", toHex(content));
-    return new Key(id, () => text, account);
+    const { id, publicKey, text } = await call("key", toHex(content));
+    return new Key(id, () => publicKey, () => text, account);
   }
 }

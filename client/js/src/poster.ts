@@ -5,6 +5,7 @@
 
 import type { Account } from "./api.js";
 import { abortable } from "./backoff.js";
+import { fromHex } from "./bytes.js";
 import type { Counter } from "./counter.js";
 import { PendingError, RefusedError, UsageError, isTransient } from "./errors.js";
 import type { Key } from "./key.js";
@@ -41,6 +42,18 @@ export class Poster {
   async address(signal?: AbortSignal): Promise<string> {
     const { id, account } = await this.key();
     return call("address", { id, account, prefix: (await this.nodes.network(signal)).prefix });
+  }
+
+  /** Supplies the public key to a node that began at a snapshot. Older nodes refuse it. */
+  async supplyKey(signal?: AbortSignal): Promise<boolean> {
+    const path = `/v1/accounts/${await this.address(signal)}/key`;
+    try {
+      await this.nodes.json({ path, body: fromHex((await this.key()).publicKey()), signal });
+      return true;
+    } catch (error) {
+      if (error instanceof RefusedError) return false;
+      throw error;
+    }
   }
 
   post(draft: string, signal?: AbortSignal): Promise<Posted> {

@@ -39,7 +39,11 @@ export class Submitter {
   private readonly kept: Sealed[] = [];
   private readonly unanswered = new WeakSet<Sealed>();
 
-  constructor(private readonly nodes: Nodes) {}
+  /** `supplyKey` sends the public key to the node, and returns whether the node has it now. */
+  constructor(
+    private readonly nodes: Nodes,
+    private readonly supplyKey: (signal?: AbortSignal) => Promise<boolean>,
+  ) {}
 
   /** Whether a try ended without a clear answer. The refusal of a later try then proves nothing. */
   mayHaveArrived(sealed: Sealed): boolean {
@@ -53,6 +57,7 @@ export class Submitter {
     const open = [...bodies];
     let chain: Transaction[] = [];
     let backoff: Backoff | undefined;
+    let isSupplied = false;
     while (open[0]) {
       if (chain.length === 0) chain = await this.attach(open, signal);
       let stored: { id: string }[] = [];
@@ -64,7 +69,10 @@ export class Submitter {
         chain = [];
         if (hasCode(error, "enough_attachments")) {
           stored = [await this.nodes.json({ path: `/v1/bodies/${open[0].body}`, signal })];
+        } else if (hasCode(error, "unknown_key") && !isSupplied && await this.supplyKey(signal)) {
+          isSupplied = true;
         } else if (hasCode(error, "unknown_parent", "anchor", "unknown_key")) {
+          isSupplied = false;
           // After a failover, the parent gets one pause to reach the next node.
           if (backoff) this.previous = undefined;
           await (backoff ??= new Backoff(this.nodes.patienceMs, signal)).pause(error);

@@ -22,7 +22,7 @@ interface Functions {
     hasWildcard: boolean; covering: string; matches: boolean;
   };
   isSettled(outcome: string): boolean;
-  key(file: string): { id: string; text: string };
+  key(file: string): { id: string; publicKey: string; text: string };
   reading(request: {
     stream: string; contentType: string; content: string; time: number; now: number;
   }): string;

@@ -15,10 +15,14 @@
 //! # }
 //! ```
 
-use data_encoding::BASE64;
+use data_encoding::{BASE64, HEXLOWER};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
-use weft_core::{agreement::Step, codec::Decode, digest::BodyId};
+use weft_core::{
+    agreement::Step,
+    codec::Decode,
+    digest::{BodyId, DIGEST_BYTES},
+};
 
 use super::text;
 
@@ -34,6 +38,8 @@ pub struct FinalStep {
     pub ends: bool,
     /// The step.
     pub step: Step,
+    /// Digest over all earlier steps. `None` if an older program stored the step.
+    pub history_before: Option<[u8; DIGEST_BYTES]>,
     /// The step as the API shows it, for programs that pass it on.
     pub json: Value,
 }
@@ -85,12 +91,15 @@ impl<'de> Deserialize<'de> for FinalStep {
             agreement: BodyId,
             number: u64,
             ends: bool,
+            history_before: Option<String>,
             bytes: Base64<Step>,
         }
         let json = Value::deserialize(from)?;
-        let Fields { agreement, number, ends, bytes } =
+        let Fields { agreement, number, ends, history_before, bytes } =
             Fields::deserialize(&json).map_err(D::Error::custom)?;
-        Ok(Self { agreement, number, ends, step: bytes.0, json })
+        let history_before =
+            history_before.and_then(|text| HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok());
+        Ok(Self { agreement, number, ends, step: bytes.0, history_before, json })
     }
 }
 

@@ -16,6 +16,7 @@ mod batch;
 mod chain;
 mod finish;
 mod parents;
+mod pruned;
 mod seal;
 mod sent;
 
@@ -335,6 +336,7 @@ impl Poster {
                     attached = None;
                     self.forget_tips();
                 }
+                codes::UNKNOWN_KEY if self.supply_key(sealed).await => {}
                 codes::UNKNOWN_KEY if tries.start.elapsed() < KEY_PATIENCE => {}
                 _ if error.is_transient() => {}
                 _ => return Err(error),

@@ -5,14 +5,14 @@
 
 use alloc::vec::Vec;
 
-use weft_core::{address::Address, device::Device, digest::KeyId, time::Span};
+use weft_core::{address::Address, device::Device, digest::KeyId, keys::PublicKey, time::Span};
 
 use super::{Credentials, Identity, Refusal, Request, Session, Verifier};
 
 /// An initiator that holds [`Self::key`]. Its address and its request are claims.
 pub struct Applicant {
     session: Session,
-    key: KeyId,
+    key: PublicKey,
     credentials: Credentials,
 }
 
@@ -32,7 +32,7 @@ pub struct Refused {
 }
 
 impl Applicant {
-    pub(super) const fn new(session: Session, key: KeyId, credentials: Credentials) -> Self {
+    pub(super) const fn new(session: Session, key: PublicKey, credentials: Credentials) -> Self {
         Self { session, key, credentials }
     }
 
@@ -43,7 +43,12 @@ impl Applicant {
 
     /// The key that signed the handshake.
     pub const fn key(&self) -> KeyId {
-        self.key
+        self.key.id()
+    }
+
+    /// The public key with the id [`Self::key`].
+    pub const fn public_key(&self) -> &PublicKey {
+        &self.key
     }
 
     /// The request; `None` for a login.
@@ -71,7 +76,7 @@ impl Applicant {
     /// Checks a login against `active_key`: the key that a node names for [`Self::address`] now.
     /// Declines a request, because a key shows no right.
     pub fn verify_online(mut self, active_key: KeyId, validity: Span) -> Result<Admitted, Refused> {
-        if self.key != active_key {
+        if self.key() != active_key {
             return Err(self.refuse(Refusal::WrongKey));
         }
         if self.request().is_some() {
@@ -93,7 +98,7 @@ impl Applicant {
         uptime: Span,
     ) -> Result<(Device, Span), Refusal> {
         let evidence = verifier.gather(own.credentials, &self.credentials, uptime);
-        let (device, validity) = evidence.authenticate(&self.address(), self.key)?;
+        let (device, validity) = evidence.authenticate(&self.address(), self.key())?;
         let Some(request) = self.request() else { return Ok((device, validity)) };
         let (genesis, tokens) = (verifier.trust().genesis, self.credentials.tokens.iter());
         let tokens: Vec<_> =

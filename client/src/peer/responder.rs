@@ -81,7 +81,7 @@ impl Responder {
 
         let peer = Statement::verify(&content, self.context, self.signatures)?;
         let session = Session::new(peer.address, peer.request, ciphers, uptime);
-        Ok(Applicant::new(session, peer.key.id(), peer.credentials))
+        Ok(Applicant::new(session, peer.key, peer.credentials))
     }
 }
 

@@ -44,10 +44,12 @@ use crate::support::{
     http::{Api, PATIENCE},
 };
 
+mod pruned_steps;
+
 /// A network of protocol 6 whose node requires tokens. Ann owns the goods, and Bob has the sensor.
 struct Trade {
     world: World,
-    _node: Node,
+    node: Node,
     api: Api,
     /// A token for all content, and its client.
     token: String,
@@ -84,7 +86,7 @@ impl Trade {
         let text = parser::ParseBuffer::new(text).unwrap();
         let code = parser::parse::<Wat<'_>>(&text).unwrap().encode().unwrap();
         let module = ModuleId::of(&code);
-        let trade = Self { world, _node: node, api, token, operator, ann, bob, goods, module };
+        let trade = Self { world, node, api, token, operator, ann, bob, goods, module };
         trade.apply(&trade.ann, Payload::DeviceClaim(Box::new(claim.unwrap()))).await;
         trade.apply(&trade.bob, publication(code)).await;
         trade

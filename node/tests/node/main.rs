@@ -23,6 +23,7 @@ mod lifecycle;
 mod live;
 mod lost_store;
 mod market;
+mod missing_keys;
 mod peers;
 mod pruned;
 mod reattach;

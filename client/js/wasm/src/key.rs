@@ -32,11 +32,12 @@ pub(crate) fn address(request: Argument<'_>) -> Answer {
     Ok(address.text(network_kind(request.field("prefix").text()?)?).into())
 }
 
-/// Returns the id of a key, and its file as text.
+/// Returns the id of a key, its public key, and its file as text.
 pub(crate) fn describe(file: &[u8]) -> Answer {
     let (scheme, seed) = key_file::parse(file).map_err(|cause| format!("not a key: {cause}"))?;
-    let id = DeviceKey::from_seed(scheme, &seed)?.public_key().id();
-    Ok(object(vec![("id", hex(&id)), ("text", key_file::to_text(scheme, seed).into())]))
+    let key = DeviceKey::from_seed(scheme, &seed)?;
+    let (public, text) = (key.public_key(), key_file::to_text(scheme, seed));
+    Ok(object(vec![("id", hex(&public.id())), ("publicKey", hex(public)), ("text", text.into())]))
 }
 
 pub(crate) fn network_kind(prefix: &str) -> Answer<NetworkKind> {

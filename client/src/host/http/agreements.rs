@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use futures_util::{Stream, stream};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use tokio::time::{Instant, sleep};
 use weft_core::{
     address::Address,
-    agreement::{Agreement, AgreementProof, ReadingEvidence, Step, StoredModule},
+    agreement::{Agreement, AgreementProof, PartialProof, ReadingEvidence, Step, StoredModule},
     codec::Decode,
     digest::{BodyId, ModuleId, TxId},
     keys::HostVerifier,
     object::{Object, ObjectKey},
+    state_proof::StateProof,
 };
 
 use super::{ANSWER_TIMEOUT, NodeClient, market};
@@ -137,16 +138,7 @@ impl NodeClient {
     /// Returns the proof of an agreement with all its steps, signed by the committee in force.
     /// Waits up to 30 s until the current state is certified.
     pub async fn agreement_proof(&self, id: &BodyId) -> Result<AgreementProof, ClientError> {
-        let text = id.to_string();
-        let state = until_proven(|| self.state_proof("agreement", &text, &[])).await?;
-        // The committee of the node only opens the proof. Callers verify it with one they trust.
-        let (network, config) = (self.tips().await?.network, self.network().await?.config);
-        let proven = state.verify(&config.decoded().committee, network, &HostVerifier);
-        let proven = proven.map_err(|error| self.invalid(format!("proof: {error}")))?;
-        let Some(Object::Agreement(agreement)) = proven.object(&ObjectKey::agreement(id)) else {
-            return Err(self.invalid("proof: it lacks the agreement"));
-        };
-        let count = agreement.steps;
+        let (state, Agreement { steps: count, .. }) = self.proven_agreement(id).await?;
         let mut steps = Vec::new();
         while (steps.len() as u64) < count {
             let page = self.agreement_steps(id, steps.len() as u64, Some(WAIT_MAX)).await?;
@@ -160,6 +152,53 @@ impl NodeClient {
         Ok(AgreementProof { state, steps })
     }
 
+    /// Returns the proof of an agreement for which [`Self::agreement_proof`] fails with the code
+    /// `pruned`: the certified state, and the last steps as far as the node can prove them. Also
+    /// returns the number of missing steps.
+    pub async fn partial_agreement_proof(
+        &self,
+        id: &BodyId,
+    ) -> Result<(PartialProof, u64), ClientError> {
+        let (state, agreement) = self.proven_agreement(id).await?;
+        let (mut history, mut steps, mut next) = (None, Vec::new(), 1);
+        while next < agreement.steps {
+            let page = match self.final_steps(id, next, Some(WAIT_MAX)).await {
+                Err(error) if error.has_code(codes::PRUNED) => {
+                    (history, steps) = (None, Vec::new());
+                    next = self.next_stored_step(id, next + 1).await?;
+                    continue;
+                }
+                page => page?,
+            };
+            if page.is_empty() {
+                return Err(self.invalid(format!("proof: step {next} is missing")));
+            }
+            next += page.len() as u64;
+            for one in page.into_iter().take_while(|one| one.number < agreement.steps) {
+                history = history.or(one.history_before);
+                steps.extend(history.map(|_| one.step));
+            }
+        }
+        let missing = agreement.steps.saturating_sub(steps.len() as u64);
+        Ok((PartialProof::new(*id, state, history.unwrap_or(agreement.history), steps), missing))
+    }
+
+    /// Returns the number of the first step from `from` on that the node has not pruned. That step
+    /// may not exist yet.
+    pub async fn next_stored_step(&self, id: &BodyId, from: u64) -> Result<u64, ClientError> {
+        // The steps below `low` are pruned, and `high` is not once the first loop has ended.
+        let (mut low, mut high) = (from, from);
+        while high < u64::MAX && self.is_step_pruned(id, high).await? {
+            (low, high) = (high + 1, high.saturating_add(high - from + 1));
+        }
+        while low < high {
+            let middle = low.midpoint(high);
+            let is_pruned = self.is_step_pruned(id, middle).await?;
+            (low, high) = if is_pruned { (middle + 1, high) } else { (low, middle) };
+        }
+        Ok(low)
+    }
+
     /// Returns the evidence of an applied reading, without a chunk. `id` is that of its transaction
     /// or body. The ledger accepts the evidence for 30 s. Waits up to 30 s for a later commit.
     pub async fn reading_evidence(&self, id: &TxId) -> Result<ReadingEvidence, ClientError> {
@@ -167,6 +206,30 @@ impl NodeClient {
         let bytes = until_proven(|| self.fetch(|node| node.get(&path, &[]))).await?;
         ReadingEvidence::from_bytes(&bytes)
             .map_err(|error| self.invalid(format!("evidence: {error}")))
+    }
+
+    async fn is_step_pruned(&self, id: &BodyId, number: u64) -> Result<bool, ClientError> {
+        let path = ["v1", "agreements", &id.to_string(), "steps"];
+        let query = [("from", number.to_string()), ("limit", "1".to_owned())];
+        match self.json::<IgnoredAny>(&path, &query).await {
+            Err(error) if error.has_code(codes::PRUNED) => Ok(true),
+            answer => answer.map(|_| false),
+        }
+    }
+
+    /// Returns the state proof of an agreement, and the agreement in it.
+    async fn proven_agreement(&self, id: &BodyId) -> Result<(StateProof, Agreement), ClientError> {
+        let text = id.to_string();
+        let state = until_proven(|| self.state_proof("agreement", &text, &[])).await?;
+        // The committee of the node only opens the proof. Callers verify it with one they trust.
+        let (network, config) = (self.tips().await?.network, self.network().await?.config);
+        let proven = state.verify(&config.decoded().committee, network, &HostVerifier);
+        let proven = proven.map_err(|error| self.invalid(format!("proof: {error}")))?;
+        let Some(Object::Agreement(agreement)) = proven.object(&ObjectKey::agreement(id)) else {
+            return Err(self.invalid("proof: it lacks the agreement"));
+        };
+        let agreement = Agreement::clone(agreement);
+        Ok((state, agreement))
     }
 
     async fn object<T: Decode>(&self, path: &[&str]) -> Result<Option<T>, ClientError> {

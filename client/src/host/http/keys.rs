@@ -2,6 +2,7 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use weft_core::{
+    codec::Encode as _,
     digest::{BodyId, KeyId},
     keys::{PublicKey, Scheme},
 };
@@ -16,6 +17,13 @@ impl NodeClient {
         // Older nodes state the outcome only.
         let is_refused = shown.pointer("/outcome/code").is_some_and(|code| code == "bad_key");
         Ok(shown.get("authentic").map_or(!is_refused, |authentic| authentic == true))
+    }
+
+    /// Supplies the key of the account `address` to a node that lacks it. Fails with the code
+    /// `unknown_key` if the ledger does not refer to the key, and with status 404 at older nodes.
+    pub async fn supply_key(&self, address: &str, key: &PublicKey) -> Result<(), ClientError> {
+        let path = ["v1", "accounts", address, "key"];
+        self.submit::<serde::de::IgnoredAny>(&path, key.to_bytes()).await.map(drop)
     }
 
     /// Returns the public key with this id, and verifies the id. Fails with status 404 if the node
