@@ -264,7 +264,12 @@ impl LoginService {
             Ok(admitted) => admitted,
             Err(refusal) => return Err(applicant.refuse(refusal)),
         };
+        let public = applicant.public_key().clone();
         let admitted = applicant.verify_online(key, TOKEN_TIME)?;
+        // A node that began at a snapshot can lack the key that verifies the bodies of the device.
+        if let Err(error) = self.node.supply_key(address, &public).await {
+            tracing::debug!(%error, address, "the node did not take the key of a device");
+        }
         match self.issue(&device, key, address).await {
             Ok((name, token)) => {
                 let mut message = Vec::new();

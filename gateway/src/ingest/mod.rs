@@ -12,7 +12,7 @@ mod submission;
 mod time_field;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     future::poll_fn,
     sync::{Arc, Mutex, OnceLock},
     task::{Context, Poll, ready},
@@ -24,7 +24,7 @@ use tokio::{
     sync::{Mutex as AsyncMutex, mpsc, oneshot},
     time::{sleep, timeout},
 };
-use weft_core::tx::NetworkId;
+use weft_core::{digest::BodyId, tx::NetworkId};
 
 use self::privacy::PrivacyFilter;
 use crate::{
@@ -64,6 +64,8 @@ pub(crate) struct Ingest {
     network: OnceLock<NetworkId>,
     /// Devices whose unusable time was logged.
     wrong_times: Mutex<BTreeSet<DeviceName>>,
+    /// For each device, its last body that a node refused with `unknown_key`.
+    unknown_keys: Mutex<BTreeMap<DeviceName, BodyId>>,
     metrics: Arc<Metrics>,
     clock: Clock,
 }
@@ -125,6 +127,7 @@ impl Ingest {
             confirmed_acks: Arc::default(),
             network: OnceLock::new(),
             wrong_times: Mutex::default(),
+            unknown_keys: Mutex::default(),
             metrics,
             clock,
         }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
-use weft_core::time::Time;
+use weft_core::{digest::BodyId, time::Time, tx::SealedBody};
 
 use super::{Ingest, Pending, Submission, secrets, stream_name::stream_name, time_field};
 use crate::{
     decode::{Decoded, FormatError, decode, is_identity},
-    device::InputSettings,
+    device::{DeviceName, InputSettings},
     lock::lock,
     queue::{Content, Incoming},
     upload::{Delivery, Refusal, Upload, UploadKind, delivery_key},
@@ -52,6 +52,22 @@ impl Ingest {
         Ok(Some(Submission { incoming, pending: Pending(pending) }))
     }
 
+    /// A sealed body counts once. A registration has the key of its device, so it counts again after
+    /// a node has lacked that key.
+    fn sealed_delivery(&self, device: &DeviceName, sealed: &SealedBody, id: BodyId) -> Delivery {
+        let is_registration = sealed.body.sequence.registers();
+        let refused = is_registration.then(|| lock(&self.unknown_keys).get(device).copied());
+        Delivery::Once(match refused.flatten() {
+            Some(refused) => delivery_key(&[id.as_bytes(), refused.as_bytes()]),
+            None => delivery_key(&[id.as_bytes()]),
+        })
+    }
+
+    /// Notes that a node has refused `body` of a device with `unknown_key`.
+    pub(crate) fn note_unknown_key(&self, device: &DeviceName, body: BodyId) {
+        lock(&self.unknown_keys).insert(device.clone(), body);
+    }
+
     /// Returns the stored form of a message, and the key that identifies its repeats.
     fn content(
         &self,
@@ -70,8 +86,8 @@ impl Ingest {
                     let cause = "it contains the device token; remove the token".to_owned();
                     return Err(FormatError::Sealed { cause });
                 }
-                Decoded::Sealed(_, id) => {
-                    let delivery = Delivery::Once(delivery_key(&[id.as_bytes()]));
+                Decoded::Sealed(sealed, id) => {
+                    let delivery = self.sealed_delivery(&upload.device, &sealed, id);
                     return Ok((Content::Sealed(payload.to_vec()), delivery));
                 }
             };

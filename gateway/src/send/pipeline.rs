@@ -6,6 +6,7 @@
 
 mod finalize;
 mod held;
+mod pruned;
 mod seal;
 
 use std::{
@@ -14,7 +15,7 @@ use std::{
         Arc, MutexGuard,
         atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use tokio::{
@@ -91,6 +92,14 @@ struct InFlightBody {
     outgoing: Arc<Outgoing>,
     /// Permit, held until the body is final.
     _permit: Option<OwnedSemaphorePermit>,
+}
+
+/// Reason why a body is no longer in flight after its submission.
+enum NotPosted {
+    /// The node refuses the body permanently.
+    Refused,
+    /// The body is complete, because the node has pruned its outcome.
+    Pruned,
 }
 
 impl InFlightBody {
@@ -174,7 +183,7 @@ impl DeliveryPipeline {
                     position: known.position,
                     sequence: body.sealed.body.sequence,
                 }),
-                Err(_) => self.submit(&body).await,
+                Err(_) => self.submit(&body, None).await.ok(),
             };
             posted.extend(there.map(|there| (body, there)));
         }
@@ -245,7 +254,7 @@ impl DeliveryPipeline {
         let subscribe = |body: InFlightBody| (self.outcomes.subscribe(body.id), body);
         let mut bodies: VecDeque<_> = bodies.into_iter().map(subscribe).collect();
         let mut followed = JoinSet::new();
-        let mut not_before = Time::ZERO;
+        let (mut not_before, sealed_at) = (Time::ZERO, Some(Instant::now()));
         let mut is_batching = self.has_batch_route.load(Ordering::Relaxed);
         loop {
             if is_batching && bodies.len() > 1 {
@@ -261,9 +270,13 @@ impl DeliveryPipeline {
                 is_batching = self.sender.attach == Attach::AtNode;
             }
             let Some((pending, body)) = bodies.pop_front() else { break };
-            if let Some(posted) = self.submit(&body).await {
-                followed.spawn(self.clone().follow(body, posted, Some(pending)));
-                continue;
+            match self.submit(&body, sealed_at).await {
+                Ok(posted) => {
+                    followed.spawn(self.clone().follow(body, posted, Some(pending)));
+                    continue;
+                }
+                Err(NotPosted::Pruned) => continue,
+                Err(NotPosted::Refused) => {}
             }
             not_before = self.now() + FAILURE_PAUSE;
             // The messages of the refused body are requeued, so those of later bodies follow, to
@@ -305,16 +318,21 @@ impl DeliveryPipeline {
         (posted.collect(), is_accepted)
     }
 
-    /// Submits a body until the node has stored it durably. `None` if the node refuses it
-    /// permanently.
-    async fn submit(self: &Arc<Self>, body: &InFlightBody) -> Option<Posted> {
+    /// Submits a body until the node has stored it durably. `sealed_at` is `None` for a body
+    /// that a node has or may have acknowledged before.
+    async fn submit(
+        self: &Arc<Self>,
+        body: &InFlightBody,
+        sealed_at: Option<Instant>,
+    ) -> Result<Posted, NotPosted> {
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
-            let error = match self.poster.send(&body.sealed).await {
-                Ok(posted) => {
+            let error = match self.send_unless_pruned(body, sealed_at).await {
+                Ok(None) => return Err(NotPosted::Pruned),
+                Ok(Some(posted)) => {
                     self.sender.metrics.attached();
                     self.publish_stage(body, Stage::Attached { body: body.id, tx: posted.id });
-                    return Some(posted);
+                    return Ok(posted);
                 }
                 Err(error) => error,
             };
@@ -322,7 +340,7 @@ impl DeliveryPipeline {
             if is_refused {
                 tracing::warn!(%error, body = %body.id, "the node refused a body");
                 self.refused(body, error.to_string()).await;
-                return None;
+                return Err(NotPosted::Refused);
             }
             tracing::debug!(%error, "the node is not available; retrying");
             sleep(backoff.next_pause()).await;

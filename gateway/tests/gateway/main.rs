@@ -22,6 +22,7 @@ mod nodes;
 mod offline;
 mod outage;
 mod private;
+mod pruned;
 mod readers;
 mod senders;
 mod sessions;

@@ -64,9 +64,9 @@ impl DeliveryPipeline {
             sleep(PAUSE_MIN).await;
             // The node does not know the body: it was replaced or reset.
             if error.problem().is_some_and(|problem| problem.status == 404) {
-                match self.submit(&body).await {
-                    Some(again) => posted = again,
-                    None => return,
+                match self.submit(&body, None).await {
+                    Ok(again) => posted = again,
+                    Err(_) => return,
                 }
             }
         }
