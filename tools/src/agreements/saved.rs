@@ -1,20 +1,24 @@
 //! Saved agreements: `weft agree save` downloads the proof, and `weft verify` checks it offline.
 //!
-//! Invariant: a valid file has the committee's certificate, and its module gives each stated answer
-//! with the stated fuel on this machine.
+//! Invariant: a valid file has the committee's certificate. If the file has all steps, its module
+//! gives each stated answer with the stated fuel on this machine.
 
 use std::path::Path;
 
 use serde_json::json;
 use weft_core::{
-    agreement::{Agreement, AgreementProof, FUEL_MAX},
+    agreement::{Agreement, AgreementProof, FUEL_MAX, PartialProof, ProvenAgreement, Step},
     codec::Decode as _,
     epoch::Trust,
     keys::HostVerifier,
 };
 use weft_vm::Entry;
 
-use super::{rules::Rules, view::Overview};
+use super::{
+    rules::Rules,
+    step_text::{StepLine, missing_text},
+    view::Overview,
+};
 use crate::{
     devices::view::minute,
     failure::{Exit, Failure},
@@ -43,6 +47,12 @@ pub(crate) fn verify(
              (`weft committee save`)",
         )
     };
+    if bytes.starts_with(&PartialProof::HEADER) {
+        let proof = PartialProof::from_bytes(bytes).map_err(|error| invalid(error.to_string()))?;
+        let proven = proof.verify(&trust.config.committee, trust.network(), &HostVerifier);
+        let proven = proven.map_err(|error| invalid(error.to_string()))?;
+        return show_partial(&proven, &proof.steps, trust, output);
+    }
     let proof = AgreementProof::from_bytes(bytes).map_err(|error| invalid(error.to_string()))?;
     let proven = proof.verify(&trust.config.committee, trust.network(), &HostVerifier);
     let proven = proven.map_err(|error| invalid(error.to_string()))?;
@@ -61,26 +71,66 @@ pub(crate) fn verify(
         let effects = replayed.apply(step).expect("the proof has applied the same steps");
         lines.extend(rules.lines(step, &effects, &replayed));
     }
+    let summary = format!("the module gave the same {} answers here", proven.invocations.len());
+    let course = Course { proposal: Some(&proposal), lines, missing: 0, summary };
+    show(&proven, &rules, &course, trust, output)
+}
+
+/// The steps of a verified file, as they are printed.
+struct Course<'a> {
+    proposal: Option<&'a Agreement>,
+    lines: Vec<StepLine>,
+    /// Number of steps before those of the file.
+    missing: u64,
+    summary: String,
+}
+
+/// Prints a verified file that has only the last `steps`.
+fn show_partial(
+    proven: &ProvenAgreement<'_>,
+    steps: &[Step],
+    trust: &Trust,
+    output: Output,
+) -> Result<(), Failure> {
+    let (rules, agreement) = (Rules::load(proven.module)?, proven.agreement);
+    let missing = agreement.steps - steps.len() as u64;
+    let mut lines = vec![StepLine::pruned(&(0..missing), agreement)];
+    for (step, count) in steps.iter().zip(missing + 1..) {
+        lines.extend(rules.lines_without_replay(step, agreement, count == agreement.steps));
+    }
+    let summary = format!(
+        "the committee certified this state; {}, so the module was not run here",
+        missing_text(&(0..missing))
+    );
+    let proposal = Some(agreement).filter(|agreement| !agreement.has_ended());
+    show(proven, &rules, &Course { proposal, lines, missing, summary }, trust, output)
+}
+
+fn show(
+    proven: &ProvenAgreement<'_>,
+    rules: &Rules,
+    Course { proposal, lines, missing, summary }: &Course<'_>,
+    trust: &Trust,
+    output: Output,
+) -> Result<(), Failure> {
     let (agreement, kind, now) = (proven.agreement, trust.kind, proven.time);
-    let (proposal, devices) = (Some(&proposal), Vec::new());
-    let overview =
-        Overview { rules: &rules, agreement, proposal, devices, sensors: Vec::new(), kind, now };
+    let (proposal, devices) = (*proposal, Vec::new());
+    let overview = Overview { rules, agreement, proposal, devices, sensors: Vec::new(), kind, now };
     let (commit, calls, mut value) = (proven.commit, proven.invocations.len(), overview.value());
     let verdict = json!({
         "ok": true, "commit": commit.0, "commit_time": now.as_millis(), "invocations": calls,
-        "lines": lines,
+        "lines": lines, "missing_steps": missing,
     });
     if let (Some(all), Some(verdict)) = (value.as_object_mut(), verdict.as_object()) {
         all.extend(verdict.clone());
     }
     output.show(&value, || {
         format!(
-            "agreement  {}\n{}{}verified   {} steps until commit {commit} of {}; the module gave \
-             the same {calls} answers here",
+            "agreement  {}\n{}{}verified   {} steps until commit {commit} of {}; {summary}",
             agreement.id,
             overview.text(),
             String::from_iter(lines.iter().map(|line| line.dated() + "\n")),
-            agreement.steps,
+            agreement.steps - missing,
             minute(now),
         )
     })

@@ -1,11 +1,11 @@
 //! Texts of a step: one line for its action, one for each effect, and one for the result.
 
-use std::fmt;
+use std::{fmt, ops::Range};
 
 use serde::Serialize;
 use weft_client::host::content;
 use weft_core::{
-    agreement::{Action, Agreement, Effect, Event, Level, Member, Origin, Step},
+    agreement::{Action, Agreement, Answer, Effect, Event, Level, Member, Origin, Step},
     market::batch::{Chunk, Reading},
     time::Time,
     tx::ContentType,
@@ -29,6 +29,14 @@ pub(crate) struct StepLine {
 }
 
 impl StepLine {
+    /// The line that stands for the steps `numbers`. Its time is the start of the agreement, or else
+    /// the deadline of the proposal.
+    pub(crate) fn pruned(numbers: &Range<u64>, agreement: &Agreement) -> Self {
+        let time = agreement.start.unwrap_or(agreement.spec.deadline);
+        let text = format!("{}; an archive node has all steps", missing_text(numbers));
+        Self { time: time.as_millis(), kind: "pruned", text }
+    }
+
     /// The line after its time.
     pub(crate) fn dated(&self) -> String {
         format!("{}  {self}", minute(Time::from_millis(self.time)))
@@ -54,6 +62,27 @@ impl Rules {
         let result = self.result(after).map(|(_, text)| ("ended", text));
         let all = [self.action_text(step, after)].into_iter().chain(effects);
         let all = all.chain(self.last_timer_text(&step.action, after)).chain(result);
+        all.map(|(kind, text)| StepLine { time: step.time.as_millis(), kind, text }).collect()
+    }
+
+    /// The lines of a step whose predecessors are pruned, without the deposits that return at the
+    /// end. `current` is a later state of the agreement, and `is_last` tells whether `step` gave it.
+    pub(crate) fn lines_without_replay(
+        &self,
+        step: &Step,
+        current: &Agreement,
+        is_last: bool,
+    ) -> Vec<StepLine> {
+        let effects = match &step.action {
+            Action::Run {
+                answer: Answer::Proceed { effects, .. } | Answer::End { effects, .. },
+                ..
+            } => effects.as_slice(),
+            _ => &[],
+        };
+        let effects = effects.iter().map(|effect| self.effect_text(effect));
+        let result = self.result(current).filter(|_| is_last).map(|(_, text)| ("ended", text));
+        let all = [self.action_text(step, current)].into_iter().chain(effects).chain(result);
         all.map(|(kind, text)| StepLine { time: step.time.as_millis(), kind, text }).collect()
     }
 
@@ -139,6 +168,14 @@ impl Rules {
 
     fn party(&self, index: u8) -> String {
         self.role(Member::Party(index))
+    }
+}
+
+/// Names missing steps.
+pub(crate) fn missing_text(numbers: &Range<u64>) -> String {
+    match (numbers.start, numbers.end.saturating_sub(1)) {
+        (first, last) if first == last => format!("step {first} is missing"),
+        (first, last) => format!("steps {first} to {last} are missing"),
     }
 }
 

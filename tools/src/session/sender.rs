@@ -101,7 +101,12 @@ impl<'a> Sender<'a> {
         let mut done = 0;
         while let Some(member) = members.get(done) {
             let sent = self.send(bodies.split_at(done).1, is_resumed).await;
-            for posted in sent.map_err(|error| Failure::from(error).during(&member.place))? {
+            let sent = sent.map_err(|error| Failure::from(error).during(&member.place))?;
+            if sent.is_empty() {
+                self.poster.count_from(Sequence(first.0.saturating_add(done as u64 + 1))).await;
+                done += 1;
+            }
+            for posted in sent {
                 self.poster.count_from(Sequence(posted.sequence.0.saturating_add(1))).await;
                 let (id, acknowledged) = (posted.id, Instant::now());
                 self.link =
@@ -114,6 +119,7 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
+    /// Returns nothing if an earlier run posted the first body, and the node has pruned it since.
     async fn send(
         &self,
         bodies: &[SealedBody],
@@ -125,7 +131,11 @@ impl<'a> Sender<'a> {
                     let (id, body, position) = (known.id, known.body, known.position);
                     return Ok(vec![Posted { id, body, position, sequence: sealed.body.sequence }]);
                 }
-                Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => {}
+                Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => {
+                    if self.poster.is_outcome_pruned(sealed).await? {
+                        return Ok(Vec::new());
+                    }
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use serde_json::json;
+use weft_client::host::codes;
 use weft_core::{
     agreement::{Action, Event},
     codec::{Decode as _, Encode as _},
@@ -20,11 +21,12 @@ use weft_market::seal::{self, StreamSecret};
 
 use super::{
     AgreementId,
-    session::{connect, fetch_proposal, find, replay},
+    session::{connect, find},
+    stored_steps::{self, Stored},
 };
 use crate::{
     account::{beside, is_taken},
-    agreements::rules::clean,
+    agreements::{rules::clean, step_text::missing_text},
     devices::SignerArgs,
     failure::{Exit, Failure},
     files::{private_file, text_file},
@@ -99,15 +101,26 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     })?;
     let ledger = connect(signer, output).await?;
     let agreement = find(&args.agreement.id, signer, &ledger).await?;
-    let (mut replayed, mut key) = (fetch_proposal(&ledger.node, &agreement.id).await?.0, None);
-    replay(&ledger.node, &mut replayed, agreement.steps, &mut |step, _, _| {
-        if let Action::Run { event: Event::Statement { text, .. }, .. } = &step.action {
-            key = key.or_else(|| stated_key(text));
+    let (mut key, mut pruned) = (None, None);
+    stored_steps::visit(&ledger.node, &agreement, |entry| {
+        match entry {
+            Stored::Pruned(numbers) => pruned = Some(numbers),
+            Stored::Step(_, step) => {
+                if let Action::Run { event: Event::Statement { text, .. }, .. } = &step.action {
+                    key = key.or_else(|| stated_key(text));
+                }
+            }
         }
         Ok(())
     })
     .await?;
     let key = key.ok_or_else(|| {
+        if let Some(numbers) = &pruned {
+            let cause = format!("no stored step states the key, and {}", missing_text(numbers));
+            return Failure::new(Exit::NotFound, cause)
+                .with_code(codes::PRUNED)
+                .next("ask an archive node, or retry at the start of the lease");
+        }
         Failure::new(Exit::NotFound, "the landlord has not stated the key")
             .next("retry at the start of the lease; `weft agree show` has the deadline")
     })?;

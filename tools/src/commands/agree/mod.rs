@@ -27,6 +27,7 @@ mod say;
 mod session;
 mod settle;
 mod show;
+mod stored_steps;
 mod tally;
 mod term_values;
 mod terms;

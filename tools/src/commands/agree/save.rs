@@ -3,13 +3,17 @@
 use std::path::PathBuf;
 
 use serde_json::json;
+use weft_client::host::codes;
 use weft_core::codec::Encode as _;
 
 use super::{
     AgreementId,
     session::{connect, find},
 };
-use crate::{devices::SignerArgs, failure::Failure, files::text_file, output::Output};
+use crate::{
+    agreements::step_text::missing_text, devices::SignerArgs, failure::Failure, files::text_file,
+    output::Output,
+};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -22,13 +26,24 @@ pub(super) struct Args {
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let ledger = connect(signer, output).await?;
     let id = find(&args.agreement.id, signer, &ledger).await?.id;
-    let proof = ledger.node.agreement_proof(&id).await?;
-    let (bytes, steps, file) = (proof.to_bytes(), proof.steps.len(), args.file.display());
+    let (bytes, steps, missing) = match ledger.node.agreement_proof(&id).await {
+        Err(error) if error.has_code(codes::PRUNED) => {
+            let (proof, missing) = ledger.node.partial_agreement_proof(&id).await?;
+            (proof.to_bytes(), proof.steps.len(), missing)
+        }
+        proof => proof.map(|proof| (proof.to_bytes(), proof.steps.len(), 0))?,
+    };
+    let file = args.file.display();
     text_file::create(&args.file, &bytes)?;
     let value = json!({
         "agreement": id.to_string(), "file": file.to_string(), "bytes": bytes.len(), "steps": steps,
+        "missing_steps": missing,
     });
     output.show(&value, || {
-        format!("saved      {steps} steps; run `weft verify {file} --committee GENESIS`")
+        let content = match missing {
+            0 => format!("{steps} steps"),
+            _ => format!("the certified state and {steps} steps; {}", missing_text(&(0..missing))),
+        };
+        format!("saved      {content}; run `weft verify {file} --committee GENESIS`")
     })
 }

@@ -118,10 +118,7 @@ pub(super) async fn replay(
         let from = agreement.steps;
         let page = node.agreement_steps(&agreement.id, from, Some(STEP_PATIENCE)).await?;
         for (number, step) in page.into_iter().take_while(|(number, _)| *number < count) {
-            let effects = agreement.apply(&step).map_err(|error| {
-                Failure::new(Exit::NotProven, format!("step {number} is invalid: {error}"))
-                    .next("ask another node")
-            })?;
+            let effects = apply(agreement, number, &step)?;
             visit(&step, &effects, agreement)?;
         }
         if agreement.steps == from {
@@ -129,6 +126,18 @@ pub(super) async fn replay(
         }
     }
     Ok(())
+}
+
+/// Applies a step that a node reported.
+pub(super) fn apply(
+    agreement: &mut Agreement,
+    number: u64,
+    step: &Step,
+) -> Result<Vec<Effect>, Failure> {
+    agreement.apply(step).map_err(|error| {
+        Failure::new(Exit::NotProven, format!("step {number} is invalid: {error}"))
+            .next("ask another node")
+    })
 }
 
 pub(super) fn missing_step(number: u64) -> Failure {

@@ -1,12 +1,17 @@
 //! `weft agree templates`, `list` and `show`.
 
 use serde_json::json;
-use weft_core::{agreement::Member, digest::ModuleId};
+use weft_client::host::NodeClient;
+use weft_core::{
+    agreement::{Agreement, Member},
+    digest::ModuleId,
+};
 use weft_templates::TEMPLATES;
 
 use super::{
     AgreementId,
-    session::{connect, fetch_proposal, find, replay},
+    session::{apply, connect, fetch_proposal, find, missing_step},
+    stored_steps::{self, Stored},
     tally::Tally,
 };
 use crate::{
@@ -80,15 +85,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     let (node, id) = (&ledger.node, &agreement.id);
     let rules = Rules::fetch(node, &agreement.spec.module).await?;
     if args.steps {
-        let (mut replayed, first) = fetch_proposal(node, id).await?;
-        let print = |lines: Vec<StepLine>| {
-            lines.iter().try_for_each(|line| output.show(line, || line.dated()))
-        };
-        print(rules.lines(&first, &[], &replayed))?;
-        return replay(node, &mut replayed, agreement.steps, &mut |step, effects, after| {
-            print(rules.lines(step, effects, after))
-        })
-        .await;
+        return show_steps(node, &rules, &agreement, output).await;
     }
     let proposal = match agreement.has_ended() {
         true => fetch_proposal(node, id).await.map(Some).unwrap_or_else(|failure| {
@@ -111,4 +108,35 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         Err(failure) => output.note(&format!("note: cannot count readings: {}", failure.cause())),
     }
     output.show(&value, || text)
+}
+
+/// Prints the steps that the node has, and one line for each range of pruned steps.
+async fn show_steps(
+    node: &NodeClient,
+    rules: &Rules,
+    agreement: &Agreement,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut replayed = None;
+    stored_steps::visit(node, agreement, |entry| {
+        let lines = match (entry, &mut replayed) {
+            (Stored::Pruned(numbers), _) => {
+                replayed = None;
+                vec![StepLine::pruned(&numbers, agreement)]
+            }
+            (Stored::Step(0, step), _) => {
+                let proposal = Agreement::proposed(&step).ok_or_else(|| missing_step(0))?;
+                rules.lines(&step, &[], replayed.insert(proposal))
+            }
+            (Stored::Step(number, step), Some(state)) => {
+                let effects = apply(state, number, &step)?;
+                rules.lines(&step, &effects, state)
+            }
+            (Stored::Step(number, step), None) => {
+                rules.lines_without_replay(&step, agreement, number + 1 == agreement.steps)
+            }
+        };
+        lines.iter().try_for_each(|line| output.show(line, || line.dated()))
+    })
+    .await
 }

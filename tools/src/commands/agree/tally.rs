@@ -86,6 +86,9 @@ impl Tally {
             })
         });
         let from_step = agreement.steps.saturating_sub(EXAMINED_MAX.into());
+        // Without any stored step, the request below reports the pruning.
+        let stored = ledger.node.next_stored_step(&agreement.id, from_step).await?;
+        let from_step = if stored < agreement.steps { stored } else { from_step };
         let period = Period { start: agreement.start, arrival: None };
         let mut tally = Self { sources: sources.collect(), from_step, period };
         let (mut next, mut since) = (from_step, None);

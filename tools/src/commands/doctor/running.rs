@@ -26,6 +26,7 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let detail = format!("{id} at {}, version {version}, {label:?}, up {seconds} s", node.url());
     let mut findings = vec![Finding::fine("node", detail), version_of(version)];
     findings.extend(readiness(node).await);
+    findings.extend(missing_keys(&status.more));
     findings.extend(epoch(node).await);
     let (lost, damage) = (lost(&status.more), damage(&status.more));
     findings.extend(Some(lost).filter(|lost| !lost.ok || damage.is_empty()));
@@ -101,6 +102,15 @@ fn from_node(name: &'static str, detail: &str) -> Finding {
         Some((cause, next)) => Finding::wrong(name, cause, next),
         None => Finding::wrong(name, detail, "check the log of the node"),
     }
+}
+
+/// Reports accounts whose keys the node lacks since a snapshot.
+fn missing_keys(more: &serde_json::Map<String, serde_json::Value>) -> Option<Finding> {
+    let count = more.get("missing_keys")?.as_u64().filter(|count| *count > 0)?;
+    let detail = format!("the node lacks the public keys of accounts: {count}");
+    let next = "wait while the node fetches them, and replace no other store; if the number stays, \
+                upgrade the peers, or let these accounts post once with a current program";
+    Some(Finding::wrong("keys", detail, next))
 }
 
 /// Damaged data that the node's store found and that does not stop the node.

@@ -72,7 +72,7 @@ pub(super) async fn contact(node: &NodeClient, address: &str) -> Result<Vec<Sock
         }
     };
     let text = text.ok_or_else(|| {
-        Failure::new(Exit::NotFound, format!("{address} has posted no endpoint"))
+        Failure::new(Exit::NotFound, format!("the node stores no endpoint of {address}"))
             .next("write weft:ADDRESS@HOST:PORT, or run `weft post contact --data HOST:PORT` there")
     })?;
     resolve(text.split_once('@').map_or(text.as_str(), |(_, endpoints)| endpoints)).await

@@ -17,6 +17,7 @@ use tokio::time::sleep;
 use weft_client::host::{
     ClientError, NodeClient,
     agreements::{FinalStep, StepCursor},
+    codes,
 };
 use weft_core::digest::BodyId;
 
@@ -27,9 +28,10 @@ use self::{
 };
 use super::session::{connect, find};
 use crate::{
+    agreements::step_text::missing_text,
     args::prefix::{parse_prefix, short},
     devices::{Ledger, SignerArgs},
-    failure::Failure,
+    failure::{Exit, Failure},
     output::Output,
     signals::shutdown_signal,
 };
@@ -153,11 +155,31 @@ impl Watcher {
 
     async fn read_page(&mut self, id: &str, from: u64) -> Result<(), Interruption> {
         let agreement = id.parse().map_err(Failure::failed)?;
-        for step in self.node.final_steps(&agreement, from, Some(POLL)).await? {
+        let page = match self.node.final_steps(&agreement, from, Some(POLL)).await {
+            Err(error) if error.has_code(codes::PRUNED) => return self.skip(agreement, from).await,
+            page => page?,
+        };
+        for step in page {
             let (id, next, ended) = (id.to_owned(), step.number + 1, step.ends);
             self.handle(Some(&step), Position::Agreement { id, next, ended }).await?;
         }
         Ok(())
+    }
+
+    /// Continues after the pruned steps from `from` on. A webhook that has received steps must not
+    /// miss later ones without a decision of the user.
+    async fn skip(&mut self, id: BodyId, from: u64) -> Result<(), Interruption> {
+        let next = self.node.next_stored_step(&id, from.saturating_add(1)).await?;
+        let cause = format!("{} at this node", missing_text(&(from..next)));
+        if self.webhook.is_some() && from > 0 {
+            let failure = Failure::new(Exit::NotFound, cause).with_code(codes::PRUNED);
+            let advice = "select an archive node, or delete the cursor file to continue with a gap";
+            return Err(failure.next(advice).into());
+        }
+        self.output.note(&format!("note: {cause}; an archive node has all steps"));
+        let current = self.node.agreement(&id).await?;
+        let ended = current.is_some_and(|one| one.has_ended() && one.steps <= next);
+        Ok(self.cursor.advance(Position::Agreement { id: id.to_string(), next, ended })?)
     }
 
     async fn read_events(

@@ -12,7 +12,7 @@ use weft_core::{
 
 use crate::{
     agreements::{rules::Rules, step_text::StepLine},
-    commands::agree::session::{fetch_proposal, replay},
+    commands::agree::session::{fetch, fetch_proposal, replay},
     failure::Failure,
 };
 
@@ -41,23 +41,22 @@ impl Narrator {
 
     async fn describe(
         &mut self,
-        FinalStep { agreement: id, number, step, .. }: &FinalStep,
+        FinalStep { agreement: id, number, ends, step, .. }: &FinalStep,
         node: &NodeClient,
     ) -> Result<Vec<StepLine>, Failure> {
         let mut agreement = match self.agreements.remove(id).or_else(|| Agreement::proposed(step)) {
             Some(known) => known,
+            None if node.next_stored_step(id, 0).await? > 0 => {
+                let current = fetch(node, id).await?;
+                let rules = self.rules(current.spec.module, node).await?;
+                return Ok(rules.lines_without_replay(step, &current, *ends));
+            }
             None => fetch_proposal(node, id).await?.0,
         };
         replay(node, &mut agreement, *number, &mut |_, _, _| Ok(())).await?;
         let effects = if *number == 0 { Ok(Vec::new()) } else { agreement.apply(step) };
         let effects = effects.map_err(Failure::failed)?;
-        if self.modules.len() > MODULES_MAX {
-            self.modules.clear();
-        }
-        let rules = match self.modules.entry(agreement.spec.module) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(Rules::fetch(node, &agreement.spec.module).await?),
-        };
+        let rules = self.rules(agreement.spec.module, node).await?;
         let lines = rules.lines(step, &effects, &agreement);
         if self.agreements.len() >= AGREEMENTS_MAX {
             self.agreements.clear();
@@ -66,6 +65,16 @@ impl Narrator {
             self.agreements.insert(*id, agreement);
         }
         Ok(lines)
+    }
+
+    async fn rules(&mut self, module: ModuleId, node: &NodeClient) -> Result<&Rules, Failure> {
+        if self.modules.len() > MODULES_MAX {
+            self.modules.clear();
+        }
+        Ok(match self.modules.entry(module) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(Rules::fetch(node, &module).await?),
+        })
     }
 }
 
