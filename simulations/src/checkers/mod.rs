@@ -8,6 +8,7 @@
 //! node of an idle network. C17 is checked after each step of a trade (`market`). The invariants A1
 //! to A3 of agreements are part of C1, C3 and C20.
 
+mod accounts;
 pub mod agreement;
 pub(crate) mod agreements;
 pub mod bounds;

@@ -171,6 +171,7 @@ impl Plan {
         world.run_until_final(self.patience)?;
         let finished = world.now();
         probe(world)?;
+        world.run_until_accounts_can_act(self.patience)?;
         world.check_safety()?;
         world.check_final_state()?;
         Ok(finished)

@@ -177,6 +177,10 @@ impl World {
         let now = self.now;
         let Some(submission) = self.submissions.get_mut(id) else { return };
         let is_first = !std::mem::replace(&mut submission.answered, true);
+        if let life::Outcome::Refused(SubmitRefusal::UnknownKey { key }) = outcome {
+            let at = submission.node;
+            self.handle_unknown_key(issuer, at, *key);
+        }
         match issuer {
             Issuer::Poster(number) if is_first => self.handle_poster_outcome(number, outcome),
             Issuer::Client(number) => {

@@ -22,6 +22,7 @@ pub mod load;
 mod market_load;
 pub mod measure;
 pub mod meter;
+mod missing_keys;
 mod network;
 mod node;
 pub mod operators;

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
-    digest::TxId,
     machine::SubmitRefusal,
     time::{Span, Time},
     tx::SealedBody,
@@ -29,10 +28,6 @@ pub(crate) struct Poster {
     home: usize,
     until: Time,
     waiting: Option<Waiting>,
-    /// The first body, with its last attachment.
-    registration: Option<(SealedBody, TxId)>,
-    /// Whether a node has refused the waiting body, because it lacks the key.
-    is_unknown: bool,
     acknowledged: u64,
     dice: Dice,
 }
@@ -65,6 +60,10 @@ struct Waiting {
 }
 
 impl Poster {
+    pub(super) const fn device(&self) -> &Device {
+        &self.device
+    }
+
     /// Whether a body is not acknowledged yet.
     pub(crate) const fn is_waiting(&self) -> bool {
         self.waiting.is_some()
@@ -84,8 +83,6 @@ impl World {
             home,
             until: self.now + span,
             waiting: None,
-            registration: None,
-            is_unknown: false,
             acknowledged: 0,
             dice,
         });
@@ -123,7 +120,6 @@ impl World {
             waiting.again = now + ACK_TIMEOUT;
             let twice = poster.dice.chance(poster.plan.twice);
             let second = if twice { poster.dice.pick(&live).copied() } else { None };
-            self.repeat_registration(number, at);
             for at in [Some(at), second].into_iter().flatten() {
                 self.submit_waiting(number, at);
             }
@@ -135,33 +131,13 @@ impl World {
         let Some(poster) = self.posters.get_mut(number) else { return };
         let Some(waiting) = &poster.waiting else { return };
         let tx = attach(&waiting.sealed, &tips, anchor, &rules, &mut poster.dice);
-        if waiting.sealed.body.sequence.registers() {
-            poster.registration = Some((waiting.sealed.clone(), tx.id()));
-        }
         self.submit_as(Issuer::Poster(number), at, &tx);
-    }
-
-    /// Attaches the registration again, if it became stale before other nodes learned the key.
-    fn repeat_registration(&mut self, number: usize, at: usize) {
-        if !self.posters.get(number).is_some_and(|poster| poster.is_unknown) {
-            return;
-        }
-        let Some((tips, anchor, rules)) = self.attach_point(at) else { return };
-        let Some(poster) = self.posters.get_mut(number) else { return };
-        let Some((sealed, last)) = &mut poster.registration else { return };
-        let body = sealed.body.id();
-        if self.finals.outcome(&body).is_none() && !self.finals.is_awaited(&body, last) {
-            let tx = attach(sealed, &tips, anchor, &rules, &mut poster.dice);
-            *last = tx.id();
-            self.submit_transaction(at, &tx);
-        }
     }
 
     /// Handles the result of a submission.
     pub(crate) fn handle_poster_outcome(&mut self, number: usize, outcome: &Outcome) {
         let now = self.now;
         let Some(poster) = self.posters.get_mut(number) else { return };
-        poster.is_unknown = matches!(outcome, Outcome::Refused(SubmitRefusal::UnknownKey { .. }));
         match outcome {
             Outcome::Attached => {
                 poster.acknowledged += 1;

@@ -14,6 +14,7 @@ mod epochs;
 mod fairness;
 mod faults;
 mod finality;
+mod keys;
 mod links;
 mod load;
 mod market;
