@@ -299,9 +299,8 @@ impl Reads for MemoryStore {
 
     fn log(&self, from: Position, limit: usize) -> Vec<LogEntry> {
         let contents = self.contents();
-        let left_out = from.0.saturating_sub(contents.floor().0);
-        let left_out = usize::try_from(left_out).unwrap_or(usize::MAX);
-        contents.log.iter().skip(left_out).take(limit).map(|found| found.entry).collect()
+        let below = from.0.saturating_sub(contents.floor().0).try_into().unwrap_or(usize::MAX);
+        contents.log.iter().skip(below).take(limit).map(|found| found.entry).collect()
     }
 
     fn newest(&self, limit: usize) -> Vec<LogEntry> {

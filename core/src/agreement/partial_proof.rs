@@ -1,7 +1,7 @@
-//! Partial proof: the certified state of an agreement with its last steps, for offline verification.
+//! Partial proof: the certified state of an agreement and its last steps, to verify offline.
 //!
 //! ```text
-//! magic 8 | version 2 | id 32 | state proof | history before the steps 32 | steps, to the last byte
+//! magic 8 | version 2 | id 32 | state proof | history before the steps 32 | steps, to the end
 //! ```
 //!
 //! Invariant: changing any byte of a valid file makes it invalid, because the steps must lead to

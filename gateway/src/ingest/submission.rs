@@ -52,8 +52,8 @@ impl Ingest {
         Ok(Some(Submission { incoming, pending: Pending(pending) }))
     }
 
-    /// A sealed body counts once. A registration has the key of its device, so it counts again after
-    /// a node has lacked that key.
+    /// A sealed body counts once. A registration has the key of its device, so it counts again
+    /// after a node has lacked that key.
     fn sealed_delivery(&self, device: &DeviceName, sealed: &SealedBody, id: BodyId) -> Delivery {
         let is_registration = sealed.body.sequence.registers();
         let refused = is_registration.then(|| lock(&self.unknown_keys).get(device).copied());

@@ -36,7 +36,7 @@ impl World {
         pairs.try_for_each(|(node, account)| self.can_act(node, account))
     }
 
-    /// The node has the key in force. If no honest node has it, the node would take it from a client.
+    /// The node has the key in force. If no honest node has it, the node takes it from a client.
     fn can_act(&self, node: &Node, address: &Address) -> Result<(), Violation> {
         let archive = Archive::new(node.store());
         let Some(account) = archive.account(address).filter(|it| !it.next().registers()) else {

@@ -29,8 +29,8 @@ pub(crate) struct StepLine {
 }
 
 impl StepLine {
-    /// The line that stands for the steps `numbers`. Its time is the start of the agreement, or else
-    /// the deadline of the proposal.
+    /// The line that stands for the steps `numbers`. Its time is the start of the agreement, or
+    /// else the deadline of the proposal.
     pub(crate) fn pruned(numbers: &Range<u64>, agreement: &Agreement) -> Self {
         let time = agreement.start.unwrap_or(agreement.spec.deadline);
         let text = format!("{}; an archive node has all steps", missing_text(numbers));
@@ -66,7 +66,7 @@ impl Rules {
     }
 
     /// The lines of a step whose predecessors are pruned, without the deposits that return at the
-    /// end. `current` is a later state of the agreement, and `is_last` tells whether `step` gave it.
+    /// end. `current` is a later state of the agreement. `is_last`: `step` gave that state.
     pub(crate) fn lines_without_replay(
         &self,
         step: &Step,

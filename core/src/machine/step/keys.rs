@@ -1,7 +1,7 @@
 //! Key sync: audits the store, and requests the missing keys from the peers that list them.
 //!
-//! It runs beside consensus. Until a key is here, the transaction of a peer or a client that needs
-//! the key causes a request of its own.
+//! Key sync runs beside consensus. Until a key is here, the transaction of a peer or a client that
+//! needs the key causes a request of its own.
 
 use alloc::vec::Vec;
 

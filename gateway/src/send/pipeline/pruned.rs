@@ -12,7 +12,7 @@ use weft_client::host::{ClientError, Posted, codes};
 use super::{DeliveryPipeline, InFlightBody};
 use crate::receipt::Stage;
 
-/// Age below which no node has pruned a body. Another program has used the sequence of a younger one.
+/// Age below which no node has pruned a body. A used sequence is then that of another program.
 const PRUNED_AGE_MIN: Duration = Duration::from_secs(10);
 
 impl DeliveryPipeline {

@@ -1,4 +1,4 @@
-//! Missing public keys: the node fetches one from its peers for a request, or takes it from a client.
+//! Missing public keys: the node fetches a key from its peers, or takes it from a client.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ impl Api {
         self.submitter.status.borrow().missing_keys
     }
 
-    /// Asks the peers for a key that the ledger needs and this node lacks, and waits for it briefly.
+    /// Asks the peers for a key that the ledger needs and this node lacks, and waits briefly.
     pub(crate) async fn fetch_key(&self, id: KeyId) -> ApiResult<()> {
         if self.missing_keys() > 0
             && !self.status.borrow().peers.is_empty()

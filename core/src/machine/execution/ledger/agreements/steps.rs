@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Steps         id 32 | number 8 (big-endian)                          -> Step
-//! CommitSteps   commit 8 (big-endian) | id 32 | number 8 (big-endian)  -> history before the step 32
+//! CommitSteps   commit 8 (big-endian) | id 32 | number 8 (big-endian)  -> history before 32
 //! ```
 //!
 //! Invariant: both tables have the same steps. They are not part of the state root, so a node that
