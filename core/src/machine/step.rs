@@ -10,12 +10,13 @@
 //!
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
 //! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `recovery`,
-//! `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`, `commit`, `attach`,
-//! `keys`, `epoch_status`, `handover`.
+//! `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`, `commit`, `far_anchors`,
+//! `attach`, `keys`, `epoch_status`, `handover`.
 
 mod attach;
 mod commit;
 mod epoch_status;
+mod far_anchors;
 mod handover;
 mod join;
 mod keys;
@@ -63,6 +64,8 @@ impl Components {
             }
         } else if self.mempool.solidifier.contains(&id) && source != Source::Local {
             // Known, and its parents are requested. A local submission is told which one lacks.
+        } else if self.has_far_anchor(&tx, cx) {
+            self.reject_far(source, &tx, cx);
         } else if self.is_useless(source, &tx) {
             self.reject_ancestors(id, source);
         } else if let missing = self.missing_parents(source, &tx, cx)

@@ -19,6 +19,7 @@ mod devices;
 pub mod durability;
 mod epochs;
 pub mod fairness;
+mod floor;
 mod governance;
 pub mod integrity;
 pub mod ledger;

@@ -10,8 +10,8 @@ use weft_core::{
 use weft_storage::Store as _;
 
 use super::{
-    Rule, Violation, agreement, bounds, causality, convergence, durability, epochs, integrity,
-    ledger, liveness, outcomes, recovery, signing,
+    Rule, Violation, agreement, bounds, causality, convergence, durability, epochs, floor,
+    integrity, ledger, liveness, outcomes, recovery, signing,
 };
 use crate::world::{Node, Party, Poster, World, byzantine_validator::Behaviour, clients::Client};
 
@@ -51,6 +51,8 @@ impl World {
         if self.is_final() {
             return Ok(());
         }
+        // A far anchor is never ordered, and names the cause better.
+        self.live().try_for_each(floor::has_no_far_anchor).map_err(|it| self.located(&it))?;
         let waiting = self.clients.iter().flat_map(Client::waiting).count();
         let states: Vec<String> = self.live().map(state).collect();
         let what = format!("{waiting} bodies have no outcome; {}", states.join("; "));
@@ -145,6 +147,7 @@ impl World {
             liveness::acknowledged_are_ordered(node, self.nodes())
                 .and_then(|()| recovery::restart_keeps_the_state(node, self.now))
                 .and_then(|()| epochs::proofs_are_valid(node))
+                .and_then(|()| floor::floor_advances(node))
                 .map_err(|broken| self.located(&broken))?;
         }
         Ok(())

@@ -8,6 +8,7 @@
 mod agreements;
 mod chaos;
 mod epochs;
+mod far_anchors;
 mod finality;
 mod link_faults;
 mod plan;

@@ -17,7 +17,7 @@ use weft_core::{
 };
 
 use super::{
-    agreements, epochs,
+    agreements, epochs, far_anchors,
     plan::{CampaignKind, Plan},
     sale::RunningSale,
 };
@@ -170,6 +170,7 @@ impl Plan {
     fn finality(&self, world: &mut World) -> Result<Time, Violation> {
         world.run_until_final(self.patience)?;
         let finished = world.now();
+        far_anchors::send(world);
         probe(world)?;
         world.run_until_accounts_can_act(self.patience)?;
         world.check_safety()?;
@@ -227,9 +228,10 @@ pub(crate) fn probe(world: &mut World) -> Result<(), Violation> {
     let probers = earlier..world.posters.len();
     world.run(PROBE_SPAN)?;
     world.run(Span::from_secs(1))?;
-    world
-        .run_until_final(PROBE_LATENCY_MAX)
-        .map_err(|late| Violation { rule: Rule::C15Censorship, ..late })?;
+    world.run_until_final(PROBE_LATENCY_MAX).map_err(|broken| match broken.rule {
+        Rule::C7Liveness => Violation { rule: Rule::C15Censorship, ..broken },
+        _ => broken,
+    })?;
     world.run(Span::from_secs(5))?;
     let Some(watch) = world.honest_numbers().first().copied() else { return Ok(()) };
     let shares = world.summary(watch, from, world.now()).by_issuer;

@@ -87,6 +87,11 @@ impl Tips {
         expires
     }
 
+    /// Removes the tips below `position`, which are deleted from the store.
+    pub(crate) fn drop_below(&mut self, position: Position) {
+        self.tips.drain(..self.tips.partition_point(|tip| tip.position < position));
+    }
+
     /// Removes expired tips. Returns the time at which the next one may expire.
     pub(crate) fn expire(&mut self, now: Time) -> Option<Time> {
         let newest_two = self.tips.iter().rev().nth(1).map_or(Position::ZERO, |tip| tip.position);

@@ -11,6 +11,7 @@ mod chain;
 mod cosign;
 mod governance;
 mod ledger;
+mod log_pruner;
 mod ordered;
 mod prune;
 mod snapshot;
@@ -29,6 +30,7 @@ pub(crate) use self::{
         KeyRange, Ledger, Part, Subtree, SubtreePage, account, address_index, consumed_key,
         fill_positions,
     },
+    log_pruner::{LogBounds, PrunedLog},
     ordered::OrderedTx,
     prune::Floor,
     snapshot::{Offer, Snapshots},
@@ -81,6 +83,7 @@ pub(crate) struct Execution {
     /// Last commit with a stored certificate.
     stored_certificate: CommitIndex,
     cosigner: cosign::Cosigner,
+    log_pruner: log_pruner::LogPruner,
     /// `None` before the first proposal.
     governance: Option<governance::Governance>,
 }
@@ -127,6 +130,7 @@ impl Execution {
             next_vote,
             stored_certificate: CommitIndex::ZERO,
             cosigner: cosign::Cosigner::default(),
+            log_pruner: log_pruner::LogPruner::default(),
             governance: None,
         }
     }
@@ -297,15 +301,14 @@ impl Execution {
     }
 
     /// Writes the state after all records of a leader, and deletes some expired history. Returns
-    /// the position below which transactions leave the store, if it rose. The log stays from
-    /// `keep_from` on.
+    /// the transactions that leave the store.
     pub(crate) fn finish_commit(
         &mut self,
         state: &ConsensusState,
         unordered_from: Position,
-        keep_from: Position,
+        bounds: LogBounds,
         cx: &mut Context<'_>,
-    ) -> Option<Position> {
+    ) -> Option<PrunedLog> {
         self.anchor = self.chain.last();
         // With short rounds, all leaders would add 27 kB to each commit.
         let is_abridged = cx.shared.epoch.config.protocol >= PROTOCOL_ROUND_TIME;
@@ -314,6 +317,6 @@ impl Execution {
         tables.write_state(StateKey::Consensus, abridged.as_ref().unwrap_or(state));
         tables.write_state(StateKey::UnorderedFrom, &unordered_from);
         cx.out.durable = true;
-        self.prune(keep_from, cx)
+        self.prune(bounds, cx)
     }
 }

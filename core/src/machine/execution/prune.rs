@@ -11,12 +11,12 @@
 //! Invariant: deleted data lies below the [`Floor`], which queries can read. The newest checkpoint
 //! of each validator stays, so a validator that lost its signing memory can fetch it.
 //!
-//! Left out on purpose: account keys and evidence of equivocation. Both stay.
+//! Left out on purpose: public keys (`unused_keys`), and evidence of equivocation, which stays.
 
 use alloc::vec::Vec;
 
 use super::{
-    Archive, Execution,
+    Archive, Execution, LogBounds, PrunedLog,
     chain::{Node, Place},
     ledger::{address_index, agreements, consumed_key, market},
 };
@@ -26,10 +26,7 @@ use crate::{
     commit::Leaf,
     committee::Author,
     digest::TxId,
-    epoch::Horizon,
-    machine::interface::{
-        Context, History, Reads, Records, StateKey, Table, Tables, checkpoint_key,
-    },
+    machine::interface::{Context, History, Records, StateKey, Table, Tables, checkpoint_key},
     params::LEAVES_MAX,
     time::Span,
     tx::SealedBody,
@@ -43,7 +40,7 @@ const COMMITS_AT_ONCE: usize = 4;
 /// free little space.
 const REQUESTED_AT_ONCE: usize = 128;
 
-/// Limit of transactions, checkpoints and objects deleted per step, for each of them.
+/// Limit of leaves, checkpoints and objects deleted per step, for each of them.
 const ENTRIES_AT_ONCE: usize = 1_024;
 
 /// Retention floor: lower bounds of the data that this node has.
@@ -125,9 +122,8 @@ impl Archive<'_> {
 }
 
 impl Execution {
-    /// Deletes a limited part of the expired history. Returns the position below which transactions
-    /// leave the store, if it rose.
-    pub(super) fn prune(&mut self, keep_from: Position, cx: &mut Context<'_>) -> Option<Position> {
+    /// Deletes a limited part of the expired history. Returns the transactions that leave.
+    pub(super) fn prune(&mut self, bounds: LogBounds, cx: &mut Context<'_>) -> Option<PrunedLog> {
         let (oldest, state) = self.snapshots.oldest()?;
         let (horizons, consensus) = (&cx.shared.horizons, &state.consensus);
         let (window, gc_round) = (state.window, consensus.gc_round(horizons.at(consensus.start)));
@@ -148,20 +144,19 @@ impl Execution {
         prune_commits(&mut floor, commits_max, &mut tables);
         prune_checkpoints(&mut floor, gc_round, &mut tables);
         prune_objects(&mut floor, oldest, &mut tables);
-        if floor.round > Round::ZERO {
-            let horizon = horizons.at(floor.round);
-            prune_log(&mut floor, horizon, reads);
-            floor.position = floor.position.min(keep_from).max(before.position);
-        }
+        let (round, horizon) = (floor.round, horizons.at(floor.round));
+        let is_old = |anchor| horizon.is_stale(anchor, round);
+        let advance = || self.log_pruner.advance(floor.position, bounds, is_old, reads);
+        let pruned = (round > Round::ZERO).then(advance).flatten();
+        floor.position = pruned.as_ref().map_or(floor.position, |pruned| pruned.below);
         if floor != before {
             floor.write(&mut tables);
             self.floor = floor;
         }
-        if floor.position <= before.position {
-            return None;
+        if pruned.is_some() {
+            cx.out.writes.drop_below = Some(floor.position);
         }
-        cx.out.writes.drop_below = Some(floor.position);
-        Some(floor.position)
+        pruned
     }
 
     /// Raises the floor towards `target`, by about as many transactions as one step deletes.
@@ -294,21 +289,6 @@ fn prune_objects(floor: &mut Floor, oldest: CommitIndex, tables: &mut Tables<'_>
     }
     if old.len() < ENTRIES_AT_ONCE {
         floor.objects = oldest;
-    }
-}
-
-/// Raises the position below which transactions are deleted. Each of them has an anchor so old that
-/// it was ordered below the floor, or can never be ordered.
-fn prune_log(floor: &mut Floor, horizon: Horizon, reads: &dyn Reads) {
-    let first = reads.log(floor.position, 1);
-    let is_old = |anchor: Round| horizon.is_stale(anchor, floor.round);
-    if !first.first().is_some_and(|entry| is_old(entry.attachment.anchor.round)) {
-        return;
-    }
-    let page = reads.log(floor.position, ENTRIES_AT_ONCE);
-    let old = page.iter().take_while(|entry| is_old(entry.attachment.anchor.round));
-    if let Some(last) = old.last() {
-        floor.position = Position(last.position.0 + 1);
     }
 }
 

@@ -191,7 +191,7 @@ impl Components {
     }
 
     /// Ends the requests for a transaction that is not attached.
-    fn reject(&mut self, id: TxId) {
+    pub(super) fn reject(&mut self, id: TxId) {
         self.network.end_requests(id);
         self.dag.tangle.mark_redundant(id);
     }

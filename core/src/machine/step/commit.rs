@@ -69,11 +69,9 @@ impl Components {
         self.consensus.known.forget(self.consensus.engine.gc_round());
         self.dag.tangle.prune_frontier(self.consensus.engine.lowest_useful_round(), cx.reads);
         self.open_bodies.review(leader_ref.round, self.dag.tangle.next(), cx);
-        let keep_from = self.open_bodies.keep_from();
-        let unordered_from = self.dag.tangle.unordered_from();
-        if let Some(position) = self.execution.finish_commit(&state, unordered_from, keep_from, cx)
-        {
-            self.dag.tangle.drop_below(position);
+        let (unordered_from, bounds) = (self.dag.tangle.unordered_from(), self.log_bounds(cx));
+        if let Some(pruned) = self.execution.finish_commit(&state, unordered_from, bounds, cx) {
+            self.forget_pruned(&pruned);
         }
         self.enforce_node_policy(cx);
         accepted

@@ -6,6 +6,7 @@ use weft_core::{
     machine::{Archive, LogEntry, Status},
     params::ORDER_LAG,
     time::Span,
+    tx::CommitRef,
     units::{CommitIndex, Position},
 };
 use weft_storage::Store;
@@ -42,13 +43,24 @@ impl StoredHistory {
         }
     }
 
-    /// Anchor and size in bytes of each transaction, oldest first.
+    /// Newest anchor so far and size in bytes of each transaction, oldest first. Only anchors of
+    /// this chain count: an invented one would extend the target.
     pub(super) fn log(self, store: &dyn Store) -> impl Iterator<Item = (CommitIndex, u64)> {
         let next = move |page: &Vec<LogEntry>| {
             Some(store.log(Position(page.last()?.position.0 + 1), PAGE))
         };
         let entries = successors(Some(store.log(self.first, PAGE)), next).flatten();
-        entries.map(|entry| (entry.attachment.anchor.index, entry.bytes.into()))
+        let is_genuine = move |anchor: CommitRef| {
+            let record = || Archive::new(store).record(anchor.index);
+            anchor.index < self.lowest || record().is_some_and(|it| it.reference() == anchor)
+        };
+        entries.scan(CommitIndex::ZERO, move |newest, entry| {
+            let anchor = entry.attachment.anchor;
+            if anchor.index > *newest && is_genuine(anchor) {
+                *newest = anchor.index;
+            }
+            Some((*newest, entry.bytes.into()))
+        })
     }
 
     /// The commit below which about `bytes` of the `used_bytes` of the store lie.
