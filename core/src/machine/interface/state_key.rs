@@ -24,6 +24,8 @@ pub(crate) enum StateKey {
     OpenBody(BodyId),
     /// Log position below which each open body has a copy.
     OpenFrom,
+    /// Ledger time at which an open body without an account ends.
+    OpenUntil(BodyId),
     /// State of consensus after the last commit.
     Consensus,
     /// The handover that this node votes for, in the closing phase of an epoch.
@@ -69,6 +71,7 @@ impl StateKey {
             Self::Alarm => b'a',
             Self::OpenBody(id) => return [b"b".as_slice(), id.as_bytes()].concat(),
             Self::OpenFrom => b'B',
+            Self::OpenUntil(id) => return [b"W".as_slice(), id.as_bytes()].concat(),
             Self::Consensus => b'c',
             Self::Closing => b'e',
             Self::ChainHead => b'h',

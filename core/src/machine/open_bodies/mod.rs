@@ -9,11 +9,17 @@
 //!
 //! Invariant: each open body is on disk from its acknowledgement on (`stored`). The bodies of one
 //! issuer are attached again in the order of their sequences.
+//!
+//! Anybody can send bodies for an account that nobody registers. Those bodies have their own limit,
+//! take no room from others, and end after an hour.
 
 mod retry;
 mod stored;
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
 
 use super::{
     execution::{OrderedTx, Verdict, account},
@@ -29,9 +35,10 @@ use crate::{
     units::{Position, Round, Sequence},
 };
 
-/// Limit of open bodies, which take about 300 bytes of memory each.
+/// Limit of open bodies besides the unregistered ones. Each takes about 300 bytes of memory.
 const OPEN_MAX: usize = 1 << 18;
-/// Limit of open bodies that wait for a registration at another node.
+/// Limit of open bodies that wait for a registration at another node. At twice that number, bodies
+/// behind an open registration are refused too, because a registration can fail on purpose.
 const UNREGISTERED_MAX: usize = 4_096;
 
 /// The open bodies of one node.
@@ -42,7 +49,7 @@ pub(crate) struct OpenBodies {
     open_from: Position,
     /// Bodies that the last review found due.
     due: Vec<BodyKey>,
-    /// Bodies that the last review found without an account and without an open registration.
+    /// Number of bodies with [`OpenBody::is_unregistered`].
     unregistered: usize,
     next_review: Time,
 }
@@ -62,6 +69,11 @@ struct OpenBody {
     progress: Progress,
     /// Number of times that the host got the body.
     attempts: u32,
+    /// Whether the issuer had no account at the last review. Before the first one: whether it had
+    /// neither an account nor an open registration.
+    is_unregistered: bool,
+    /// The value of [`StateKey::OpenUntil`].
+    until: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -78,6 +90,16 @@ impl BodyKey {
     const fn new(body: &Body, id: BodyId) -> Self {
         Self { issuer: body.issuer, sequence: body.sequence, id }
     }
+
+    const fn first_of(issuer: Address) -> Self {
+        Self { issuer, sequence: Sequence::ZERO, id: BodyId::ZERO }
+    }
+}
+
+impl OpenBody {
+    const fn new(logged: Option<(Position, Time)>, progress: Progress) -> Self {
+        Self { logged, progress, attempts: 0, is_unregistered: false, until: None }
+    }
 }
 
 impl OpenBodies {
@@ -92,13 +114,11 @@ impl OpenBodies {
         tables: &Tables<'_>,
     ) -> Result<(), SubmitRefusal> {
         let key = BodyKey::new(&tx.transaction().body, tx.body_id());
-        let is_unregistered = || {
-            !key.sequence.registers()
-                && !self.has_registration(key.issuer)
-                && account(&key.issuer, tables).is_none()
-        };
-        let is_full =
-            self.len() >= OPEN_MAX || (self.unregistered >= UNREGISTERED_MAX && is_unregistered());
+        let limit = || UNREGISTERED_MAX << u8::from(self.has_registration(key.issuer));
+        let is_full = self.len() - self.unregistered >= OPEN_MAX
+            || (self.unregistered >= UNREGISTERED_MAX
+                && self.unregistered >= limit()
+                && lacks_account(&key, tables));
         if is_full && !self.bodies.contains_key(&key) {
             return Err(SubmitRefusal::Crowded { retry_after: Span::from_secs(1) });
         }
@@ -118,12 +138,22 @@ impl OpenBodies {
         let anchor = tx.transaction().attachment.anchor.round.min(round);
         let progress = Progress::Attached(tx.id(), anchor);
         let key = BodyKey::new(&tx.transaction().body, tx.body_id());
-        self.bodies.entry(key).and_modify(|open| open.progress = progress).or_insert_with(|| {
-            if own.is_none() {
-                cx.out.writes.records.set_state(StateKey::OpenBody(key.id), Some(tx.sealed_body()));
-            }
-            OpenBody { logged: own.map(|position| (position, cx.now)), progress, attempts: 0 }
-        });
+        if let Some(open) = self.bodies.get_mut(&key) {
+            open.progress = progress;
+            return;
+        }
+        if own.is_none() {
+            cx.out.writes.records.set_state(StateKey::OpenBody(key.id), Some(tx.sealed_body()));
+        }
+        let open = OpenBody::new(own.map(|position| (position, cx.now)), progress);
+        self.insert(key, open, &cx.tables());
+    }
+
+    fn insert(&mut self, key: BodyKey, open: OpenBody, tables: &Tables<'_>) {
+        let is_unregistered = lacks_account(&key, tables)
+            && (open.until.is_some() || !self.has_registration(key.issuer));
+        self.unregistered += usize::from(is_unregistered);
+        self.bodies.insert(key, OpenBody { is_unregistered, ..open });
     }
 
     /// Adds an acknowledged attachment that the log had before.
@@ -146,12 +176,25 @@ impl OpenBodies {
         leaves: &[Leaf],
         cx: &mut Context<'_>,
     ) {
+        let mut registering = BTreeSet::new();
         for (tx, leaf) in transactions.iter().zip(leaves) {
             let key = BodyKey::new(tx.body(), leaf.body);
+            registering.extend(key.sequence.registers().then_some(key.issuer));
             if leaf.outcome.is_void() {
                 self.handle_void(&key, leaf.tx, cx.now);
             } else {
                 self.remove(&key, cx);
+            }
+        }
+        registering.into_iter().for_each(|issuer| self.handle_registration(issuer, cx.now));
+    }
+
+    /// Lets the next review look for the account of `issuer`.
+    fn handle_registration(&mut self, issuer: Address, now: Time) {
+        let from = self.bodies.range_mut(BodyKey::first_of(issuer)..);
+        for (_, open) in from.take_while(|(key, _)| key.issuer == issuer) {
+            if let Progress::NoAccount(_) = open.progress {
+                open.progress = Progress::NoAccount(now);
             }
         }
     }
@@ -165,14 +208,23 @@ impl OpenBodies {
     }
 
     fn remove(&mut self, key: &BodyKey, cx: &mut Context<'_>) {
-        if self.bodies.remove(key).is_some_and(|open| open.logged.is_none()) {
+        let Some(open) = self.bodies.remove(key) else { return };
+        self.unregistered -= usize::from(open.is_unregistered);
+        if open.logged.is_none() {
             cx.tables().remove_state(StateKey::OpenBody(key.id));
+        }
+        if open.until.is_some() {
+            cx.tables().remove_state(StateKey::OpenUntil(key.id));
         }
     }
 
     fn has_registration(&self, issuer: Address) -> bool {
-        let mut from =
-            self.bodies.range(BodyKey { issuer, sequence: Sequence::ZERO, id: BodyId::ZERO }..);
+        let mut from = self.bodies.range(BodyKey::first_of(issuer)..);
         from.next().is_some_and(|(key, _)| key.issuer == issuer && key.sequence.registers())
     }
+}
+
+/// Whether a body needs an account that does not exist.
+fn lacks_account(key: &BodyKey, tables: &Tables<'_>) -> bool {
+    !key.sequence.registers() && account(&key.issuer, tables).is_none()
 }

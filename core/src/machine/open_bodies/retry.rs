@@ -1,15 +1,19 @@
 //! Retry policy: selects the open bodies that need another attachment.
 //!
 //! Commits drive the review. Without a new commit, a new attachment would get no better anchor.
+//!
+//! Invariant: a review reads the store for a limited number of issuers, and once for each.
 
 use alloc::vec::Vec;
 
-use super::{BodyKey, OpenBodies, OpenBody, Progress};
+use super::{BodyKey, OpenBodies, Progress};
 use crate::{
+    account::Account,
+    address::Address,
     digest::TxId,
     machine::{
         execution::{Archive, account, consumed_key},
-        interface::{Context, Reads, Table, Tables},
+        interface::{Context, Reads, StateKey, Table, Tables},
     },
     time::{Span, Time},
     tx::SealedBody,
@@ -18,10 +22,15 @@ use crate::{
 
 /// Shortest time between two reviews.
 const REVIEW_EVERY: Span = Span::from_millis(100);
-/// Limit of bodies that one review finds due, and of those that it removes.
+/// Limit of bodies that one review finds due, of those that it removes, and of issuers.
 const BODIES_AT_ONCE: usize = 256;
-/// Shortest time that the host has for a submission, and the interval of looks for an account.
+/// Shortest time that the host has for a submission, and between two looks for an account.
 const RECHECK: Span = Span::from_secs(1);
+/// Time between two looks for an account, per unregistered body: at most 100 looks per second.
+const RECHECK_PER_BODY_MS: u64 = 10;
+/// Ledger time for which a body waits for its account. A node that replays commits has the ledger
+/// time of those commits, so an outage of the node ends no body.
+const ACCOUNT_PATIENCE: Span = Span::from_secs(3_600);
 
 /// The pause before the next attachment. It doubles from 100 ms, after which an empty compute
 /// budget admits most bodies, to 6.4 s.
@@ -36,24 +45,41 @@ enum Action {
     Remove,
 }
 
+/// The state of an issuer on the ledger.
+enum Issuer {
+    Registered(Account),
+    /// The issuer will use its sequences again, so `no_account` is the last outcome of its bodies.
+    Refused,
+    Unknown,
+}
+
+impl Issuer {
+    fn read(address: &Address, tables: &Tables<'_>) -> Self {
+        match account(address, tables) {
+            Some(account) => Self::Registered(account),
+            None if Archive::new(tables.store).is_registration_refused(address) => Self::Refused,
+            None => Self::Unknown,
+        }
+    }
+}
+
 impl OpenBodies {
-    /// Reviews all bodies after the commit of `round`. `next` is the next position of the log.
-    pub(crate) fn review(&mut self, round: Round, next: Position, cx: &mut Context<'_>) {
+    /// Reviews the bodies after the commit with this round and ledger time. `next` is the next
+    /// position of the log.
+    pub(crate) fn review(&mut self, commit: (Round, Time), next: Position, cx: &mut Context<'_>) {
         if cx.now < self.next_review {
             return;
         }
         self.next_review = cx.now + REVIEW_EVERY;
-        self.select_due(round, cx);
+        self.select_due(commit, cx);
         self.copy_old(next, cx);
-        let is_unregistered = |(key, open): &(&BodyKey, &OpenBody)| {
-            matches!(open.progress, Progress::NoAccount(_)) && !self.has_registration(key.issuer)
-        };
-        self.unregistered = self.bodies.iter().filter(is_unregistered).count();
     }
 
-    fn select_due(&mut self, round: Round, cx: &mut Context<'_>) {
+    fn select_due(&mut self, (round, time): (Round, Time), cx: &mut Context<'_>) {
         let (now, horizon) = (cx.now, cx.shared.horizon());
+        let recheck = Span::from_millis(self.unregistered as u64 * RECHECK_PER_BODY_MS);
         let (mut settled, mut paused) = (Vec::new(), None);
+        let (mut last, mut issuers) = (None::<(Address, Issuer)>, 0);
         self.due.clear();
         for (key, open) in &mut self.bodies {
             let from = match open.progress {
@@ -65,13 +91,31 @@ impl OpenBodies {
                 paused = Some(key.issuer);
                 continue;
             }
-            match decide(key, &cx.tables()) {
+            last.take_if(|(address, _)| *address != key.issuer);
+            issuers += usize::from(last.is_none());
+            if issuers > BODIES_AT_ONCE {
+                break;
+            }
+            let read = || (key.issuer, Issuer::read(&key.issuer, &cx.tables()));
+            let (_, issuer) = last.get_or_insert_with(read);
+            let action = decide(key, issuer, &cx.tables());
+            self.unregistered -= usize::from(open.is_unregistered);
+            open.is_unregistered = matches!(action, Action::AwaitAccount);
+            self.unregistered += usize::from(open.is_unregistered);
+            match action {
                 Action::Attach => {
                     open.progress = Progress::Waiting(now);
                     self.due.push(*key);
                 }
-                Action::AwaitAccount => open.progress = Progress::NoAccount(now + RECHECK),
-                Action::Remove => settled.push(*key),
+                Action::AwaitAccount if open.until.is_none_or(|until| time < until) => {
+                    open.progress = Progress::NoAccount(now + recheck.max(RECHECK));
+                    open.until.get_or_insert_with(|| {
+                        let until = time + ACCOUNT_PATIENCE;
+                        cx.tables().write_state(StateKey::OpenUntil(key.id), &until);
+                        until
+                    });
+                }
+                Action::AwaitAccount | Action::Remove => settled.push(*key),
             }
             if self.due.len().max(settled.len()) == BODIES_AT_ONCE {
                 break;
@@ -93,17 +137,16 @@ impl OpenBodies {
     }
 }
 
-fn decide(key: &BodyKey, tables: &Tables<'_>) -> Action {
+fn decide(key: &BodyKey, state: &Issuer, tables: &Tables<'_>) -> Action {
     let BodyKey { issuer, sequence, id } = key;
-    match account(issuer, tables) {
-        None if sequence.registers() => Action::Attach,
-        // The issuer will use the sequence again, so `no_account` is the last outcome.
-        None if Archive::new(tables.store).is_registration_refused(issuer) => Action::Remove,
-        None => Action::AwaitAccount,
-        Some(account) if account.is_fresh(*sequence) => Action::Attach,
+    match state {
+        Issuer::Refused | Issuer::Unknown if sequence.registers() => Action::Attach,
+        Issuer::Refused => Action::Remove,
+        Issuer::Unknown => Action::AwaitAccount,
+        Issuer::Registered(account) if account.is_fresh(*sequence) => Action::Attach,
         // The commit that used the sequence can be pruned, or skipped by a snapshot. Only a body
         // that is known to have lost is attached again, for the outcome `seq_used`.
-        Some(_) => {
+        Issuer::Registered(_) => {
             let winner: Option<TxId> =
                 tables.read(Table::Consumed, &consumed_key(issuer, *sequence));
             let has_lost = match winner {

@@ -49,7 +49,7 @@ impl OpenBodies {
             tables.write_state(StateKey::OpenFrom, &from);
             from
         });
-        let waiting = OpenBody { logged: None, progress: Progress::Waiting(now), attempts: 0 };
+        let waiting = OpenBody::new(None, Progress::Waiting(now));
         let mut found: BTreeMap<_, _> = copies(reads).map(|id| (id, waiting)).collect();
         for LogEntry { position, id, attachment, body, is_own, .. } in log(open_from, reads) {
             if is_own {
@@ -64,7 +64,13 @@ impl OpenBodies {
             }
         }
         let keyed = |(id, open)| Some((BodyKey::new(&archive.kept_body(&id)?.body, id), open));
-        Self { bodies: found.into_iter().filter_map(keyed).collect(), open_from, ..Self::default() }
+        let mut restored = Self { open_from, ..Self::default() };
+        // Sorted, so that a registration precedes the bodies behind it.
+        for (key, open) in BTreeMap::from_iter(found.into_iter().filter_map(keyed)) {
+            let until = tables.read_state(StateKey::OpenUntil(key.id));
+            restored.insert(key, OpenBody { until, ..open }, tables);
+        }
+        restored
     }
 
     /// The position from which the log must stay.

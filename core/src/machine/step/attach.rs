@@ -20,7 +20,7 @@ impl Components {
     /// Attaches a transaction whose parents are attached or expired, and broadcasts it. Returns
     /// false if it was rejected.
     pub(super) fn attach(&mut self, ready: ReadyTx, cx: &mut Context<'_>) -> bool {
-        let allowed = self.check_epoch(&ready, cx);
+        let allowed = self.check_epoch(&ready, cx).and_then(|()| self.check_room(&ready, cx));
         let ReadyTx { tx, source, flow, since, is_offered, was_queued, absent_below } = ready;
         if self.is_expired(source, &tx) {
             self.attach_closed(source, tx, cx);
@@ -50,6 +50,14 @@ impl Components {
         }
         cx.write_attached(attached, source);
         true
+    }
+
+    /// Checks the limits of open bodies again, which do not count queued submissions.
+    fn check_room(&self, ready: &ReadyTx, cx: &mut Context<'_>) -> Result<(), SubmitRefusal> {
+        if ready.source != Source::Local || !ready.was_queued || self.is_urgent(ready) {
+            return Ok(());
+        }
+        self.open_bodies.check_room(&ready.tx, &cx.tables())
     }
 
     /// Rejects an early governance payload, and an anchor that names a later round of an ended

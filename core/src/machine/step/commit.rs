@@ -68,7 +68,8 @@ impl Components {
         }
         self.consensus.known.forget(self.consensus.engine.gc_round());
         self.dag.tangle.prune_frontier(self.consensus.engine.lowest_useful_round(), cx.reads);
-        self.open_bodies.review(leader_ref.round, self.dag.tangle.next(), cx);
+        let reached = (leader_ref.round, self.execution.chain.time());
+        self.open_bodies.review(reached, self.dag.tangle.next(), cx);
         let (unordered_from, bounds) = (self.dag.tangle.unordered_from(), self.log_bounds(cx));
         if let Some(pruned) = self.execution.finish_commit(&state, unordered_from, bounds, cx) {
             self.forget_pruned(&pruned);
