@@ -48,6 +48,11 @@ impl<K: Eq + Hash, V: Clone> Recent<K, V> {
         }
     }
 
+    /// Removes the value of `key`.
+    pub(crate) fn remove(&self, key: &K) {
+        self.generations.iter().for_each(|map| drop(map.remove(key)));
+    }
+
     /// Number of entries.
     pub(crate) fn len(&self) -> usize {
         self.generations.iter().map(DashMap::len).sum()

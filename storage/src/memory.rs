@@ -62,6 +62,7 @@ struct Undo {
     next: Position,
     dropped: Vec<Dropped>,
     keys: Vec<KeyId>,
+    removed_keys: Vec<PublicKey>,
     addresses: Option<Vec<PeerAddress>>,
     records: Vec<Before>,
 }
@@ -122,6 +123,8 @@ impl Contents {
                 undo.keys.push(key.id());
             }
         }
+        let removed = batch.records.removed_keys().iter();
+        undo.removed_keys = removed.filter_map(|id| self.keys.remove(id)).collect();
         if let Some(addresses) = &batch.addresses {
             undo.addresses = Some(std::mem::replace(&mut self.addresses, addresses.clone()));
         }
@@ -218,6 +221,7 @@ impl Contents {
         for key in undo.keys {
             self.keys.remove(&key);
         }
+        self.keys.extend(undo.removed_keys.into_iter().map(|key| (key.id(), key)));
         if let Some(addresses) = undo.addresses {
             self.addresses = addresses;
         }

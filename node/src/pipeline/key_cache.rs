@@ -27,7 +27,16 @@ impl KeyCache {
         }
         let key = Arc::new(reads.key(id)?);
         self.keys.insert(*id, key.clone());
+        // The writer can have deleted and evicted the key since the first read.
+        if reads.key(id).is_none() {
+            self.remove(id);
+        }
         Some(key)
+    }
+
+    /// Evicts a key that the store has deleted.
+    pub(crate) fn remove(&self, id: &KeyId) {
+        self.keys.remove(id);
     }
 
     /// Number of cached keys.

@@ -52,6 +52,7 @@ impl Publisher {
             self.net.send(message);
         }
         // Before the events: a client that learns of its transaction finds it among the tips.
+        batch.records.removed_keys().iter().for_each(|id| self.checks.keys.remove(id));
         self.publish_status(effects.status);
         self.link.publish(effects.submissions);
         let mut firsts = batch.attached.iter().map(|attached| attached.first_of_body);

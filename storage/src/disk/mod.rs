@@ -194,6 +194,9 @@ impl Disk {
         for key in &batch.keys {
             records.insert(&self.records, record::public_key(&key.id()), key.to_bytes());
         }
+        for id in batch.records.removed_keys() {
+            records.remove(&self.records, record::public_key(id));
+        }
         if let Some(addresses) = &batch.addresses {
             let mut value = Vec::new();
             encode_list(addresses, &mut value);

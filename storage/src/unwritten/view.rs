@@ -122,7 +122,11 @@ impl Reads for View<'_> {
     }
 
     fn key(&self, id: &KeyId) -> Option<PublicKey> {
-        self.newest_first().find_map(|layer| layer.key(*id)).cloned().or_else(|| self.store.key(id))
+        let written = self.newest_first().find_map(|layer| {
+            let is_removed = layer.batch.records.removed_keys().contains(id);
+            if is_removed { Some(None) } else { layer.key(*id).cloned().map(Some) }
+        });
+        written.unwrap_or_else(|| self.store.key(id))
     }
 
     fn key_ids(&self, from: &KeyId, limit: usize) -> Vec<KeyId> {

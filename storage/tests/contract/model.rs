@@ -77,6 +77,10 @@ pub(crate) fn next_batch(
     let to = (from + attached).min(world.len());
     let mut batch = model.batch(&world[from..to]);
     batch.keys.extend(issuer.map(key));
+    // Each second batch with a key deletes that key instead.
+    if let Some(removed) = batch.keys.pop_if(|_| attached % 2 == 1) {
+        batch.records.remove_key(removed.id());
+    }
     batch.addresses = count.map(peers);
     for (table, key, value) in records {
         let value = value.map(|byte| Bytes::from(vec![byte; usize::from(byte)]));

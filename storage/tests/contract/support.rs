@@ -177,6 +177,7 @@ impl Model {
         self.log.extend(batch.attached.iter().cloned());
         self.floor = batch.drop_below.map_or(self.floor, |below| self.floor.max(below.0 as usize));
         self.keys.extend(batch.keys.iter().cloned());
+        self.keys.retain(|key| !batch.records.removed_keys().contains(&key.id()));
         if let Some(addresses) = &batch.addresses {
             self.addresses.clone_from(addresses);
         }

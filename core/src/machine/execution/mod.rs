@@ -15,6 +15,7 @@ mod log_pruner;
 mod ordered;
 mod prune;
 mod snapshot;
+mod unused_keys;
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -34,6 +35,7 @@ pub(crate) use self::{
     ordered::OrderedTx,
     prune::Floor,
     snapshot::{Offer, Snapshots},
+    unused_keys::UnusedKeys,
 };
 
 use crate::{
@@ -74,6 +76,7 @@ pub(crate) struct Execution {
     pub(crate) certifier: Certifier,
     pub(crate) snapshots: Snapshots,
     pub(crate) floor: Floor,
+    pub(crate) unused_keys: UnusedKeys,
     /// Last commit of a leader: the anchor of new attachments.
     pub(crate) anchor: CommitRef,
     /// Commit that this validator votes for next.
@@ -127,6 +130,7 @@ impl Execution {
             ledger,
             snapshots,
             floor,
+            unused_keys: UnusedKeys::default(),
             next_vote,
             stored_certificate: CommitIndex::ZERO,
             cosigner: cosign::Cosigner::default(),
@@ -138,7 +142,8 @@ impl Execution {
     /// Continues with the state that the store has after state sync.
     pub(crate) fn restart(&mut self, stored: Self) {
         let (last_filled, stored_certificate) = (self.last_filled, self.stored_certificate);
-        *self = Self { last_filled, stored_certificate, ..stored };
+        let unused_keys = self.unused_keys.restarted();
+        *self = Self { unused_keys, last_filled, stored_certificate, ..stored };
     }
 
     /// Drops the votes of the last committee. The next one votes from the last commit on.

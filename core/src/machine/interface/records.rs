@@ -7,7 +7,7 @@
 //! indexes.
 
 use alloc::{
-    collections::{BTreeMap, btree_map},
+    collections::{BTreeMap, BTreeSet, btree_map},
     vec::Vec,
 };
 use core::{
@@ -21,6 +21,7 @@ use super::Reads;
 use crate::{
     checkpoint::CheckpointRef,
     codec::{Decode, Encode},
+    digest::KeyId,
 };
 
 /// A table. The number is its tag on disk, and is never reused.
@@ -96,9 +97,9 @@ impl Table {
     pub const Standing: Self = Self::State;
 }
 
-/// Pending writes. `None` deletes a record.
+/// Pending writes, and deletions of public keys. `None` deletes a record.
 #[derive(Clone, Debug, Default)]
-pub struct Records(BTreeMap<Table, PendingTable>);
+pub struct Records(BTreeMap<Table, PendingTable>, BTreeSet<KeyId>);
 
 /// Pending writes of one table, never empty.
 type PendingTable = BTreeMap<Vec<u8>, Option<Bytes>>;
@@ -106,7 +107,22 @@ type PendingTable = BTreeMap<Vec<u8>, Option<Bytes>>;
 impl Records {
     /// Whether there is nothing to write.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.0.is_empty() && self.1.is_empty()
+    }
+
+    /// Deletes a public key. The same batch must not add that key.
+    pub fn remove_key(&mut self, id: KeyId) {
+        self.1.insert(id);
+    }
+
+    /// The public keys to delete.
+    pub const fn removed_keys(&self) -> &BTreeSet<KeyId> {
+        &self.1
+    }
+
+    /// Withdraws the deletion of a public key. Returns whether there was one.
+    pub(crate) fn keep_key(&mut self, id: &KeyId) -> bool {
+        self.1.remove(id)
     }
 
     /// Sets or deletes one record. The last call counts.
@@ -116,6 +132,7 @@ impl Records {
 
     /// Adds the writes of `others`.
     pub(crate) fn join(&mut self, others: Self) {
+        self.1.extend(others.1);
         for (table, writes) in others.0 {
             self.0.entry(table).or_default().extend(writes);
         }

@@ -13,6 +13,7 @@ use crate::{
     committee::Author,
     digest::{BodyId, KeyId},
     object::ObjectKey,
+    units::Position,
 };
 
 /// A value in [`Table::State`].
@@ -48,6 +49,10 @@ pub(crate) enum StateKey {
     LastSigned,
     /// Root link of the state trie.
     TrieTop,
+    /// Log position after the last use of a public key that may be unused.
+    KeyUse(KeyId),
+    /// Present until the floor of the log passes the position. Then the key is reviewed.
+    KeyReview(Position, KeyId),
     /// Commit that this validator votes for next.
     NextVote,
     /// Present while the stored ledger is incomplete, because state sync replaces it.
@@ -86,6 +91,10 @@ impl StateKey {
             Self::Floor => b'p',
             Self::LastSigned => b's',
             Self::TrieTop => b'T',
+            Self::KeyUse(id) => return [b"u".as_slice(), id.as_bytes()].concat(),
+            Self::KeyReview(position, id) => {
+                return [b"U".as_slice(), &position.0.to_be_bytes(), id.as_bytes()].concat();
+            }
             Self::NextVote => b'v',
             Self::Syncing => b'y',
         };

@@ -275,6 +275,7 @@ impl View<'_> {
     /// A public key.
     pub(crate) fn key(&self, id: &KeyId) -> Option<crate::keys::PublicKey> {
         let pending = self.pending.keys.iter().find(|key| key.id() == *id).cloned();
-        pending.or_else(|| self.store.key(id))
+        let is_removed = self.pending.records.removed_keys().contains(id);
+        pending.or_else(|| self.store.key(id)).filter(|_| !is_removed)
     }
 }

@@ -29,7 +29,7 @@ use crate::{
     address::Address,
     admit::Verified,
     commit::Leaf,
-    digest::{BodyId, TxId},
+    digest::{BodyId, KeyId, TxId},
     time::{Span, Time},
     tx::Body,
     units::{Position, Round, Sequence},
@@ -60,6 +60,7 @@ struct BodyKey {
     issuer: Address,
     sequence: Sequence,
     id: BodyId,
+    signer: KeyId,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -87,12 +88,12 @@ enum Progress {
 }
 
 impl BodyKey {
-    const fn new(body: &Body, id: BodyId) -> Self {
-        Self { issuer: body.issuer, sequence: body.sequence, id }
+    fn new(body: &Body, id: BodyId) -> Self {
+        Self { issuer: body.issuer, sequence: body.sequence, id, signer: body.signing_key() }
     }
 
     const fn first_of(issuer: Address) -> Self {
-        Self { issuer, sequence: Sequence::ZERO, id: BodyId::ZERO }
+        Self { issuer, sequence: Sequence::ZERO, id: BodyId::ZERO, signer: KeyId::ZERO }
     }
 }
 
@@ -105,6 +106,11 @@ impl OpenBody {
 impl OpenBodies {
     pub(crate) fn len(&self) -> usize {
         self.bodies.len()
+    }
+
+    /// The keys that further attachments need.
+    pub(crate) fn signers(&self) -> impl Iterator<Item = KeyId> {
+        self.bodies.keys().map(|key| key.signer)
     }
 
     /// Refuses a further body at a limit. No limit removes an acknowledged body.

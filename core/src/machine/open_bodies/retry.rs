@@ -138,7 +138,7 @@ impl OpenBodies {
 }
 
 fn decide(key: &BodyKey, state: &Issuer, tables: &Tables<'_>) -> Action {
-    let BodyKey { issuer, sequence, id } = key;
+    let BodyKey { issuer, sequence, id, .. } = key;
     match state {
         Issuer::Refused | Issuer::Unknown if sequence.registers() => Action::Attach,
         Issuer::Refused => Action::Remove,

@@ -4,7 +4,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
-    execution::Execution,
+    execution::{Execution, UnusedKeys},
     interface::{Context, Event, Source, SubmitRefusal, Timer},
     mempool::ReadyTx,
     network::Item,
@@ -20,6 +20,9 @@ impl Components {
     /// Attaches a transaction whose parents are attached or expired, and broadcasts it. Returns
     /// false if it was rejected.
     pub(super) fn attach(&mut self, ready: ReadyTx, cx: &mut Context<'_>) -> bool {
+        if self.reject_deleted_key(&ready, cx) {
+            return false;
+        }
         let allowed = self.check_epoch(&ready, cx).and_then(|()| self.check_room(&ready, cx));
         let ReadyTx { tx, source, flow, since, is_offered, was_queued, absent_below } = ready;
         if self.is_expired(source, &tx) {
@@ -38,9 +41,7 @@ impl Components {
                 }
             };
         self.mempool.scheduler.handle_attached(cx.now, id);
-        for key in tx.transaction().new_keys() {
-            self.add_key(key.clone(), cx);
-        }
+        self.add_keys_of(&tx, cx);
         self.network.end_requests(id);
         // Other nodes did not queue it, so it is new to them.
         let since = if was_queued { cx.now } else { since };
@@ -93,16 +94,36 @@ impl Components {
     ) {
         let attached = self.dag.attach_closed(tx, source == Source::Local, cx);
         self.network.end_requests(attached.tx.id());
-        for key in attached.tx.transaction().new_keys() {
+        self.add_keys_of(&attached.tx, cx);
+        cx.write_attached(attached, source);
+    }
+
+    /// Stores the keys in an attached transaction, and keeps its signing key.
+    fn add_keys_of(&mut self, tx: &Verified, cx: &mut Context<'_>) {
+        for key in tx.transaction().new_keys() {
             self.add_key(key.clone(), cx);
         }
-        cx.write_attached(attached, source);
+        UnusedKeys::note_signer(&tx.transaction().body, self.dag.tangle.next(), &mut cx.tables());
+    }
+
+    /// Rejects a transaction whose signing key was deleted after its verification: peers could not
+    /// get the key from this node. Returns whether it did.
+    fn reject_deleted_key(&mut self, ready: &ReadyTx, cx: &mut Context<'_>) -> bool {
+        let (tx, key) = (ready.tx.transaction(), ready.tx.transaction().body.signing_key());
+        let is_deleted = tx.seal.key.is_none() && self.execution.unused_keys.is_deleted(&key);
+        if is_deleted {
+            cx.refuse(ready.tx.id(), ready.source, SubmitRefusal::UnknownKey { key });
+            self.reject(ready.tx.id());
+        }
+        is_deleted
     }
 
     /// Stores a key, and reports it to the transactions that wait for it.
     pub(super) fn add_key(&mut self, key: PublicKey, cx: &mut Context<'_>) {
         let id = key.id();
-        if cx.reads.key(&id).is_none() {
+        let is_new = cx.reads.key(&id).is_none();
+        self.execution.unused_keys.add(id, is_new, self.dag.tangle.next(), &mut cx.tables());
+        if is_new {
             cx.out.writes.keys.push(key);
         }
         self.keys.missing.remove(&id, &mut cx.tables());

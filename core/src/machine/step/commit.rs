@@ -74,6 +74,8 @@ impl Components {
         if let Some(pruned) = self.execution.finish_commit(&state, unordered_from, bounds, cx) {
             self.forget_pruned(&pruned);
         }
+        let (at, signers) = ((cx.now, self.execution.floor.position), self.open_bodies.signers());
+        self.execution.unused_keys.sweep(at, signers, &mut cx.tables());
         self.enforce_node_policy(cx);
         accepted
     }
