@@ -4,6 +4,8 @@
 pub const ANCHOR: &str = "anchor";
 /// The cursor is ahead of the node, or too old.
 pub const CURSOR: &str = "cursor";
+/// The node is near its disk limit, and accounts without funds have used their share.
+pub const DISK_SHARE: &str = "disk_share";
 /// The body is stored, with the maximum number of attachments.
 pub const ENOUGH_ATTACHMENTS: &str = "enough_attachments";
 /// The credentials do not allow the request.
@@ -18,6 +20,8 @@ pub const NO_REQUEST: &str = "no_request";
 pub const NOT_FINAL: &str = "not_final";
 /// The object or the route does not exist.
 pub const NOT_FOUND: &str = "not_found";
+/// The network admits only members, and the issuer is none.
+pub const NOT_MEMBER: &str = "not_member";
 /// The requested state is not certified yet.
 pub const NOT_PROVEN: &str = "not_proven";
 /// A parameter of the request is invalid.

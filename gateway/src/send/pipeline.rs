@@ -25,7 +25,7 @@ use tokio::{
 };
 use weft_client::{
     Builder,
-    host::{Attach, NodeClient, Posted, Poster, Submitted, Tips},
+    host::{Attach, NodeClient, Posted, Poster, Submitted, Tips, codes},
 };
 use weft_core::{
     address::{Address, NetworkKind},
@@ -326,6 +326,7 @@ impl DeliveryPipeline {
         sealed_at: Option<Instant>,
     ) -> Result<Posted, NotPosted> {
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
+        let mut has_warned = false;
         loop {
             let error = match self.send_unless_pruned(body, sealed_at).await {
                 Ok(None) => return Err(NotPosted::Pruned),
@@ -341,6 +342,9 @@ impl DeliveryPipeline {
                 tracing::warn!(%error, body = %body.id, "the node refused a body");
                 self.refused(body, error.to_string()).await;
                 return Err(NotPosted::Refused);
+            }
+            if error.has_code(codes::DISK_SHARE) && !std::mem::replace(&mut has_warned, true) {
+                tracing::warn!(%error, "the node delays a body; its messages stay queued");
             }
             tracing::debug!(%error, "the node is not available; retrying");
             sleep(backoff.next_pause()).await;

@@ -1,6 +1,7 @@
 //! Nodes on a failing disk.
 
 mod disk_limit;
+mod disk_share;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -3,6 +3,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use tokio::sync::watch;
+use weft_core::admit::Verified;
 use weft_core::machine::{Archive, Batch, Epoch, Event, Source, Status, Table, ToNet};
 use weft_net::Net;
 use weft_storage::{Store, StoreError};
@@ -76,6 +77,12 @@ impl Publisher {
         self.status.send_replace(status);
     }
 
+    fn admits(&self, tx: &Verified) -> bool {
+        let status = self.status.borrow().clone();
+        let (config, (_, time)) = (&status.epoch.current.config, status.committed);
+        Archive::new(&*self.store).admits(&tx.transaction().body, &[tx.id()], config, time)
+    }
+
     fn count_sent(&self, message: &ToNet) {
         match message {
             ToNet::Send { message, .. } | ToNet::Ask { message, .. } => self.metrics.sent(message),
@@ -99,12 +106,14 @@ impl Publisher {
                         && Archive::new(&*self.store)
                             .authenticate(&tx.transaction().body, &[id])
                             .is_some();
+                    let is_admitted = is_authentic && self.admits(&tx);
                     self.feed.publish(Attachment {
                         position,
                         at,
                         source,
                         first_of_body,
                         is_authentic,
+                        is_admitted,
                         tx,
                     });
                 }

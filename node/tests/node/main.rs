@@ -30,6 +30,7 @@ mod reattach;
 mod recovery;
 mod refusals;
 mod state;
+mod strangers;
 mod submissions;
 mod support;
 mod time_queries;

@@ -98,6 +98,11 @@ impl Dev {
     /// Posts a reading with a key file and returns its outcome, or `bad_key` for a refusal.
     pub(crate) fn post(&self, key: &str) -> String {
         let posted = self.run(&format!("post hall/temp --json --data 21 --key {key}"));
+        if posted.code != 0 && [&posted.out, &posted.err].iter().any(|it| it.contains("not_member"))
+        {
+            posted.fails(4, &["weft org add"]);
+            return "not_member".to_owned();
+        }
         if posted.code != 0 {
             posted.fails(4, &["not in force"]);
             return "bad_key".to_owned();

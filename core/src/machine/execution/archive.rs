@@ -10,6 +10,7 @@ mod devices;
 mod epochs;
 mod issuers;
 mod market;
+mod members;
 mod state_proof;
 
 use alloc::vec::Vec;

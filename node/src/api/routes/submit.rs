@@ -4,6 +4,7 @@
 //! Acknowledged transactions therefore survive a crash.
 
 mod batch;
+mod issuers;
 
 use std::{
     sync::Arc,
@@ -19,7 +20,7 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
     machine::{Archive, LogEntry, SubmitRefusal},
-    tx::{Attachment, SealedBody, Transaction, choose_parents},
+    tx::{Attachment, SealedBody, choose_parents},
 };
 use weft_storage::Store;
 use weft_tls::Client;
@@ -55,9 +56,11 @@ enum SubmitResponses {
     Pending(Submitted),
     #[response(status = 400, description = "Rejected by a protocol rule")]
     Rejected(Problem),
+    #[response(status = 403, description = "The network admits only members")]
+    NotMember(Problem),
     #[response(status = 422, description = "Unknown key of the issuer")]
     UnknownKey(Problem),
-    #[response(status = 503, description = "Overloaded, stopping, or at the disk limit")]
+    #[response(status = 503, description = "Overloaded, behind, stopping, or short of disk space")]
     Busy(Problem),
     #[response(status = 504, description = "Not attached before the timeout; it may still be")]
     Timeout(Problem),
@@ -107,11 +110,8 @@ async fn post_transaction(
         let known = Ok((StatusCode::OK, Json(Submitted::new(id, body, entry.position))));
         return api.settled(known, body, finality).await;
     }
-    if api.refuses_readings() {
-        let tx = Transaction::from_bytes(candidate.bytes()).map_err(Refusal::from)?;
-        api.check_space(&tx.body.payload)?;
-    }
     api.fetch_key(candidate.signing_key()).await?;
+    api.check_transaction(&candidate).await?;
     let acknowledged = api.acknowledged(candidate, false).await;
     api.settled(acknowledged, body, finality).await
 }
@@ -195,6 +195,7 @@ impl Api {
             Attachable::OnDisk(_, submitted) => Ok((StatusCode::OK, Json(submitted))),
             Attachable::Attached(candidate) => self.acknowledged(*candidate, true).await,
             Attachable::Due(bits) => {
+                self.check_issuer(sealed).await?;
                 self.charge(client, bits)?;
                 self.attach_here(sealed).await
             }

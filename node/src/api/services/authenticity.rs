@@ -2,7 +2,7 @@
 //!
 //! A reading under a new key can arrive before this node executes the change of the key. A cursor
 //! that passed the reading would lose it. So a list waits at an unordered body whose key is not in
-//! force, until the body has an outcome.
+//! force, until the body has an outcome. The same holds for an issuer that is not a member yet.
 //!
 //! Invariant: any number of foreign bodies delays a list by at most twice [`OUTCOME_WAIT`].
 
@@ -17,7 +17,7 @@ use weft_core::{
     authenticity::Authentic,
     codec::Decode as _,
     digest::BodyId,
-    machine::{Archive, LogEntry},
+    machine::{Archive, LogEntry, Status},
     outcome::Outcome,
     tx::{Body, Payload, SealedBody},
     units::{Position, Sequence},
@@ -49,15 +49,20 @@ struct WaitState {
 }
 
 impl ListFilter {
-    /// Checks the body of a log entry for a list. `None` for a foreign body.
+    /// Checks the body of a log entry for a list. `None` for a foreign body, and for one that a
+    /// network for members refuses.
     pub(crate) fn check<'b>(
         &self,
         store: &dyn Store,
+        status: &Status,
         entry: &LogEntry,
         body: &'b Body,
     ) -> Result<Option<Authentic<'b>>, Undecided> {
-        let is_ordered = Archive::new(store).verdict(&entry.id).is_some();
-        match authenticate(store, &entry.body, body) {
+        let archive = Archive::new(store);
+        let is_ordered = archive.verdict(&entry.id).is_some();
+        let (attachments, (_, time)) = (store.attachments(&entry.body), status.committed);
+        let is_admitted = archive.admits(body, &attachments, &status.epoch.current.config, time);
+        match archive.authenticate(body, &attachments).filter(|_| is_admitted) {
             None if !is_ordered && self.waits_at(entry.position, store.next_position()) => {
                 Err(Undecided)
             }

@@ -7,7 +7,7 @@ use crate::ops::retention::{DiskUsage, RetentionState};
 /// Name, help text and value of a gauge. A missing value is exported as -1.
 type Definition = (&'static str, &'static str, fn(&DiskUsage) -> Option<u64>);
 
-const DEFINITIONS: [Definition; 7] = [
+const DEFINITIONS: [Definition; 8] = [
     ("disk_used_bytes", "Size of the store with its indexes", |u| Some(u.space.used_bytes)),
     ("disk_limit_bytes", "Size that the store may reach", |u| Some(u.limit_bytes())),
     ("disk_max_bytes", "The setting node.disk_max; -1 if not set", |u| u.policy.disk_max_bytes),
@@ -20,6 +20,9 @@ const DEFINITIONS: [Definition; 7] = [
     }),
     ("retention_refusing", "Whether the node refuses new readings for lack of space", |u| {
         Some((u.state == RetentionState::Refusing).into())
+    }),
+    ("retention_limiting_unfunded", "Whether accounts without funds are limited to a share", |u| {
+        Some(u.limits_unfunded.into())
     }),
 ];
 

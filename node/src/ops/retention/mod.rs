@@ -2,6 +2,7 @@
 //!
 //! `policy` computes the limit, `controller` decides when to prune and to compact, `target` how
 //! much to prune, and `forecast` when the limit is reached. The machine does the pruning.
+//! `share` limits unfunded issuers near the limit.
 //!
 //! Invariant: lack of space never pauses consensus. Only submissions of readings are refused.
 //!
@@ -10,6 +11,7 @@
 mod controller;
 mod forecast;
 mod policy;
+pub(crate) mod share;
 mod target;
 
 use std::{
@@ -22,7 +24,13 @@ use tokio::{task::spawn_blocking, time::timeout};
 use weft_core::units::CommitIndex;
 use weft_storage::{Space, Store, read_for_client};
 
-use self::{controller::Controller, forecast::Forecast, policy::Policy, target::StoredHistory};
+use self::{
+    controller::Controller,
+    forecast::Forecast,
+    policy::Policy,
+    share::{ShareMonitor, UnfundedShare},
+    target::StoredHistory,
+};
 use crate::{api::context::SharedApi, lock::lock, ops::config::NodeConfig};
 
 /// Shortest pause between two measurements.
@@ -58,6 +66,8 @@ pub(crate) struct DiskUsage {
     pub(crate) seconds_until_full: Option<u64>,
     /// Request to the machine; zero if the node has enough space.
     pub(crate) prune_below: CommitIndex,
+    /// Whether the readings of unfunded issuers are limited to their share.
+    pub(crate) limits_unfunded: bool,
 }
 
 impl DiskUsage {
@@ -68,15 +78,19 @@ impl DiskUsage {
 }
 
 /// Disk usage of a node, published for the API and the machine thread.
-#[derive(Debug)]
-pub(crate) struct DiskMonitor(Mutex<DiskUsage>);
+pub(crate) struct DiskMonitor(Mutex<DiskUsage>, UnfundedShare);
 
 impl DiskMonitor {
     /// Measures once, so that a full node refuses readings from its first request on.
     pub(crate) fn new(config: &NodeConfig, store: &dyn Store) -> Self {
         let (policy, space) = (Policy::of(config), store.space().unwrap_or_default());
         let state = Controller::new(policy).state(&space);
-        Self(Mutex::new(DiskUsage { policy, space, state, ..DiskUsage::default() }))
+        let usage = DiskUsage { policy, space, state, ..DiskUsage::default() };
+        Self(Mutex::new(usage), UnfundedShare::new(&config.data_dir))
+    }
+
+    pub(crate) const fn share(&self) -> &UnfundedShare {
+        &self.1
     }
 
     pub(crate) fn usage(&self) -> DiskUsage {
@@ -87,7 +101,8 @@ impl DiskMonitor {
 /// Runs until the node stops. A running compaction completes first.
 pub(crate) async fn run(api: SharedApi) {
     let (mut stop, controller) = (api.stopping.clone(), Controller::new(api.disk.usage().policy));
-    let mut task = RetentionTask { api, controller, forecast: Forecast::default() };
+    let (forecast, share) = Default::default();
+    let mut task = RetentionTask { api, controller, forecast, share };
     loop {
         let pause;
         (pause, task) = match spawn_blocking(move || (task.step(), task)).await {
@@ -104,6 +119,7 @@ struct RetentionTask {
     api: SharedApi,
     controller: Controller,
     forecast: Forecast,
+    share: ShareMonitor,
 }
 
 impl RetentionTask {
@@ -117,7 +133,8 @@ impl RetentionTask {
             self.controller.handle_failure(self.api.clock.now());
             return PAUSE_MAX;
         };
-        self.publish(usage);
+        let limits_unfunded = self.limits_unfunded(&usage, pause, &*store);
+        self.publish(DiskUsage { limits_unfunded, ..usage });
         if self.controller.is_compaction_due() {
             tracing::info!(used_bytes = space.used_bytes, "compacting the store");
             if let Err(error) = store.compact() {
@@ -142,7 +159,16 @@ impl RetentionTask {
             bytes_per_reading: forecast::bytes_per_reading(&space, &history),
             seconds_until_full: self.forecast.seconds_until_full(now, &policy, &space, &history),
             prune_below: self.controller.prune_below(),
+            limits_unfunded: false,
         }
+    }
+
+    /// Whether the share of unfunded issuers applies. Its search takes a quarter of `pause` at most.
+    fn limits_unfunded(&mut self, usage: &DiskUsage, pause: Duration, store: &dyn Store) -> bool {
+        let (share, deadline) = (self.api.disk.share(), Instant::now() + pause / 4);
+        self.share.reload(share, self.api.genesis.kind);
+        read_for_client(store, |store| self.share.applies(share, usage, store, deadline))
+            .unwrap_or(false)
     }
 
     fn publish(&self, usage: DiskUsage) {

@@ -164,6 +164,16 @@ impl Ledger {
         self.members.admits(account, &self.config, now, tables)
     }
 
+    /// Whether a network for members admits `body` at the ledger time `now`.
+    pub(crate) fn admits(
+        body: &Body,
+        config: &NetworkConfig,
+        now: Time,
+        tables: &Tables<'_>,
+    ) -> bool {
+        devices::MemberCache::default().admits_body(body, config, now, tables)
+    }
+
     /// Checks at the end of each commit that the supply did not change.
     ///
     /// # Panics

@@ -98,6 +98,7 @@ impl Subscriber {
     async fn replay(&mut self) -> Option<()> {
         let (filter, next, kind) = (self.filter.clone(), self.next, self.api.genesis.kind);
         let (floor, lists) = (self.floor, self.api.lists.clone());
+        let status = self.api.status.borrow().clone();
         let page = self.api.read(move |store| {
             let (entries, end) = match filter.stream {
                 Some(stream) => {
@@ -123,7 +124,7 @@ impl Subscriber {
                     && sealed.body.payload.reading().is_some()
                     && filter.matches(&sealed.body)
                 {
-                    let Ok(body) = lists.check(store, &entry, &sealed.body) else {
+                    let Ok(body) = lists.check(store, &status, &entry, &sealed.body) else {
                         return (readings, last, Err(Undecided));
                     };
                     readings.extend(body.and_then(|body| Reading::stored(&entry, body, kind)));
@@ -209,7 +210,7 @@ impl Subscriber {
         let is_selected =
             attachment.first_of_body && self.filter.matches(&attachment.tx.transaction().body);
         if is_selected
-            && !attachment.is_authentic
+            && !(attachment.is_authentic && attachment.is_admitted)
             && attachment.tx.transaction().body.payload.reading().is_some()
         {
             // The replay waits for the outcome, and then sends or skips the reading.

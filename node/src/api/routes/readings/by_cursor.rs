@@ -40,6 +40,7 @@ impl Api {
         (after, limit): (Cursor, usize),
     ) -> ApiResult<Result<ReadingPage, Undecided>> {
         let (lists, kind) = (self.lists.clone(), self.genesis.kind);
+        let status = self.status.borrow().clone();
         let is_selected = move |sealed: &SealedBody| match issuers {
             Issuers::One(issuer) => issuer == sealed.body.issuer,
             _ => true,
@@ -51,7 +52,8 @@ impl Api {
                     break;
                 }
                 let sealed = stored_body(store, &entry).filter(is_selected);
-                let checked = sealed.as_ref().map(|it| lists.check(store, &entry, &it.body));
+                let checked =
+                    sealed.as_ref().map(|it| lists.check(store, &status, &entry, &it.body));
                 let body = match checked.unwrap_or(Ok(None)) {
                     Err(Undecided) if next != after => break,
                     checked => checked?,

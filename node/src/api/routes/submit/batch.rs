@@ -114,16 +114,13 @@ pub(super) async fn post_transactions(
     let fetched = join_all(keyless.map(|tx| api.fetch_key(tx.body.signing_key()))).await;
     fetched.into_iter().collect::<ApiResult<()>>()?;
     let mut queued = Vec::with_capacity(transactions.len());
-    let result = transactions.iter().try_for_each(|tx| {
-        // A copy, because a slice would keep the whole request in memory.
-        let candidate = api
-            .checks
-            .parse(tx.to_bytes().into())
-            .inspect_err(|refusal| api.metrics.refusal("local", refusal.code()))?;
-        queued.push(Queued::Pending(candidate.body_id(), api.queue(candidate)?));
-        Ok(())
-    });
-    Ok(Json(acknowledge(queued, result.err()).await))
+    for tx in &transactions {
+        match api.queue_transaction(tx).await {
+            Ok(pending) => queued.push(pending),
+            Err(problem) => return Ok(Json(acknowledge(queued, Some(problem)).await)),
+        }
+    }
+    Ok(Json(acknowledge(queued, None).await))
 }
 
 /// Splits a request into its items. `noun` names them in errors.
@@ -171,6 +168,17 @@ impl Queued {
 }
 
 impl Api {
+    /// Queues a complete transaction without waiting for the disk.
+    async fn queue_transaction(&self, tx: &Transaction) -> ApiResult<Queued> {
+        // A copy, because a slice would keep the whole request in memory.
+        let candidate = self
+            .checks
+            .parse(tx.to_bytes().into())
+            .inspect_err(|refusal| self.metrics.refusal("local", refusal.code()))?;
+        self.check_transaction(&candidate).await?;
+        Ok(Queued::Pending(candidate.body_id(), self.queue(candidate)?))
+    }
+
     /// Queues a checked body without waiting for the disk. A new attachment has the parent
     /// `before`.
     async fn queue_body(
@@ -187,6 +195,7 @@ impl Api {
             }
             Attachable::Attached(candidate) => *candidate,
             Attachable::Due(bits) => {
+                self.check_issuer(sealed).await?;
                 self.charge(client, bits)?;
                 self.attach(sealed, before).await?
             }

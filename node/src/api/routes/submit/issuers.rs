@@ -1,0 +1,166 @@
+//! Checks of issuers: refuses new bodies that would take disk space from others.
+//!
+//! Invariant: only a node that has executed all commits up to the request refuses permanently. The
+//! checks are local policy; the same bodies still arrive from peers.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::http::StatusCode;
+use tokio::time::{Instant, timeout_at};
+use weft_client::host::codes;
+use weft_core::{
+    admit::{Candidate, Refusal},
+    authenticity::Authentic,
+    codec::{Decode as _, Encode as _},
+    machine::{Archive, Status, SubmitRefusal},
+    time::Span,
+    tx::{Body, SealedBody, Transaction},
+};
+
+use super::{Api, ApiResult, Problem};
+use crate::ops::retention::share::{EXEMPT_FILE, FUNDED_MIN};
+
+/// Largest content of an outsider that passes unless it is a reading, in bytes. The ledger refuses
+/// such a payment or proposal finally, which a refusal of one node could not do.
+const OUTSIDER_BYTES_MAX: usize = 4_096;
+
+/// Ledger time after a request within which an acknowledged membership is ordered.
+const ORDER_TIME: Span = Span::from_secs(1);
+
+/// Longest wait for that ledger time. The ledger time of an idle network trails by up to 4 s.
+const MEMBER_WAIT: Duration = Duration::from_secs(8);
+
+impl Api {
+    /// Checks disk space and issuer for a transaction whose signature is not verified yet.
+    pub(super) async fn check_transaction(&self, candidate: &Candidate) -> ApiResult<()> {
+        if !self.refuses_readings() && !self.checks_issuers() {
+            return Ok(());
+        }
+        let tx = Transaction::from_bytes(candidate.bytes()).map_err(Refusal::from)?;
+        let sealed = SealedBody { body: tx.body, seal: tx.seal };
+        if self.is_stored(&sealed).await? {
+            return Ok(());
+        }
+        self.check_space(&sealed.body.payload)?;
+        self.check_member(&sealed.body).await?;
+        if self.needs_share(&sealed.body).await? {
+            // A forged body must not use up the share.
+            self.check_body(&sealed).await?;
+            self.charge_share(&sealed)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the issuer of a body with a verified signature.
+    pub(super) async fn check_issuer(&self, sealed: &SealedBody) -> ApiResult<()> {
+        if !self.checks_issuers() || self.is_stored(sealed).await? {
+            return Ok(());
+        }
+        self.check_member(&sealed.body).await?;
+        if self.needs_share(&sealed.body).await? { self.charge_share(sealed) } else { Ok(()) }
+    }
+
+    fn checks_issuers(&self) -> bool {
+        self.is_for_members() || self.disk.usage().limits_unfunded
+    }
+
+    fn is_for_members(&self) -> bool {
+        self.status.borrow().epoch.current.config.members.is_some()
+    }
+
+    /// A stored body takes no further space, and its issuer needs to learn the outcome.
+    async fn is_stored(&self, sealed: &SealedBody) -> ApiResult<bool> {
+        let id = sealed.body.id();
+        self.read(move |store| store.has_body(&id)).await
+    }
+
+    /// Refuses a reading or a large payload that the network does not admit. Waits for the next
+    /// commits first, which can admit the issuer or its new key.
+    async fn check_member(&self, body: &Body) -> ApiResult<()> {
+        let is_bulk = || {
+            body.payload.reading().is_some() || body.payload.content_bytes() > OUTSIDER_BYTES_MAX
+        };
+        if !self.is_for_members() || !is_bulk() {
+            return Ok(());
+        }
+        let (decided_at, first) = (self.clock.now() + ORDER_TIME, self.committed());
+        let (mut updates, deadline) = (self.status.clone(), Instant::now() + MEMBER_WAIT);
+        loop {
+            let status = updates.borrow().clone();
+            let (commit, (_, time)) = (status.anchor.index, status.committed);
+            if self.is_admitted(body.clone(), status).await? {
+                return Ok(());
+            }
+            if commit > first && time >= decided_at {
+                return Err(self.count_refusal(self.not_member(body)));
+            }
+            let next = updates.wait_for(|status| status.anchor.index > commit);
+            if !timeout_at(deadline, next).await.is_ok_and(|next| next.is_ok()) {
+                return Err(self.count_refusal(self.not_yet_member(body)));
+            }
+        }
+    }
+
+    /// Anybody can name a member as the issuer, so the key must be one of that account. A first key
+    /// and that of a disabled device pass too: a gateway acts on their outcome `bad_key`.
+    async fn is_admitted(&self, body: Body, status: Arc<Status>) -> ApiResult<bool> {
+        self.read(move |store| {
+            let (archive, key) = (Archive::new(store), body.signing_key());
+            let is_own_key = key == body.issuer.first_key()
+                || Authentic::under(&body, archive.account(&body.issuer).as_ref()).is_some()
+                || archive.device(&body.issuer).is_some_and(|device| device.key == Some(key));
+            let (config, (_, time)) = (&status.epoch.current.config, status.committed);
+            is_own_key && archive.admits(&body, &[], config, time)
+        })
+        .await
+    }
+
+    fn not_member(&self, body: &Body) -> Problem {
+        let issuer = body.issuer.text(self.genesis.kind);
+        let detail = format!(
+            "this network admits only members, and {issuer} is none, or the key is not its own; \
+             ask the organisation to run `weft org add {issuer}`"
+        );
+        Problem::new(StatusCode::FORBIDDEN, codes::NOT_MEMBER, detail)
+    }
+
+    fn not_yet_member(&self, body: &Body) -> Problem {
+        let detail = format!(
+            "this network admits only members, and {} is none at this node, which may lack recent \
+             commits; submit to another node or retry later",
+            body.issuer.text(self.genesis.kind)
+        );
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, SubmitRefusal::Behind.code(), detail)
+            .retry_after(Duration::from_secs(1))
+    }
+
+    /// Only readings count. Other payloads can have a deadline, such as the claim of a channel.
+    async fn needs_share(&self, body: &Body) -> ApiResult<bool> {
+        if body.payload.reading().is_none() || !self.disk.usage().limits_unfunded {
+            return Ok(false);
+        }
+        let (disk, body) = (self.disk.clone(), body.clone());
+        self.read(move |store| !disk.share().is_funded(Archive::new(store), &body, &[])).await
+    }
+
+    fn charge_share(&self, sealed: &SealedBody) -> ApiResult<()> {
+        let (bytes, limit_bytes) = (sealed.to_bytes().len(), self.disk.usage().limit_bytes());
+        let (key, now) = (sealed.body.signing_key(), Instant::now().into_std());
+        self.disk.share().take(key, bytes as u64, limit_bytes, now).map_err(|pause| {
+            let detail = format!(
+                "this node is near its disk limit, and accounts without funds have used their \
+                 share; retry in {} s, give {} a balance of {FUNDED_MIN}, or ask the operator to \
+                 add that address to the file {EXEMPT_FILE} in the node's data directory",
+                pause.as_secs() + 1,
+                sealed.body.issuer.text(self.genesis.kind),
+            );
+            let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, codes::DISK_SHARE, detail);
+            self.count_refusal(problem.retry_after(pause))
+        })
+    }
+
+    fn count_refusal(&self, problem: Problem) -> Problem {
+        self.metrics.refusal("local", problem.code());
+        problem
+    }
+}

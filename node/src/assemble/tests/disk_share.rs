@@ -1,0 +1,63 @@
+//! The share of unfunded issuers at a node near its disk limit.
+
+use weft_core::{committee::Committee, units::Amount};
+
+use super::*;
+use crate::ops::config::ByteSize;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unfunded_issuers_are_limited_once_they_would_displace_funded_readings() {
+    let committee = Committee::of([seed(1).key().unwrap().public_key().clone()]).unwrap();
+    let [funded, poor] = [2, 3].map(|account| registration(account).body.issuer);
+    let genesis = Genesis { committee, accounts: vec![(funded, Amount(1_000))], ..genesis() };
+    let dir = tempfile::tempdir().unwrap();
+    let mut config = config(&dir);
+    // One key can then save up 9 kB.
+    config.node.disk_max = Some(ByteSize(1_000_000));
+    let exempt = config.node.data_dir.join("exempt-accounts");
+    let mut parts = Components::open(config, genesis.clone(), key(1)).await.unwrap();
+    parts.store = Arc::new(Failing::default());
+    let url = format!("http://{}", parts.api.plain);
+    let (stop, stopping) = StopSender::new();
+    let (supervisor, _) =
+        parts.run(Clock::start(), stopping, watch::channel(None).0).await.unwrap();
+    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    let metrics =
+        async || http.get(format!("{url}/metrics")).send().await.unwrap().text().await.unwrap();
+    let post = async |account, sequence| -> Value {
+        let (network, sequence) = (genesis.network(), Sequence(sequence));
+        let body = Body { network, sequence, ..registration(account).body };
+        let seal = Seal::new(&body, &seed(account).key().unwrap()).unwrap();
+        let request = http.post(format!("{url}/v1/bodies?wait=committed"));
+        let answer = request.body(SealedBody { body, seal }.to_bytes()).send().await.unwrap();
+        serde_json::from_slice(&answer.bytes().await.unwrap()).unwrap()
+    };
+    let post_all = async |account, sequences: std::ops::Range<u64>| {
+        for sequence in sequences {
+            let answer = post(account, sequence).await;
+            if answer["outcome"]["code"] != "applied" {
+                return Some(answer);
+            }
+        }
+        None
+    };
+
+    assert_eq!(post_all(3, 0..8).await, None, "the store has no funded reading");
+    let mut next = 0;
+    while !metrics().await.contains("weft_retention_limiting_unfunded 1\n") {
+        assert!(next < 1_000 && post_all(2, next..next + 1).await.is_none());
+        next += 1;
+    }
+    let problem = post_all(3, 8..16).await.unwrap();
+    assert!(problem["status"] == 503 && problem["code"] == "disk_share", "{problem}");
+    assert!(problem["detail"].as_str().unwrap().contains("exempt-accounts"), "{problem}");
+    assert!(metrics().await.contains("reason=\"disk_share\"} 1\n"));
+
+    std::fs::write(exempt, format!("mistake\n\n{} # gateway\n", poor.text(genesis.kind))).unwrap();
+    while post_all(3, 16..24).await.is_some() {
+        assert!(next < 1_000 && post_all(2, next..next + 1).await.is_none());
+        next += 1;
+    }
+    stop.stop();
+    supervisor.await.unwrap();
+}
