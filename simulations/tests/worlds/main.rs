@@ -23,6 +23,7 @@ mod memory;
 mod repros;
 mod seeds;
 mod shapes;
+mod strangers;
 mod sync;
 mod validate;
 
