@@ -163,7 +163,7 @@ impl RetentionTask {
         }
     }
 
-    /// Whether the share of unfunded issuers applies. Its search takes a quarter of `pause` at most.
+    /// Whether the share of unfunded issuers applies. The search takes at most `pause / 4`.
     fn limits_unfunded(&mut self, usage: &DiskUsage, pause: Duration, store: &dyn Store) -> bool {
         let (share, deadline) = (self.api.disk.share(), Instant::now() + pause / 4);
         self.share.reload(share, self.api.genesis.kind);

@@ -140,7 +140,14 @@ impl Api {
             return Ok(false);
         }
         let (disk, body) = (self.disk.clone(), body.clone());
-        self.read(move |store| !disk.share().is_funded(Archive::new(store), &body, &[])).await
+        self.read(move |store| {
+            let archive = Archive::new(store);
+            // Anybody can repeat the pruned bodies of a funded account.
+            let is_used =
+                archive.account(&body.issuer).is_some_and(|it| !it.is_fresh(body.sequence));
+            is_used || !disk.share().is_funded(archive, &body, &[])
+        })
+        .await
     }
 
     fn charge_share(&self, sealed: &SealedBody) -> ApiResult<()> {
