@@ -61,8 +61,7 @@ struct StoredBody {
 struct Undo {
     next: Position,
     dropped: Vec<Dropped>,
-    keys: Vec<KeyId>,
-    removed_keys: Vec<PublicKey>,
+    keys: Vec<(KeyId, Option<PublicKey>)>,
     addresses: Option<Vec<PeerAddress>>,
     records: Vec<Before>,
 }
@@ -119,12 +118,9 @@ impl Contents {
             undo.dropped = self.drop_below(below);
         }
         for key in &batch.keys {
-            if self.keys.insert(key.id(), key.clone()).is_none() {
-                undo.keys.push(key.id());
-            }
+            undo.keys.push((key.id(), self.keys.insert(key.id(), key.clone())));
         }
-        let removed = batch.records.removed_keys().iter();
-        undo.removed_keys = removed.filter_map(|id| self.keys.remove(id)).collect();
+        undo.keys.extend(batch.records.removed_keys().iter().map(|id| (*id, self.keys.remove(id))));
         if let Some(addresses) = &batch.addresses {
             undo.addresses = Some(std::mem::replace(&mut self.addresses, addresses.clone()));
         }
@@ -218,10 +214,10 @@ impl Contents {
         while self.next() > undo.next {
             self.detach();
         }
-        for key in undo.keys {
-            self.keys.remove(&key);
+        for (id, before) in undo.keys.into_iter().rev() {
+            self.keys.remove(&id);
+            self.keys.extend(before.map(|key| (id, key)));
         }
-        self.keys.extend(undo.removed_keys.into_iter().map(|key| (key.id(), key)));
         if let Some(addresses) = undo.addresses {
             self.addresses = addresses;
         }
