@@ -117,9 +117,8 @@ impl Contents {
             assert!(below <= next, "all below {below} shall leave, but the log ends at {next}");
             undo.dropped = self.drop_below(below);
         }
-        for key in &batch.keys {
-            undo.keys.push((key.id(), self.keys.insert(key.id(), key.clone())));
-        }
+        let insert = |key: &PublicKey| (key.id(), self.keys.insert(key.id(), key.clone()));
+        undo.keys = batch.keys.iter().map(insert).collect();
         undo.keys.extend(batch.records.removed_keys().iter().map(|id| (*id, self.keys.remove(id))));
         if let Some(addresses) = &batch.addresses {
             undo.addresses = Some(std::mem::replace(&mut self.addresses, addresses.clone()));

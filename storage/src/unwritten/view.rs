@@ -131,10 +131,14 @@ impl Reads for View<'_> {
 
     fn key_ids(&self, from: &KeyId, limit: usize) -> Vec<KeyId> {
         let unwritten = self.layers.iter().flat_map(|layer| &layer.batch.keys).map(PublicKey::id);
-        let mut ids = self.store.key_ids(from, limit);
+        let removed = self.layers.iter().flat_map(|layer| layer.batch.records.removed_keys());
+        let removed = BTreeSet::from_iter(removed.copied());
+        // A deletion hides at most one key of the store.
+        let mut ids = self.store.key_ids(from, limit.saturating_add(removed.len()));
         ids.extend(unwritten.filter(|id| id >= from));
         ids.sort_unstable();
         ids.dedup();
+        ids.retain(|id| !removed.contains(id) || self.key(id).is_some());
         ids.truncate(limit);
         ids
     }
