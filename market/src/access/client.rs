@@ -63,7 +63,8 @@ pub enum ChunkEvent {
     Chunk(Box<ReleasedChunk>, Vec<Reading>),
     /// The readings of the requested stream in a fleet chunk.
     Excerpt(Box<Excerpt>),
-    /// The gateway has deleted the fleet chunks before this sequence.
+    /// The gateway lacks the chunks up to this sequence: it has deleted old fleet chunks, or has
+    /// lost chunks in a restore.
     Pruned(u64),
     /// All stored chunks were sent. Occurs once.
     UpToDate,
@@ -113,7 +114,7 @@ impl AccessClient {
     }
 
     /// Returns the next chunk of a private stream with its readings. Returns `None` once, after the
-    /// stored chunks. Fleet chunks need [`Self::next_event`].
+    /// stored chunks. Fleet chunks and gaps need [`Self::next_event`].
     pub async fn next_chunk(
         &mut self,
     ) -> Result<Option<(ReleasedChunk, Vec<Reading>)>, AccessClientError> {

@@ -36,9 +36,9 @@ pub enum Response {
     Denied(Denial),
     /// Readings of one stream from a fleet chunk.
     Excerpt(Box<Excerpt>),
-    /// The gateway has deleted the requested fleet chunk, and continues with a later one.
+    /// The gateway has deleted or lost the requested chunk, and continues with a later one.
     Pruned {
-        /// Sequence of the oldest stored chunk.
+        /// Sequence of the next chunk that the gateway has or will seal.
         first: u64,
     },
 }

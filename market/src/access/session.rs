@@ -123,8 +123,8 @@ impl<'a> Session<'a> {
             next = match after {
                 Some(after) => after,
                 None => {
-                    let first = store.first(source).await?;
-                    if first <= next {
+                    let first = store.next_kept(source, next).await?;
+                    if first == next {
                         return Ok(next);
                     }
                     self.send(Response::Pruned { first }).await?;

@@ -3,7 +3,7 @@
 //! The messages of a chunk stay in the queue of the gateway until the batch is final. After a crash
 //! or a body without effect, [`PrivateStore::pending`] returns the chunk that they already have.
 //!
-//! Invariant: each message is in one chunk, and the sequences of a stream have no gaps.
+//! Invariant: each message is in one chunk, and only a restore leaves [gaps](super::gaps).
 
 use std::{ops::Range, sync::PoisonError};
 
@@ -23,7 +23,7 @@ use crate::{
 };
 
 const STREAM: u8 = b's';
-const PENDING: u8 = b'p';
+pub(super) const PENDING: u8 = b'p';
 
 /// Maximum number of chunks per receipt. Each receipt waits for a sync, so small chunks share one.
 const RELEASE_CHUNKS_MAX: usize = 256;
@@ -54,7 +54,7 @@ impl PrivateStream {
         [self.device.to_bytes(), self.name.id().to_bytes()].concat()
     }
 
-    fn set_length(&self, chunks: u64, writes: &mut WriteBatch) {
+    pub(super) fn set_length(&self, chunks: u64, writes: &mut WriteBatch) {
         let value = [&chunks.to_le_bytes(), self.name.as_str().as_bytes()].concat();
         writes.put(Table::Single, &single(STREAM, &self.key()), value);
     }
@@ -124,9 +124,13 @@ impl PrivateStore {
         ChunkHead { body, ..head }.put(&key, &mut writes);
         writes.remove(Table::Single, &numbered(&single(PENDING, &key), last));
         self.writer.write(writes).await?;
-        let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
-        followers.get(&key).into_iter().for_each(|followers| followers.send_replace(()));
+        self.notify(&key);
         Ok(())
+    }
+
+    pub(super) fn notify(&self, stream: &[u8]) {
+        let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
+        followers.get(stream).into_iter().for_each(|followers| followers.send_replace(()));
     }
 
     /// Returns all streams that have chunks.
@@ -152,25 +156,26 @@ impl PrivateStore {
                 return Ok(false);
             }
             let length = self.length(stream).await?;
-            let (rest, mut writes) = (length.saturating_sub(PAGE as u64), WriteBatch::default());
-            for sequence in rest..length {
+            let (own, last) = (key.clone(), length.saturating_sub(1));
+            let gap = self.records.query(move |records| records.gap_around(&own, last)).await?;
+            let end = gap.map_or(length, |gap| gap.start);
+            let (rest, mut writes) = (end.saturating_sub(PAGE as u64), WriteBatch::default());
+            for sequence in rest..end {
                 writes.remove(Table::Chunk, &numbered(&key, sequence));
                 writes.remove(Table::Ciphertext, &numbered(&key, sequence));
             }
             if rest == 0 {
                 writes.remove(Table::Single, &single(STREAM, &key));
-                return self.writer.write(writes).await.map(|()| true);
+                let writes = self.records.query(move |records| records.remove_gaps(&key, writes));
+                return self.writer.write(writes.await?).await.map(|()| true);
             }
             stream.set_length(rest, &mut writes);
             self.writer.write(writes).await?;
         }
     }
 
-    /// Returns the number of sealed chunks of a stream, including pending ones.
-    pub(in crate::access) async fn length(
-        &self,
-        stream: &PrivateStream,
-    ) -> Result<u64, StoreError> {
+    /// Returns the sequence of the next chunk of a stream.
+    pub async fn length(&self, stream: &PrivateStream) -> Result<u64, StoreError> {
         let key = single(STREAM, &stream.key());
         self.records.query(move |records| records.counter(&key)).await
     }
@@ -201,6 +206,13 @@ impl PrivateStore {
         }
         Ok(chunks)
     }
+}
+
+/// Decodes the sequence and the messages of a pending chunk.
+pub(super) fn parse_pending(value: &[u8]) -> Result<(u64, Vec<u64>), StoreError> {
+    let (sequence, rest) = split_array(value, "a pending chunk")?;
+    let messages = rest.as_chunks().0.iter().copied().map(u64::from_le_bytes);
+    Ok((u64::from_le_bytes(sequence), messages.collect()))
 }
 
 /// Record of a chunk, without its ciphertext.
@@ -245,12 +257,11 @@ impl Records {
         let what = "a pending chunk";
         let found = self.first_from(&single(PENDING, stream), message)?;
         let Some(value) = found else { return Ok(None) };
-        let (sequence, rest) = split_array(&value, what)?;
-        let messages = Vec::from_iter(rest.as_chunks().0.iter().copied().map(u64::from_le_bytes));
+        let (sequence, messages) = parse_pending(&value)?;
         if !messages.contains(&message) {
             return Ok(None);
         }
-        let head = self.head(stream, u64::from_le_bytes(sequence))?;
+        let head = self.head(stream, sequence)?;
         Ok(Some((head.ok_or(StoreError::Damaged { what })?, messages)))
     }
 

@@ -32,7 +32,7 @@ impl PrivateStore {
     pub async fn prune_fleet(&self, limit: Time) -> Result<u64, StoreError> {
         let (stream, mut count) = (PrivateStream::fleet(), 0);
         loop {
-            let (key, first) = (stream.key(), self.first(&stream).await?);
+            let (key, first) = (stream.key(), self.next_kept(&stream, 0).await?);
             let end =
                 self.records.query(move |records| records.expired(&key, first, limit)).await?;
             if end == first {
@@ -53,16 +53,15 @@ impl PrivateStore {
     /// Returns the time at which the oldest stored fleet chunk was sealed that no reader has
     /// received whole.
     pub async fn oldest_unread(&self) -> Result<Option<Time>, StoreError> {
-        let key = PrivateStream::fleet().key();
-        let read = move |records: &Records| {
-            let first = records.counter(&single(FIRST, &key))?;
-            records.sealed_at(first.max(records.counter(&single(READ, &key))?))
-        };
-        self.records.query(read).await
+        let stream = PrivateStream::fleet();
+        let key = single(READ, &stream.key());
+        let read = self.records.query(move |records| records.counter(&key)).await?;
+        let unread = self.next_kept(&stream, read).await?;
+        self.records.query(move |records| records.sealed_at(unread)).await
     }
 
     /// Returns the sequence of the oldest stored chunk of a stream.
-    pub(in crate::access) async fn first(&self, stream: &PrivateStream) -> Result<u64, StoreError> {
+    pub(super) async fn first(&self, stream: &PrivateStream) -> Result<u64, StoreError> {
         let key = single(FIRST, &stream.key());
         self.records.query(move |records| records.counter(&key)).await
     }

@@ -5,6 +5,7 @@
 //! Single      p | stream 68 | last message  sequence 8 | messages 8 each; until the batch is final
 //! Chunk       stream 68 | sequence          batch 123 | key 32 | body 32, or zero until then
 //! Ciphertext  stream 68 | sequence          sealed chunk
+//! Single      g | stream 68 | last sequence start 8 | end 8 of a gap
 //! Single      t | sequence                  time 8 at which a fleet chunk was sealed
 //! Single      f | stream 68                 sequence 8 of the oldest stored chunk
 //! Single      e | stream 68                 sequence 8 after the fleet chunks that were read
@@ -21,6 +22,7 @@
 
 mod chunks;
 mod fleet;
+mod gaps;
 mod local;
 mod receipts;
 mod roots;

@@ -3,6 +3,8 @@
 //! Invariant: a root is on disk before it is posted, and is posted before the next one is created.
 //! So a crash leads to no second root over the same receipts.
 
+use std::{collections::BTreeMap, ops::Range};
+
 use weft_core::{
     codec::Encode as _,
     commit::merkle::{self, Path},
@@ -51,6 +53,14 @@ impl PrivateStore {
         Ok(())
     }
 
+    /// Continues the logs after `roots`, which the ledger has in this order and a restored store
+    /// may lack. The receipts under a root that the store cannot rebuild count as lost. Idempotent.
+    /// The call must not overlap with a release or with [`Self::post_roots`].
+    pub async fn adopt_roots(&self, roots: Vec<ReceiptRoot>) -> Result<(), StoreError> {
+        let writes = self.records.query(move |records| records.adopt(&roots)).await?;
+        self.writer.write(writes).await
+    }
+
     pub(in crate::access) async fn extent(&self, log: ReceiptLog) -> Result<LogExtent, StoreError> {
         let read = move |records: &Records| {
             let covered = records.newest_root(&log.id())?.map_or(0, |(root, _)| root.end());
@@ -94,14 +104,42 @@ impl Records {
         if count == 0 {
             return Ok(None);
         }
-        let receipts = self.receipts(log, first..first + u64::from(count))?;
-        let digest = |receipt: &Option<Receipt>| receipt.as_ref().map_or([0; 32], Receipt::digest);
-        let digests = Vec::from_iter(receipts.iter().map(digest));
+        let digests = self.digests(log, first..first + u64::from(count))?;
         let root = ReceiptRoot { first, count, root: merkle::root(&digests), previous };
         let value = [root.to_bytes(), digests.concat()].concat();
         writes.put(Table::Single, &numbered(&single(ROOT, log), first), value);
         put_head(log, &root, false, &mut writes);
         Ok(Some((root, writes)))
+    }
+
+    fn digests(&self, log: &[u8], numbers: Range<u64>) -> Result<Vec<[u8; 32]>, StoreError> {
+        let digest = |receipt: &Option<Receipt>| receipt.as_ref().map_or([0; 32], Receipt::digest);
+        Ok(self.receipts(log, numbers)?.iter().map(digest).collect())
+    }
+
+    /// Returns the writes that append to each log the `roots` that follow its newest root.
+    fn adopt(&self, roots: &[ReceiptRoot]) -> Result<WriteBatch, StoreError> {
+        let (mut logs, mut writes) = (BTreeMap::new(), WriteBatch::default());
+        for (log, head) in self.all(HEAD)? {
+            logs.insert(split::<ReceiptRoot>(&head, "a root")?.0.root, log);
+        }
+        for root in roots {
+            // The first root of a log names that log.
+            let is_new = root.first == 0 && self.newest_root(&root.previous)?.is_none();
+            let log = logs.remove(&root.previous).or(is_new.then(|| root.previous.to_vec()));
+            let Some(log) = log else { continue };
+            let mut digests = self.digests(&log, root.first..root.end())?;
+            if merkle::root(&digests) != root.root {
+                digests.clear();
+            }
+            let value = [root.to_bytes(), digests.concat()].concat();
+            writes.put(Table::Single, &numbered(&single(ROOT, &log), root.first), value);
+            put_head(&log, root, true, &mut writes);
+            let length = self.log_length(&log)?.max(root.end());
+            writes.put(Table::Single, &single(LOG, &log), length.to_le_bytes().to_vec());
+            logs.insert(root.root, log);
+        }
+        Ok(writes)
     }
 
     fn page(
@@ -114,6 +152,10 @@ impl Records {
         let found = record.as_deref().map(|value| split::<ReceiptRoot>(value, "a root"));
         let found = found.transpose()?.filter(|(root, _)| root.first < extent.covered);
         let (root, digests, end) = match found {
+            // Without all digests under an adopted root, no receipt has a path.
+            Some((root, [])) if root.first == from => {
+                return Ok((ReceiptPage { root: Some(root), receipts: Vec::new() }, root.end()));
+            }
             Some((root, digests)) if root.first == from => (Some(root), digests, root.end()),
             later => {
                 let end = later.map_or(extent.length, |(root, _)| root.first);

@@ -3,6 +3,7 @@
 mod audits;
 mod crashes;
 mod fleet;
+mod restores;
 mod rights;
 
 use std::sync::{
