@@ -11,6 +11,7 @@ mod file;
 #[cfg(feature = "database")]
 mod journal;
 mod read;
+mod snapshot;
 mod space;
 
 #[cfg(feature = "database")]
@@ -19,5 +20,6 @@ pub use self::{
     directory::{DirectoryError, LockedDirectory},
     file::{rename, replace_file, replace_private_file, sync_parent},
     read::{read_file, read_text},
+    snapshot::{SnapshotEntry, snapshot_files},
     space::{DiskSpace, FREE_BYTES_MIN, full_disk_text},
 };
