@@ -46,6 +46,9 @@ pub(crate) struct Metrics {
     oldest_ms: Gauge,
     outgoing: Gauge,
     held: Gauge,
+    missing_files: Gauge,
+    unknown_bodies: Counter,
+    lost_chunks: Counter,
     fleet_unread: Gauge,
     connections: Gauge,
     clock_offset: Gauge,
@@ -120,7 +123,29 @@ impl Metrics {
         let skipped = "Readings withheld from readers: of another `issuer`, or over the `backlog`";
         registry.register("readings_skipped", skipped, m.skipped.clone());
         ["issuer", "backlog"].into_iter().for_each(|reason| m.readings_skipped(reason, 0));
+        m.register_restores(&mut registry);
         Self { registry: Mutex::new(registry), ..metrics }
+    }
+
+    fn register_restores(&self, registry: &mut Registry) {
+        let missing = "Used files that have vanished since the start";
+        registry.register("missing_files", missing, self.missing_files.clone());
+        let unknown = "Bodies on the ledger that the queue lacked at the start, as after a restore";
+        registry.register("unknown_bodies", unknown, self.unknown_bodies.clone());
+        let lost = "Private and fleet chunks that were skipped after a restore";
+        registry.register("lost_chunks", lost, self.lost_chunks.clone());
+    }
+
+    pub(crate) fn missing_files(&self, count: usize) {
+        self.missing_files.set(i64::try_from(count).unwrap_or(i64::MAX));
+    }
+
+    pub(crate) fn unknown_bodies(&self, count: u64) {
+        self.unknown_bodies.inc_by(count);
+    }
+
+    pub(crate) fn lost_chunks(&self, count: u64) {
+        self.lost_chunks.inc_by(count);
     }
 
     pub(crate) fn accepted(&self, accepted: &Accepted) {

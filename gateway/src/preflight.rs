@@ -5,7 +5,7 @@ use std::path::Path;
 use weft_client::host::{Authorities, NodeClient};
 
 use crate::{
-    Clock, Config, Gateway, StartError,
+    Clock, Config, FilesError, Gateway, GatewayFiles, StartError,
     config::GatewayConfig,
     device::{DeviceDirectory, Reports},
 };
@@ -14,6 +14,7 @@ impl Gateway {
     /// Checks the node's URL, the certificates and the files of the devices, as a start does.
     pub fn check(config: &Config) -> Result<(), StartError> {
         check_data_dir(&config.gateway.data_dir)?;
+        GatewayFiles::of(config).check_listed().map_err(|error| not_whole(config, error))?;
         node(&config.gateway)?;
         Tls::open(config)?;
         DeviceDirectory::open(&config.gateway.devices_file, Clock::default())?;
@@ -28,6 +29,15 @@ pub(crate) fn check_data_dir(dir: &Path) -> Result<(), StartError> {
         dir: dir.display().to_string(),
         cause: error.to_string(),
     })
+}
+
+/// Converts an error of the files, for which [`StartError`] can get no variant.
+pub(crate) fn not_whole(config: &Config, error: FilesError) -> StartError {
+    let FilesError::List(error) = error else {
+        let dir = config.gateway.data_dir.display().to_string();
+        return StartError::Queue { dir, cause: error.to_string() };
+    };
+    error.into()
 }
 
 /// TLS configuration of MQTT and HTTP.

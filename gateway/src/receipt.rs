@@ -4,11 +4,13 @@
 //! latest receipt of a message. Invariant: "accepted" follows the sync of the queue, "attached" the
 //! sync of the node, and "final" the final outcome on the ledger.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::Serialize;
 use weft_core::digest::{BodyId, TxId};
 
-use crate::{device::DeviceName, upload::MessageId};
+use crate::{device::DeviceName, queue::Entry, upload::MessageId};
 
 /// Progress report for messages of one device.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +51,20 @@ struct Shown<'a> {
 }
 
 impl Receipt {
+    /// Returns one receipt per device of `entries`. Only a fleet chunk has several devices.
+    pub(crate) fn per_device(entries: &[Entry], stage: &Stage) -> Vec<Self> {
+        let mut devices = BTreeMap::<_, Vec<_>>::new();
+        for entry in entries {
+            devices.entry(&entry.device).or_default().push(entry.id);
+        }
+        let receipt = |(device, messages): (&DeviceName, _)| Self {
+            device: device.clone(),
+            messages,
+            stage: stage.clone(),
+        };
+        devices.into_iter().map(receipt).collect()
+    }
+
     /// Encodes the receipt as JSON.
     pub(crate) fn to_json(&self) -> Vec<u8> {
         let messages = self.messages.iter().map(MessageId::to_string).collect();

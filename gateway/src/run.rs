@@ -32,6 +32,7 @@ use crate::{
     control::Control,
     device::{DeviceDirectory, OperatorToken, RegistryError},
     epcis::{Context, Epcis},
+    files::GatewayFiles,
     front::{
         coap,
         http::{Http, HttpHandler},
@@ -39,7 +40,7 @@ use crate::{
     },
     ingest::Ingest,
     metrics::Metrics,
-    preflight::{Tls, check_data_dir, node},
+    preflight::{Tls, check_data_dir, node, not_whole},
     private::{ChunkStore, PrivateService},
     queue::{Backlog, CurrentStore, Incoming, Limits, StoreError},
     supervise::{QueueSupervisor, monitor_disk_and_clock},
@@ -156,6 +157,8 @@ impl Gateway {
 
     async fn start(config: Config, key: Arc<dyn Sign>, clock: Clock) -> Result<Self, StartError> {
         check_data_dir(&config.gateway.data_dir)?;
+        let files = GatewayFiles::of(&config);
+        files.check_listed().map_err(|error| not_whole(&config, error))?;
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
         let account = Address::of(key.public_key().id());
@@ -165,11 +168,12 @@ impl Gateway {
         let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
         let blocks = blocks.map_err(|error| not_opened(&config, &error))?;
         bind_network(&config, &shared.current, &node).await?;
+        files.record();
         let (stop, stopping) = watch::channel(false);
         let (stuck, is_stuck) = watch::channel(None);
         let engine = QueueSupervisor {
             current: shared.current.clone(),
-            chunks: Arc::new(ChunkStore::new(&config.gateway.data_dir, stuck.clone())),
+            chunks: Arc::new(ChunkStore::new(&config, &shared.metrics, &stuck)),
             reported: reported.clone(),
             backlog: shared.backlog.clone(),
             limits: limits(&config.queue),
@@ -197,7 +201,8 @@ impl Gateway {
         let downlink = shared.connections.clone();
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let (keep, chunks) = (config.queue.fleet_keep.span(), engine.chunks.clone());
-        let issuer = (account, node.clone());
+        let (issuer, files) =
+            ((account, node.clone()), files.watch(metrics.clone(), stuck.clone()));
         let private = PrivateService::new(issuer, ingest, chunks, metrics, clock.clone(), keep);
         listeners.spawn(private.run(epcis.clone(), stopping.clone()));
         listeners.spawn(epcis.run(stopping));
@@ -209,6 +214,7 @@ impl Gateway {
             tokio::join!(
                 agreements::follow(&node, &reported, &devices, &*downlink),
                 devices.watch(),
+                files,
                 ledger::follow(&blocks, &logins, &node, claims),
                 logins.expire(),
                 monitor_disk_and_clock(current, backlog, clock, stuck),

@@ -45,9 +45,9 @@ impl Claims {
         registry.with_file_name("claimed.toml")
     }
 
-    /// Reads the file beside `registry`. A missing file has no entries.
+    /// Reads the file beside `registry`. A file that never existed has no entries.
     pub fn load(registry: &Path) -> Result<Self, RegistryError> {
-        load_or_default(&Self::path(registry))
+        load_or_default(registry, &Self::path(registry))
     }
 }
 

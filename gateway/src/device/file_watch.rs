@@ -21,10 +21,10 @@ impl FileWatch {
         Self { seen: stamp(&path), path }
     }
 
-    /// Whether the file has changed since the last call.
+    /// Whether the file has changed since the last call. A vanished file keeps its last content.
     pub(crate) fn has_changed(&mut self) -> bool {
         let found = stamp(&self.path);
-        std::mem::replace(&mut self.seen, found) != found
+        found.is_some() && std::mem::replace(&mut self.seen, found) != found
     }
 
     /// Calls `load` after a change, and again after a failure: the file may be half edited.

@@ -55,9 +55,9 @@ impl Inputs {
         registry.with_file_name("inputs.toml")
     }
 
-    /// Reads the file beside `registry`. A missing file has no entries.
+    /// Reads the file beside `registry`. A file that never existed has no entries.
     pub fn load(registry: &Path) -> Result<Self, RegistryError> {
-        let inputs: Self = load_or_default(&Self::path(registry))?;
+        let inputs: Self = load_or_default(registry, &Self::path(registry))?;
         inputs.check(registry).map(|()| inputs)
     }
 

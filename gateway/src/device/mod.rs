@@ -15,6 +15,7 @@ mod reports;
 mod token;
 mod topic_rule;
 mod trace;
+pub(crate) mod used;
 
 pub(crate) use claims::parse_address;
 pub use claims::{Claim, Claims};
@@ -23,6 +24,7 @@ pub(crate) use file_watch::FileWatch;
 pub use inputs::{InputSettings, Inputs};
 pub(crate) use logins::{Login, Logins};
 pub use operator::OperatorToken;
+pub(crate) use registry::{COMPANIONS, lock_registry};
 pub use registry::{Registrar, Registry, RegistryError};
 pub use reports::{Report, Reports};
 pub use token::{Token, TokenHash};

@@ -54,9 +54,9 @@ impl PrivateDevices {
         registry.with_file_name("private.toml")
     }
 
-    /// Reads the file beside `registry`; `None` if there is no such file.
+    /// Reads the file beside `registry`; `None` if the file never existed.
     pub fn load(registry: &Path) -> Result<Option<Self>, RegistryError> {
-        load_secret(Self::path(registry))
+        load_secret(registry, Self::path(registry))
     }
 
     /// Returns the node id and the address of the endpoint for readers.

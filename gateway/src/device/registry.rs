@@ -13,10 +13,16 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use weft_durable::{replace_file, replace_private_file};
 
-use super::{Claims, Device, DeviceName, Inputs, Reports, TraceSettings, private::PrivateDevices};
+use super::{
+    Claims, Device, DeviceName, Inputs, Reports, TraceSettings, private::PrivateDevices, used,
+};
 
 /// Maximum devices per gateway.
 const DEVICES_MAX: usize = 100_000;
+
+/// The files beside a registry. [`Registrar`] writes no other file, so no backup can omit one.
+pub(crate) const COMPANIONS: [&str; 5] =
+    ["claimed.toml", "inputs.toml", "private.toml", "reports.toml", "trace.toml"];
 
 const HEADER: &str = "\
 # The devices of a gateway: `weft device` changes this file, and so may you; a running gateway
@@ -57,9 +63,9 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Reads the registry at `path`. A missing file is an empty registry.
+    /// Reads the registry at `path`. A file that never existed is an empty registry.
     pub fn load(path: &Path) -> Result<Self, RegistryError> {
-        let registry: Self = load_or_default(path)?;
+        let registry: Self = load_or_default(path, path)?;
         let actual = registry.devices.len();
         if actual > DEVICES_MAX {
             return Err(RegistryError::TooMany { actual });
@@ -84,83 +90,114 @@ impl Registrar {
         if let Some(dir) = path.parent().filter(|dir| !dir.as_os_str().is_empty()) {
             fs::create_dir_all(dir).map_err(failed)?;
         }
-        let lock = beside(path, ".lock");
-        let lock = File::options().create(true).append(true).open(lock).map_err(failed)?;
-        lock.lock().map_err(failed)?;
+        let lock = lock_registry(path)?;
         Ok(Self { path: path.into(), _lock: lock, registry: Registry::load(path)? })
     }
 
     /// Replaces the stored registry durably by the changed one.
     pub fn store(self) -> Result<(), RegistryError> {
+        self.store_without(&[])
+    }
+
+    /// Stores the registry with the names of its companion files, apart from the `forgotten` ones.
+    pub(crate) fn store_without(self, forgotten: &[String]) -> Result<(), RegistryError> {
         let actual = self.registry.devices.len();
         if actual > DEVICES_MAX {
             return Err(RegistryError::TooMany { actual });
         }
-        write(&self.path, HEADER, &self.registry, replace_private_file)
+        let (listed, mut names) =
+            (used::listed(&self.path)?, COMPANIONS.map(String::from).to_vec());
+        names.retain(|name| listed.contains(name) || self.path.with_file_name(name).exists());
+        names.retain(|name| !forgotten.contains(name));
+        self.write(&self.path, &(used::mark(&names) + HEADER), &self.registry, replace_private_file)
     }
 
     /// Replaces `claimed.toml` durably.
     pub fn store_claims(&self, claims: &Claims) -> Result<(), RegistryError> {
-        write(&Claims::path(&self.path), "", claims, replace_file)
+        self.write(&Claims::path(&self.path), "", claims, replace_file)
     }
 
     /// Replaces `inputs.toml` durably.
     pub fn store_inputs(&self, inputs: &Inputs) -> Result<(), RegistryError> {
         inputs.check(&self.path)?;
-        write(&Inputs::path(&self.path), INPUTS_HEADER, inputs, replace_file)
+        self.write(&Inputs::path(&self.path), INPUTS_HEADER, inputs, replace_file)
     }
 
     /// Replaces `reports.toml` durably.
     pub fn store_reports(&self, reports: &Reports) -> Result<(), RegistryError> {
-        write(&Reports::path(&self.path), REPORTS_HEADER, reports, replace_file)
+        self.write(&Reports::path(&self.path), REPORTS_HEADER, reports, replace_file)
     }
 
     /// Replaces `private.toml` durably. Only its owner may read the file.
     pub fn store_private(&self, private: &PrivateDevices) -> Result<(), RegistryError> {
-        write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, replace_private_file)
+        self.write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, replace_private_file)
     }
 
     /// Replaces `trace.toml` durably. Only its owner may read the file.
     pub fn store_trace(&self, settings: &TraceSettings) -> Result<(), RegistryError> {
         settings.check(&self.path)?;
-        write(&TraceSettings::path(&self.path), TRACE_HEADER, settings, replace_private_file)
+        self.write(&TraceSettings::path(&self.path), TRACE_HEADER, settings, replace_private_file)
+    }
+
+    fn write(
+        &self,
+        path: &Path,
+        header: &str,
+        content: &impl Serialize,
+        replace: fn(&Path, &[u8]) -> io::Result<()>,
+    ) -> Result<(), RegistryError> {
+        let name = used::file_name(path);
+        assert!(path == self.path || COMPANIONS.contains(&name.as_str()), "{name} is not listed");
+        let text = toml::to_string_pretty(content).map_err(|error| RegistryError::Syntax {
+            path: path.into(),
+            cause: error.to_string(),
+        })?;
+        replace(path, format!("{header}{text}").as_bytes())
+            .map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })?;
+        used::change_list(&used::list_path(&self.path), |names| names.extend([name]))
     }
 }
 
-fn write(
-    path: &Path,
-    header: &str,
-    content: &impl Serialize,
-    replace: fn(&Path, &[u8]) -> io::Result<()>,
-) -> Result<(), RegistryError> {
-    let text = toml::to_string_pretty(content)
-        .map_err(|error| RegistryError::Syntax { path: path.into(), cause: error.to_string() })?;
-    replace(path, format!("{header}{text}").as_bytes())
+/// Waits for the lock that each writer of the registry at `path` and of its companions holds.
+pub(crate) fn lock_registry(path: &Path) -> Result<File, RegistryError> {
+    let lock = File::options().create(true).append(true).open(beside(path, ".lock"));
+    lock.and_then(|lock| lock.lock().map(|()| lock))
         .map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })
 }
 
-/// Reads a TOML file. A missing file has the default content.
+/// Reads a TOML file of `registry`. A file that never existed has the default content.
 pub(super) fn load_or_default<T: DeserializeOwned + Default>(
+    registry: &Path,
     path: &Path,
 ) -> Result<T, RegistryError> {
-    match weft_durable::read_text(path) {
-        Ok(text) => toml::from_str(&text)
-            .map_err(|error| RegistryError::Syntax { path: path.into(), cause: error.to_string() }),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
-        Err(cause) => Err(RegistryError::Unreadable { path: path.into(), cause }),
-    }
+    let Some(text) = read(registry, path)? else { return Ok(T::default()) };
+    toml::from_str(&text)
+        .map_err(|error| RegistryError::Syntax { path: path.into(), cause: error.to_string() })
 }
 
-/// Reads a TOML file with a secret, so an error quotes no line. `None` if the file is missing.
-pub(super) fn load_secret<T: DeserializeOwned>(path: PathBuf) -> Result<Option<T>, RegistryError> {
-    match weft_durable::read_text(&path) {
-        Ok(text) => toml::from_str(&text).map(Some).map_err(|error| {
-            let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-            let cause = format!("line {}: {}", before.split('\n').count(), error.message());
-            RegistryError::Syntax { path, cause }
-        }),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(cause) => Err(RegistryError::Unreadable { path, cause }),
+/// Reads a TOML file with a secret, so an error quotes no line. `None` if the file never existed.
+pub(super) fn load_secret<T: DeserializeOwned>(
+    registry: &Path,
+    path: PathBuf,
+) -> Result<Option<T>, RegistryError> {
+    let Some(text) = read(registry, &path)? else { return Ok(None) };
+    toml::from_str(&text).map(Some).map_err(|error| {
+        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+        let cause = format!("line {}: {}", before.split('\n').count(), error.message());
+        RegistryError::Syntax { path, cause }
+    })
+}
+
+fn read(registry: &Path, path: &Path) -> Result<Option<String>, RegistryError> {
+    match weft_durable::read_text(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            // A command can have created and listed the file since the read.
+            used::check_unused(registry, path)
+                .map(|()| None)
+                .or_else(|missing| weft_durable::read_text(path).map(Some).map_err(|_| missing))
+        }
+        Err(cause) => Err(RegistryError::Unreadable { path: path.into(), cause }),
     }
 }
 

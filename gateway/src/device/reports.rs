@@ -42,8 +42,8 @@ impl Reports {
         registry.with_file_name("reports.toml")
     }
 
-    /// Reads the file beside `registry`. A missing file has no entries.
+    /// Reads the file beside `registry`. A file that never existed has no entries.
     pub fn load(registry: &Path) -> Result<Self, RegistryError> {
-        load_or_default(&Self::path(registry))
+        load_or_default(registry, &Self::path(registry))
     }
 }

@@ -107,9 +107,9 @@ impl TraceSettings {
         registry.with_file_name("trace.toml")
     }
 
-    /// Reads the file beside `registry`. A missing file has no entries.
+    /// Reads the file beside `registry`. A file that never existed has no entries.
     pub fn load(registry: &Path) -> Result<Self, RegistryError> {
-        let settings: Self = load_secret(Self::path(registry))?.unwrap_or_default();
+        let settings: Self = load_secret(registry, Self::path(registry))?.unwrap_or_default();
         settings.check(registry).map(|()| settings)
     }
 

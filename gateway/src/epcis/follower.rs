@@ -160,7 +160,7 @@ impl SourceReader {
     ) -> Result<(), Interruption> {
         let cursor = self.prover.cursor().await?;
         self.touch(cursor.contact);
-        let mut client = self.resume(cursor.next_chunk).await?;
+        let (mut client, mut gap_end) = self.resume(cursor.next_chunk).await?;
         let mut is_up_to_date = false;
         loop {
             let event = tokio::select! {
@@ -173,8 +173,16 @@ impl SourceReader {
             };
             // QUIC ends a silent connection within seconds.
             self.touch(self.prover.context.now());
-            match event.transpose()? {
+            let event = event.transpose()?;
+            // Only the next frame shows whether the gap is one of this stream, or one of a fleet.
+            if matches!(event, Some(ChunkEvent::Chunk(..) | ChunkEvent::UpToDate))
+                && let Some(next) = gap_end.take()
+            {
+                self.prover.skip(next).await?;
+            }
+            match event {
                 None => return Ok(()),
+                Some(ChunkEvent::Pruned(next)) => gap_end = Some(next),
                 Some(ChunkEvent::Chunk(chunk, _)) => self.store(client.gateway(), *chunk).await?,
                 Some(ChunkEvent::UpToDate) => {
                     is_up_to_date = true;
@@ -190,23 +198,25 @@ impl SourceReader {
         }
     }
 
-    /// Opens a session after the `received` chunks, or at chunk 0 if the source lacks the last one.
-    async fn resume(&self, received: u64) -> Result<AccessClient, Interruption> {
+    /// Opens a session after the `received` chunks, or at chunk 0 if the source lacks the last one
+    /// without a gap in its place. Also returns the end of such a gap.
+    async fn resume(&self, received: u64) -> Result<(AccessClient, Option<u64>), Interruption> {
         if let Some(last) = received.checked_sub(1) {
             let mut client = self.connect(last, received).await?;
             let body = match client.next_event().await? {
                 ChunkEvent::Chunk(chunk, _) => Some(chunk.body),
                 ChunkEvent::UpToDate => None,
+                ChunkEvent::Pruned(next) => return Ok((client, Some(next))),
                 _ => return Err(Interruption::no_stream(received)),
             };
             if self.prover.can_resume(body).await? {
-                return Ok(client);
+                return Ok((client, None));
             }
             let cause = "the source has lost chunks; reading its stream again".to_owned();
             let answered = self.progress.borrow().answered;
             self.report(SourceState::Connecting, Some(cause), answered);
         }
-        self.connect(0, received).await
+        Ok((self.connect(0, received).await?, None))
     }
 
     async fn connect(&self, next: u64, received: u64) -> Result<AccessClient, Interruption> {

@@ -80,8 +80,11 @@ async fn index(prover: StreamProver, stream: PrivateStream) -> Infallible {
 async fn next_chunk(prover: &StreamProver, stream: &PrivateStream) -> Result<u64, EpcisError> {
     let next = prover.cursor().await?.next_chunk;
     let Some(last) = next.checked_sub(1) else { return Ok(0) };
-    let chunk = prover.context.chunks.open().await?.read_local(stream, last).await?;
-    let body = chunk.and_then(|chunk| chunk.body);
+    let chunks = prover.context.chunks.open().await?;
+    if chunks.next_kept(stream, last).await? > last {
+        return Ok(next);
+    }
+    let body = chunks.read_local(stream, last).await?.and_then(|chunk| chunk.body);
     Ok(if prover.can_resume(body).await? { next } else { 0 })
 }
 
@@ -100,6 +103,12 @@ async fn copy_chunks(
             let proof = prover.prove(&posted).await.unwrap_or_default();
             prover.append(FinalChunk { posted, readings, proof }).await?;
             next += 1;
+        }
+        let kept = chunks.next_kept(stream, next).await?;
+        if kept > next {
+            prover.skip(kept).await?;
+            next = kept;
+            continue;
         }
         finished.changed().await.expect("the borrowed store keeps the sender");
     }

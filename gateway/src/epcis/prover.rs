@@ -48,10 +48,15 @@ impl StreamProver {
     }
 
     /// Whether the cursor holds for a stream that has the body `last` just before the cursor. A
-    /// stream that was restored from a backup reuses its sequences, and must be read again.
+    /// restored gateway of an older version reuses its sequences, and must be read again.
     pub(super) async fn can_resume(&self, last: Option<BodyId>) -> Result<bool, EpcisError> {
         let Some(body) = last else { return Ok(false) };
         self.with_store(move |this| this.store.has_chunk(&this.origin, body)).await
+    }
+
+    /// Continues after a gap of the stream, at the chunk `next`.
+    pub(super) async fn skip(&self, next: u64) -> Result<(), EpcisError> {
+        self.with_store(move |this| this.store.skip(&this.origin, &this.cursor_id, next)).await
     }
 
     pub(super) async fn note_contact(&self) -> Result<(), EpcisError> {

@@ -4,10 +4,7 @@
 //! leave the queue. Both steps are idempotent, so a crash between the two stores loses no reading
 //! and repeats none.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{path::PathBuf, sync::Arc};
 
 use tokio::{
     runtime::Handle,
@@ -25,8 +22,11 @@ use weft_market::{
     access::{FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream},
     store::{FjallStore, StoreError as ChunkError},
 };
+use weft_tls::wait_until_set;
 
 use crate::{
+    Config,
+    metrics::Metrics,
     queue::{BodyContent, Content, Entry, NextBody, Store, StoreError, next_body},
     upload::MessageId,
 };
@@ -40,11 +40,48 @@ pub(crate) struct ChunkStore {
     store: OnceCell<PrivateStore>,
     /// Set to the cause when the gateway must stop.
     stuck: watch::Sender<Option<String>>,
+    /// Set once the store continues above the ledger.
+    is_checked: watch::Sender<bool>,
+    metrics: Arc<Metrics>,
 }
 
 impl ChunkStore {
-    pub(crate) fn new(data_dir: &Path, stuck: watch::Sender<Option<String>>) -> Self {
-        Self { dir: data_dir.join("private"), store: OnceCell::new(), stuck }
+    pub(crate) fn new(
+        config: &Config,
+        metrics: &Arc<Metrics>,
+        stuck: &watch::Sender<Option<String>>,
+    ) -> Self {
+        Self {
+            dir: config.gateway.data_dir.join("private"),
+            store: OnceCell::new(),
+            stuck: stuck.clone(),
+            is_checked: watch::Sender::default(),
+            metrics: metrics.clone(),
+        }
+    }
+
+    pub(crate) fn mark_checked(&self) {
+        self.is_checked.send_replace(true);
+    }
+
+    /// Waits for the restore check. Before it, a receipt could get the number of a lost one.
+    pub(super) async fn wait_until_checked(&self) {
+        wait_until_set(&mut self.is_checked.subscribe()).await;
+    }
+
+    /// Continues `stream` at the chunk `next` or later, and reports a gap.
+    pub(crate) async fn skip_to(
+        &self,
+        stream: &PrivateStream,
+        next: u64,
+    ) -> Result<(), ChunkError> {
+        let gap = self.open().await?.skip_to(stream, next).await?;
+        if !gap.is_empty() {
+            self.metrics.lost_chunks(gap.end - gap.start);
+            let (stream, first, last) = (stream.name.as_str(), gap.start, gap.end - 1);
+            tracing::warn!(stream, first, last, "gap: a restore has lost chunks; readers are told");
+        }
+        Ok(())
     }
 
     /// Returns the next body of a device, as [`next_body`] does for public readings. Blocks.
@@ -60,7 +97,11 @@ impl ChunkStore {
         else {
             return Ok(next_body(entries));
         };
-        let chunk = Handle::current().block_on(self.chunk_of(&stream, first.id, &entries, now));
+        let next = queue.next_chunk(&stream).map_err(|error| error.to_string())?;
+        let chunk = Handle::current().block_on(async {
+            self.skip_to(&stream, next).await?;
+            self.chunk_of(&stream, first.id, &entries, now).await
+        });
         let PendingChunk { batch, messages } = chunk.map_err(|error| self.report(&error))?;
         let messages = Vec::from_iter(messages.into_iter().map(MessageId));
         if messages.first() != Some(&first.id) {
@@ -83,7 +124,7 @@ impl ChunkStore {
     }
 
     /// Whether this run or an earlier one has created the store.
-    pub(super) fn exists(&self) -> bool {
+    pub(crate) fn exists(&self) -> bool {
         self.dir.exists()
     }
 
@@ -134,6 +175,11 @@ impl ChunkStore {
         }
         store.seal(stream, readings).await
     }
+}
+
+/// Returns the stream of the chunk that a message belongs into; `None` for a public message.
+pub(crate) fn chunk_stream(entry: &Entry) -> Option<PrivateStream> {
+    parts(entry).map(|(stream, _)| stream)
 }
 
 /// Returns the stream of the chunk and the reading of a message that belongs into a chunk.

@@ -15,6 +15,6 @@ mod chunks;
 mod service;
 mod upkeep;
 
-pub(crate) use chunks::ChunkStore;
+pub(crate) use chunks::{ChunkStore, chunk_stream};
 pub(crate) use service::PrivateService;
 pub(crate) use upkeep::ChunkConsumer;

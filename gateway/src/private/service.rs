@@ -49,6 +49,7 @@ pub(crate) struct PrivateService {
 /// Clock and node of the gateway.
 pub(super) struct NodeHost {
     pub(super) node: NodeClient,
+    chunks: Arc<ChunkStore>,
     clock: Clock,
     kind: OnceCell<NetworkKind>,
 }
@@ -62,7 +63,8 @@ impl PrivateService {
         clock: Clock,
         fleet_keep: Span,
     ) -> Self {
-        let host = Arc::new(NodeHost { node, clock, kind: OnceCell::new() });
+        let host =
+            Arc::new(NodeHost { node, chunks: chunks.clone(), clock, kind: OnceCell::new() });
         Self { ingest, chunks, host, account, metrics, fleet_keep }
     }
 
@@ -166,6 +168,7 @@ impl AccessHost for NodeHost {
                 cause: error.to_string(),
                 retry_after: None,
             })?;
+            self.chunks.wait_until_checked().await;
             ledger_view(&self.node, kind, request).await
         })
     }

@@ -52,6 +52,7 @@ pub(super) struct Upkeep<'a> {
 impl Upkeep<'_> {
     /// Posts the roots over new receipts at once, and then after each period.
     pub(super) async fn post_roots(&self) -> Infallible {
+        self.chunks.wait_until_checked().await;
         loop {
             if let Err(error) = self.store.post_roots(|root| self.enqueue(root)).await {
                 tracing::error!(cause = self.chunks.report(&error), "cannot post receipts");

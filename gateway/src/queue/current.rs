@@ -23,7 +23,8 @@ pub(crate) struct CurrentStore {
 impl CurrentStore {
     /// Opens the queue in `dir`.
     pub(crate) fn open(dir: PathBuf) -> Result<Self, StoreError> {
-        let store = Store::open(&dir).map_err(|error| explained(error, &dir))?;
+        let store = Store::open(&dir).and_then(|store| store.detect_copy(&dir).map(|()| store));
+        let store = store.map_err(|error| explained(error, &dir))?;
         Ok(Self { dir, state: Mutex::new(Ok(Arc::new(store))) })
     }
 

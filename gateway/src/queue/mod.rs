@@ -24,6 +24,7 @@ mod logins;
 mod migrate;
 mod network;
 mod receipts;
+mod restored;
 mod sessions;
 mod store;
 #[cfg(test)]
@@ -42,6 +43,7 @@ pub(crate) use entry::{Content, Entry, Outgoing};
 pub(crate) use free_space::FreeSpace;
 pub(crate) use held::HeldRecord;
 pub(crate) use network::NetworkBinding;
+pub(crate) use restored::NextChunk;
 pub(crate) use sessions::MqttSession;
 pub(crate) use store::{Store, StoreError};
 pub(crate) use write_batch::WriteBatch;

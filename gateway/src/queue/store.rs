@@ -11,6 +11,7 @@
 //! u | device               -> day 8 | messages 8 | bytes 8 | last 8    written by the writer
 //! v | device               -> day 8 | work 8                           written by the sender
 //! s | device | 0 | client 32 -> session  of an MQTT client (`sessions`)
+//! c | stream               -> next chunk of a private stream (`restored`)
 //! m | name                 -> counters, and the format number (`migrate`)
 //! ```
 //!
@@ -71,6 +72,8 @@ pub(crate) struct Store {
     /// Batches of the next group commit, in order. Each has a thread that waits for it.
     unwritten: Mutex<Vec<OwnedWriteBatch>>,
     pub(super) old_receipts: u64,
+    /// Number of the next message at the opening.
+    pub(super) first_new_id: u64,
     pub(super) synced: GroupCommit,
 }
 
@@ -152,7 +155,17 @@ impl Store {
         let next_sequence = Mutex::new(Sequence(counter(&records, NEXT_SEQUENCE)?));
         let old_receipts = counter(&records, OLD_RECEIPTS)?;
         let (unwritten, synced) = (Mutex::default(), GroupCommit::default());
-        Ok(Self { database, records, next_sequence, deliveries, unwritten, old_receipts, synced })
+        let first_new_id = counter(&records, NEXT_ID)?;
+        Ok(Self {
+            database,
+            records,
+            next_sequence,
+            deliveries,
+            unwritten,
+            old_receipts,
+            first_new_id,
+            synced,
+        })
     }
 
     pub(super) fn sequence(&self) -> MutexGuard<'_, Sequence> {

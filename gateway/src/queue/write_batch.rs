@@ -91,7 +91,12 @@ impl<'a> WriteBatch<'a> {
     /// Removes a final body and its messages.
     pub(crate) fn finish(&mut self, body: BodyId, outgoing: &Outgoing) {
         self.remove(key(b'b', body.as_bytes()));
-        for entry in &outgoing.entries {
+        self.remove_messages(&outgoing.entries);
+    }
+
+    /// Removes messages that are final.
+    pub(crate) fn remove_messages(&mut self, entries: &[Entry]) {
+        for entry in entries {
             self.remove(waiting(entry.flow(), entry.id));
         }
     }

@@ -143,6 +143,8 @@ impl Writer {
         let store = self.store.clone();
         let (mut writes, mut group) = (store.write_batch(), Group::default());
         let now = self.clock.now();
+        // The write reports a failure of the disk.
+        self.next_id = self.next_id.max(store.id_floor().unwrap_or(0));
         self.dedup.begin(&mut writes);
         for message in incoming {
             let Incoming { device, settings, content, payload_bytes, delivery, .. } = message;

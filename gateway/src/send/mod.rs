@@ -14,6 +14,7 @@
 mod dates;
 mod outcomes;
 mod pipeline;
+mod restore;
 
 use std::{
     collections::BTreeSet,
@@ -124,8 +125,10 @@ impl Sender {
         // Before the first reading is dated.
         self.compare_clocks().await;
         let tips = self.node.tips().await.map_err(text)?;
+        let (account, next) = (poster.address(), poster.next_sequence().await);
+        self.check_restore(&account, next).await.map_err(|error| error.to_string())?;
         // The node decides, because the sequence of the queue may be that of a lost key.
-        if poster.next_sequence().await.registers() {
+        if next.registers() {
             // The poster attaches all further bodies above this one until it is ordered.
             let hello = format!(r#"{{"version":"{}"}}"#, env!("CARGO_PKG_VERSION"));
             let hello = NewReading::now(OWN_STREAM, ContentType::JSON, hello.into_bytes());

@@ -1,7 +1,5 @@
 //! Disabled devices: held bodies, and blocks that survive a restart.
 
-use std::fs;
-
 use weft_client::host::TimeQuery;
 use weft_core::{
     device::DisableReason,
@@ -108,7 +106,7 @@ async fn a_disabled_device_stays_refused_after_a_restart_without_a_node() {
         gateway.shutdown().await;
         assert_eq!(offline_status().await, expected);
     }
-    fs::remove_file(network.path("claimed.toml")).unwrap();
+    network.forget("claimed.toml");
     assert_eq!(offline_status().await, 201, "the name is no longer linked to the ledger");
     fleet.node.shutdown().await;
 }

@@ -30,7 +30,7 @@ const SECRET: &[u8] = b"secret 21.4";
 const DEVICE: Address = Address::of(KeyId([1; 32]));
 
 /// Adds the private and claimed device `hall`, and returns its token.
-fn private_device(network: &TestNetwork) -> String {
+pub(crate) fn private_device(network: &TestNetwork) -> String {
     let token = Token::generate().unwrap();
     network.device_with("hall", |device| device.token = PrivateDevices::token_hash(&token));
     let mut private = PrivateDevices::generate().unwrap();
@@ -55,7 +55,7 @@ async fn a_lost_file_publishes_neither_queued_nor_new_readings() {
     assert_eq!(post(&gateway, "/up/hall/temp", &token, &[], SECRET).await.0, 201);
     gateway.shutdown().await;
 
-    fs::remove_file(network.path("private.toml")).unwrap();
+    network.forget("private.toml");
     let (node, client) = network.node().await;
     let gateway = network.gateway(client.url()).await;
     assert_eq!(post(&gateway, "/up/hall/temp", &token, &[], SECRET).await.0, 401);
@@ -100,7 +100,7 @@ async fn signed_bodies_and_readings_without_an_owner_are_refused() {
     let (status, answer) = post(&gateway, "/up/hall/temp", &token, &kind, signed).await;
     assert!(status == 400 && answer.to_string().contains("bare reading"), "{answer}");
 
-    fs::remove_file(network.path("claimed.toml")).unwrap();
+    fs::write(network.path("claimed.toml"), "").unwrap();
     let (status, answer) = post(&gateway, "/up/hall/temp", &token, &[], SECRET).await;
     assert!(status == 400 && answer.to_string().contains("weft device claim"), "{answer}");
     gateway.shutdown().await;

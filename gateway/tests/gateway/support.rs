@@ -76,6 +76,8 @@ impl TestNetwork {
         let mut config = Config::default();
         config.gateway.data_dir = self.path("gateway");
         config.gateway.devices_file = self.path("devices.toml");
+        // The tests pass their keys in memory.
+        config.gateway.key_file = "agent:none".into();
         node.clone_into(&mut config.gateway.node);
         config.mqtt.listen = loopback();
         config.http.listen = loopback();
@@ -117,6 +119,13 @@ impl TestNetwork {
             registrar.registry.devices.insert(name.parse().unwrap(), device);
         });
         token.as_str().to_owned()
+    }
+
+    /// Removes a file or a store of the stopped gateway on purpose.
+    pub(crate) fn forget(&self, name: &str) {
+        let path = self.path(name);
+        std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path)).unwrap();
+        weft_gateway::GatewayFiles::of(&self.config("")).forget(&[path]).unwrap();
     }
 
     pub(crate) fn change(&self, change: impl FnOnce(&mut Registrar)) {

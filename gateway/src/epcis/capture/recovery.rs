@@ -67,8 +67,11 @@ async fn sealed(indexer: &Indexer) -> Result<Vec<(StreamName, Reading)>, EpcisEr
     streams.iter().for_each(|stream| indexer.add_stream(&stream.name));
     let (mut readings, mut bytes) = (Vec::new(), 0);
     for stream in streams {
-        for sequence in indexer.next_chunk(&stream).await?.. {
-            let Some(chunk) = chunks.read_local(&stream, sequence).await? else { break };
+        let mut next = indexer.next_chunk(&stream).await?;
+        while let Some(chunk) =
+            chunks.read_local(&stream, chunks.next_kept(&stream, next).await?).await?
+        {
+            next = chunk.batch.chunk + 1;
             bytes += chunk.readings.iter().map(|reading| reading.bytes.len()).sum::<usize>();
             if bytes > UNINDEXED_BYTES_MAX {
                 return Err(BUSY.into());

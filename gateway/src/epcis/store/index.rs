@@ -23,7 +23,7 @@ use weft_core::{
 };
 use weft_trace::{INDEX_VERSION, IndexKey, Order, Record};
 
-use super::{CHUNK, EpcisError, OriginNumber, TraceStore, key, key_fields};
+use super::{CHUNK, EpcisError, GAP, OriginNumber, TraceStore, key, key_fields};
 use crate::{device::EventStream, lock::lock, upload::delivery_key};
 
 const INDEX: u8 = b'i';
@@ -78,6 +78,10 @@ impl TraceStore {
             let (name, count) = (origin.name, self.skipped(number)?);
             warnings.extend((count > 0).then(|| {
                 format!("{role} {name}: invalid events skipped: {count}; see the gateway's log")
+            }));
+            let gap = self.records.prefix(key(GAP, &[&number.to_le_bytes()])).next();
+            warnings.extend(gap.map(|_| {
+                format!("{role} {name}: gap after a restore of its gateway; events can be missing")
             }));
         }
         Ok(warnings)

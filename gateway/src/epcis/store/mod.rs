@@ -32,8 +32,8 @@ use weft_durable::{
 };
 
 use self::records::{
-    BODY, CHUNK, CURSOR, ORIGIN, OriginNumber, PROOF, READING, StoredReading, TOKEN, UNPROVED, key,
-    key_fields, position_key,
+    BODY, CHUNK, CURSOR, GAP, ORIGIN, OriginNumber, PROOF, READING, StoredReading, TOKEN, UNPROVED,
+    key, key_fields, position_key,
 };
 pub(crate) use self::{
     index::Identity,
@@ -165,6 +165,22 @@ impl TraceStore {
         let _appending = lock(&self.next_position);
         let (cursor, mut batch) = (Cursor { contact, ..self.cursor(id)? }, self.database.batch());
         batch.insert(&self.records, key(CURSOR, &[id]), cursor.to_bytes());
+        self.commit(batch)
+    }
+
+    /// Moves the cursor to the chunk `next`, and notes that the chunks before it are lost.
+    pub(crate) fn skip(&self, origin: &Origin, id: &[u8; 32], next: u64) -> Result<(), EpcisError> {
+        let _appending = lock(&self.next_position);
+        let (cursor, mut batch) = (self.cursor(id)?, self.database.batch());
+        if next <= cursor.next_chunk {
+            return Ok(());
+        }
+        tracing::warn!(stream = %origin.stream, next, "gap: a restore has lost events");
+        let (number, cursor) =
+            (self.register(origin).to_le_bytes(), Cursor { next_chunk: next, ..cursor });
+        batch.insert(&self.records, key(CURSOR, &[id]), cursor.to_bytes());
+        batch.insert(&self.records, key(ORIGIN, &[&number]), origin.to_bytes());
+        batch.insert(&self.records, key(GAP, &[&number, &next.to_le_bytes()]), []);
         self.commit(batch)
     }
 

@@ -8,6 +8,7 @@
 //! p | position 8             -> proof of that batch, from the genesis on
 //! u | origin 4 | position 8  -> nothing, while that batch has no proof
 //! b | origin 4 | body 32     -> nothing; the chunk is stored
+//! g | origin 4 | chunk 8     -> nothing; the stream has lost chunks before this one
 //! t | token hash 32          -> nothing; the owner has used this device token
 //! i | ...                       derived from the readings (`index`)
 //! ```
@@ -31,6 +32,7 @@ pub(super) const CHUNK: u8 = b'c';
 pub(super) const PROOF: u8 = b'p';
 pub(super) const UNPROVED: u8 = b'u';
 pub(super) const BODY: u8 = b'b';
+pub(super) const GAP: u8 = b'g';
 pub(super) const TOKEN: u8 = b't';
 
 /// Number of an origin in its store, from 1.

@@ -4,7 +4,6 @@
 //! is notified afterwards.
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -16,7 +15,6 @@ use super::{
     DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome, held::BAD_KEY,
 };
 use crate::{
-    device::DeviceName,
     queue::{StoreError, WriteBatch},
     receipt::{Receipt, Stage},
 };
@@ -125,7 +123,7 @@ impl DeliveryPipeline {
         stage: Stage,
         more: impl FnOnce(&mut WriteBatch<'_>) + Send + 'static,
     ) -> bool {
-        let receipts = receipts(body, &stage);
+        let receipts = Receipt::per_device(&body.outgoing.entries, &stage);
         let (pipeline, id, kept) = (self.clone(), body.id, receipts.clone());
         let outgoing = body.outgoing.clone();
         let ended = self.write(move || {
@@ -154,7 +152,9 @@ impl DeliveryPipeline {
 
     /// Publishes a receipt for the messages of a body.
     pub(super) fn publish_stage(&self, body: &InFlightBody, stage: Stage) {
-        receipts(body, &stage).iter().for_each(|receipt| self.publish(receipt));
+        Receipt::per_device(&body.outgoing.entries, &stage)
+            .iter()
+            .for_each(|receipt| self.publish(receipt));
     }
 
     fn publish(&self, receipt: &Receipt) {
@@ -163,18 +163,4 @@ impl DeliveryPipeline {
             downlink.publish(device, &receipt.topic(), receipt.to_json().into());
         }
     }
-}
-
-/// Returns one receipt per device. Only a fleet chunk has several devices.
-fn receipts(body: &InFlightBody, stage: &Stage) -> Vec<Receipt> {
-    let mut devices = BTreeMap::<_, Vec<_>>::new();
-    for entry in &body.outgoing.entries {
-        devices.entry(&entry.device).or_default().push(entry.id);
-    }
-    let receipt = |(device, messages): (&DeviceName, _)| Receipt {
-        device: device.clone(),
-        messages,
-        stage: stage.clone(),
-    };
-    devices.into_iter().map(receipt).collect()
 }

@@ -17,7 +17,8 @@ use super::{DAY_MS, DeliveryPipeline, InFlightBody};
 use crate::{
     agreements::ActiveReport,
     device::DeviceName,
-    queue::{Entry, NextBody, Outgoing, ScheduledBatch, StoreError, WriteBatch},
+    private::chunk_stream,
+    queue::{Entry, NextBody, NextChunk, Outgoing, ScheduledBatch, StoreError, WriteBatch},
 };
 
 /// Error of a batch that was not sealed. Its messages stay queued.
@@ -60,6 +61,7 @@ impl DeliveryPipeline {
         }
         let mut writes = store.write_batch();
         bodies.iter().for_each(|body| writes.mark_in_flight(body.id, &body.outgoing));
+        bodies.iter().for_each(|body| count_chunk(body, &mut writes));
         self.charge(&batch.device, &bodies, &mut writes)?;
         writes.commit(bodies.iter().filter_map(|body| body.outgoing.sequence).max())?;
         let mut backlog = self.backlog();
@@ -142,5 +144,16 @@ impl DeliveryPipeline {
         let done = self.sender.store.work(device, day)?;
         writes.set_work(device, day, tries.fold(done, u64::saturating_add));
         Ok(())
+    }
+}
+
+/// Notes the chunk of `body` in the queue, which reveals a private store from an older copy.
+fn count_chunk(body: &InFlightBody, writes: &mut WriteBatch<'_>) {
+    if let Some(stream) = body.outgoing.entries.first().and_then(chunk_stream)
+        && let Some(batch) = body.sealed.body.payload.reading().and_then(|data| data.sealed_batch())
+    {
+        let next =
+            NextChunk { sequence: batch.chunk.saturating_add(1), device: Some(stream.device) };
+        writes.set_next_chunk(&stream.name, next);
     }
 }

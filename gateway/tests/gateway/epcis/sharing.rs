@@ -135,8 +135,8 @@ async fn a_source_stops_at_a_chunk_that_differs_from_the_ledger() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unreachable_source_is_named_and_read_again_after_a_loss_of_its_chunks() {
-    let (fleet, far) = (Fleet::start(Readers::Open, &[20, 21]).await, TestNetwork::new());
+async fn an_unreachable_source_is_named_and_followed_across_a_loss_of_its_chunks() {
+    let (fleet, far) = (Fleet::start(Readers::Open, &[20, 21, 22]).await, TestNetwork::new());
     let (farm, shop) = (Company::new(&fleet.network, "farm", 20), Company::new(&far, "shop", 21));
     follow(&fleet, &shop, &farm, "farm/epcis").await;
     let there = open(far.config(fleet.api.url()), 8, &Clock::default()).await;
@@ -155,9 +155,20 @@ async fn an_unreachable_source_is_named_and_read_again_after_a_loss_of_its_chunk
     assert!(events == "a" && warnings.contains("source farm"), "{events}: {warnings}");
     assert!(warnings.contains("the result can be incomplete"), "{warnings}");
 
-    // The next event gets the sequence of the lost chunk.
-    std::fs::remove_dir_all(fleet.network.path("gateway/private")).unwrap();
+    fleet.network.forget("gateway/private");
     publish("b", "a b").await;
+    assert!(!shop.trace(&there).await.1.contains("gap"), "the follower has the lost chunk");
+
+    let late = TestNetwork::new();
+    let mart = Company::new(&late, "mart", 22);
+    follow(&fleet, &mart, &farm, "farm/epcis").await;
+    let here = fleet.network.gateway(fleet.api.url()).await;
+    let later = open(late.config(fleet.api.url()), 7, &Clock::default()).await;
+    wait_for_source(&mart, &later, "following").await;
+    let (events, warnings) = mart.trace(&later).await;
+    assert!(events == "b" && warnings.contains("source farm: gap"), "{events}: {warnings}");
+    later.shutdown().await;
+    here.shutdown().await;
     there.shutdown().await;
     fleet.node.shutdown().await;
 }
