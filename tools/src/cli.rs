@@ -6,10 +6,10 @@ use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::{
     commands::{
-        address, agree, balance, bench, committee, completions, config, context, dev, device,
-        doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key, label,
-        market, network, node, org, peer, post, proof, read, recovery, rotate, send, sql, status,
-        streams, tail, token, trace, verify,
+        address, agree, backup, balance, bench, committee, completions, config, context, dev,
+        device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key,
+        label, market, network, node, org, peer, post, proof, read, recovery, restore, rotate,
+        send, sql, status, streams, tail, token, trace, verify,
     },
     devices::names::nearby_registry,
     failure::EXIT_CODES,
@@ -67,6 +67,10 @@ pub(crate) enum Command {
     Network(network::Args),
     /// Run a gateway that accepts readings from devices over MQTT, HTTP and CoAP
     Gateway(gateway::Args),
+    /// Write all files of a running or stopped gateway, seller or buyer into one file
+    Backup(backup::Args),
+    /// Put the files of such a backup back, on this or on another host
+    Restore(restore::Args),
     /// Add, claim, list, disable, replace and sell devices
     Device(device::Args),
     /// Request, give and revoke access to devices
@@ -150,6 +154,7 @@ impl Command {
     /// Whether the command must fail if the selected context is unusable.
     pub(crate) const fn uses_context(&self) -> bool {
         !matches!(self, Self::Context(_) | Self::Dev(_) | Self::Node(_) | Self::Gateway(_))
+            && !matches!(self, Self::Backup(_) | Self::Restore(_))
     }
 }
 

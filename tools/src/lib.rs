@@ -15,6 +15,7 @@
 pub mod account;
 mod agreements;
 mod args;
+mod backup;
 mod cli;
 mod commands;
 mod data;
@@ -89,6 +90,8 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Committee(args) => committee::run(args, output).await,
         Command::Network(args) => commands::network::run(args, output).await,
         Command::Gateway(args) => gateway::run(args, output).await,
+        Command::Backup(args) => commands::backup::run(args, output),
+        Command::Restore(args) => commands::restore::run(&args, output),
         Command::Device(args) => device::run(args, output).await,
         Command::Grant(args) => grant::run(args, output).await,
         Command::Org(args) => org::run(args, output).await,

@@ -14,16 +14,15 @@ use std::{
 };
 
 use serde_json::json;
-use weft_gateway::{Addresses, Config, config::SealMode};
-use weft_node::{Setting, config::LogConfig};
+use weft_gateway::{Addresses, Config, GatewayFiles, config::SealMode};
+use weft_node::config::LogConfig;
 
 use crate::{
-    args::parse_setting,
     devices::private::ensure_endpoint,
     failure::Failure,
     output::Output,
     service::{
-        gateway::{follow_device_commands, load, open, ready},
+        gateway::{FileArgs, open, ready},
         logs,
     },
     signals::shutdown_signal,
@@ -50,25 +49,15 @@ fn after_help() -> String {
 #[derive(Debug, clap::Args)]
 #[command(after_help = after_help())]
 pub(crate) struct Args {
-    /// Configuration file (TOML) with the same settings as --set [default: none]
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
     /// API address of the node to post through; several, separated by commas, fail over [default:
     /// 127.0.0.1:14265, then 127.0.0.1:4811]
     #[arg(long, value_name = "URL", env = "WEFT_NODE")]
     node: Option<String>,
-    /// Registry file with the devices, created by `weft device`
-    #[arg(long, value_name = "FILE")]
-    devices: Option<String>,
-    /// Directory of the message queue
-    #[arg(long, value_name = "DIR")]
-    data_dir: Option<String>,
-    /// Key file of the gateway, created if it is missing; or a key URI
-    #[arg(long, value_name = "FILE")]
-    key: Option<String>,
-    /// Override any setting; the error for an unknown name lists the existing ones
-    #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = parse_setting)]
-    set: Vec<Setting>,
+    #[command(flatten)]
+    files: FileArgs,
+    /// Note that a missing file or directory of the gateway is gone on purpose, and exit
+    #[arg(long, value_name = "PATH")]
+    forget: Vec<PathBuf>,
     /// Log filter: a level such as debug, or TARGET=LEVEL, separated by commas
     #[arg(long, value_name = "FILTER", default_value = "info")]
     log: String,
@@ -76,10 +65,16 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     logs::start(Some(&args.log), &LogConfig::default())?;
-    let (_, mut config) = load(args.config.as_deref(), &args.settings())?;
-    if args.devices.is_none() {
-        follow_device_commands(&mut config, output);
+    let config = args.files.load(args.node.as_deref(), output)?;
+    let files = GatewayFiles::of(&config);
+    if !args.forget.is_empty() {
+        files.forget(&args.forget)?;
+        let paths = Vec::from_iter(args.forget.iter().map(|path| path.display().to_string()));
+        let text = || format!("the gateway now starts without {}", paths.join(", "));
+        return output.show(&json!({ "forgotten": paths }), text);
     }
+    // Before a missing file is created anew.
+    files.check()?;
     let is_fleet = config.queue.seal == SealMode::Fleet;
     let fleet = is_fleet.then(|| ensure_endpoint(&config.gateway.devices_file)).transpose()?;
     let mut ended = pin!(shutdown_signal());
@@ -99,26 +94,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Err(_) => Ok(()),
         Ok(()) => tokio::select! {
             asked = ended.as_mut() => asked,
-            cause = gateway.failed() => Err(Failure::failed(cause)
-                .next("restart the gateway; all acknowledged messages are on disk")),
+            cause = gateway.failed() => Err(match files.check() {
+                Ok(()) => Failure::failed(cause)
+                    .next("restart the gateway; all acknowledged messages are on disk"),
+                Err(_) => Failure::failed(cause),
+            }),
         },
     };
     is_stopping.store(true, Ordering::Relaxed);
     gateway.shutdown().await;
     printed.and(asked)
-}
-
-impl Args {
-    fn settings(&self) -> Vec<Setting> {
-        let flags = [
-            ("gateway.node", &self.node),
-            ("gateway.devices_file", &self.devices),
-            ("gateway.data_dir", &self.data_dir),
-            ("gateway.key_file", &self.key),
-        ];
-        let given = flags
-            .into_iter()
-            .filter_map(|(key, value)| value.as_deref().map(|value| Setting::new(key, value)));
-        given.chain(self.set.iter().cloned()).collect()
-    }
 }

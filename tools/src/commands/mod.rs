@@ -2,6 +2,7 @@
 
 pub(crate) mod address;
 pub(crate) mod agree;
+pub(crate) mod backup;
 pub(crate) mod balance;
 pub(crate) mod bench;
 pub(crate) mod committee;
@@ -31,6 +32,7 @@ pub(crate) mod post;
 pub(crate) mod proof;
 pub(crate) mod read;
 pub(crate) mod recovery;
+pub(crate) mod restore;
 pub(crate) mod rotate;
 pub(crate) mod send;
 pub(crate) mod sql;

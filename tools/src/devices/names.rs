@@ -6,7 +6,10 @@ use std::{
 };
 
 use weft_core::{address::Address, keys::Sign as _};
-use weft_gateway::device::{Claim, Claims, DeviceName, Registrar};
+use weft_gateway::{
+    GatewayFiles,
+    device::{Claim, Claims, DeviceName, Registrar},
+};
 
 use super::private::Credential;
 use crate::{
@@ -23,10 +26,10 @@ const REGISTRY: &str = "devices.toml";
 pub(crate) const DEV_REGISTRY: &str = "weft-dev/devices.toml";
 
 /// File beside a registry with the id of the account of the gateway that started last.
-pub(crate) const GATEWAY_FILE: &str = "gateway.id";
+pub(crate) const GATEWAY_FILE: &str = GatewayFiles::ACCOUNT;
 
 /// Folder beside a registry with the keys with which its companies follow each other.
-pub(crate) const READER_KEYS: &str = "trace-keys";
+pub(crate) const READER_KEYS: &str = GatewayFiles::READER_KEYS;
 /// Key files of a gateway beside its registry: the default, and that of `weft dev`.
 const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
 

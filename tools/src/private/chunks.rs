@@ -33,6 +33,8 @@ pub(crate) struct ChunkReader<'a> {
     query: ChunkQuery,
     client: AccessClient,
     has_warned: bool,
+    /// The chunk after the last gap; 0 without a gap.
+    pub(crate) gap_end: u64,
     output: Output,
 }
 
@@ -72,7 +74,7 @@ impl<'a> ChunkReader<'a> {
         output: Output,
     ) -> Result<Self, AccessClientError> {
         let client = gateway.connect(device, Query::Chunks(query.clone())).await?;
-        Ok(Self { gateway, device, query, client, has_warned: false, output })
+        Ok(Self { gateway, device, query, client, has_warned: false, gap_end: 0, output })
     }
 
     /// The account that posts the batches.
@@ -101,9 +103,13 @@ impl<'a> ChunkReader<'a> {
                     (excerpt.body, excerpt.batch, None)
                 }
                 Ok(ChunkEvent::Pruned(first)) => {
-                    self.output
-                        .note(&format!("note: the gateway has deleted the chunks before {first}"));
-                    self.query.next = first;
+                    let (stream, from) = (&self.query.stream, self.query.next);
+                    self.output.note(&format!(
+                        "note: gap in {stream}: the gateway has deleted the chunks {from} to {}, \
+                         or lost them in a restore; their readings are missing",
+                        first - 1
+                    ));
+                    (self.query.next, self.gap_end) = (first, first);
                     continue;
                 }
                 Ok(_) if self.query.follow => continue,

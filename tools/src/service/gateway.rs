@@ -1,7 +1,7 @@
 //! Start of a gateway, for `weft gateway` and `weft dev`.
 
 use std::{
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -10,7 +10,9 @@ use std::{
 
 use serde_json::json;
 use weft_core::keys::Sign as _;
-use weft_gateway::{Addresses, Config, Gateway, StartError, device::Registry};
+use weft_gateway::{
+    Addresses, Config, FilesError, Gateway, GatewayFiles, StartError, device::Registry,
+};
 use weft_keys::RetryingKey;
 use weft_node::{
     Setting,
@@ -18,7 +20,7 @@ use weft_node::{
 };
 
 use crate::{
-    args::environment,
+    args::{environment, parse_setting},
     devices::names::{GATEWAY_FILE, nearby_registry},
     failure::Failure,
     key_source,
@@ -27,6 +29,51 @@ use crate::{
 
 /// Prefix of environment variables with settings of a gateway.
 const ENVIRONMENT_PREFIX: &str = "WEFT_GATEWAY_";
+
+/// Arguments by which a gateway finds its files.
+#[derive(Debug, clap::Args)]
+pub(crate) struct FileArgs {
+    /// Configuration file (TOML) with the same settings as --set [default: none]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Registry file with the devices, created by `weft device`
+    #[arg(long, value_name = "FILE")]
+    devices: Option<String>,
+    /// Directory of the message queue
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<String>,
+    /// Key file of the gateway, created if it is missing; or a key URI
+    #[arg(long, value_name = "FILE")]
+    key: Option<String>,
+    /// Override any setting; the error for an unknown name lists the existing ones
+    #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = parse_setting)]
+    set: Vec<Setting>,
+}
+
+impl FileArgs {
+    /// Loads the settings that `weft gateway` has with these arguments and `node`.
+    pub(crate) fn load(&self, node: Option<&str>, output: Output) -> Result<Config, Failure> {
+        let flags = [
+            ("gateway.node", node),
+            ("gateway.devices_file", self.devices.as_deref()),
+            ("gateway.data_dir", self.data_dir.as_deref()),
+            ("gateway.key_file", self.key.as_deref()),
+        ];
+        let given = flags.into_iter().filter_map(|(key, value)| Some(Setting::new(key, value?)));
+        let given = Vec::from_iter(given.chain(self.set.iter().cloned()));
+        let (_, mut config) = load(self.config.as_deref(), &given)?;
+        if self.devices.is_none() {
+            follow_device_commands(&mut config, output);
+        }
+        Ok(config)
+    }
+}
+
+impl From<FilesError> for Failure {
+    fn from(error: FilesError) -> Self {
+        Self::usage(error)
+    }
+}
 
 /// Loads and checks the settings of a gateway.
 pub(crate) fn load(
@@ -62,8 +109,9 @@ fn path_problem(Config { gateway, tls, .. }: &Config) -> Option<(&'static str, S
     })
 }
 
-/// Checks the files of a gateway. A missing key file is valid, because the first start creates it.
+/// Checks the files of a gateway. The key file may be missing before the first start.
 pub(crate) fn check(config: &Config) -> Result<(), Failure> {
+    GatewayFiles::of(config).check()?;
     if !key_source::is_missing_file(&config.gateway.key_file) {
         key_source::open(&config.gateway.key_file)?;
     }
@@ -77,6 +125,7 @@ pub(crate) async fn open(
     is_stopping: Arc<AtomicBool>,
     output: Output,
 ) -> Result<Gateway, Failure> {
+    GatewayFiles::of(&config).check()?;
     let file = &config.gateway.key_file;
     if key_source::create_missing_file(file)? {
         output.note(&format!("created the gateway's key in {}; keep the file", file.display()));
@@ -94,7 +143,7 @@ pub(crate) async fn open(
 
 /// Selects the registry of `weft dev` in place of the default, if `weft device new` in this folder
 /// has added devices to its demo device.
-pub(crate) fn follow_device_commands(config: &mut Config, output: Output) {
+fn follow_device_commands(config: &mut Config, output: Output) {
     let (file, nearby) = (&mut config.gateway.devices_file, nearby_registry());
     let has_added = || Registry::load(nearby).is_ok_and(|registry| registry.devices.len() > 1);
     if *file == Config::default().gateway.devices_file && file != nearby && has_added() {

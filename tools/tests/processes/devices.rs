@@ -1,5 +1,6 @@
 //! `weft device`, `weft grant` and `weft org` on `weft dev`: the life of one sensor.
 
+mod backup;
 mod names;
 mod private;
 mod sharing;
@@ -263,7 +264,7 @@ fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
     dev.until_answer("thermo-1", token, 201);
     dev.run(&format!("device retire {sensor} --yes {BOB}")).ok();
     dev.until_answer("thermo-1", token, 401);
-    fs::remove_file(dev.path("weft-dev/claimed.toml")).unwrap();
+    fs::write(dev.path("weft-dev/claimed.toml"), "").unwrap();
     dev.until_answer("thermo-1", token, 201);
 }
 

@@ -114,7 +114,14 @@ impl SealedReader {
                     self.next += 1;
                     return Ok(Some(Vec::from_iter(record)));
                 }
-                Ok(Some(ChunkEvent::Pruned(first))) => self.next = first,
+                Ok(Some(ChunkEvent::Pruned(first))) => {
+                    let (from, last) = (self.next, first - 1);
+                    self.output.note(&format!(
+                        "note: gap: the gateway has deleted the chunks {from} to {last}, or lost \
+                         them in a restore"
+                    ));
+                    self.next = first;
+                }
                 Ok(Some(ChunkEvent::UpToDate)) if !self.dialer.query.follow => return Ok(None),
                 Ok(Some(ChunkEvent::UpToDate) | None) => return Ok(Some(Vec::new())),
                 Ok(Some(_)) => {

@@ -26,10 +26,11 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 16] = [
+pub(super) const NAMES: [&str; 17] = [
     "gateway",
     "gateway.key",
     GATEWAY_FILE,
+    weft_gateway::GatewayFiles::LIST,
     "devices.toml",
     "devices.toml.lock",
     "devices.toml.new",

@@ -6,7 +6,7 @@
 use std::{
     cell::RefCell,
     collections::VecDeque,
-    fs,
+    fs, mem,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -53,6 +53,8 @@ struct Progress {
     /// The position after each reading that the seller has not reported yet. The seller's queue
     /// limits their number. `None` after a missed report.
     pending: Option<VecDeque<Position>>,
+    /// The chunk after the last gap of the private stream.
+    gap_end: u64,
 }
 
 /// The file of the cursor for the records in `dir`.
@@ -82,8 +84,11 @@ impl PrivateSource {
                     stored.iter().filter(|(chunk, _)| *chunk >= sold).map(|(_, count)| count);
                 Position { skip: position.skip + later.sum::<u64>(), ..position }
             });
-        let progress =
-            Progress { cursor: Cursor { source, sold, position }, pending: Some(VecDeque::new()) };
+        let progress = Progress {
+            cursor: Cursor { source, sold, position },
+            pending: Some(VecDeque::new()),
+            gap_end: 0,
+        };
         Ok(Self { access, file, progress: RefCell::new(progress) })
     }
 
@@ -104,6 +109,12 @@ impl PrivateSource {
     ) -> Result<(), Failure> {
         let mut sold = self.progress.borrow().cursor.position.skip;
         while let Some((posted, readings)) = reader.next().await? {
+            if mem::replace(&mut self.progress.borrow_mut().gap_end, reader.gap_end)
+                < reader.gap_end
+            {
+                // The sold readings that remain to be skipped were in the gap.
+                sold = 0;
+            }
             for (skip, opened) in (1..).zip(readings) {
                 if sold > 0 {
                     sold -= 1;
@@ -120,17 +131,19 @@ impl PrivateSource {
 
     /// Moves the cursor over a chunk that is for sale.
     pub(super) fn handle_published(&self, chunk: u64, readings: u16) -> Result<(), Failure> {
-        let Progress { cursor, pending } = &mut *self.progress.borrow_mut();
+        let Progress { cursor, pending, gap_end } = &mut *self.progress.borrow_mut();
         if chunk > cursor.sold {
             *pending = None;
         }
         let Some(pending) = pending.as_mut().filter(|_| chunk == cursor.sold) else {
             return Ok(());
         };
+        // A start cannot count readings across a gap, so the cursor does not lag there.
+        let is_due = cursor.position.chunk < *gap_end;
         cursor.position =
             pending.drain(..usize::from(readings)).next_back().unwrap_or(cursor.position);
         cursor.sold += 1;
-        if cursor.sold.is_multiple_of(CURSOR_PERIOD) { self.save(cursor) } else { Ok(()) }
+        if is_due || cursor.sold.is_multiple_of(CURSOR_PERIOD) { self.save(cursor) } else { Ok(()) }
     }
 
     fn save(&self, cursor: &Cursor) -> Result<(), Failure> {

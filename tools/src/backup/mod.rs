@@ -1,0 +1,82 @@
+//! Backup file: a tar archive of the files of a service, followed by a digest.
+//!
+//! ```text
+//! weft-backup.json   format, kind of service, time, and the places
+//! files/NAME[/..]    one file or folder per place
+//! digest 32          H("weft.bak", all bytes before), after the end of the archive
+//! ```
+//!
+//! The digest detects damage. It has no key, so it does not show who made the file.
+
+mod extract;
+mod restore;
+#[cfg(test)]
+#[cfg(unix)]
+mod tests;
+mod write;
+
+use std::{
+    io::{self, Write},
+    path::{Component, Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+use weft_core::digest::Hasher;
+
+pub(crate) use self::{
+    restore::{Existing, restore},
+    write::Backup,
+};
+
+const MANIFEST: &str = "weft-backup.json";
+const FILES: &str = "files";
+const FORMAT: u32 = 1;
+
+/// First entry of the archive.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Manifest {
+    format: u32,
+    /// `gateway` or `market`.
+    pub(crate) kind: String,
+    /// In ms since the Unix epoch.
+    pub(crate) time: u64,
+    pub(crate) places: Vec<Place>,
+}
+
+/// A file or folder of the service.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Place {
+    /// Name in the archive, and in the folder of `--to`.
+    name: String,
+    /// Absolute path at the time of the backup.
+    pub(crate) path: PathBuf,
+}
+
+/// Writer that passes its bytes on, and computes their digest.
+struct DigestWriter<W> {
+    inner: W,
+    hasher: Hasher,
+}
+
+impl<W> DigestWriter<W> {
+    fn new(inner: W) -> Self {
+        Self { inner, hasher: Hasher::personal(b"weft.bak") }
+    }
+}
+
+impl<W: Write> Write for DigestWriter<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = self.inner.write(bytes)?;
+        self.hasher.update(bytes.split_at(count).0);
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+/// Whether `path` stays below the folder that it is joined to.
+fn is_below(path: &Path) -> bool {
+    path.components().all(|part| matches!(part, Component::Normal(_)))
+}

@@ -1,0 +1,133 @@
+//! Writer of backup files.
+//!
+//! Invariant: the file has mode 0600 from its creation on, and gets its name only when complete.
+
+use std::{
+    fs::{self, File},
+    io::{self, BufWriter, Read, Write as _},
+    path::{self, Path, PathBuf},
+};
+
+use tar::{Builder, EntryType, Header};
+use weft_client::host::machine_time;
+use weft_durable::{SnapshotEntry, snapshot_files};
+
+use super::{DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place};
+use crate::failure::Failure;
+
+/// The files of a service at one instant.
+pub(crate) struct Backup {
+    pub(crate) manifest: Manifest,
+    entries: Vec<SnapshotEntry>,
+}
+
+impl Backup {
+    /// Takes a snapshot of `paths`. A restore creates them in this order.
+    pub(crate) fn take(kind: &str, paths: &[PathBuf]) -> Result<Self, Failure> {
+        let unreadable = |error: io::Error| {
+            Failure::failed(format!("cannot read the files: {error}"))
+                .next("run this as the user of the service; a large store needs a high `ulimit -n`")
+        };
+        let paths = paths.iter().map(|path| resolve(path)).collect::<io::Result<Vec<_>>>();
+        let (paths, mut places) = (paths.map_err(unreadable)?, Vec::<Place>::new());
+        for path in &paths {
+            let is_inside = paths.iter().any(|other| other != path && path.starts_with(other));
+            if is_inside || places.iter().any(|place| place.path == *path) {
+                continue;
+            }
+            let mut name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            while name.is_empty() || places.iter().any(|place| place.name == name) {
+                name.insert(0, '_');
+            }
+            places.push(Place { name, path: path.clone() });
+        }
+        let roots = Vec::from_iter(places.iter().map(|place| place.path.clone()));
+        let entries = snapshot_files(&roots).map_err(unreadable)?;
+        let (kind, time) = (kind.to_owned(), machine_time().as_millis());
+        Ok(Self { manifest: Manifest { format: FORMAT, kind, time, places }, entries })
+    }
+
+    /// Creates `file`, or replaces an earlier backup. Returns the size in bytes.
+    pub(crate) fn write(&self, file: &Path) -> Result<u64, Failure> {
+        let unwritable = |error: io::Error| {
+            Failure::failed(format!("cannot write {}: {error}", file.display()))
+                .next("select a writable folder with free space")
+        };
+        let path = resolve(file).map_err(unwritable)?;
+        if let Some(place) = self.manifest.places.iter().find(|it| path.starts_with(&it.path)) {
+            let (file, place) = (file.display(), place.path.display());
+            return Err(Failure::usage(format!("{file} would be a part of {place}"))
+                .next("select a file outside of the service's files"));
+        }
+        if !is_replaceable(&path) {
+            return Err(Failure::usage(format!("{} exists, and is no backup", file.display()))
+                .next("select another name"));
+        }
+        let write = || {
+            let mut draft = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(&path))?;
+            self.pack(draft.as_file_mut())?;
+            draft.as_file().sync_all()?;
+            weft_durable::rename(draft.path(), &path)?;
+            draft.disable_cleanup(true);
+            Ok(draft.as_file().metadata()?.len())
+        };
+        write().map_err(unwritable)
+    }
+
+    fn pack(&self, file: &mut File) -> io::Result<()> {
+        let mut archive = Builder::new(DigestWriter::new(BufWriter::new(file)));
+        let header = |kind, mode, size| {
+            let mut header = Header::new_gnu();
+            header.set_entry_type(kind);
+            header.set_mode(mode);
+            header.set_size(size);
+            header.set_mtime(self.manifest.time / 1_000);
+            header
+        };
+        let manifest = serde_json::to_vec_pretty(&self.manifest)?;
+        let mut first = header(EntryType::Regular, 0o600, manifest.len() as u64);
+        archive.append_data(&mut first, MANIFEST, manifest.as_slice())?;
+        for entry in &self.entries {
+            let place = self.manifest.places.get(entry.root).expect("each root is a place");
+            let name = Path::new(FILES).join(&place.name).join(&entry.name);
+            let name = PathBuf::from_iter(name.components());
+            let Some((size, bytes)) = entry.content()? else {
+                let mut folder = header(EntryType::Directory, entry.mode, 0);
+                archive.append_data(&mut folder, name, io::empty())?;
+                continue;
+            };
+            let mut bytes = bytes.take(size);
+            archive.append_data(
+                &mut header(EntryType::Regular, entry.mode, size),
+                &name,
+                &mut bytes,
+            )?;
+            if bytes.limit() > 0 {
+                return Err(io::Error::other(format!("{} has shrunk; try again", name.display())));
+            }
+        }
+        let DigestWriter { mut inner, hasher } = archive.into_inner()?;
+        inner.write_all(&hasher.finish())?;
+        inner.flush()
+    }
+}
+
+/// Returns the absolute path without `..`. Keeps a link that is the last part.
+fn resolve(path: &Path) -> io::Result<PathBuf> {
+    let path = path::absolute(path)?;
+    match path.parent().zip(path.file_name()) {
+        Some((parent, name)) => Ok(fs::canonicalize(parent)?.join(name)),
+        None => fs::canonicalize(path),
+    }
+}
+
+/// Whether `path` is missing, an empty file, or a backup.
+fn is_replaceable(path: &Path) -> bool {
+    let Ok(found) = path.symlink_metadata() else { return true };
+    let mut start = [0; MANIFEST.len()];
+    let mut is_backup = || {
+        let read = File::open(path).and_then(|mut file| file.read_exact(&mut start));
+        read.is_ok() && start == MANIFEST.as_bytes()
+    };
+    found.is_file() && (found.len() == 0 || is_backup())
+}

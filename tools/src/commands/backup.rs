@@ -1,0 +1,80 @@
+//! `weft backup`: writes all files of a running or stopped gateway, seller or buyer into one file.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use weft_gateway::GatewayFiles;
+use weft_keys::Location;
+
+use crate::{
+    account::beside, backup::Backup, failure::Failure, output::Output, service::gateway::FileArgs,
+};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    service: Service,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Service {
+    /// Back up a gateway: its key, registry files, queue and stores. Use the flags of the gateway
+    Gateway {
+        /// File to write; it contains secrets. An earlier backup is replaced
+        file: PathBuf,
+        #[command(flatten)]
+        files: FileArgs,
+    },
+    /// Back up the directory of a seller or buyer, without the key of the account
+    Market {
+        /// File to write; it contains secrets. An earlier backup is replaced
+        file: PathBuf,
+        /// Directory with the records of sales and purchases
+        #[arg(long, value_name = "DIR", default_value = "weft-market")]
+        dir: PathBuf,
+    },
+}
+
+pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let (file, backup) = match args.service {
+        Service::Gateway { file, files } => (file, take_gateway(&files, output)?),
+        Service::Market { file, dir } => (file, take_market(&dir, output)?),
+    };
+    let (bytes, manifest) = (backup.write(&file)?, &backup.manifest);
+    let places = Vec::from_iter(manifest.places.iter().map(|it| it.path.display().to_string()));
+    let file = file.display().to_string();
+    let value = json!({ "file": file, "kind": manifest.kind, "time": manifest.time,
+        "bytes": bytes, "places": places });
+    output.show(&value, || {
+        format!("wrote {file}, {bytes} bytes; keep it secret. It has:\n  {}", places.join("\n  "))
+    })
+}
+
+fn take_gateway(args: &FileArgs, output: Output) -> Result<Backup, Failure> {
+    let config = args.load(None, output)?;
+    let (own, tls) = (&config.gateway, &config.tls);
+    let (mut paths, _lock) = GatewayFiles::of(&config).all()?;
+    if !paths.contains(&own.data_dir) {
+        return Err(Failure::usage(format!("{} has no queue", own.data_dir.display()))
+            .next("pass the flags and the environment with which the gateway has run"));
+    }
+    if !Location::of(&own.key_file).is_file() {
+        output.note("note: the backup lacks the key, which is no file; back it up at its source");
+    }
+    let of_key = [".account", ".next"].map(|ending| beside(&own.key_file, ending));
+    let named = [&own.ca_file, &tls.certificate_file, &tls.key_file].map(Clone::clone);
+    let more = of_key.into_iter().chain(named).chain(args.config.clone());
+    paths.extend(more.filter(|path| path.is_file()));
+    Backup::take("gateway", &paths)
+}
+
+fn take_market(dir: &Path, output: Output) -> Result<Backup, Failure> {
+    let mut names = dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name());
+    let is_record = |name: &str| name.starts_with("sell-") || name.starts_with("buy-");
+    if !names.any(|name| is_record(&name.to_string_lossy())) {
+        return Err(Failure::usage(format!("{} has no sale or purchase", dir.display()))
+            .next("pass the --dir of the seller or buyer"));
+    }
+    output.note("note: the backup lacks the key of the account; back that key up once");
+    Backup::take("market", &[dir.to_owned()])
+}
