@@ -47,7 +47,12 @@ use self::{
     interface::{Context, Shared, Tables, Timers},
     restore::{Restored, stored_epoch},
 };
-use crate::{time::Time, tx::SealedBody, units::CommitIndex};
+use crate::{
+    digest::NodeId,
+    time::{Span, Time},
+    tx::SealedBody,
+    units::CommitIndex,
+};
 
 pub(crate) use self::dag::{IdHasher, IdMap};
 
@@ -144,6 +149,23 @@ impl Machine {
         self.shared.prune_below = commit;
     }
 
+    /// Sets the time that the own checkpoints of the next inputs state. Timers keep the time of
+    /// [`Self::handle`], so a step of the wall clock neither fires nor delays one. Without this
+    /// call, checkpoints state that time too.
+    pub const fn set_wall_time(&mut self, time: Time) {
+        self.shared.wall_time = Some(time);
+    }
+
+    /// Guards the start with a store that can be an old copy; call it before the first input.
+    ///
+    /// A validator that is a quorum alone signs nothing until each of `peers` has reported its last
+    /// commit, and until it has reached these commits. It waits `patience` for a silent peer, or
+    /// without an end if the store `is_copy`. Another validator waits only if the store `is_copy`,
+    /// only for peers outside the committee, and at most `patience` for a silent one.
+    pub fn check_peers(&mut self, peers: &[NodeId], is_copy: bool, patience: Span) {
+        self.components.begin_peer_check(peers, is_copy, self.now + patience, &self.shared);
+    }
+
     /// Guards the start with an empty store; call it before the first input. A node that
     /// `has_peers` refuses submissions until it has reached the commit of one peer. A validator
     /// that is a quorum alone cannot tell a new network from a lost disk. Without
@@ -162,7 +184,10 @@ impl Machine {
 
     /// The state of local submissions.
     pub fn submission_status(&self) -> SubmissionStatus {
+        let Components { join, execution, .. } = &self.components;
         SubmissionStatus {
+            awaited_peer: join.peers.awaited_peer(),
+            awaited_commit: join.peers.awaited_commit(execution.anchor.index),
             open_bodies: self.components.open_bodies.len(),
             is_joining: self.components.is_joining(),
             lacks_chain: self.components.lacks_chain(),
@@ -180,6 +205,7 @@ impl Machine {
         let Self { shared, components, random, now, .. } = self;
         let (epoch, lacks_chain) =
             (components.epoch_status(shared, *now), components.lacks_chain());
+        let is_checking_peers = components.is_checking_peers();
         let Components { network, mempool, dag, consensus, execution, sync, .. } = components;
         let (committee, validator) = (&shared.committee, consensus.validator.as_ref());
         let (certified, anchor) = (execution.certifier.certified(), execution.anchor.round);
@@ -203,9 +229,14 @@ impl Machine {
             unordered: dag.citations.len(),
             sync: sync.status(execution.chain.last().index),
             lowest: execution.floor.commit,
-            signing: validator.map_or(Signing::Follower, |validator| {
-                if lacks_chain { Signing::Observer } else { validator.signing(committee) }
-            }),
+            signing: match validator.map(|validator| validator.signing(committee)) {
+                None => Signing::Follower,
+                Some(_) if lacks_chain => Signing::Observer,
+                Some(Signing::Active) if is_checking_peers => {
+                    Signing::Asking { answered: 0, quorum: committee.quorum() }
+                }
+                Some(signing) => signing,
+            },
             signs_from: validator.and_then(Validator::signs_from),
             convicted: consensus.convicted.iter().copied().collect(),
             live_count: dag.tangle.count(),

@@ -88,6 +88,7 @@ impl Restored {
             epoch,
             horizons: tables.horizons(),
             prune_below: CommitIndex::ZERO,
+            wall_time: None,
         };
         let mut execution = read_execution(&shared, &mut tables);
         let engine = read_engine(&shared, &tables);
@@ -141,6 +142,7 @@ impl Components {
         let (epoch, now) = (cx.shared.epoch.number(), cx.now);
         self.epochs.enter(epoch, self.execution.chain.vote(), now, &cx.tables());
         self.consensus.engine.accepted().for_each(|one| self.epochs.activity.note(one));
+        self.join.peers.is_quorum_alone = self.is_quorum_alone(cx.shared);
         self.dial_validators(cx);
         cx.timers.set(Timer::Epoch, now);
     }

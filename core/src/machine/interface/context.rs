@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) horizons: Horizons,
     /// Commits below this one are pruned whatever their age, because the disk is short of space.
     pub(crate) prune_below: CommitIndex,
+    /// The time for own checkpoints, if the clock of the timers is not the wall clock.
+    pub(crate) wall_time: Option<Time>,
 }
 
 impl Shared {

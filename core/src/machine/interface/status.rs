@@ -164,10 +164,14 @@ pub enum By {
 pub struct SubmissionStatus {
     /// Number of acknowledged bodies without a settled outcome.
     pub open_bodies: usize,
-    /// Whether the node started with an empty store, and refuses submissions so far.
+    /// Whether the node refuses submissions so far, because its store was empty or can be old.
     pub is_joining: bool,
     /// Whether the node signs nothing, because it could start a second chain.
     pub lacks_chain: bool,
     /// Number of public keys that the ledger needs and the store lacks.
     pub missing_keys: u64,
+    /// A configured peer whose report the validator needs before it signs.
+    pub awaited_peer: Option<NodeId>,
+    /// A commit of a configured peer that the validator must reach before it signs.
+    pub awaited_commit: Option<CommitIndex>,
 }

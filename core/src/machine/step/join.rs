@@ -1,7 +1,9 @@
-//! Joining: a node with an empty store learns from its peers whether the network has a chain.
+//! Joining: a node with an empty or old store learns from its peers how far the chain has come.
 
-use super::super::{components::Components, interface::Shared, sync::Join};
-use crate::units::CommitIndex;
+use alloc::collections::BTreeSet;
+
+use super::super::{components::Components, interface::Shared};
+use crate::{digest::NodeId, time::Time, units::CommitIndex};
 
 impl Components {
     /// Sets the conditions for a node that has neither executed nor signed anything.
@@ -16,12 +18,42 @@ impl Components {
         {
             return;
         }
-        let own = self.consensus.validator.iter().map(|validator| validator.author());
-        let is_quorum = shared.committee.weigh(own) >= shared.committee.quorum();
+        let is_quorum = self.is_quorum_alone(shared);
         let needs_chain = is_quorum && !may_start_chain;
         let awaits_peer = needs_chain || (has_peers && !is_quorum);
         let target = if awaits_peer { CommitIndex(u64::MAX) } else { CommitIndex::ZERO };
-        self.join = Join { target, needs_chain };
+        (self.join.target, self.join.needs_chain) = (target, needs_chain);
+    }
+
+    /// Selects the configured peers whose reports this validator needs before it signs.
+    pub(in crate::machine) fn begin_peer_check(
+        &mut self,
+        peers: &[NodeId],
+        is_copy: bool,
+        until: Time,
+        shared: &Shared,
+    ) {
+        let (is_alone, is_validator) =
+            (self.is_quorum_alone(shared), self.consensus.validator.is_some());
+        let configured: BTreeSet<NodeId> =
+            peers.iter().copied().filter(|peer| *peer != shared.own).collect();
+        let is_awaited = |peer: &NodeId| {
+            is_alone || (is_validator && is_copy && shared.committee.author_of(peer).is_none())
+        };
+        let awaited = configured.iter().copied().filter(is_awaited).collect();
+        self.join.peers.begin(configured, awaited, (!(is_alone && is_copy)).then_some(until));
+    }
+
+    pub(in crate::machine) fn is_quorum_alone(&self, shared: &Shared) -> bool {
+        let own = self.consensus.validator.as_ref().map(|validator| validator.author());
+        own.is_some() && shared.committee.weigh(own) >= shared.committee.quorum()
+    }
+
+    /// Whether a configured peer has, or can have, checkpoints of this validator that it lacks.
+    pub(in crate::machine) fn is_checking_peers(&self) -> bool {
+        let peers = &self.join.peers;
+        peers.awaited_peer().is_some()
+            || peers.awaited_commit(self.execution.anchor.index).is_some()
     }
 
     /// Notes the last commit of a peer.
@@ -30,7 +62,9 @@ impl Components {
     }
 
     pub(in crate::machine) fn is_joining(&self) -> bool {
-        self.execution.anchor.index < self.join.target || self.lacks_chain()
+        self.execution.anchor.index < self.join.target
+            || self.lacks_chain()
+            || self.is_checking_peers()
     }
 
     pub(in crate::machine) fn lacks_chain(&self) -> bool {

@@ -252,7 +252,7 @@ impl Components {
         self.send_frontier(&[peer], cx);
         self.consensus.send_newest(peer, cx);
         self.wake_key_sync(cx);
-        if self.is_joining() {
+        if self.is_joining() || self.join.peers.is_silent(&peer) {
             self.request_report(peer, cx);
         }
         let peers = &self.network.peers;

@@ -32,6 +32,9 @@ impl Components {
         }
         self.stop_if_unsupported(cx);
         self.pursue_handover(cx);
+        if self.join.peers.expire(cx.now) {
+            cx.timers.set(Timer::Pace, cx.now);
+        }
         let is_changing = self.epochs.closing.is_some() || self.epochs.next.is_some();
         cx.now + if is_changing { GRACE } else { POLL_EVERY }
     }
@@ -48,7 +51,7 @@ impl Components {
     }
 
     fn needs_report(&self, peer: &NodeId, cx: &Context<'_>) -> bool {
-        if self.is_joining() {
+        if self.is_joining() || self.join.peers.is_silent(peer) {
             return true;
         }
         let is_waiting = self.epochs.closing.is_some() || self.is_at_standstill(cx);
@@ -130,6 +133,8 @@ impl Components {
         let Some(bytes) = bytes.filter(|_| is_whole) else { return };
         if bytes.is_empty() {
             // A program of protocol 1 has no report.
+            self.join.peers.note(&peer, CommitIndex::ZERO);
+            cx.timers.set(Timer::Pace, cx.now);
             return self.lower_join_target(CommitIndex::ZERO);
         }
         let Ok(ReportAnswer { report, recovery, handovers }) = ReportAnswer::from_bytes(&bytes)
@@ -137,6 +142,7 @@ impl Components {
             return self.network.report_fault(peer, Fault::BadAnswer, cx);
         };
         self.epochs.reports.note(peer, report, cx.now);
+        self.join.peers.note(&peer, report.commit.index);
         if !report.is_syncing {
             self.lower_join_target(report.commit.index);
         }

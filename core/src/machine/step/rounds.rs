@@ -108,7 +108,7 @@ impl Components {
 
     /// The key of this validator, if it may sign. State sync pauses signing.
     fn signing_key(&self) -> Option<Arc<dyn Sign>> {
-        let is_paused = self.sync.is_active() || self.lacks_chain();
+        let is_paused = self.sync.is_active() || self.lacks_chain() || self.is_checking_peers();
         self.consensus.signing_key().filter(|_| !is_paused && self.epochs.may_sign())
     }
 
@@ -120,7 +120,7 @@ impl Components {
         let mut votes = self.execution.votes(VOTES_MAX - signals.len(), cx);
         let last_vote = votes.last().copied();
         votes.extend(signals);
-        let time = self.consensus.next_time(cx.now);
+        let time = self.consensus.next_time(cx.shared.wall_time.unwrap_or(cx.now));
         let content = Content {
             refs: self.consensus.engine.references(round),
             tips: self.tips_to_cite(round, cx),
