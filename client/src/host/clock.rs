@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::{Instant, sleep};
-use weft_core::time::Time;
+use weft_core::time::{Span, Time};
 
 use super::{ClientError, Finality, NodeClient, Status};
 
@@ -51,7 +51,19 @@ impl NodeClient {
             _ if agree(ledger, 0) => Some(0),
             // Both clocks say that the commit is old.
             Some(node) if agree(node, 0) && ledger < 0 => Some(node),
-            _ => self.fresh_ledger_time(last).await?.map(ahead),
+            _ => {
+                let mut fresh = self.fresh_ledger_time(last).await?;
+                let is_ahead = |(last, _): &(Finality, bool)| Some(ahead(last.time)) > node;
+                // After the validators' clocks were set back, the ledger time stands still. The
+                // first commits do not show that, because they have the times of older checkpoints.
+                if let Some((last, false)) = fresh.clone().filter(is_ahead)
+                    && node.is_some_and(|node| agree(node, 0))
+                {
+                    fresh = self.fresh_ledger_time(last).await?.or(fresh);
+                }
+                let stands = fresh.as_ref().is_some_and(|fresh| fresh.1 && is_ahead(fresh));
+                node.filter(|_| stands).or(fresh.map(|(last, _)| ahead(last.time)))
+            }
         };
         let wrong = node.zip(offset_ms).filter(|(node, offset)| !agree(*node, *offset));
         let node_problem = wrong.map(|(node, offset)| {
@@ -61,8 +73,12 @@ impl NodeClient {
         Ok(ClockComparison { offset_ms, node_problem })
     }
 
-    /// Waits for commits after `before`, and returns their time unless the node replays old ones.
-    async fn fresh_ledger_time(&self, mut before: Finality) -> Result<Option<u64>, ClientError> {
+    /// Waits for commits after `before`, and returns the last unless the node replays old ones.
+    /// Also returns whether their time stands still: each commit added only the minimum of 1 ms.
+    async fn fresh_ledger_time(
+        &self,
+        mut before: Finality,
+    ) -> Result<Option<(Finality, bool)>, ClientError> {
         let start = Instant::now();
         while start.elapsed() < FRESH_WAIT {
             sleep(FRESH_WAIT / 32).await;
@@ -72,7 +88,9 @@ impl NodeClient {
             {
                 before = finality;
             } else if finality.committed >= before.committed + FRESH_COMMITS {
-                return Ok(Some(finality.time));
+                let commits = finality.committed - before.committed;
+                let stands = finality.time.abs_diff(before.time) <= commits;
+                return Ok(Some((finality, stands)));
             }
         }
         Ok(None)
@@ -93,6 +111,21 @@ pub fn clock_problem(offset_ms: i64) -> Option<String> {
 /// System clock of this machine; the Unix epoch if the clock is set to an earlier time.
 pub fn machine_time() -> Time {
     to_time(SystemTime::now())
+}
+
+/// Time since the start of this machine. It includes suspends, and no step of the system clock.
+#[cfg(target_os = "linux")]
+pub fn machine_uptime() -> Span {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    Span::from_millis(time.tv_sec.unsigned_abs() * 1_000 + time.tv_nsec.unsigned_abs() / 1_000_000)
+}
+
+/// Time since the first call. It includes no step of the system clock.
+#[cfg(not(target_os = "linux"))]
+pub fn machine_uptime() -> Span {
+    static START: std::sync::OnceLock<std::time::Instant> = std::sync::OnceLock::new();
+    let elapsed = START.get_or_init(std::time::Instant::now).elapsed();
+    Span::from_millis(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// Converts a system time; the Unix epoch for an earlier one.

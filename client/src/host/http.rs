@@ -241,7 +241,7 @@ impl NodeClient {
         self.parsed(&self.read(response).await?)
     }
 
-    /// Returns the clock of the node's machine, rounded down to seconds; `None` if the response has
+    /// Returns the clock of the node, rounded down to seconds; `None` if the response has
     /// no date.
     pub async fn clock(&self) -> Result<Option<Time>, ClientError> {
         let response = self.probe("healthz").await?;

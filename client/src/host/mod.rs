@@ -43,6 +43,7 @@ pub mod codes;
 pub mod devices;
 mod error;
 mod events;
+pub mod expiry;
 mod final_answers;
 mod http;
 pub mod locks;
@@ -67,7 +68,9 @@ pub use answers::{
     Submitted, SubmittedBodies, Tips, TxDetails,
 };
 pub use body_view::{BodyView, ReadingView, TransferOutput};
-pub use clock::{CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time};
+pub use clock::{
+    CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time, machine_uptime,
+};
 pub use error::{ClientError, Problem};
 pub use events::{EventFilter, EventKinds, FeedEvent, FinalFeed, FinalReadings, NodeEvent};
 pub use final_answers::{

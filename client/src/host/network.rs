@@ -18,12 +18,14 @@
 //! ```
 
 mod answers;
+mod clock_command;
 mod recovery;
 
 pub use answers::{
     CommitInfo, ConfigInfo, EpochInfo, GovernorInfo, LastCommit, MemberInfo, NetworkInfo,
     ParamsInfo, PendingInfo, ProposalInfo, ValidatorInfo,
 };
+pub use clock_command::{AcceptClock, NodeClocks};
 pub use recovery::RecoveryCommand;
 use weft_core::epoch::EpochProofError;
 pub use weft_core::epoch::{Trust, TrustFileError};

@@ -28,6 +28,11 @@ impl GatewayClient {
         Self(self.0.with_token(token))
     }
 
+    /// Returns the metrics in OpenMetrics format.
+    pub async fn metrics(&self) -> Result<String, ClientError> {
+        self.0.metrics().await
+    }
+
     /// For the operator: sends a request to a device and returns its answer. Fails with the code
     /// `no_answer` after 10 s.
     pub async fn ask(

@@ -14,7 +14,9 @@ use crate::{
     DraftError,
     host::{
         ClientError,
-        network::{EpochInfo, NetworkInfo, RecoveryCommand, Trust, TrustError},
+        network::{
+            AcceptClock, EpochInfo, NetworkInfo, NodeClocks, RecoveryCommand, Trust, TrustError,
+        },
     },
 };
 
@@ -73,12 +75,37 @@ impl NodeClient {
         key: &dyn Sign,
         command: &RecoveryCommand,
     ) -> Result<(), ClientError> {
+        let request = self.sign_command(key, &command.to_bytes(), |at| command.message(at)).await?;
+        self.submit::<IgnoredAny>(&["v1", "network", "recovery"], request).await.map(drop)
+    }
+
+    /// Returns the time of the node and the system clock of its machine.
+    pub async fn clocks(&self) -> Result<NodeClocks, ClientError> {
+        self.json(&["v1", "clock"], &[]).await
+    }
+
+    /// Makes the node whose node key is `key` follow its system clock. Repeating it is safe.
+    pub async fn accept_clock(
+        &self,
+        key: &dyn Sign,
+        command: AcceptClock,
+    ) -> Result<NodeClocks, ClientError> {
+        let request = self.sign_command(key, &command.to_bytes(), |at| command.message(at)).await?;
+        self.submit(&["v1", "clock", "accept"], request).await
+    }
+
+    /// Returns the request for a command of the operator. `message` adds the node's challenge.
+    async fn sign_command(
+        &self,
+        key: &dyn Sign,
+        command: &[u8],
+        message: impl FnOnce(&[u8; 32]) -> Vec<u8>,
+    ) -> Result<Vec<u8>, ClientError> {
         let challenge = HEXLOWER.decode(self.network().await?.challenge.as_bytes()).ok();
         let challenge = challenge.and_then(|bytes| <[u8; 32]>::try_from(bytes).ok());
         let challenge = challenge.ok_or_else(|| self.invalid("challenge"))?;
-        let signature = key.sign(&command.message(&challenge)).map_err(DraftError::from)?;
-        let request = [challenge.as_slice(), &command.to_bytes(), signature.as_bytes()].concat();
-        self.submit::<IgnoredAny>(&["v1", "network", "recovery"], request).await.map(drop)
+        let signature = key.sign(&message(&challenge)).map_err(DraftError::from)?;
+        Ok([challenge.as_slice(), command, signature.as_bytes()].concat())
     }
 
     pub(super) fn invalid(&self, what: impl std::fmt::Display) -> ClientError {

@@ -1,0 +1,49 @@
+//! Clock command: the operator of a node confirms its system clock, with the key of that node.
+//!
+//! ```text
+//! request:  challenge 32 | time 8 | signature over ("weft.clk" | challenge | time)
+//! ```
+
+use serde::Deserialize;
+use weft_core::{
+    codec::{Decode, DecodeError, Encode, Reader},
+    time::Time,
+};
+
+/// The clocks of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct NodeClocks {
+    /// Time of the node, in ms since the Unix epoch.
+    pub time: u64,
+    /// System clock of its machine, in ms since the Unix epoch.
+    pub system_time: u64,
+    /// Forward step of the system clock that waits for the operator, in ms; 0 without one.
+    pub refused_step_ms: u64,
+}
+
+/// Confirmation that a system clock is right.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AcceptClock(
+    /// The system time that the operator saw. The node refuses the command after a further step.
+    pub Time,
+);
+
+impl AcceptClock {
+    /// The bytes that the node key signs.
+    pub fn message(&self, challenge: &[u8; 32]) -> Vec<u8> {
+        [b"weft.clk".as_slice(), challenge, &self.to_bytes()].concat()
+    }
+}
+
+impl Encode for AcceptClock {
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.0.as_millis().to_le_bytes());
+    }
+}
+
+impl Decode for AcceptClock {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self(Time::from_millis(reader.u64()?)))
+    }
+}
