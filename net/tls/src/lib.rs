@@ -17,17 +17,20 @@ use std::{
     fs::{self, Metadata},
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
 use rustls::{
-    ServerConfig,
+    CertificateError,
+    Error::InvalidCertificate,
+    RootCertStore, ServerConfig,
+    client::verify_server_cert_signed_by_trust_anchor,
     crypto::{
         CryptoProvider,
         aws_lc_rs::{default_provider, kx_group},
     },
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
-    server::{ClientHello, ResolvesServerCert},
+    pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
+    server::{ClientHello, ParsedCertificate, ResolvesServerCert},
     sign::CertifiedKey,
     version::{TLS12, TLS13},
 };
@@ -51,15 +54,48 @@ pub struct TlsError {
 /// Creates a TLS acceptor for the protocols `alpn`, with certificate chain and private key from two
 /// PEM files. Each handshake checks whether the files have changed.
 pub fn acceptor(certificate: &Path, key: &Path, alpn: &[&[u8]]) -> Result<TlsAcceptor, TlsError> {
-    let provider = Arc::new(provider());
-    let files = Files { certificate: certificate.to_owned(), key: key.to_owned() };
-    let certificate = Certificate::open(files, provider.clone())?;
-    let server = ServerConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&TLS13, &TLS12])
-        .expect("the provider has suites of both versions");
-    let mut server = server.with_no_client_auth().with_cert_resolver(Arc::new(certificate));
-    server.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
-    Ok(TlsAcceptor::from(Arc::new(server)))
+    Ok(ServedCertificate::open(certificate, key)?.acceptor(alpn))
+}
+
+/// A certificate chain that follows its files. All clones serve the same chain.
+#[derive(Clone, Debug)]
+pub struct ServedCertificate(Arc<Certificate>);
+
+impl ServedCertificate {
+    /// Reads certificate chain and private key from two PEM files.
+    pub fn open(certificate: &Path, key: &Path) -> Result<Self, TlsError> {
+        let files = Files { certificate: certificate.to_owned(), key: key.to_owned() };
+        Ok(Self(Arc::new(Certificate::open(files, Arc::new(provider()))?)))
+    }
+
+    /// Creates a TLS acceptor for the protocols `alpn`.
+    pub fn acceptor(&self, alpn: &[&[u8]]) -> TlsAcceptor {
+        let server = ServerConfig::builder_with_provider(self.0.provider.clone())
+            .with_protocol_versions(&[&TLS13, &TLS12])
+            .expect("the provider has suites of both versions");
+        let mut server = server.with_no_client_auth().with_cert_resolver(self.0.clone());
+        server.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
+        TlsAcceptor::from(Arc::new(server))
+    }
+
+    /// The first expiry in the chain that the next handshake gets, in ms since the Unix epoch.
+    pub fn expiry_ms(&self) -> Option<u64> {
+        let first = self.0.current().cert.iter().filter_map(not_after).min()?;
+        Some(first.as_secs().saturating_mul(1_000))
+    }
+}
+
+/// The end of the validity. rustls states it only in the error for an expired certificate, so the
+/// certificate is verified at the end of all time.
+fn not_after(certificate: &CertificateDer<'_>) -> Option<UnixTime> {
+    let parsed = ParsedCertificate::try_from(certificate).ok()?;
+    let (roots, end) = (RootCertStore::empty(), UnixTime::since_unix_epoch(Duration::MAX));
+    match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, &[], end, &[]) {
+        Err(InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
+            Some(not_after)
+        }
+        _ => None,
+    }
 }
 
 fn provider() -> CryptoProvider {
@@ -200,6 +236,28 @@ mod tests {
         assert_eq!(first(), new.der);
         fs::remove_file(&key).unwrap();
         assert_eq!(first(), new.der);
+    }
+
+    #[test]
+    fn the_expiry_is_that_of_the_served_certificate() {
+        let dir = tempfile::tempdir().unwrap();
+        let (chain, key) = (dir.path().join("chain.pem"), dir.path().join("key.pem"));
+        let write = |signer: &rcgen::KeyPair, year, name: &str| {
+            let mut params = rcgen::CertificateParams::new([name.to_owned()]).unwrap();
+            params.not_after = rcgen::date_time_ymd(year, 1, 1);
+            params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+            fs::write(&chain, pem("CERTIFICATE", params.self_signed(signer).unwrap().der()))
+                .unwrap();
+        };
+        let [old, new] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
+        write(&old, 2001, "a.example");
+        fs::write(&key, pem("PRIVATE KEY", &old.serialize_der())).unwrap();
+        let served = ServedCertificate::open(&chain, &key).unwrap();
+        assert_eq!(served.expiry_ms(), Some(978_307_200_000));
+        write(&new, 2100, "a-much-longer-name.example");
+        assert_eq!(served.expiry_ms(), Some(978_307_200_000), "the key does not fit yet");
+        fs::write(&key, pem("PRIVATE KEY", &new.serialize_der()) + "\n").unwrap();
+        assert_eq!(served.expiry_ms(), Some(4_102_444_800_000));
     }
 
     #[test]
