@@ -277,7 +277,7 @@ impl BuyerSession {
     /// Passes an input to the state machine, and processes the outputs.
     fn handle(&mut self, input: Input) {
         let mut out = Out::default();
-        self.buyer.handle(clock::now(), input, &mut out);
+        self.buyer.handle(clock::steady(), input, &mut out);
         let Out { write, frames, looks, events, close, redial } = out;
         self.next_write = write.or(self.next_write.take());
         self.events.extend(events);

@@ -108,13 +108,13 @@ impl ChunkSealer {
                     continue;
                 }
                 reading = readings.recv(), if !has_ended && has_room => match reading {
-                    Some(reading) => self.chunker.push(clock::now(), reading)?,
+                    Some(reading) => self.chunker.push(clock::steady(), reading)?,
                     None => {
                         has_ended = true;
                         self.chunker.take()
                     }
                 },
-                () = wait_until(due), if has_room => self.chunker.cut_due(clock::now()),
+                () = wait_until(due), if has_room => self.chunker.cut_due(clock::steady()),
             };
             let Some(chunk) = chunk else { continue };
             let stored = self.seal(chunk, &out).await?;

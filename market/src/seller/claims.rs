@@ -104,7 +104,7 @@ impl Seller {
         let latest = if self.is_ending(channel) {
             self.now
         } else {
-            channel.terms.expiry.before(limits.margin)
+            self.now + channel.terms.expiry.before(limits.margin).since(self.system_time())
         };
         Some((since + limits.claim_every).min(latest))
     }

@@ -52,7 +52,7 @@ impl Seller {
         let policy = self.settings.listing.offer.sample;
         let delay = Span::from_secs(policy.delay_s.into());
         let (mut left, mut samples) = (policy.readings, Vec::new());
-        let is_old_enough = |chunk: &&ListedChunk| chunk.last + delay <= self.now;
+        let is_old_enough = |chunk: &&ListedChunk| chunk.last + delay <= self.system_time();
         for chunk in self.catalogue.newest_first().filter(is_old_enough).take(WINDOW_MAX) {
             let Some(rest) = left.checked_sub(chunk.readings) else { break };
             left = rest;
@@ -141,6 +141,9 @@ impl Seller {
         }
         let expiry_min = self.clock() + limits.lasting;
         if terms.expiry < expiry_min {
+            if self.is_stalled(&found.channel) {
+                return Err(Refusal::until(Code::Paused, 0, RETRY));
+            }
             return Err(Refusal::new(Code::Expiring, expiry_min.as_millis()));
         }
         let is_known = self.channels.contains_key(&hello.channel);

@@ -77,6 +77,8 @@ pub struct Seller {
     commit: Option<(Time, Time)>,
     is_stopping: bool,
     now: Time,
+    /// How far the system clock is ahead of `now`, in milliseconds.
+    clock_offset_ms: i64,
 }
 
 /// Revenue of one channel.
@@ -133,7 +135,18 @@ impl Seller {
             commit: None,
             is_stopping: false,
             now: Time::ZERO,
+            clock_offset_ms: 0,
         }
+    }
+
+    /// Sets how far the system clock is ahead of the time of [`Self::handle`], which must never go
+    /// back. Comparisons with the ledger use the system clock, and timers do not.
+    pub const fn set_clock_offset(&mut self, offset_ms: i64) {
+        self.clock_offset_ms = offset_ms;
+    }
+
+    const fn system_time(&self) -> Time {
+        Time::from_millis(self.now.as_millis().saturating_add_signed(self.clock_offset_ms))
     }
 
     /// Handles one input and appends its outputs to `out`. Several inputs can share one `out`.

@@ -54,11 +54,12 @@ impl Seller {
         let served = self.channels.get(&serving.channel);
         let known = served.and_then(|served| Some((served, served.channel.as_ref()?)));
         let (served, channel) = known.ok_or(Refusal::until(Code::NoSuchChannel, 0, RETRY))?;
-        if self.is_ending(channel) {
-            return Err(Refusal::new(Code::Expiring, channel.terms.expiry.as_millis()));
-        }
+        // First, so that a system clock that is far ahead pauses a purchase and does not end it.
         if self.is_stalled(channel) {
             return Err(Refusal::until(Code::Paused, 0, RETRY));
+        }
+        if self.is_ending(channel) {
+            return Err(Refusal::new(Code::Expiring, channel.terms.expiry.as_millis()));
         }
         let last = serving.unpaid.back().map_or(served.counter.index, |chunk| chunk.index);
         match last.checked_add(ticks).filter(|end| *end <= channel.terms.length) {
@@ -70,7 +71,7 @@ impl Seller {
 
     /// The later of ledger time and local time: a channel expires by either.
     pub(super) fn clock(&self) -> Time {
-        self.commit.map_or(self.now, |(time, _)| time.max(self.now))
+        self.commit.map_or(Time::ZERO, |(time, _)| time).max(self.system_time())
     }
 
     /// Whether the channel expires too soon for a safe claim.
@@ -80,10 +81,11 @@ impl Seller {
 
     /// Whether the ledger has made no commit for so long that a new payment might be claimed too
     /// late. The limit is the grace without the margin, by ledger time and by local time.
-    fn is_stalled(&self, channel: &Channel) -> bool {
+    pub(super) fn is_stalled(&self, channel: &Channel) -> bool {
         let patience = channel.terms.grace.as_millis();
         let patience = patience.saturating_sub(self.settings.limits.margin.as_millis());
-        self.commit.is_none_or(|(time, seen)| self.now.since(time.min(seen)).as_millis() > patience)
+        let age = |(time, seen)| self.system_time().since(time).max(self.now.since(seen));
+        self.commit.is_none_or(|commit| age(commit).as_millis() > patience)
     }
 
     fn record_sent_chunk(&mut self, connection: Connection, chunk: PaidChunk) {

@@ -48,6 +48,18 @@ impl World {
 const HOUR: Span = Span::from_secs(3_600);
 
 #[test]
+fn a_seller_serves_again_when_a_wrong_clock_step_is_taken_back() {
+    let mut world = World::paid(Scenario::default(), 1);
+    world.seller.as_mut().unwrap().set_clock_offset(365 * 86_400_000);
+    world.input_to_seller(seller::Input::Tick);
+    assert!(!world.service(), "by the system clock, the ledger has stalled");
+    world.seller.as_mut().unwrap().set_clock_offset(0);
+    world.wait_secs(10);
+    world.run();
+    assert!(world.service());
+}
+
+#[test]
 fn a_fifth_of_the_deposit_triggers_a_claim() {
     let scenario = Scenario { deposit: 3 * 50, ..Scenario::default() };
     let mut world = World::paid(scenario, 9);

@@ -61,8 +61,9 @@ impl SellerActor {
     ) {
         let mut out = Out::default();
         let mut is_sealing = true;
-        self.seller.handle(clock::now(), Input::Tick, &mut out);
+        self.seller.handle(clock::steady(), Input::Tick, &mut out);
         loop {
+            self.seller.set_clock_offset(clock::offset_ms());
             self.dispatch(std::mem::take(&mut out));
             if self.is_stopped() {
                 break;
@@ -79,7 +80,7 @@ impl SellerActor {
                     Some(event) => self.handle_sealer_event(event, &mut out),
                     None => is_sealing = false,
                 },
-                () = tick => self.seller.handle(clock::now(), Input::Tick, &mut out),
+                () = tick => self.seller.handle(clock::steady(), Input::Tick, &mut out),
             }
         }
         sealer.abort();
@@ -118,7 +119,7 @@ impl SellerActor {
                 tokio::spawn(connection::serve(connection, *quic, guard, events, ciphertexts));
             }
             ServiceCommand::Claim(channel) => {
-                self.seller.handle(clock::now(), Input::Claim { channel }, out);
+                self.seller.handle(clock::steady(), Input::Claim { channel }, out);
             }
             ServiceCommand::Revenue(result) => {
                 // The caller may have dropped its future.
@@ -126,7 +127,7 @@ impl SellerActor {
             }
             ServiceCommand::Stop(stopped) => {
                 self.stopping = Some((stopped, Instant::now() + STOP_TIMEOUT));
-                self.seller.handle(clock::now(), Input::Stop, out);
+                self.seller.handle(clock::steady(), Input::Stop, out);
             }
         }
     }
@@ -139,17 +140,18 @@ impl SellerActor {
             SealerEvent::Final(chunk) => {
                 let listed = chunk.listed_without_blinding(self.unit, self.blinded_from);
                 let (sequence, readings) = (listed.sequence, listed.readings);
-                self.seller.handle(clock::now(), Input::Published(listed), out);
+                self.seller.handle(clock::steady(), Input::Published(listed), out);
                 self.emit(SellerServiceEvent::Published { sequence, readings, batch: chunk.body });
             }
             SealerEvent::Dropped(below) => {
-                self.seller.handle(clock::now(), Input::Dropped { below }, out);
+                self.seller.handle(clock::steady(), Input::Dropped { below }, out);
             }
         }
     }
 
     fn handle_task_event(&mut self, event: TaskEvent, out: &mut Out) {
-        let now = clock::now();
+        let now = clock::steady();
+        self.seller.set_clock_offset(clock::offset_ms());
         match event {
             TaskEvent::Up { connection, exporter, handle } => {
                 self.connections.insert(connection, handle);
