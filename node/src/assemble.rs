@@ -3,6 +3,7 @@
 mod machine_config;
 mod net_config;
 pub(crate) mod node_key;
+mod threads;
 
 use std::{
     net::SocketAddr,
@@ -24,6 +25,7 @@ use weft_core::{
     keys::{Sign, Verify},
     machine::{Input, Machine, Setup, Status},
     message::Hello,
+    time::Time,
 };
 use weft_keys::{Key, RetryingKey};
 use weft_net::{Events, Net};
@@ -33,18 +35,19 @@ use weft_tls::{ConnectionLimits, ConnectionSlots};
 use self::{
     machine_config::{join, limits, queue_limits},
     net_config::net_config,
+    threads::start_threads,
 };
 use crate::{
     api::{
         self,
-        context::Api,
+        context::{Api, expiries::Expiries},
         http::serve::Listeners,
         services::{
             authenticator::Authenticator, body_locks::BodyLocks, operator::OperatorAuth,
             proof_of_work::WorkPool, purchases::Purchases, quota::Quota, seller_probe::SellerProbe,
         },
     },
-    clock::Clock,
+    clock::{Clock, WallClock},
     node::StartError,
     ops::{
         config::Config,
@@ -68,7 +71,7 @@ use crate::{
     },
     recent::Recent,
     stop::{StopSender, StopSignal},
-    supervise::{Ended, Supervisor, panic_message, spawn},
+    supervise::{Ended, Supervisor, panic_message},
 };
 
 /// Registered accounts that are remembered per generation: more than register within a second.
@@ -142,9 +145,9 @@ impl Components {
     ) -> Result<(JoinHandle<()>, Submitter), StartError> {
         let verifier = Arc::new(CachingVerifier::new(self.config.ingest.expanded_key_bytes));
         let (mut machine, key) = self.machine(clock, &stopping, verifier.clone()).await?;
-        let unmarked = join(&mut machine, &self.config);
+        let (unmarked, peer_check) = join(&mut machine, &self.config);
         let (link, due) = SubmissionLink::new(&machine);
-        let shared = self.shared_state(clock, verifier)?;
+        let shared = self.shared_state(clock, machine.status().committed.1, verifier)?;
         let (status_in, status) = watch::channel(first_status(&mut machine, &shared.feed));
         let (limits, connections) = (queue_limits(&self.config), self.connections());
         let (submissions_in, submissions) = mpsc::channel(limits.submissions_max);
@@ -158,7 +161,7 @@ impl Components {
         };
         let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
         let api = self.api(&shared, index, status, submitter.clone(), &stopping, &cause)?;
-        let SharedState { net, checks, feed, metrics, queue, activity, clock } = shared;
+        let SharedState { net, checks, feed, metrics, queue, activity, clock, wall } = shared;
         let publisher = Publisher {
             store: self.store.clone(),
             net: net.clone(),
@@ -170,6 +173,8 @@ impl Components {
             activity,
             link,
             unmarked,
+            wall,
+            peer_check: Some(peer_check),
         };
         let (disk, group_max) = (api.disk.clone(), limits.group_max);
         let wake_bytes_min = self.wake_bytes_min;
@@ -248,6 +253,7 @@ impl Components {
     fn shared_state(
         &self,
         clock: Clock,
+        ledger_time: Time,
         verifier: Arc<CachingVerifier>,
     ) -> Result<SharedState, StartError> {
         let ingest = &self.config.ingest;
@@ -272,6 +278,7 @@ impl Components {
             // Everything that was read at the start is on disk.
             activity: Arc::new(MachineActivity::new(self.store.next_position(), clock.now())),
             clock,
+            wall: Arc::new(WallClock::open(clock, &self.config.node.data_dir, ledger_time)),
         })
     }
 
@@ -301,6 +308,8 @@ impl Components {
             activity: shared.activity.clone(),
             disk: Arc::new(DiskMonitor::new(&self.config.node, &*self.store)),
             clock: shared.clock,
+            wall: shared.wall.clone(),
+            expiries: Expiries::new(&self.config, self.api.certificate.clone()),
             started: Instant::now(),
             lost: self.lost,
             quota: Quota::new(config.work_per_second, config.work_burst, config.clients_max),
@@ -331,22 +340,6 @@ fn first_status(machine: &mut Machine, feed: &Feed) -> Arc<Status> {
     Arc::new(status)
 }
 
-/// Starts the threads of the machine and of ingest.
-fn start_threads(
-    runner: Runner,
-    ingest: Ingest,
-    store: &Arc<dyn Store>,
-    queue: &Arc<Queue<Input>>,
-) -> Result<[Ended; 2], StartError> {
-    let inputs = queue.clone();
-    let machine = spawn("machine", store.clone(), move || runner.run(&inputs))?;
-    let ingest = spawn("ingest", store.clone(), move || {
-        ingest.run();
-        Ok(())
-    })?;
-    Ok([machine, ingest])
-}
-
 /// State that the threads and the API share.
 struct SharedState {
     net: Arc<Net>,
@@ -356,6 +349,7 @@ struct SharedState {
     queue: Arc<Queue<Input>>,
     activity: Arc<MachineActivity>,
     clock: Clock,
+    wall: Arc<WallClock>,
 }
 
 fn secret<const N: usize>() -> Result<[u8; N], StartError> {

@@ -1,5 +1,6 @@
 //! State of the node that all handlers share, and the reads that several of them need.
 
+pub(crate) mod expiries;
 mod grants;
 pub(super) mod index_scan;
 mod keys;
@@ -34,7 +35,7 @@ use crate::{
         },
         views::tx_status::AsOf,
     },
-    clock::Clock,
+    clock::{Clock, WallClock},
     ops::{
         config::{ApiConfig, HistoryUrl, MachineConfig},
         health::StopCause,
@@ -67,7 +68,11 @@ pub(crate) struct Api {
     pub(crate) queue: Arc<Queue<Input>>,
     pub(crate) activity: Arc<MachineActivity>,
     pub(crate) disk: Arc<DiskMonitor>,
+    /// Measures durations.
     pub(crate) clock: Clock,
+    /// Gives the times in answers, and decides about expiries.
+    pub(crate) wall: Arc<WallClock>,
+    pub(crate) expiries: expiries::Expiries,
     pub(crate) started: Instant,
     /// Synced transactions that the store had lost when it was opened.
     pub(crate) lost: u64,

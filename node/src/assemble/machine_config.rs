@@ -5,18 +5,24 @@ use std::path::PathBuf;
 use weft_core::{
     ingest::QueueLimits,
     machine::{History, Limits, Machine},
+    units::Round,
 };
 
-use crate::ops::{chain_marker::ChainMarker, config::Config, health::LACKS_CHAIN};
+use crate::ops::{
+    chain_marker::ChainMarker, config::Config, health::LACKS_CHAIN, peer_check::PeerCheck,
+};
 
-/// Guards a start with an empty store. Returns the data directory if its chain marker is due.
-pub(super) fn join(machine: &mut Machine, config: &Config) -> Option<PathBuf> {
+/// Guards a start with an empty or old store. Returns the data directory if its chain marker is
+/// due, and the check of the peers.
+pub(super) fn join(machine: &mut Machine, config: &Config) -> (Option<PathBuf>, PeerCheck) {
     let may_start_chain = ChainMarker::read(&config.node.data_dir) != Some(ChainMarker::Started);
     machine.join(!config.p2p.peers.is_empty(), may_start_chain);
     if machine.submission_status().lacks_chain {
         tracing::warn!("{LACKS_CHAIN}");
     }
-    may_start_chain.then(|| config.node.data_dir.clone())
+    let is_new_chain = may_start_chain && machine.status().round == Round::ZERO;
+    let peer_check = PeerCheck::begin(machine, config, is_new_chain);
+    (may_start_chain.then(|| config.node.data_dir.clone()), peer_check)
 }
 
 /// Queue limits that follow from the settings.

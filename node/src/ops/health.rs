@@ -2,6 +2,7 @@
 //!
 //! Invariant: each failed check names the cause and the next step.
 
+mod clock;
 mod progress;
 
 use serde::Serialize;
@@ -15,6 +16,8 @@ use weft_core::{
 use weft_storage::{Stats, StoreError};
 
 use self::progress::sync_progress;
+use super::peer_check::describe_wait;
+use crate::clock::ClockState;
 
 /// Longest time to handle one group of inputs before the machine counts as hanging.
 const GROUP_TIME_MAX: Span = Span::from_secs(10);
@@ -94,8 +97,8 @@ pub(crate) struct Readiness {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Check {
-    /// `store`, `machine`, `peers`, `sync`, `finality`, `validator` or `evidence`; also `protocol`
-    /// while a new network starts.
+    /// `store`, `machine`, `peers`, `sync`, `finality`, `validator`, `evidence` or `clock`; also
+    /// `protocol` while a new network starts.
     name: &'static str,
     /// Whether the check passed.
     ok: bool,
@@ -109,6 +112,7 @@ pub(crate) struct HealthSnapshot<'a> {
     pub(crate) store: Result<Stats, String>,
     pub(crate) busy_since: Option<Time>,
     pub(crate) now: Time,
+    pub(crate) clocks: ClockState,
     pub(crate) status: &'a Status,
     pub(crate) submissions: SubmissionStatus,
     /// Peers in the configuration.
@@ -132,6 +136,7 @@ impl HealthSnapshot<'_> {
         let (sync, finality) = (self.sync(), self.finality());
         let mut checks =
             vec![store, machine, peers, sync, finality, self.validator(), self.evidence()];
+        checks.push(self.clock());
         checks.extend(self.awaited_protocol.map(|protocol| {
             let next = "wait, and check their state with `weft committee`";
             Check::failed("protocol", format!("the validators start protocol {protocol}; {next}"))
@@ -197,7 +202,7 @@ impl HealthSnapshot<'_> {
         if let Some(behind) = self.behind() {
             return Check::failed("sync", behind);
         }
-        if self.submissions.is_joining {
+        if self.submissions.is_joining && describe_wait(&self.submissions).is_none() {
             return Check::failed("sync", "the store was empty: waiting for the commits of a peer");
         }
         if !self.status.fetching {
@@ -296,6 +301,11 @@ impl HealthSnapshot<'_> {
     }
 
     fn validator(&self) -> Check {
+        if let Some(wait) = describe_wait(&self.submissions)
+            && self.status.signing != Signing::Alarmed
+        {
+            return Check::failed("validator", wait);
+        }
         match self.status.signing {
             Signing::Follower => Check::passed(
                 "validator",

@@ -6,6 +6,7 @@ pub mod genesis_file;
 pub(crate) mod health;
 pub mod logging;
 pub(crate) mod metrics;
+pub(crate) mod peer_check;
 pub(crate) mod retention;
 pub(crate) mod throughput;
 pub mod tokens;

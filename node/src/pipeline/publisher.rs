@@ -3,14 +3,17 @@
 use std::{path::PathBuf, sync::Arc};
 
 use tokio::sync::watch;
-use weft_core::admit::Verified;
-use weft_core::machine::{Archive, Batch, Epoch, Event, Source, Status, Table, ToNet};
+use weft_core::{
+    admit::Verified,
+    machine::{Archive, Batch, Epoch, Event, Source, Status, Table, ToNet},
+    time::Time,
+};
 use weft_net::Net;
 use weft_storage::{Store, StoreError};
 
 use crate::{
-    clock::Clock,
-    ops::{chain_marker::ChainMarker, metrics::Metrics},
+    clock::{Clock, WallClock},
+    ops::{chain_marker::ChainMarker, metrics::Metrics, peer_check::PeerCheck},
     pipeline::{
         activity::MachineActivity,
         checks::Checks,
@@ -26,6 +29,8 @@ pub(super) struct Effects {
     pub(super) events: Vec<Event>,
     pub(super) status: Arc<Status>,
     pub(super) submissions: SubmissionUpdate,
+    /// Wall time of the step.
+    pub(super) at: Time,
 }
 
 /// The receivers of effects.
@@ -41,6 +46,9 @@ pub(crate) struct Publisher {
     pub(crate) link: SubmissionLink,
     /// The data directory, until its marker says that the chain has started.
     pub(crate) unmarked: Option<PathBuf>,
+    pub(crate) wall: Arc<WallClock>,
+    /// The check of the configured peers, until it has ended.
+    pub(crate) peer_check: Option<PeerCheck>,
 }
 
 impl Publisher {
@@ -56,9 +64,13 @@ impl Publisher {
         batch.records.removed_keys().iter().for_each(|id| self.checks.keys.remove(id));
         self.publish_status(effects.status);
         self.link.publish(effects.submissions);
+        self.peer_check.take_if(|check| {
+            let (submissions, status) = (*self.link.status.borrow(), self.status.borrow().clone());
+            check.advance(&submissions, &status)
+        });
         let mut firsts = batch.attached.iter().map(|attached| attached.first_of_body);
         for event in effects.events {
-            self.report_event(event, durable, &mut firsts);
+            self.report_event(event, effects.at, durable, &mut firsts);
         }
         Ok(())
     }
@@ -94,9 +106,15 @@ impl Publisher {
     }
 
     /// `firsts` tells for each attached transaction, in order, whether its body is new.
-    fn report_event(&self, event: Event, durable: bool, firsts: &mut dyn Iterator<Item = bool>) {
+    fn report_event(
+        &self,
+        event: Event,
+        at: Time,
+        durable: bool,
+        firsts: &mut dyn Iterator<Item = bool>,
+    ) {
         match event {
-            Event::Attached { position, at, source, again, tx } => {
+            Event::Attached { position, source, again, tx, .. } => {
                 let id = tx.id();
                 if !again {
                     self.metrics.attached(&source, id);
@@ -126,7 +144,7 @@ impl Publisher {
                 self.feed.refused(&id, &reason);
             }
             Event::Committed { record, leaves } => {
-                self.activity.committed(self.clock.now());
+                self.note_commit(record.time, at);
                 self.metrics.committed(&leaves);
                 self.feed.committed(record, leaves);
             }
@@ -157,6 +175,11 @@ impl Publisher {
                 tracing::warn!(peer.id = %peer, %fault, "peer misbehaved");
             }
         }
+    }
+
+    fn note_commit(&self, ledger_time: Time, at: Time) {
+        self.activity.committed(self.clock.now());
+        self.wall.note_commit(ledger_time, at);
     }
 
     fn handle_epoch_start(&self, epoch: &Epoch) {

@@ -30,7 +30,7 @@ use weft_storage::{
 };
 
 use crate::{
-    clock::Clock,
+    clock::{Clock, WallClock},
     ops::{health::StopCause, metrics::Metrics, retention::DiskMonitor},
     pipeline::{
         activity::MachineActivity,
@@ -69,7 +69,7 @@ impl Runner {
         }
         let (store, metrics) = (&*publisher.store.clone(), &*publisher.metrics.clone());
         let (activity, link) = (&*publisher.activity.clone(), publisher.link.clone());
-        let clock = publisher.clock;
+        let (clock, wall) = (publisher.clock, &*publisher.wall.clone());
         let release = Box::new(|output| publisher.release(output));
         let writer = &Writer::new(store, metrics, activity, release);
         let unwritten = Unwritten::default();
@@ -81,6 +81,7 @@ impl Runner {
             metrics,
             activity,
             clock,
+            wall,
             link,
             disk,
             wake_bytes_min,
@@ -98,6 +99,8 @@ impl Runner {
             drop(closer);
             (end, thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
         });
+        // A clock step of the last second must be refused before the next start trusts it.
+        wall.read();
         written?;
         let end = match end {
             Err(Halt::Store(error)) => return Err(error.into()),
@@ -140,6 +143,7 @@ struct Driver<'a, 'w> {
     metrics: &'a Metrics,
     activity: &'a MachineActivity,
     clock: Clock,
+    wall: &'a WallClock,
     link: SubmissionLink,
     disk: Arc<DiskMonitor>,
     wake_bytes_min: usize,
@@ -172,6 +176,8 @@ impl Driver<'_, '_> {
     fn step(&mut self, group: Vec<Input>) -> Result<(), Halt> {
         let (now, out) = (self.clock.now(), &mut Outbox::default());
         self.activity.machine.begin(now);
+        let at = self.wall.now();
+        self.machine.set_wall_time(at);
         self.machine.prune_below(self.disk.usage().prune_below);
         let (began, inputs) = (Instant::now(), group.len());
         if group.is_empty() {
@@ -187,11 +193,11 @@ impl Driver<'_, '_> {
             if requests >= REQUESTS_PER_GROUP {
                 // Answers are long, so they count towards the limit before more are made.
                 requests = 0;
-                self.hand_over(out)?;
+                self.hand_over(at, out)?;
             }
         }
         self.metrics.group(inputs, began.elapsed());
-        if self.key.was_interrupted() { Ok(()) } else { self.hand_over(out) }
+        if self.key.was_interrupted() { Ok(()) } else { self.hand_over(at, out) }
     }
 
     fn handle(&mut self, now: Time, input: Input, out: &mut Outbox) {
@@ -226,8 +232,8 @@ impl Driver<'_, '_> {
         }
     }
 
-    /// Empties the outbox into the writer.
-    fn hand_over(&mut self, out: &mut Outbox) -> Result<(), Halt> {
+    /// Empties the outbox of a step with the wall time `at` into the writer.
+    fn hand_over(&mut self, at: Time, out: &mut Outbox) -> Result<(), Halt> {
         let Outbox { writes, durable, messages, events } = mem::take(out);
         let bytes = batch_bytes(&writes) + messages.iter().map(answer_bytes).sum::<usize>();
         let unsupported = events.iter().find_map(|event| match *event {
@@ -240,7 +246,7 @@ impl Driver<'_, '_> {
         self.unwritten.push(batch.clone());
         let status = Arc::new(self.machine.status());
         let submissions = self.link.collect(&mut self.machine, &self.unwritten.over(self.store));
-        let effects = Effects { messages, events, status, submissions };
+        let effects = Effects { messages, events, status, submissions, at };
         let output = Output { batch, durable, effects };
         if bytes < self.wake_bytes_min && self.writer.unfinished() == 0 {
             self.writer.write_now(output).map_err(Halt::Store)?;

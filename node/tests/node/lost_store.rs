@@ -1,6 +1,6 @@
-//! Starts with a lost store, or without the other nodes.
+//! Starts with a lost or old store, or without the other nodes.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use crate::support::{World, account::Account, http::Api};
 
@@ -58,4 +58,54 @@ async fn the_only_validator_continues_the_chain_of_a_follower_and_starts_no_othe
         api.get("/v1/commits/30").await.text("id"),
         Api::of(&b).get("/v1/commits/30").await.text("id")
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_validator_signs_nothing_on_an_old_copy_before_it_has_the_chain_of_its_peer() {
+    let world = World::of_one(&[1]);
+    let account = Account::new(&world.genesis, 1);
+    let (store, copy) = (world.data_dir("a").join("store"), world.data_dir("copy"));
+    let copy_folder = |from, to| {
+        assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+    };
+    let a = world.start("a", &[]).await;
+    Api::of(&a).settle(&account.reading("hall", "1")).await.expect(201);
+    a.shutdown().await;
+    copy_folder(&store, &copy);
+
+    let a = world.start("a", &[]).await;
+    let b = world.start("b", &[&a]).await;
+    let settled = Api::of(&b).settle(&account.reading("hall", "2")).await;
+    let commit = settled.json["commit"].as_u64().unwrap();
+    let config = world.config("a", &[&b]);
+    a.shutdown().await;
+    b.shutdown().await;
+    fs::remove_dir_all(&store).unwrap();
+    copy_folder(&copy, &store);
+
+    let a = world.start_with("a", config).await;
+    let api = Api::of(&a);
+    let round = async || api.get("/v1/status").await.json["finality"]["round"].as_u64().unwrap();
+    let before = round().await;
+    assert_eq!(api.post_body(&account.reading_at(1, "hall", b"3")).await.code(), (503, "behind"));
+    assert!(api.get("/readyz").await.expect(503).json.to_string().contains("p2p.peers"));
+    assert_eq!(round().await, before);
+
+    let b = world.start("b", &[&a]).await;
+    while api.get("/v1/status").await.json["finality"]["committed"].as_u64() < Some(commit) {}
+    let path = format!("/v1/commits/{commit}");
+    assert_eq!(api.get(&path).await.text("id"), Api::of(&b).get(&path).await.text("id"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_validator_signs_after_a_restart_once_its_peer_has_reported() {
+    let world = World::of_one(&[1]);
+    let account = Account::new(&world.genesis, 1);
+    let a = world.start("a", &[]).await;
+    let b = world.start("b", &[&a]).await;
+    Api::of(&b).settle(&account.reading("hall", "1")).await.expect(201);
+    a.shutdown().await;
+    let a = world.start("a", &[&b]).await;
+    while Api::of(&a).get("/v1/status").await.json["finality"]["signing"] != "active" {}
+    Api::of(&a).settle(&account.reading("hall", "2")).await.expect(201);
 }

@@ -62,7 +62,8 @@ async fn readiness_requires_all_checks() {
     assert_eq!(ready.json["ready"], true);
     let checks = ready.json["checks"].as_array().unwrap();
     let names: Vec<_> = checks.iter().map(|check| check["name"].as_str().unwrap()).collect();
-    let expected = ["store", "machine", "peers", "sync", "finality", "validator", "evidence"];
+    let expected =
+        ["store", "machine", "peers", "sync", "finality", "validator", "evidence", "clock"];
     assert_eq!(names, expected);
 
     // A peer that does not exist.

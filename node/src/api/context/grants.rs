@@ -1,7 +1,7 @@
 //! Check of grant tokens against the current ledger.
 
 use axum::http::StatusCode;
-use weft_client::host::{codes, machine_time};
+use weft_client::host::codes;
 use weft_core::machine::{Archive, SubmitRefusal};
 
 use super::Api;
@@ -27,7 +27,7 @@ impl Api {
         claims: Claims,
     ) -> ApiResult<Result<GrantAccess, String>> {
         self.whole_ledger()?;
-        let ((_, committed), now) = (self.status.borrow().committed, machine_time());
+        let ((_, committed), now) = (self.status.borrow().committed, self.wall.now());
         if now.since(committed) > AGE_MAX {
             return Err(SubmitRefusal::Behind.into());
         }

@@ -17,7 +17,9 @@ use tokio::{
     sync::watch,
 };
 use tokio_rustls::TlsAcceptor;
-use weft_tls::{Client, ConnectionHandler, ConnectionLimits, listen, wait_until_set};
+use weft_tls::{
+    Client, ConnectionHandler, ConnectionLimits, ServedCertificate, listen, wait_until_set,
+};
 
 use crate::{
     node::StartError,
@@ -43,6 +45,7 @@ pub(crate) struct Listeners {
     pub(crate) plain: SocketAddr,
     /// The address for HTTPS, if there is a certificate.
     pub(crate) secure: Option<SocketAddr>,
+    pub(crate) certificate: Option<ServedCertificate>,
     all: Vec<Listener>,
 }
 
@@ -50,11 +53,12 @@ impl Listeners {
     /// Opens the addresses of the configuration.
     pub(crate) async fn open(config: &Config) -> Result<Self, StartError> {
         let (listener, plain) = bind(config.api.listen, None).await?;
-        let mut listeners = Self { plain, secure: None, all: vec![listener] };
+        let mut listeners = Self { plain, secure: None, certificate: None, all: vec![listener] };
         if config.tls.is_on() {
             let (certificate, key) = (&config.tls.certificate_file, &config.tls.key_file);
-            let tls = weft_tls::acceptor(certificate, key, &[b"http/1.1"])
+            let served = ServedCertificate::open(certificate, key)
                 .map_err(|error| unusable("tls.certificate_file", error.to_string()))?;
+            let tls = listeners.certificate.insert(served).acceptor(&[b"http/1.1"]);
             let (listener, secure) = bind(config.api.tls_listen, Some(tls)).await?;
             listeners.secure = Some(secure);
             listeners.all.push(listener);

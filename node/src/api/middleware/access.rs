@@ -54,7 +54,7 @@ pub(crate) async fn authorize(
                 Err(problem) => Reader::Unknown(Arc::new(problem)),
             }
         }
-        other => api.authenticator.identify(other).await,
+        other => api.authenticator.identify(other, api.wall.now()).await,
     };
     request.extensions_mut().insert(reader.clone());
     let mut response = match check(&reader) {
@@ -87,10 +87,11 @@ fn presented_token(request: &Request) -> Option<String> {
 /// a task, because the response is not polled while its client does not read.
 fn watch_token(api: &SharedApi, token: Option<String>, reader: Reader) -> oneshot::Receiver<()> {
     let (mut open, revoked) = oneshot::channel();
-    let authenticator = api.authenticator.clone();
+    let (authenticator, wall) = (api.authenticator.clone(), api.wall.clone());
     tokio::spawn(async move {
         while timeout(RECHECK, open.closed()).await.is_err() {
-            let current = timeout(RECHECK_TIMEOUT, authenticator.identify(token.as_deref())).await;
+            let current = authenticator.identify(token.as_deref(), wall.now());
+            let current = timeout(RECHECK_TIMEOUT, current).await;
             if !current.is_ok_and(|current| current == reader) {
                 return;
             }

@@ -33,15 +33,7 @@ impl RouteClass {
     /// Returns the class of a route, if the route has one.
     pub(crate) fn listed(method: &Method, route: &str) -> Option<Self> {
         if method == Method::POST {
-            let submits = matches!(
-                route,
-                "/v1/transactions" | "/v1/transactions/batch" | "/v1/bodies" | "/v1/bodies/batch"
-            );
-            // These handlers require a signature: of the node key, or of the receiver of a Grant.
-            let is_signed = matches!(route, "/v1/network/recovery" | "/v1/access/tokens");
-            // A key is checked against the ledger.
-            let is_key = route == "/v1/accounts/{address}/key";
-            return (submits || is_signed || is_key).then_some(Self::Public);
+            return is_public_post(route).then_some(Self::Public);
         }
         Some(match route {
             "/"
@@ -52,6 +44,7 @@ impl RouteClass {
             | "/v1/status"
             | "/v1/status/history"
             | "/v1/peers"
+            | "/v1/clock"
             | "/v1/genesis"
             | "/v1/network/configs/{epoch}"
             | "/v1/tips"
@@ -101,6 +94,19 @@ impl RouteClass {
             _ => return None,
         })
     }
+}
+
+fn is_public_post(route: &str) -> bool {
+    let submits = matches!(
+        route,
+        "/v1/transactions" | "/v1/transactions/batch" | "/v1/bodies" | "/v1/bodies/batch"
+    );
+    // These handlers require a signature: of the node key, or of the receiver of a Grant.
+    let is_signed =
+        matches!(route, "/v1/network/recovery" | "/v1/clock/accept" | "/v1/access/tokens");
+    // A key is checked against the ledger.
+    let is_key = route == "/v1/accounts/{address}/key";
+    submits || is_signed || is_key
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 mod access;
 mod account_history;
 mod agreements;
+mod clock;
 pub(super) mod dag;
 mod devices;
 mod events;
@@ -50,5 +51,6 @@ pub(super) fn all() -> table::Routes {
         .merge(genesis::routes())
         .merge(status::routes())
         .merge(probes::routes())
+        .merge(clock::routes())
         .merge(status_history::routes())
 }

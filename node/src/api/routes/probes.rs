@@ -1,5 +1,7 @@
 //! Routes for monitoring: liveness, health checks and metrics.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use axum::{
     Json,
     extract::State,
@@ -38,13 +40,17 @@ struct Health {
     busy_ms: u64,
 }
 
-/// Returns `ok` while the process responds.
+/// Returns `ok` while the process responds. The header `Date` has the time of the node.
 #[cfg_attr(test, utoipa::path(
     get, path = "/healthz", tag = "node", responses((status = 200, body = Health))
 ))]
-async fn healthz(State(api): State<SharedApi>) -> Json<Health> {
+async fn healthz(State(api): State<SharedApi>) -> impl IntoResponse {
     let busy = api.activity.busy_since().map(|since| api.clock.now().since(since));
-    Json(Health { status: "ok", busy_ms: busy.unwrap_or_default().as_millis() })
+    // Clients date readings by this header, so it must not show a refused step.
+    let date =
+        httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(api.wall.now().as_millis()));
+    let health = Health { status: "ok", busy_ms: busy.unwrap_or_default().as_millis() };
+    ([(header::DATE, date)], Json(health))
 }
 
 /// Runs the health checks. Failed checks name the cause and the next step.
@@ -64,7 +70,8 @@ async fn readyz(State(api): State<SharedApi>) -> (StatusCode, Json<Readiness>) {
     responses((status = 200, body = String, content_type = "application/openmetrics-text"))
 ))]
 async fn metrics(State(api): State<SharedApi>) -> ApiResult<Response> {
-    let text = api.metrics.encode(&api.gauges());
+    let expiries = api.earliest_expiries().await;
+    let text = api.metrics.encode(&Gauges { expiries, ..api.gauges() });
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     Ok(([(header::CONTENT_TYPE, HeaderValue::from_static(kind))], text).into_response())
 }
@@ -79,6 +86,7 @@ impl Api {
             store: health.map(|()| store.stats()),
             busy_since: self.activity.busy_since(),
             now: self.clock.now(),
+            clocks: self.wall.read(),
             status: &status,
             submissions: *self.submitter.status.borrow(),
             fixed_peers: self.net.fixed().len(),
@@ -135,6 +143,8 @@ impl Api {
             sync_target: status.sync.map_or(0, |sync| sync.to.0),
             signing: signing_kind(status.signing),
             disk: self.disk.usage(),
+            clocks: self.wall.read(),
+            expiries: Vec::new(),
             ready: self.readiness().ready,
         }
     }

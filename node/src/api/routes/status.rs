@@ -194,6 +194,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
     let stats = api.checks.store.stats();
     let (count, bytes) = api.checks.held_size();
     let throughput = api.metrics.throughput();
+    let commit_age = api.clock.now().since(api.activity.committed_at());
     Json(StatusAnswer {
         node: api.own.to_string(),
         version: crate::VERSION,
@@ -216,7 +217,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
             committed: status.anchor.index.0,
             commit: status.committed.0.to_string(),
             time: status.committed.1.as_millis(),
-            made_at: api.activity.committed_at().as_millis(),
+            made_at: api.wall.now().before(commit_age).as_millis(),
             certified: status.certified.0,
             epoch: status.epoch.current.number(),
             round: status.round.count(),

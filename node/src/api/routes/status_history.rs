@@ -25,5 +25,5 @@ struct StatusHistory {
     responses((status = 200, body = StatusHistory))
 ))]
 async fn status_history(State(api): State<SharedApi>) -> Json<StatusHistory> {
-    Json(StatusHistory { samples: api.metrics.throughput_history(api.clock.now()) })
+    Json(StatusHistory { samples: api.metrics.throughput_history(api.wall.now()) })
 }

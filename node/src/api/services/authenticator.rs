@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use tokio::task::spawn_blocking;
-use weft_client::host::{codes, machine_time};
+use weft_client::host::codes;
+use weft_core::time::Time;
 use weft_keys::{Seed, key_file::KeyFileError};
 
 use super::{grant_token::TokenKey, reader::Reader};
@@ -36,12 +37,12 @@ impl Authenticator {
         Ok(Self { store, internal, grants: TokenKey::derive(seed) })
     }
 
-    /// Identifies the client that sent `token`.
-    pub(crate) async fn identify(&self, token: Option<&str>) -> Reader {
-        self.verify(token).await.unwrap_or_else(|problem| Reader::Unknown(Arc::new(problem)))
+    /// Identifies the client that sent `token` at the wall time `now`.
+    pub(crate) async fn identify(&self, token: Option<&str>, now: Time) -> Reader {
+        self.verify(token, now).await.unwrap_or_else(|problem| Reader::Unknown(Arc::new(problem)))
     }
 
-    async fn verify(&self, token: Option<&str>) -> ApiResult<Reader> {
+    async fn verify(&self, token: Option<&str>, now: Time) -> ApiResult<Reader> {
         let unknown =
             || unauthorized("unknown reader token: mistyped, removed, or of another node");
         let token = token.ok_or_else(|| unauthorized("this node requires a reader token"))?;
@@ -60,8 +61,7 @@ impl Authenticator {
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, "token_file", detail)
         })?;
         let scope = scope.ok_or_else(unknown)?;
-        // The clock of the node ignores corrections of the system clock; an expiry must not.
-        if scope.is_expired(machine_time()) {
+        if scope.is_expired(now) {
             return Err(unauthorized(&format!("reader token {name} has expired")));
         }
         Ok(Reader::Token { name, scope: Arc::new(scope) })

@@ -1,4 +1,4 @@
-//! Authentication of the operator for recovery commands.
+//! Authentication of the operator for commands about recovery and clock.
 //!
 //! Invariant: each command is signed by the key of this node, over a random challenge that is valid
 //! once. Requests without that signature change nothing, the challenge included.
@@ -7,9 +7,8 @@ use std::sync::Mutex;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use weft_client::host::network::RecoveryCommand;
 use weft_core::{
-    codec::{Decode as _, DecodeError, Reader},
+    codec::{Decode, DecodeError, Reader},
     keys::{HostVerifier, PublicKey, Signature, Verify as _},
 };
 
@@ -34,17 +33,23 @@ impl OperatorAuth {
         *lock(&self.challenge)
     }
 
-    /// Returns the command of a signed request, and replaces the challenge.
-    pub(crate) fn authenticate(&self, request: &[u8]) -> ApiResult<RecoveryCommand> {
+    /// Returns the command of a signed request, and replaces the challenge. `message` returns the
+    /// signed bytes, and `sender` is the program that makes such requests.
+    pub(crate) fn authenticate<Command: Decode>(
+        &self,
+        request: &[u8],
+        message: impl FnOnce(&Command, &[u8; 32]) -> Vec<u8>,
+        sender: &str,
+    ) -> ApiResult<Command> {
         let malformed = |error: DecodeError| {
-            let detail = format!("invalid recovery request: {error}; use `weft committee recover`");
+            let detail = format!("invalid request: {error}; use `{sender}`");
             Problem::new(StatusCode::BAD_REQUEST, "malformed", detail)
         };
         let mut reader = Reader::new(request);
         let signed = reader.array().map_err(malformed)?;
-        let command = RecoveryCommand::decode(&mut reader).map_err(malformed)?;
+        let command = Command::decode(&mut reader).map_err(malformed)?;
         let signature = Signature::new(self.key.scheme(), Bytes::copy_from_slice(reader.rest()));
-        let message = command.message(&signed);
+        let message = message(&command, &signed);
         if !signature.is_ok_and(|one| HostVerifier.verify(&self.key, &message, &one).is_ok()) {
             let node = self.key.id();
             let detail = format!("the command is not signed by node {node}; use its node.key");

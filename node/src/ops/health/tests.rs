@@ -67,6 +67,7 @@ fn snapshot<'a>(status: &'a Status, committee: &'a Committee) -> HealthSnapshot<
         store: Ok(Stats::default()),
         busy_since: None,
         now,
+        clocks: ClockState::default(),
         status,
         fixed_peers: 0,
         awaited_protocol: None,
@@ -221,4 +222,23 @@ fn stopped_finality_names_the_recovery_command() {
     assert!(failure(61, None).unwrap().contains("`weft committee recover` on every validator"));
     assert_eq!(failure(1, Some(3)), None, "a peer cannot fail a node that commits");
     assert!(failure(11, Some(3)).unwrap().contains("`weft committee recover FILE`"));
+}
+
+#[test]
+fn clocks_that_differ_are_shown() {
+    let (status, committee) = (status(), committee());
+    let with = |system_ms, ledger_offset_ms| {
+        let clocks =
+            ClockState { time: Time::ZERO, system: Time::from_millis(system_ms), ledger_offset_ms };
+        HealthSnapshot { clocks, ..snapshot(&status, &committee) }
+    };
+    for (snapshot, ok, text) in [
+        (with(5_000, 0), false, "weft clock accept"),
+        (with(0, -60_000), false, "60 s behind"),
+        (with(0, 60_000), true, "60 s ahead"),
+        (HealthSnapshot { committed_at: Time::ZERO, ..with(0, -60_000) }, true, "follows"),
+    ] {
+        let check = snapshot.clock();
+        assert!(check.ok == ok && check.detail.contains(text), "{check:?}");
+    }
 }

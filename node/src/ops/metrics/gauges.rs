@@ -7,10 +7,11 @@ use prometheus_client::{
     metrics::{family::Family, gauge::Gauge},
     registry::Registry,
 };
+use weft_client::host::expiry::ExpiryKind;
 use weft_mldsa::CacheStats;
 
-use super::{Kind, disk::DiskGauges, expanded_keys::ExpandedKeyMetrics};
-use crate::ops::retention::DiskUsage;
+use super::{Kind, disk::DiskGauges, expanded_keys::ExpandedKeyMetrics, time::TimeGauges};
+use crate::{clock::ClockState, ops::retention::DiskUsage};
 
 /// Current values of all gauges.
 #[derive(Clone, Debug, Default)]
@@ -55,6 +56,9 @@ pub(crate) struct Gauges {
     pub(crate) signing: &'static str,
     pub(crate) disk: DiskUsage,
     pub(crate) ready: bool,
+    pub(crate) clocks: ClockState,
+    /// Seconds until the earliest expiry of each kind.
+    pub(crate) expiries: Vec<(ExpiryKind, i64)>,
 }
 
 /// Name, help text, former `kind` and value of a gauge.
@@ -211,6 +215,7 @@ pub(super) struct GaugeMetrics {
     sizes: Group,
     disk: DiskGauges,
     expanded_keys: ExpandedKeyMetrics,
+    time: TimeGauges,
 }
 
 impl GaugeMetrics {
@@ -222,6 +227,7 @@ impl GaugeMetrics {
             sizes: Group::register(registry, SIZES, sizes),
             disk: DiskGauges::register(registry),
             expanded_keys: ExpandedKeyMetrics::register(registry),
+            time: TimeGauges::register(registry),
         }
     }
 
@@ -230,5 +236,6 @@ impl GaugeMetrics {
         self.sizes.set(values);
         self.disk.set(&values.disk);
         self.expanded_keys.set(&values.expanded_keys);
+        self.time.set(values);
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! Invariant: at most `rate` vertices per second, plus one second's worth.
 
-use weft_core::time::Time;
+use weft_core::time::{Span, Time};
 
 /// Tokens per vertex, to count fractions of vertices with integers.
 const VERTEX: u64 = 1_000;
@@ -32,7 +32,8 @@ impl Sample {
         // 1,000 tokens per vertex and 1,000 milliseconds per second cancel out.
         let gained = now.since(self.at).as_millis().saturating_mul(self.per_second);
         self.tokens = self.tokens.saturating_add(gained).min(full);
-        self.at = self.at.max(now);
+        // After a clock was set back, the stream must not wait for the earlier time.
+        self.at = if self.at.since(now) > Span::from_secs(1) { now } else { self.at.max(now) };
         let needed = if is_linked { VERTEX } else { VERTEX.max(full / 2) };
         let takes = self.tokens >= needed;
         if takes {

@@ -53,14 +53,14 @@ impl Watcher {
         let (live, finality) = (api.feed.subscribe(), api.feed.finality());
         let mut beats = interval(BEAT);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let sample = Sample::new(rate, api.clock.now());
+        let sample = Sample::new(rate, api.wall.now());
         let picture = Picture::new(sample, api.genesis.kind);
         Self { live, finality, stop: api.stopping.clone(), beats, picture, _slot: slot, api }
     }
 
     /// Adds stored transactions, parents first, to the first event.
     pub(super) fn replay(&mut self, stored: &[StoredVertex]) {
-        self.picture.replay(stored, self.api.clock.now());
+        self.picture.replay(stored, self.api.wall.now());
     }
 
     /// Returns the next event, or `None` when the node stops.
@@ -70,7 +70,7 @@ impl Watcher {
                 biased;
                 () = self.stop.wait() => return None,
                 _ = self.beats.tick() => {
-                    let at = self.api.clock.now().as_millis();
+                    let at = self.api.wall.now().as_millis();
                     return Some(Update { at, ..mem::take(&mut self.picture.beat) });
                 }
                 // Before finality: a transaction is attached before it is ordered.
@@ -81,7 +81,7 @@ impl Watcher {
                 },
                 reached = self.finality.recv() => match reached {
                     Ok(Finality::Committed { record, leaves }) => {
-                        self.picture.committed(&record, &leaves, self.api.clock.now());
+                        self.picture.committed(&record, &leaves, self.api.wall.now());
                     }
                     Ok(Finality::Stale(ids)) => self.picture.stale(&ids),
                     Err(RecvError::Lagged(count)) => self.picture.beat.missed += count,

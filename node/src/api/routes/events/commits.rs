@@ -56,6 +56,7 @@ pub(super) struct CommitEvents<'a> {
     /// Number of the first event that the subscriber lacks.
     pub(super) first: u32,
     pub(super) network: NetworkKind,
+    pub(super) now: weft_core::time::Time,
 }
 
 impl CommitEvents<'_> {

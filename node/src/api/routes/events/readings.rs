@@ -1,7 +1,6 @@
 //! Event `readings`: the decoded content of a transaction that took effect.
 
 use serde::Serialize;
-use weft_client::host::machine_time;
 use weft_core::{
     codec::Decode as _,
     commit::{CommitRecord, Leaf},
@@ -52,7 +51,7 @@ impl ReadingsEvent {
         let body = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?.body;
         let data = body.payload.reading().filter(|_| filter.matches(&body))?;
         // Only the newest commits lack a confirmation time, which will be about the present time.
-        let confirmed = || Some(confirmation_time(store, record).unwrap_or_else(machine_time));
+        let confirmed = || Some(confirmation_time(store, record).unwrap_or(events.now));
         let clock = CommitClock { committed: record.time, confirmed: &confirmed };
         Some(Self {
             commit: record.index.0,

@@ -249,11 +249,12 @@ impl Subscriber {
         let (next, skips_pruned) = (from.commit.0.saturating_add(1), !self.kinds.is_gapless());
         // Archive nodes have the pruned commits.
         let start = if skips_pruned { next.max(self.api.status.borrow().lowest.0) } else { next };
+        let now = self.api.wall.now();
         let read = self.api.read(move |store| {
             let mut found = (CommitIndex(start), Vec::new());
             for index in (start..=last.0.max(start)).take(COMMITS_PER_READ).map(CommitIndex) {
                 let first = if index.0 == next { from.leaves } else { 0 };
-                let events = CommitEvents { store, filter: &filter, index, first, network };
+                let events = CommitEvents { store, filter: &filter, index, first, network, now };
                 found = (index, events.read(kind).or_else(|| skips_pruned.then(Vec::new))?);
                 if !found.1.is_empty() {
                     break;

@@ -45,7 +45,8 @@ pub(super) async fn post_recovery(
 ) -> ApiResult<Json<RecoveryAccepted>> {
     let shared = api.clone();
     let queued = spawn_blocking(move || {
-        let command = match shared.operator.authenticate(&request)? {
+        let (message, sender) = (RecoveryCommand::message, "weft committee recover");
+        let command = match shared.operator.authenticate(&request, message, sender)? {
             RecoveryCommand::Sign { commit, without } => Recovery::Sign { commit, without },
             RecoveryCommand::Trust { handover } => Recovery::Trust(handover),
         };

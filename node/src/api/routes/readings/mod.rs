@@ -140,7 +140,7 @@ impl Api {
     ) -> ApiResult<Json<ReadingPage>> {
         let grant = reader.require_query(stream)?;
         let (stream, issuers) = (stream_name(stream)?, query.issuers(self)?);
-        let page = match (Selection::parse(query, paging, self.clock.now())?, grant) {
+        let page = match (Selection::parse(query, paging, self.wall.now())?, grant) {
             (Some(selection), _) => {
                 let (issuers, selection) = selection.restrict(issuers, grant)?;
                 self.readings_by_time(stream, issuers, selection).await?

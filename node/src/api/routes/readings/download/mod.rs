@@ -101,7 +101,7 @@ async fn readings_csv(
         reader.require_query(filter.as_str())?
     };
     refuse_unused(&query, &paging)?;
-    let selection = Selection::by_time(&query, &paging, api.clock.now())?;
+    let selection = Selection::by_time(&query, &paging, api.wall.now())?;
     let has_start = selection.range.start.time > Time::ZERO;
     let (issuers, selection) = selection.restrict(query.issuers(&api)?, grant)?;
     let (layout, style) = (params.layout()?, params.style());

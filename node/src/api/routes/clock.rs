@@ -1,0 +1,88 @@
+//! Routes of the clock: its state, and the operator's confirmation of a step.
+
+use axum::{Json, extract::State, http::StatusCode};
+use serde::Serialize;
+use tokio::task::spawn_blocking;
+use weft_client::host::network::AcceptClock;
+
+use super::table::{Routes, routes};
+use crate::{
+    api::{
+        context::SharedApi,
+        http::{
+            params::Octets,
+            problem::{ApiResult, Problem},
+        },
+    },
+    clock::ClockState,
+};
+
+/// Maximum size of a request, in bytes: above the longest signature.
+const BYTES_MAX: usize = 8 << 10;
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        get "/v1/clock" => clock,
+        post "/v1/clock/accept" => accept_clock,
+    }
+}
+
+/// The clocks of a node.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct NodeClocks {
+    /// Time of the node, in ms since the Unix epoch.
+    time: u64,
+    /// System clock of its machine, in ms since the Unix epoch.
+    system_time: u64,
+    /// Forward step of the system clock that waits for the operator, in ms; 0 without one.
+    refused_step_ms: u64,
+}
+
+impl From<ClockState> for NodeClocks {
+    fn from(state: ClockState) -> Self {
+        Self {
+            time: state.time.as_millis(),
+            system_time: state.system.as_millis(),
+            refused_step_ms: state.refused_step().as_millis(),
+        }
+    }
+}
+
+/// Returns the time of the node and the system clock of its machine.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/clock", tag = "node", responses((status = 200, body = NodeClocks))
+))]
+async fn clock(State(api): State<SharedApi>) -> Json<NodeClocks> {
+    Json(api.wall.read().into())
+}
+
+/// Takes the command of `weft clock accept`, signed by the key of this node. The node then follows
+/// its system clock.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/clock/accept", tag = "node",
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses(
+        (status = 200, body = NodeClocks),
+        (status = 400, description = "Malformed request", body = Problem),
+        (status = 403, description = "Not signed by the key of this node", body = Problem),
+        (status = 409, description = "Used challenge, or another system time", body = Problem),
+        (status = 413, description = "Request too long", body = Problem),
+        (status = 503, description = "The node stops", body = Problem),
+    )
+))]
+async fn accept_clock(
+    State(api): State<SharedApi>,
+    Octets(request): Octets<BYTES_MAX>,
+) -> ApiResult<Json<NodeClocks>> {
+    let accepted = spawn_blocking(move || {
+        let AcceptClock(seen) =
+            api.operator.authenticate(&request, AcceptClock::message, "weft clock accept")?;
+        api.wall.accept(seen).ok_or_else(|| {
+            let detail = "the system clock is more than 10 minutes from the confirmed time; \
+                          check the clock, and give the command again";
+            Problem::new(StatusCode::CONFLICT, "clock_changed", detail)
+        })
+    });
+    Ok(Json(accepted.await.map_err(|_| Problem::stopping())??.into()))
+}

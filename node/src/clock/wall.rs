@@ -1,0 +1,173 @@
+//! Wall clock: the time that a node states in checkpoints and answers.
+//!
+//! The time is the system time, unless the step rule refuses a step. Then it counts from the
+//! time before the step, so that the node continues to sign and nothing expires early.
+//!
+//! Invariant: a refusal is in the file `clock.toml` before anybody learns of it.
+
+use std::{
+    fs,
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+    sync::Mutex,
+};
+
+use weft_core::time::{Span, Time};
+
+use super::{
+    Clock,
+    ledger_offset::LedgerOffset,
+    step_rule::{Refusal, STEP_MAX, STEP_MIN_MS, Sample, StepRule},
+};
+use crate::lock::lock;
+
+const FILE: &str = "clock.toml";
+/// Interval at which a refusal is written again. A reboot loses the time since the last write.
+const SAVE_PERIOD: Span = Span::from_secs(60);
+/// Largest difference between the system clock and the time that a confirmation names.
+const CONFIRMATION_AGE_MAX: Span = Span::from_secs(600);
+
+/// The clocks of a node at one instant.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ClockState {
+    pub(crate) time: Time,
+    pub(crate) system: Time,
+    /// How far the times of new commits stay ahead of `time`, in milliseconds; 0 if they agree.
+    pub(crate) ledger_offset_ms: i64,
+}
+
+impl ClockState {
+    /// The forward step that waits for the operator; zero without one.
+    pub(crate) const fn refused_step(&self) -> Span {
+        self.system.since(self.time)
+    }
+
+    /// The refused step and the next step.
+    pub(crate) fn refusal_text(&self) -> Option<String> {
+        let (seconds, hours) =
+            (self.refused_step().as_millis().div_ceil(1_000), STEP_MAX.as_millis() / 3_600_000);
+        (seconds > 0).then(|| {
+            format!(
+                "the system clock has stepped forward by more than {hours} hours in total, so the \
+                 node keeps its own time, {seconds} s behind; if the system clock is wrong, \
+                 correct it; if it is right, run `weft clock accept --config FILE`"
+            )
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct WallClock {
+    clock: Clock,
+    file: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    rule: StepRule,
+    /// Time of the last commit.
+    ledger: Time,
+    ledger_offset: LedgerOffset,
+    /// Steady time at which the file is written again; `None` without a file.
+    save_at: Option<Time>,
+}
+
+impl WallClock {
+    /// Continues with a refusal in `data_dir`. A file that cannot be read counts as a refusal of
+    /// each clock beyond the bound after `ledger`, the time of the last commit.
+    pub(crate) fn open(clock: Clock, data_dir: &Path, ledger: Time) -> Self {
+        let file = data_dir.join(FILE);
+        let text = weft_durable::read_text(&file);
+        let refusal = match text.and_then(|text| toml::from_str(&text).map_err(io::Error::other)) {
+            Ok(refusal) => Some(refusal),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => {
+                tracing::warn!(%error, file = %file.display(), "cannot read the clock state");
+                Some(Refusal::default())
+            }
+        };
+        let (rule, save_at) =
+            (StepRule::start(clock.sample(), refusal), refusal.map(|_| Time::ZERO));
+        let state = State { rule, ledger, ledger_offset: LedgerOffset::default(), save_at };
+        Self { clock, file, state: Mutex::new(state) }
+    }
+
+    /// The time of the node.
+    pub(crate) fn now(&self) -> Time {
+        self.read().time
+    }
+
+    /// Follows the system clock as far as the rule allows, and returns all clocks.
+    pub(crate) fn read(&self) -> ClockState {
+        let mut state = lock(&self.state);
+        let (sample, ledger) = (self.clock.sample(), state.ledger);
+        let step_ms = state.rule.follow(sample, ledger);
+        if step_ms.unsigned_abs() >= STEP_MIN_MS {
+            tracing::warn!(step_ms, "the time of the node follows a step of the clock");
+        }
+        self.publish(&mut state, sample)
+    }
+
+    /// Trusts the system clock, if it is still near the time that the operator has `seen`.
+    pub(crate) fn accept(&self, seen: Time) -> Option<ClockState> {
+        let mut state = lock(&self.state);
+        let sample = self.clock.sample();
+        if sample.system.since(seen).max(seen.since(sample.system)) > CONFIRMATION_AGE_MAX {
+            return None;
+        }
+        let step_ms = sample.system.since(state.rule.time(sample)).as_millis();
+        tracing::warn!(step_ms, "the operator has confirmed the system clock");
+        state.rule = StepRule::start(sample, None);
+        Some(self.publish(&mut state, sample))
+    }
+
+    /// Notes a commit with the time `ledger`, which the node executed at its time `own`.
+    pub(crate) fn note_commit(&self, ledger: Time, own: Time) {
+        let mut state = lock(&self.state);
+        state.ledger = ledger;
+        state.ledger_offset.note(ledger, own, self.clock.now());
+    }
+
+    /// Writes or removes the file, and returns all clocks.
+    fn publish(&self, state: &mut State, sample: Sample) -> ClockState {
+        let (time, ledger_offset_ms) = (state.rule.time(sample), state.ledger_offset.lasting_ms);
+        let clocks = ClockState { time, system: sample.system, ledger_offset_ms };
+        let stored = match state.rule.refusal(sample) {
+            Some(refusal) if state.save_at.is_none_or(|at| at <= self.clock.now()) => {
+                state.save_at = Some(self.clock.now() + SAVE_PERIOD);
+                tracing::error!("{}", clocks.refusal_text().unwrap_or_default());
+                let text = toml::to_string(&refusal).map_err(io::Error::other);
+                text.and_then(|text| weft_durable::replace_file(&self.file, text.as_bytes()))
+            }
+            None if state.save_at.take().is_some() => {
+                tracing::info!("the node follows the system clock again");
+                fs::remove_file(&self.file).and_then(|()| weft_durable::sync_parent(&self.file))
+            }
+            _ => Ok(()),
+        };
+        if let Err(error) = stored {
+            let (file, hint) = (self.file.display(), "check the disk before a restart");
+            tracing::error!(%error, %file, hint, "cannot store the state of the clock");
+        }
+        clocks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_damaged_file_accepts_no_step_and_a_confirmation_names_the_time() {
+        let (dir, at) =
+            (tempfile::tempdir().unwrap(), |days: u64| Time::from_millis(days * 86_400_000));
+        fs::write(dir.path().join(FILE), "damaged").unwrap();
+        let wall = WallClock::open(Clock::start_at(at(20_003)), dir.path(), at(20_000));
+        assert!(wall.now() < at(20_001));
+        assert!(wall.accept(at(20_002)).is_none());
+        assert!(wall.read().refusal_text().is_some());
+        assert!(wall.accept(at(20_003)).unwrap().refusal_text().is_none());
+        assert!(wall.now() >= at(20_003) && !dir.path().join(FILE).exists());
+    }
+}

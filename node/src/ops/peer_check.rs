@@ -1,0 +1,97 @@
+//! Peer check: tells the machine whether its store can be an old copy, and reports the wait.
+//!
+//! The file `store.seen` names the inode and the change time of the store's lock file. No tool
+//! that copies files can keep both. A rollback of the whole disk keeps them, and looks like a
+//! restart.
+//!
+//! Invariant: a store counts as a copy until one of its starts has passed the check.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use weft_core::{
+    digest::NodeId,
+    machine::{Machine, Status, SubmissionStatus},
+    time::Span,
+};
+
+use super::config::Config;
+
+const FILE: &str = "store.seen";
+
+/// Time for which a validator waits for a silent peer, if the wait has an end.
+const PATIENCE: Span = Span::from_secs(30);
+
+/// A check that has not ended.
+pub(crate) struct PeerCheck {
+    /// The file and its new content, if the store is a copy.
+    unseen: Option<(PathBuf, String)>,
+    awaited: Option<NodeId>,
+}
+
+impl PeerCheck {
+    /// Begins the check of an open store. The first start of a chain asks nobody.
+    pub(crate) fn begin(machine: &mut Machine, config: &Config, is_new_chain: bool) -> Self {
+        let (file, identity) = (config.node.data_dir.join(FILE), identity(&config.node.data_dir));
+        let is_copy = identity.is_none() || weft_durable::read_text(&file).ok() != identity;
+        if !is_new_chain {
+            let peers = Vec::from_iter(config.p2p.peers.iter().map(|peer| peer.id));
+            machine.check_peers(&peers, is_copy, PATIENCE);
+        }
+        let status = machine.submission_status();
+        if let Some(wait) = describe_wait(&status) {
+            tracing::warn!(is_copy, "{wait}");
+        }
+        let unseen = identity.filter(|_| is_copy).map(|identity| (file, identity));
+        Self { unseen, awaited: status.awaited_peer }
+    }
+
+    /// Follows the state of the machine. Returns whether the check has ended.
+    pub(crate) fn advance(&mut self, submissions: &SubmissionStatus, status: &Status) -> bool {
+        let before = std::mem::replace(&mut self.awaited, submissions.awaited_peer);
+        if describe_wait(submissions).is_some() {
+            return false;
+        }
+        if let Some(peer) = before.filter(|id| status.peers.iter().all(|peer| peer.id != *id)) {
+            tracing::warn!(peer.id = %peer, "the validator continues without this configured peer");
+        }
+        if let Some((file, identity)) = &self.unseen
+            && let Err(error) = weft_durable::replace_file(file, identity.as_bytes())
+        {
+            tracing::warn!(%error, "cannot write {FILE}; the store still counts as a copy");
+        }
+        true
+    }
+}
+
+/// The reason why a validator does not sign yet, and the next step.
+pub(crate) fn describe_wait(status: &SubmissionStatus) -> Option<String> {
+    if let Some(commit) = status.awaited_commit {
+        return Some(format!(
+            "signing paused: a configured peer has commit {commit}, which this store lacks; keep \
+             the peer running until this node has fetched the chain"
+        ));
+    }
+    status.awaited_peer.map(|peer| {
+        format!(
+            "signing paused: the store can be an old copy, and the configured peer {peer} has not \
+             reported its last commit; start that peer; if it is gone for good, remove it from \
+             p2p.peers and restart, which loses the commits that only that peer has"
+        )
+    })
+}
+
+#[cfg(not(unix))]
+fn identity(data_dir: &Path) -> Option<String> {
+    Some(format!("{:?}\n", fs::metadata(data_dir.join("store/lock")).ok()?.created().ok()?))
+}
+
+#[cfg(unix)]
+fn identity(data_dir: &Path) -> Option<String> {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let lock = fs::metadata(data_dir.join("store/lock")).ok()?;
+    Some(format!("{} {}.{}\n", lock.ino(), lock.ctime(), lock.ctime_nsec()))
+}
