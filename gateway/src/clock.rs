@@ -3,71 +3,153 @@
 //! Message ages and quotas use the clock of this machine. Readings are dated with the network's
 //! time if that clock is wrong. It may start in 1970 and be set after the first readings arrived.
 //!
-//! A clock step, such as the first response of NTP, corrects earlier timestamps and the offset.
+//! A step of a clock that was wrong, such as the first response of NTP, corrects earlier timestamps
+//! and the offset. A step of a clock that was right is ignored until the network's time confirms
+//! it, so that a wrong step ends no login and no session, and deletes nothing.
 //!
 //! Invariant: a reading is never dated by a clock that is known to be wrong. If the correct time
 //! cannot be derived, the reading has time 0, which the protocol defines as "no clock".
 
-use std::{
-    sync::{
-        Arc, Mutex, MutexGuard,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Instant,
-};
+use std::sync::{Arc, Mutex, MutexGuard};
 
-use weft_client::host::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time};
-use weft_core::time::Time;
+use weft_client::host::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time, machine_uptime};
+use weft_core::time::{Span, Time};
 
 use crate::lock::lock;
 
 /// 2001-01-01. Clocks that were never set start in 1970, 1980 or 2000.
 const SET_SINCE: Time = Time::from_millis(978_307_200_000);
 
+/// Smallest change of the system clock that counts as a step, in milliseconds.
+const STEP_MIN_MS: u64 = 1_000;
+
 /// Clock of a gateway. All clones share their state.
 #[derive(Clone, Debug, Default)]
-pub struct Clock(Arc<State>);
+pub struct Clock(Arc<Mutex<State>>);
 
+/// All values are in milliseconds.
 #[derive(Debug, Default)]
 struct State {
-    /// Simulated advance, in milliseconds.
-    ahead_ms: AtomicU64,
-    /// Offset of the network's time from this clock, in milliseconds, once measured.
-    offset_ms: Mutex<Option<i64>>,
-    /// Monotonic and system time of the last check for a clock step.
-    seen: Mutex<Option<(Instant, Time)>>,
+    /// Simulated advance.
+    ahead: u64,
+    /// Offset of the network's time from this clock, once measured.
+    offset: Option<i64>,
+    /// Difference between system time and uptime at the last reading.
+    boot: Option<i64>,
+    /// Sum of the steps of the system clock that this clock has not followed.
+    ignored: i64,
+    /// Sum of the steps that this clock has followed.
+    followed: i64,
+    /// The value of `followed` at the last call of [`Clock::take_step`].
+    taken: i64,
+    /// Whether the system clock has stepped since the last comparison began.
+    has_stepped: bool,
+    /// Whether the comparison after a step has not ended.
+    is_comparing: bool,
+}
+
+impl State {
+    /// Detects a step of the system clock, and returns the time of this clock.
+    fn read(&mut self, system: Time, uptime: Span) -> Time {
+        let boot = system.as_millis().checked_signed_diff(uptime.as_millis()).unwrap_or(i64::MAX);
+        let step_ms = self.boot.replace(boot).map_or(0, |before| boot.saturating_sub(before));
+        if step_ms.unsigned_abs() >= STEP_MIN_MS {
+            tracing::info!(step_ms, "system clock was set");
+            self.has_stepped = true;
+            self.ignored = self.ignored.saturating_add(step_ms);
+            if self.offset.is_none_or(is_large) {
+                self.follow(step_ms);
+            }
+        }
+        let time = system.as_millis().saturating_add(self.ahead);
+        Time::from_millis(time.saturating_sub_signed(self.ignored))
+    }
+
+    fn follow(&mut self, step_ms: i64) {
+        self.ignored = self.ignored.saturating_sub(step_ms);
+        self.followed = self.followed.saturating_add(step_ms);
+        self.offset = self.offset.map(|offset| offset.saturating_sub(step_ms));
+    }
+
+    /// Sets the offset from the system clock. Follows the ignored steps if that clock is right.
+    fn set_offset(&mut self, offset_ms: i64) {
+        self.offset = Some(offset_ms.saturating_add(self.ignored));
+        if self.system_offset() == 0 {
+            self.follow(self.ignored);
+        }
+    }
+
+    fn system_offset(&self) -> i64 {
+        let offset = self.offset.map(|offset| offset.saturating_sub(self.ignored));
+        offset.filter(|offset| is_large(*offset)).unwrap_or(0)
+    }
+}
+
+/// Whether a clock with this offset counts as wrong.
+fn is_large(offset_ms: i64) -> bool {
+    u128::from(offset_ms.unsigned_abs()) > CLOCK_DIFFERENCE_MAX.as_millis()
 }
 
 impl Clock {
-    /// Returns the system time; 0 before 1970.
+    /// Returns the system time without its ignored steps; 0 before 1970.
     pub(crate) fn now(&self) -> Time {
-        let ahead = self.0.ahead_ms.load(Ordering::Relaxed);
-        Time::from_millis(machine_time().as_millis().saturating_add(ahead))
+        self.state().read(machine_time(), machine_uptime())
+    }
+
+    /// Returns the system time with all its steps, for comparisons.
+    pub(crate) fn system_time(&self) -> Time {
+        machine_time() + Span::from_millis(self.state().ahead)
     }
 
     /// Advances the clock, for tests and simulated outages.
     pub fn advance(&self, ms: u64) {
-        self.0.ahead_ms.fetch_add(ms, Ordering::Relaxed);
+        self.state().ahead += ms;
     }
 
-    fn offset(&self) -> MutexGuard<'_, Option<i64>> {
-        lock(&self.0.offset_ms)
+    fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.0)
     }
 
-    /// Sets the offset of the network's time, in milliseconds.
-    pub(crate) fn set_offset(&self, offset_ms: i64) {
-        *self.offset() = Some(offset_ms);
-    }
-
-    /// Returns the offset of the network's time, in milliseconds. 0 if the offset is unknown, or
-    /// too small to count as wrong.
+    /// Returns the offset of the network's time from the system clock, in milliseconds. 0 if the
+    /// offset is unknown, or too small to count as wrong.
     pub(crate) fn offset_ms(&self) -> i64 {
-        let is_wrong =
-            |offset: &i64| u128::from(offset.unsigned_abs()) > CLOCK_DIFFERENCE_MAX.as_millis();
-        self.offset().filter(is_wrong).unwrap_or(0)
+        self.state().system_offset()
     }
 
-    /// Describes a wrong clock; `None` if the clock is right.
+    /// Whether this clock was compared with the network's time.
+    pub(crate) fn is_measured(&self) -> bool {
+        self.state().offset.is_some()
+    }
+
+    /// Whether a step of the system clock waits for its comparison with the network.
+    pub(crate) fn is_unverified(&self) -> bool {
+        let state = self.state();
+        state.has_stepped || state.is_comparing
+    }
+
+    /// Begins a comparison with the network.
+    pub(crate) fn begin_comparison(&self) {
+        self.now();
+        let mut state = self.state();
+        state.is_comparing |= std::mem::take(&mut state.has_stepped);
+    }
+
+    /// Ends a comparison with the offset from the system clock. Returns false if a step has made
+    /// that offset invalid.
+    pub(crate) fn end_comparison(&self, offset_ms: Option<i64>) -> bool {
+        self.now();
+        let mut state = self.state();
+        if state.has_stepped {
+            return false;
+        }
+        if let Some(offset_ms) = offset_ms {
+            state.set_offset(offset_ms);
+        }
+        state.is_comparing = false;
+        true
+    }
+
+    /// Describes a wrong system clock; `None` if the clock is right.
     pub(crate) fn problem(&self) -> Option<String> {
         clock_problem(self.offset_ms())
     }
@@ -81,7 +163,8 @@ impl Clock {
     /// Converts an instant of this clock to the network's time; [`Time::ZERO`] if the clock was not
     /// set.
     pub(crate) fn date(&self, instant: Time) -> Time {
-        let dated = Time::from_millis(instant.as_millis().saturating_add_signed(self.offset_ms()));
+        let offset_ms = self.state().offset.filter(|offset| is_large(*offset)).unwrap_or(0);
+        let dated = Time::from_millis(instant.as_millis().saturating_add_signed(offset_ms));
         if dated < SET_SINCE { Time::ZERO } else { dated }
     }
 
@@ -93,34 +176,18 @@ impl Clock {
         time < SET_SINCE || (now != Time::ZERO && ahead > CLOCK_DIFFERENCE_MAX.as_millis())
     }
 
-    /// Detects a step of the system clock, and corrects the offset. Returns the step since the
-    /// last call, in milliseconds.
+    /// Returns the sum of the steps that this clock has followed, in milliseconds.
+    pub(crate) fn followed_ms(&self) -> i64 {
+        self.state().followed
+    }
+
+    /// Returns the steps that this clock has followed since the last call, in milliseconds.
     pub(crate) fn take_step(&self) -> Option<i64> {
-        let step_ms = self.step();
-        if step_ms != 0 {
-            let mut offset = self.offset();
-            *offset = offset.map(|offset| offset.saturating_sub(step_ms));
-            tracing::info!(step_ms, "system clock was set");
-        }
-        (step_ms != 0).then_some(step_ms)
+        self.now();
+        let state = &mut *self.state();
+        let before = std::mem::replace(&mut state.taken, state.followed);
+        Some(state.followed.saturating_sub(before)).filter(|step_ms| *step_ms != 0)
     }
-
-    /// Returns the step of the system clock since the last call, in milliseconds. Small corrections
-    /// do not count.
-    fn step(&self) -> i64 {
-        let (now, time) = (Instant::now(), machine_time());
-        let mut seen = lock(&self.0.seen);
-        let Some((then, before)) = seen.replace((now, time)) else { return 0 };
-        let passed = i128::try_from((now - then).as_millis()).unwrap_or(i128::MAX);
-        let shown = i128::from(time.as_millis()) - i128::from(before.as_millis());
-        step(shown, passed)
-    }
-}
-
-/// Returns the difference between shown and elapsed time.
-fn step(shown_ms: i128, passed_ms: i128) -> i64 {
-    let step = i64::try_from(shown_ms - passed_ms).unwrap_or(0);
-    if step.unsigned_abs() < 1_000 { 0 } else { step }
 }
 
 #[cfg(test)]
@@ -134,11 +201,11 @@ mod tests {
         let clock = Clock::default();
         let (then, boot) = (Time::from_millis(1_760_000_000_000), Time::from_millis(300_000));
         assert_eq!((clock.date(then), clock.date(boot)), (then, Time::ZERO));
-        clock.set_offset(-9_000);
+        clock.state().set_offset(-9_000);
         assert_eq!(clock.date(then), then, "a small difference is ignored");
-        clock.set_offset(56 * YEAR_MS);
+        clock.state().set_offset(56 * YEAR_MS);
         assert_eq!(clock.date(boot).as_millis(), 300_000 + 56 * YEAR_MS.unsigned_abs());
-        clock.set_offset(0);
+        clock.state().set_offset(0);
         assert_eq!(clock.date(boot), Time::ZERO);
     }
 
@@ -156,12 +223,37 @@ mod tests {
         assert!(!clock.is_wrong(now, boot), "the gateway cannot tell before it has the time");
     }
 
+    /// Reads the clock at an uptime of one minute.
+    fn read(state: &mut State, system_ms: i64) -> i64 {
+        let time = state.read(Time::from_millis(system_ms.unsigned_abs()), Span::from_secs(60));
+        time.as_millis().try_into().unwrap()
+    }
+
     #[test]
-    fn clock_steps_are_detected_and_small_corrections_ignored() {
-        assert_eq!(step(60_020, 60_000), 0);
-        assert_eq!(step(1_760_000_060_000, 60_000), 1_760_000_000_000);
-        assert_eq!(step(-3_599_000, 1_000), -3_600_000);
-        let clock = Clock::default();
-        assert_eq!((clock.step(), clock.step()), (0, 0));
+    fn a_right_clock_follows_only_steps_that_the_network_confirms() {
+        for step in [YEAR_MS, -YEAR_MS, 8 * 3_600_000] {
+            let (mut state, now) = (State::default(), 56 * YEAR_MS);
+            read(&mut state, now);
+            state.set_offset(0);
+            assert_eq!(read(&mut state, now + step), now);
+            state.set_offset(-step);
+            assert_eq!((read(&mut state, now + step), state.system_offset()), (now, -step));
+            assert_eq!((read(&mut state, now), state.system_offset()), (now, 0), "taken back");
+            read(&mut state, now + step);
+            state.set_offset(0);
+            assert_eq!((read(&mut state, now + step), state.followed), (now + step, step));
+            assert_eq!(state.offset, Some(0));
+        }
+    }
+
+    #[test]
+    fn a_wrong_clock_follows_a_step_at_once_and_small_corrections_are_no_steps() {
+        for offset in [None, Some(56 * YEAR_MS)] {
+            let mut state = State { offset, ..State::default() };
+            read(&mut state, 60_000);
+            assert_eq!((read(&mut state, 60_020), state.has_stepped), (60_020, false));
+            assert_eq!(read(&mut state, 60_020 + 56 * YEAR_MS), 60_020 + 56 * YEAR_MS);
+            assert_eq!((state.followed, state.system_offset()), (56 * YEAR_MS, 0));
+        }
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Names are `weft_gateway_<subject>_<unit>`. Labels never contain values that a device chooses.
 
+mod expiries;
+
 use std::sync::Mutex;
 
 use prometheus_client::{
@@ -57,6 +59,7 @@ pub(crate) struct Metrics {
     slow_readers: Counter,
     skipped: Family<Reason, Counter>,
     last_message: Family<DeviceLabel, Gauge>,
+    pub(crate) expiries: expiries::Expiries,
 }
 
 impl Metrics {
@@ -124,6 +127,7 @@ impl Metrics {
         registry.register("readings_skipped", skipped, m.skipped.clone());
         ["issuer", "backlog"].into_iter().for_each(|reason| m.readings_skipped(reason, 0));
         m.register_restores(&mut registry);
+        m.expiries.register(&mut registry);
         Self { registry: Mutex::new(registry), ..metrics }
     }
 
@@ -178,9 +182,10 @@ impl Metrics {
         self.requeued.inc();
     }
 
-    /// Sets the offset of the network's time from this machine's clock.
-    pub(crate) fn clock_offset(&self, offset_ms: i64) {
-        self.clock_offset.set(offset_ms / 1_000);
+    /// Sets the offset of the network's time from this machine's clock. Returns the earlier one, in
+    /// seconds.
+    pub(crate) fn clock_offset(&self, offset_ms: i64) -> i64 {
+        self.clock_offset.set(offset_ms / 1_000)
     }
 
     pub(crate) fn device_clock_wrong(&self) {
@@ -255,6 +260,9 @@ mod tests {
         let metrics = Metrics::new();
         metrics.refused(&Refusal::Login);
         metrics.finalized(true);
+        let grant = weft_client::host::expiry::ExpiryKind::Grant;
+        metrics.expiries.set_grants(vec![(grant, Time::ZERO)]);
+        metrics.expiries.update(None, Time::ZERO);
         let devices = vec![("a".parse().unwrap(), Time::ZERO)];
         let text = metrics.text(QueueStats::default(), devices, Time::ZERO);
         let names = |text: &str| -> Vec<String> {

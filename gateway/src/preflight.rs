@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use weft_client::host::{Authorities, NodeClient};
+use weft_tls::ServedCertificate;
 
 use crate::{
     Clock, Config, FilesError, Gateway, GatewayFiles, StartError,
@@ -44,6 +45,7 @@ pub(crate) fn not_whole(config: &Config, error: FilesError) -> StartError {
 pub(crate) struct Tls {
     pub(crate) mqtt: tokio_rustls::TlsAcceptor,
     pub(crate) http: tokio_rustls::TlsAcceptor,
+    pub(crate) certificate: ServedCertificate,
 }
 
 impl Tls {
@@ -52,11 +54,10 @@ impl Tls {
             return Ok(None);
         }
         let (certificate, key) = (&config.tls.certificate_file, &config.tls.key_file);
-        let acceptor = |alpn| {
-            weft_tls::acceptor(certificate, key, alpn)
-                .map_err(|error| StartError::Tls(error.to_string()))
-        };
-        Ok(Some(Self { mqtt: acceptor(&[b"mqtt"])?, http: acceptor(&[b"http/1.1"])? }))
+        let certificate = ServedCertificate::open(certificate, key)
+            .map_err(|error| StartError::Tls(error.to_string()))?;
+        let (mqtt, http) = (certificate.acceptor(&[b"mqtt"]), certificate.acceptor(&[b"http/1.1"]));
+        Ok(Some(Self { mqtt, http, certificate }))
     }
 }
 

@@ -343,6 +343,7 @@ impl Shared {
             mqtt: self.mqtt.clone(),
             mqtt_slots: mqtt_slots.clone(),
             clock: self.clock.clone(),
+            certificate: tls.as_ref().map(|tls| tls.certificate.clone()),
             stop: stop.clone(),
         });
         let http = Arc::new(http.allow_origins(&config.devices.cors_origins));

@@ -186,8 +186,11 @@ impl QueueSupervisor {
     pub(crate) fn load(&self, store: &Store) -> Result<(), StoreError> {
         let mut backlog = Backlog::new(self.limits);
         let ingest = self.ingest.upgrade();
+        let now = self.clock.now();
         for entry in store.waiting()? {
-            let entry = entry?;
+            let mut entry = entry?;
+            // The clock of an earlier run can have been ahead.
+            entry.received = entry.received.min(now);
             let device = ingest.as_ref().and_then(|ingest| ingest.devices.device(&entry.device));
             backlog.add(&entry, device.is_some_and(|device| device.batch));
         }

@@ -218,14 +218,16 @@ impl LoginService {
         loop {
             sleep(EXPIRY_PERIOD).await;
             let now = self.clock.now();
+            // A far expiry stems from a clock that was ahead.
+            let has_ended = |expiry| expiry <= now || expiry > now + TOKEN_TIME + TOKEN_TIME;
             let is_over = |address: &Address| {
-                self.devices.logins().get(address).is_some_and(|login| login.expiry <= now)
+                self.devices.logins().get(address).is_some_and(|login| has_ended(login.expiry))
             };
             let due = Vec::from_iter(
                 self.devices
                     .logins()
                     .iter()
-                    .filter_map(|(address, login)| (login.expiry <= now).then_some(*address)),
+                    .filter_map(|(address, login)| has_ended(login.expiry).then_some(*address)),
             );
             for address in due {
                 // The device may have logged in again during the writes before.

@@ -100,6 +100,7 @@ pub(crate) struct Http {
     /// Connection slots that MQTT over WebSocket shares with MQTT over TCP.
     pub(crate) mqtt_slots: ConnectionSlots,
     pub(crate) clock: Clock,
+    pub(crate) certificate: Option<weft_tls::ServedCertificate>,
     pub(crate) stop: watch::Receiver<bool>,
 }
 

@@ -152,6 +152,12 @@ async fn accept_readers(
 }
 
 impl NodeHost {
+    /// The time before which data is older than `age`. [`Time::ZERO`] until the clock was compared
+    /// with the network, because a wrong clock must delete nothing.
+    pub(super) fn cutoff(&self, age: Span) -> Time {
+        if self.clock.is_measured() { self.now().before(age) } else { Time::ZERO }
+    }
+
     pub(super) async fn kind(&self) -> Result<NetworkKind, ClientError> {
         self.kind.get_or_try_init(async || Ok(self.node.tips().await?.kind)).await.copied()
     }

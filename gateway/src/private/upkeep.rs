@@ -77,7 +77,7 @@ impl Upkeep<'_> {
     pub(super) async fn prune_fleet(&self, keep: Span, metrics: &Metrics) -> Infallible {
         loop {
             let (now, store) = (self.host.now(), self.store);
-            let pruned = store.prune_fleet(now.before(keep)).await;
+            let pruned = store.prune_fleet(self.host.cutoff(keep)).await;
             match pruned.and(store.oldest_unread().await) {
                 Ok(oldest) => metrics.fleet_unread(now.since(oldest.unwrap_or(now))),
                 Err(error) => {

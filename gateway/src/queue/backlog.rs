@@ -155,15 +155,19 @@ impl Backlog {
         self.disk_allowance = bytes;
     }
 
-    /// Corrects the timestamps after a step of the system clock. Returns whether there was one.
-    pub(crate) fn follow_clock(&mut self, clock: &Clock) -> bool {
-        clock.take_step().inspect(|&step_ms| self.shift(step_ms, clock.now())).is_some()
+    /// Corrects the timestamps after a step of the system clock.
+    pub(crate) fn follow_clock(&mut self, clock: &Clock) {
+        if let Some(step_ms) = clock.take_step() {
+            self.shift(step_ms, clock.now());
+        }
     }
 
     /// Corrects times of arrival after the clock was set by `step_ms`. The clock now shows `now`,
     /// so messages of the last two seconds arrived after the step.
     fn shift(&mut self, step_ms: i64, now: Time) {
         let after = now.before(Span::from_secs(2))..=now;
+        // A pause must not grow by a step back.
+        self.queues.values_mut().for_each(|queue| queue.not_before = Time::ZERO);
         for waiting in self.queues.values_mut().flat_map(|queue| &mut queue.waiting) {
             if !after.contains(&waiting.received) {
                 let shifted = waiting.received.as_millis().saturating_add_signed(step_ms);

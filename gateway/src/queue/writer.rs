@@ -142,7 +142,7 @@ impl Writer {
     fn write(&mut self, incoming: Vec<Incoming>) {
         let store = self.store.clone();
         let (mut writes, mut group) = (store.write_batch(), Group::default());
-        let now = self.clock.now();
+        let (followed_ms, now) = (self.clock.followed_ms(), self.clock.now());
         // The write reports a failure of the disk.
         self.next_id = self.next_id.max(store.id_floor().unwrap_or(0));
         self.dedup.begin(&mut writes);
@@ -167,7 +167,11 @@ impl Writer {
             // Published before the sender can report the next stage.
             self.publish_accepted(&group.entries);
             let mut backlog = self.backlog();
-            for (entry, is_batched) in &group.entries {
+            backlog.follow_clock(&self.clock);
+            // The backlog corrects only the messages that it has at a clock step.
+            let stepped_to = (self.clock.followed_ms() != followed_ms).then(|| self.clock.now());
+            for (entry, is_batched) in &mut group.entries {
+                entry.received = stepped_to.unwrap_or(entry.received);
                 backlog.add(entry, *is_batched);
             }
             drop(backlog);

@@ -5,6 +5,9 @@
 //! the future or before any clock was set. SenML payloads keep the time of the device, so that
 //! readers see both.
 
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
 use weft_client::host::ClockComparison;
 use weft_core::time::Time;
 
@@ -16,39 +19,54 @@ use crate::{
     upload::MessageId,
 };
 
+/// Interval of clock comparisons with the network.
+const COMPARE_PERIOD: Duration = Duration::from_secs(60);
+/// The same after a step, and while the clock is wrong: then the network's time can step too.
+const CLOSE_COMPARE_PERIOD: Duration = Duration::from_secs(1);
+
 impl Sender {
-    /// Measures the offset of the network's time, and reports a clock that became wrong.
-    pub(super) async fn compare_clocks(&self) {
-        let offset_ms = loop {
-            self.follow_clock();
-            let compared = self.node.compare_clocks(|| self.clock.now()).await;
-            if let Ok(ClockComparison { node_problem: Some(problem), .. }) = &compared {
-                tracing::warn!("{problem}");
+    /// Compares the clocks periodically, until the future is dropped.
+    pub(super) async fn watch_clocks(&self) {
+        let mut reported = Instant::now();
+        loop {
+            sleep(CLOSE_COMPARE_PERIOD).await;
+            let is_due = reported.elapsed() >= COMPARE_PERIOD;
+            if is_due {
+                reported = Instant::now();
             }
-            match compared.map(|compared| compared.offset_ms) {
-                // A clock step during the measurement invalidates the result.
-                Ok(Some(_)) if self.follow_clock() => {}
-                Ok(Some(offset_ms)) => break offset_ms,
-                Ok(None) => return tracing::debug!("the node does not report the network's time"),
-                Err(error) => return tracing::debug!(%error, "cannot compare the clocks"),
+            if is_due || self.clock.is_unverified() || self.clock.offset_ms() != 0 {
+                self.compare_clocks(is_due).await;
+                self.wakeup.notify_one();
             }
-        };
-        let before = self.clock.problem();
-        self.clock.set_offset(offset_ms);
-        self.metrics.clock_offset(self.clock.offset_ms());
-        match self.clock.problem() {
-            Some(problem) if before.is_none() => tracing::warn!(
-                "{problem}: readings get the network's time; synchronise the clock with NTP"
-            ),
-            None if before.is_some() => {
-                tracing::info!("the clock of this machine is correct again")
-            }
-            _ => {}
         }
     }
 
-    fn follow_clock(&self) -> bool {
-        lock(&self.backlog).follow_clock(&self.clock)
+    /// Measures the offset of the network's time, and reports a clock that became wrong.
+    pub(super) async fn compare_clocks(&self, reports_node: bool) {
+        loop {
+            self.clock.begin_comparison();
+            let compared = self.node.compare_clocks(|| self.clock.system_time()).await;
+            let ClockComparison { offset_ms, node_problem, .. } = compared
+                .inspect_err(|error| tracing::debug!(%error, "cannot compare the clocks"))
+                .unwrap_or_default();
+            if let Some(problem) = node_problem.filter(|_| reports_node) {
+                tracing::warn!("{problem}");
+            }
+            // Under the lock, so that no batch has times from before a step that the clock follows.
+            let mut backlog = lock(&self.backlog);
+            if self.clock.end_comparison(offset_ms) {
+                backlog.follow_clock(&self.clock);
+                break;
+            }
+        }
+        let was_wrong = self.metrics.clock_offset(self.clock.offset_ms()) != 0;
+        match self.clock.problem() {
+            Some(problem) if !was_wrong => tracing::warn!(
+                "{problem}: readings get the network's time; synchronise the clock with NTP"
+            ),
+            None if was_wrong => tracing::info!("the clock of this machine is correct again"),
+            _ => {}
+        }
     }
 
     /// Sets the time of each message; `taken` contains the times of arrival.

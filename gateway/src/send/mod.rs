@@ -123,7 +123,7 @@ impl Sender {
             return Err(format!("the node at {} is of another network", self.node.url()));
         }
         // Before the first reading is dated.
-        self.compare_clocks().await;
+        self.compare_clocks(true).await;
         let tips = self.node.tips().await.map_err(text)?;
         let (account, next) = (poster.address(), poster.next_sequence().await);
         self.check_restore(&account, next).await.map_err(|error| error.to_string())?;

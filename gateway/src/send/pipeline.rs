@@ -8,6 +8,7 @@ mod finalize;
 mod held;
 mod pruned;
 mod seal;
+mod watch;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -15,7 +16,7 @@ use std::{
         Arc, MutexGuard,
         atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use tokio::{
@@ -60,9 +61,6 @@ const OUTGOING_MAX: usize = 1_024;
 
 /// Delay of a device after a body took no effect or the disk failed.
 const FAILURE_PAUSE: Span = Span::from_secs(30);
-
-/// Interval of clock comparisons with the network.
-const CLOCK_PERIOD: Duration = Duration::from_secs(60);
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -190,17 +188,6 @@ impl DeliveryPipeline {
         posted
     }
 
-    /// Compares the clocks and reads the required work periodically, until the future is dropped.
-    pub(super) async fn watch_network(self: Arc<Self>) {
-        loop {
-            sleep(CLOCK_PERIOD).await;
-            self.sender.compare_clocks().await;
-            if let Ok(tips) = self.sender.node.tips().await {
-                self.work_bits.store(tips.work_bits, Ordering::Relaxed);
-            }
-        }
-    }
-
     /// Returns the outcome tracker.
     pub(super) fn outcomes(&self) -> Arc<OutcomeTracker> {
         self.outcomes.clone()
@@ -225,6 +212,10 @@ impl DeliveryPipeline {
             let is_idle = self.submitting.available_permits() >= LIVE_RESERVE;
             let mut backlog = self.backlog();
             backlog.follow_clock(&self.sender.clock);
+            // The comparison after a clock step decides how readings are dated.
+            if self.sender.clock.is_unverified() {
+                return;
+            }
             let batch = backlog.next_batch(self.now(), is_idle);
             drop(backlog);
             let Some(batch) = batch else { return };

@@ -23,6 +23,8 @@ pub(super) async fn metrics(State(http): State<Arc<Http>>) -> Response {
         let _guard = guard;
         // The other metrics must stay available while the disk fails.
         let devices = last_messages(&http).unwrap_or_default();
+        let now = http.clock.date(http.clock.now());
+        http.metrics.expiries.update(http.certificate.as_ref(), now);
         let stats = lock(&http.backlog).stats();
         http.metrics.text(stats, devices, http.clock.now())
     });

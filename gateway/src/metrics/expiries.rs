@@ -1,0 +1,47 @@
+//! Gauge of expiries: the certificate of the gateway, and the Grants to its account.
+
+use std::sync::Mutex;
+
+use prometheus_client::{
+    encoding::EncodeLabelSet,
+    metrics::{family::Family, gauge::Gauge},
+    registry::Registry,
+};
+use weft_client::host::expiry::{self, ExpiryKind};
+use weft_core::time::Time;
+use weft_tls::ServedCertificate;
+
+use crate::lock::lock;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ExpiryLabel {
+    kind: &'static str,
+}
+
+#[derive(Default)]
+pub(crate) struct Expiries {
+    grants: Mutex<Vec<(ExpiryKind, Time)>>,
+    gauge: Family<ExpiryLabel, Gauge>,
+}
+
+impl Expiries {
+    pub(super) fn register(&self, registry: &mut Registry) {
+        let help = "Time until the first certificate, membership or grant expires";
+        registry.register("expiry_seconds", help, self.gauge.clone());
+    }
+
+    pub(crate) fn set_grants(&self, grants: Vec<(ExpiryKind, Time)>) {
+        *lock(&self.grants) = grants;
+    }
+
+    /// Sets the gauge for the network's time `now`.
+    pub(crate) fn update(&self, certificate: Option<&ServedCertificate>, now: Time) {
+        let mut all = lock(&self.grants).clone();
+        let expiry = certificate.and_then(ServedCertificate::expiry_ms);
+        all.extend(expiry.map(|at| (ExpiryKind::Certificate, Time::from_millis(at))));
+        self.gauge.clear();
+        for (kind, seconds) in expiry::earliest(&all, now) {
+            self.gauge.get_or_create(&ExpiryLabel { kind: kind.label() }).set(seconds);
+        }
+    }
+}
