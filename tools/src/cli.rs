@@ -6,9 +6,9 @@ use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::{
     commands::{
-        address, agree, backup, balance, bench, committee, completions, config, context, dev,
-        device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key,
-        label, market, network, node, org, peer, post, proof, read, recovery, restore, rotate,
+        address, agree, backup, balance, bench, clock, committee, completions, config, context,
+        dev, device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init,
+        key, label, market, network, node, org, peer, post, proof, read, recovery, restore, rotate,
         send, sql, status, streams, tail, token, trace, verify,
     },
     devices::names::nearby_registry,
@@ -61,6 +61,8 @@ pub(crate) enum Command {
     Node(node::Args),
     /// Check or print the settings of a node or a gateway
     Config(config::Args),
+    /// Show the time of a node, or confirm a large step of its system clock
+    Clock(clock::Args),
     /// Show, change or recover the committee of validators
     Committee(committee::Args),
     /// Show or change protocol version, parameters and governors of the network

@@ -51,10 +51,10 @@ use std::process::ExitCode;
 use self::{
     cli::{Cli, Command},
     commands::{
-        address, agree, balance, bench, committee, completions, config, context, dev, device,
-        doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key, label,
-        node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams, tail,
-        token, trace, verify,
+        address, agree, balance, bench, clock, committee, completions, config, context, dev,
+        device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key,
+        label, node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams,
+        tail, token, trace, verify,
     },
     failure::Failure,
     output::Output,
@@ -87,6 +87,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Init(args) => init::run(args, output).await,
         Command::Node(args) => node::run(args, output).await,
         Command::Config(args) => config::run(&args, output),
+        Command::Clock(args) => clock::run(args, output).await,
         Command::Committee(args) => committee::run(args, output).await,
         Command::Network(args) => commands::network::run(args, output).await,
         Command::Gateway(args) => gateway::run(args, output).await,

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use weft_client::host::{NodeClient, clock_problem, machine_time};
+use weft_client::host::{NodeClient, clock_problem, machine_time, machine_uptime};
+use weft_core::time::Time;
 
 use crate::output::Output;
 
@@ -11,17 +12,32 @@ pub fn now_ms() -> u64 {
     machine_time().as_millis()
 }
 
-/// Offset in milliseconds from the clock of this machine to the time of the network. 0 if the local
-/// clock is right or the node does not know the network time. Prints a note if the clock is wrong.
-pub(crate) async fn clock_correction(node: &NodeClient, output: Output) -> i64 {
+/// The time of the network: the system clock, unless that was found to be wrong.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CorrectedClock {
+    /// The network's time at the start of this machine, in milliseconds. The uptime counts from
+    /// there, so that a later correction of the system clock is not added twice.
+    boot_ms: Option<u64>,
+}
+
+impl CorrectedClock {
+    pub(crate) fn now(self) -> Time {
+        self.boot_ms.map_or_else(machine_time, |boot| Time::from_millis(boot) + machine_uptime())
+    }
+}
+
+/// Compares the clock of this machine with the time of the network. Prints a note if the clock is
+/// wrong.
+pub(crate) async fn clock_correction(node: &NodeClient, output: Output) -> CorrectedClock {
     let compared = node.compare_clocks(machine_time).await.unwrap_or_default();
     compared.node_problem.iter().for_each(|problem| output.note(problem));
     let offset_ms = compared.offset_ms.unwrap_or(0);
-    let Some(problem) = clock_problem(offset_ms) else { return 0 };
+    let Some(problem) = clock_problem(offset_ms) else { return CorrectedClock::default() };
     output.note(&format!(
         "{problem}: readings get the time of the network; synchronize the clock by NTP"
     ));
-    offset_ms
+    let now = now_ms().saturating_add_signed(offset_ms);
+    CorrectedClock { boot_ms: Some(now.saturating_sub(machine_uptime().as_millis())) }
 }
 
 /// A duration in milliseconds.

@@ -5,6 +5,7 @@ pub(crate) mod agree;
 pub(crate) mod backup;
 pub(crate) mod balance;
 pub(crate) mod bench;
+pub(crate) mod clock;
 pub(crate) mod committee;
 pub(crate) mod completions;
 pub(crate) mod config;

@@ -22,7 +22,7 @@ use crate::{
         key_check::require_in_force,
         sender::{Link, Member, Sender},
     },
-    time::{clock_correction, now_ms},
+    time::{CorrectedClock, clock_correction, now_ms},
 };
 
 /// Advance or step of this machine's clock after which it is compared with the network again.
@@ -47,7 +47,7 @@ struct GivenReading {
 #[derive(Default)]
 pub(super) struct PostState {
     link: Option<Link>,
-    correction_ms: i64,
+    clock: CorrectedClock,
     corrected_at_ms: u64,
 }
 
@@ -67,10 +67,10 @@ impl Client {
         StreamName::parse(&args.stream).map_err(Failure::usage)?;
         let mut state = self.posts.lock().await;
         if now_ms().abs_diff(state.corrected_at_ms) > CLOCK_CHECK_MS {
-            state.correction_ms = clock_correction(&self.node, NOTES).await;
+            state.clock = clock_correction(&self.node, NOTES).await;
             state.corrected_at_ms = now_ms();
         }
-        let members = args.check(state.correction_ms)?;
+        let members = args.check(state.clock)?;
         let mut account = Account::open(self.key.as_deref(), NOTES)?;
         let poster = account.poster(self.node.clone(), Attach::Here).await?;
         require_in_force(&self.node, &poster.address(), account.key().public_key().id()).await?;
@@ -87,13 +87,13 @@ impl Client {
 }
 
 impl Args {
-    fn check(self, correction_ms: i64) -> Result<Vec<Member>, Failure> {
+    fn check(self, clock: CorrectedClock) -> Result<Vec<Member>, Failure> {
         let check = |(index, given): (u64, GivenReading)| {
             let place = format!("reading {}", index + 1);
             let content_type = given.content_type.as_deref().map(parse_content_type).transpose();
             let content_type =
                 content_type.map_err(|error| Failure::usage(error).during("content_type"))?;
-            let destination = Destination { stream: &self.stream, content_type, correction_ms };
+            let destination = Destination { stream: &self.stream, content_type, clock };
             let now = destination.now();
             let time = given.time.map(|text| time_text::parse_past(&text, now, &TimeZone::UTC));
             let time = time.transpose().map_err(|error| Failure::usage(error).during(&place))?;

@@ -6,6 +6,7 @@
 mod approvals;
 pub(crate) mod effect;
 pub(crate) mod obstacles;
+pub(crate) mod operator;
 pub(crate) mod overview;
 pub(crate) mod progress;
 mod session;

@@ -36,7 +36,7 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Accounts", "address balance send history label key rotate recovery org"),
             ("Transactions and proofs", "get proof verify"),
             ("Backups", "backup restore"),
-            ("Nodes and networks", "init node config status doctor committee network bench"),
+            ("Nodes and networks", "init node config status doctor clock committee network bench"),
         ],
     ),
     (

@@ -22,7 +22,7 @@ use weft_core::{
 use super::{entry::Item, guess};
 use crate::{
     failure::Failure,
-    time::{date, now_ms},
+    time::{CorrectedClock, date},
 };
 
 /// Stream and content type of all readings of a command.
@@ -31,14 +31,13 @@ pub(crate) struct Destination<'a> {
     pub(crate) stream: &'a str,
     /// `None`: detected for each reading.
     pub(crate) content_type: Option<ContentType>,
-    /// Correction of this machine's clock.
-    pub(crate) correction_ms: i64,
+    pub(crate) clock: CorrectedClock,
 }
 
 impl Destination<'_> {
     /// The time of the network.
     pub(crate) fn now(&self) -> Time {
-        Time::from_millis(now_ms().saturating_add_signed(self.correction_ms))
+        self.clock.now()
     }
 
     /// Converts an item. `now` dates an item without a time.

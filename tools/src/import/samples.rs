@@ -31,7 +31,11 @@ fn import(text: &str, options: &FormatOptions) -> Result<Vec<Decoded>, Failure> 
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(text.as_bytes()).and_then(|()| file.rewind()).unwrap();
     let form = if text.starts_with(['{', '[']) { Form::Lines(None) } else { Form::Table };
-    let destination = Destination { stream: "s", content_type: None, correction_ms: 0 };
+    let destination = Destination {
+        stream: "s",
+        content_type: None,
+        clock: crate::time::CorrectedClock::default(),
+    };
     let (file, _) = ReadingFile::open(file, form, options, |item| destination.check(item))?;
     let readings = file.items()?.map(|item| destination.reading(&item.unwrap(), destination.now()));
     Ok(readings

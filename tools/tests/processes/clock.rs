@@ -4,12 +4,13 @@ use std::{
     fs,
     path::Path,
     process::{Command, Stdio},
-    time::{SystemTime, UNIX_EPOCH},
+    thread,
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use serde_json::Value;
 
-use crate::support::{Ended, Nodes, Process, ended, http, json, run, weft};
+use crate::support::{DEADLINE, Ended, Nodes, Process, ended, http, json, run, weft};
 
 const HOUR_S: u64 = 3_600;
 
@@ -32,10 +33,14 @@ fn wrong_clock(dir: &Path, seconds: i64, command: &mut Command) {
 
 /// Fails unless the first reading of `stream` has the current time.
 fn is_dated_now(dir: &Path, stream: &str, node: &str) {
+    is_dated(dir, stream, node, now_s());
+}
+
+fn is_dated(dir: &Path, stream: &str, node: &str, time_s: u64) {
     let args = ["tail", stream, "--from", "0", "--limit", "1", "--node", node];
     let reading: Value = json(&run(dir, &args).ok());
     let time = reading["time"].as_u64().unwrap() / 1_000;
-    assert!(time.abs_diff(now_s()) < HOUR_S / 2, "{reading}");
+    assert!(time.abs_diff(time_s) < HOUR_S / 2, "{reading}");
 }
 
 #[test]
@@ -89,4 +94,110 @@ async fn the_wrong_clock_of_one_node_misdates_nothing() {
     let posted = run(dir, &["post", "t", "--data", "1", "--node", &node]);
     assert!(posted.err.contains("the clock of node"), "{posted:?}");
     is_dated_now(dir, "t", &node);
+}
+
+/// A validator and a gateway on one machine, whose system clock can step.
+struct Site {
+    nodes: Nodes,
+    /// Environment of the programs.
+    stepping: Command,
+}
+
+impl Site {
+    fn new(step_s: u64) -> Self {
+        let (nodes, mut stepping) = (Nodes::init(1), Command::new("weft"));
+        wrong_clock(nodes.dir(), step_s.try_into().unwrap(), &mut stepping);
+        let site = Self { nodes, stepping };
+        site.set_stepped(false);
+        site
+    }
+
+    fn set_stepped(&self, is_stepped: bool) {
+        let file = self.nodes.dir().join("wrong");
+        if is_stepped { fs::write(file, "") } else { fs::remove_file(file) }.unwrap();
+    }
+
+    fn start(&self, name: &str, args: &[&str]) -> (Process, Value) {
+        let mut command = weft(self.nodes.dir(), &[&[name, "--json"], args].concat());
+        command.envs(self.stepping.get_envs().map(|(name, value)| (name, value.unwrap())));
+        let process = Process::spawn(self.nodes.dir(), name, command);
+        let ready = process.json();
+        (process, ready)
+    }
+
+    fn start_node(&self) -> Process {
+        self.start("node", &["--config", "net/node0.toml"]).0
+    }
+
+    /// Returns the gateway, and a function that checks the time of a new reading.
+    fn start_gateway(&self) -> (Process, impl Fn(&str, u64)) {
+        let (dir, node) = (self.nodes.dir(), self.nodes.url(0));
+        let device = json(&run(dir, &["device", "new", "k", "--json"]).ok());
+        let free = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
+        let (gateway, ready) =
+            self.start("gateway", &["--node", &node, &free[0], &free[1], &free[2]]);
+        let address = ready["http"].as_str().unwrap().replace("http://", "");
+        (gateway, move |stream: &str, time_s| {
+            let (path, token) = (format!("/up/{stream}"), device["token"].as_str().unwrap());
+            assert_eq!(http(&address, "POST", &path, token, "1").unwrap().0, 201);
+            is_dated(dir, stream, &node, time_s);
+        })
+    }
+
+    fn get(&self, path: &str) -> (u16, String) {
+        http(&self.nodes.url(0).replace("http://", ""), "GET", path, "", "").unwrap()
+    }
+
+    /// Waits for further commits, and returns the ledger time in seconds.
+    fn fresh_ledger_time(&self) -> u64 {
+        let finality =
+            |name: &str| json(&self.get("/v1/status").1)["finality"][name].as_u64().unwrap();
+        let (start, before) = (Instant::now(), finality("committed"));
+        while finality("committed") < before + 5 {
+            assert!(start.elapsed() < DEADLINE, "no commits");
+            thread::sleep(Duration::from_millis(50));
+        }
+        finality("time") / 1_000
+    }
+}
+
+#[test]
+fn node_and_gateway_follow_a_step_of_hours_in_both_directions() {
+    let site = Site::new(8 * HOUR_S);
+    let (_node, (_gateway, expect_reading)) = (site.start_node(), site.start_gateway());
+    expect_reading("k/before", now_s());
+    site.set_stepped(true);
+    expect_reading("k/after", now_s() + 8 * HOUR_S);
+    assert!(site.fresh_ledger_time() > now_s() + 7 * HOUR_S);
+    site.set_stepped(false);
+    expect_reading("k/back", now_s());
+}
+
+#[test]
+fn a_step_of_years_waits_for_the_operator_also_after_a_restart() {
+    const STEP_S: u64 = 3 * 365 * 24 * HOUR_S;
+    let site = Site::new(STEP_S);
+    let (node, (_gateway, expect_reading)) = (site.start_node(), site.start_gateway());
+    let is_waiting = || site.get("/readyz").1.contains("weft clock accept");
+    expect_reading("k/before", now_s());
+    site.set_stepped(true);
+    assert!(is_waiting());
+    site.set_stepped(false);
+    assert!(!is_waiting());
+    site.set_stepped(true);
+    expect_reading("k/wrong", now_s());
+    node.kill();
+    let _node = site.start_node();
+    assert!(site.fresh_ledger_time() < now_s() + HOUR_S && is_waiting());
+    assert!(site.get("/metrics").1.contains("weft_clock_refused_step_seconds 9460"));
+
+    let accept = |more: &[&str]| {
+        run(site.nodes.dir(), &[&["clock", "accept", "--config", "net/node0.toml"], more].concat())
+    };
+    accept(&[]).fails(2, &["not confirmed"]);
+    accept(&["--yes", "--key", "net/demo0.key"]).fails(2, &["is not the key"]);
+    assert!(is_waiting());
+    accept(&["--yes"]).ok();
+    assert!(site.fresh_ledger_time() > now_s() + STEP_S - HOUR_S && !is_waiting());
+    expect_reading("k/accepted", now_s() + STEP_S);
 }

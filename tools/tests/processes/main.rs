@@ -10,6 +10,7 @@
 //! devices    owners, grants and members on a network of protocol 4
 //! epochs     changes of committee, parameters and protocol; recovery
 //! examples   the examples of `weft-client`
+//! expiry     warnings of certificates and tokens that expire
 //! firmware   a firmware release from its publication to its withdrawal
 //! folders    the folder of `weft init`: validated and moved
 //! join       a further node of a running network
@@ -43,6 +44,7 @@ mod dev;
 mod devices;
 mod epochs;
 mod examples;
+mod expiry;
 mod firmware;
 mod folders;
 mod founders;

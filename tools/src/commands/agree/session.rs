@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use weft_client::host::{NodeClient, machine_time};
+use weft_client::host::NodeClient;
 use weft_core::{
     agreement::{Agreement, Effect, Event, Status, Step},
     digest::BodyId,
@@ -28,7 +28,7 @@ use crate::{
     devices::{Applied, Ledger, Session, SignerArgs},
     failure::{Exit, Failure},
     output::Output,
-    time::clock_correction,
+    time::{CorrectedClock, clock_correction},
 };
 
 /// Longest wait for the certificate of a committed step.
@@ -46,9 +46,9 @@ pub(super) struct AgreementSession {
     clock: NetworkClock,
 }
 
-/// The clock of this machine, with its offset in ms from the time of the network.
+/// The clock of this machine, corrected to the time of the network.
 #[derive(Clone, Copy)]
-pub(super) struct NetworkClock(i64);
+pub(super) struct NetworkClock(CorrectedClock);
 
 impl NetworkClock {
     pub(super) async fn of(ledger: &Ledger) -> Self {
@@ -56,7 +56,7 @@ impl NetworkClock {
     }
 
     pub(super) fn now(self) -> Time {
-        Time::from_millis(machine_time().as_millis().saturating_add_signed(self.0))
+        self.0.now()
     }
 }
 

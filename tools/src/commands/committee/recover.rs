@@ -2,10 +2,7 @@
 //!
 //! Invariant: a node receives exactly the commit or the file whose id the operator confirmed.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::path::{Path, PathBuf};
 
 use clap::ArgGroup;
 use serde_json::json;
@@ -19,10 +16,9 @@ use weft_core::{
     committee::Validator,
     digest::NodeId,
     epoch::{Handover, NetworkConfig},
-    keys::{PublicKey, Sign as _},
+    keys::PublicKey,
     units::CommitIndex,
 };
-use weft_keys::Key;
 use weft_node::Config;
 
 use super::{recovery_file, standstill};
@@ -37,9 +33,9 @@ use crate::{
         DialogArgs,
         effect::{differences, rows},
         obstacles,
+        operator::node_key,
         progress::{describe_epoch, fetch, wait_for_epoch, watch},
     },
-    key_source,
     output::Output,
     target::local_client,
 };
@@ -104,26 +100,6 @@ pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result
     let value =
         json!({ "state": "in_force", "epoch": info.epoch, "first_commit": info.first_commit });
     output.show(&value, || describe_epoch(&info))
-}
-
-/// Loads the key, which must be that of `node`.
-async fn node_key(file: Option<PathBuf>, node: &NodeClient) -> Result<Arc<Key>, Failure> {
-    let next = "select the node with --config FILE or --node URL, and its node.key with --key FILE";
-    let file =
-        file.ok_or_else(|| Failure::usage("recovery needs the key of the node").next(next))?;
-    let key = key_source::open(&file)
-        .map_err(|failure| key_source::next_for_file(failure, &file, next))?;
-    let info = fetch(node).await.map_err(|failure| match failure.exit() {
-        Exit::Unreachable => failure.next("start the node; a recovery needs running nodes"),
-        _ => failure,
-    })?;
-    if info.node != key.public_key().id().into() {
-        let (file, id, url) = (file.display(), short(info.node), node.url());
-        return Err(
-            Failure::usage(format!("{file} is not the key of node {id} at {url}")).next(next)
-        );
-    }
-    Ok(key)
 }
 
 /// Returns the command to sign for the newest commit, and the lowest number of the next epoch.

@@ -13,7 +13,7 @@ use weft_client::host::NodeClient;
 use weft_core::{genesis::Genesis, keys::Sign as _};
 use weft_node::{Config, genesis_file};
 
-use super::{Finding, peers, ports, running};
+use super::{Finding, expiry, peers, ports, running};
 use crate::{
     args::{environment, prefix::short},
     failure::Failure,
@@ -47,6 +47,7 @@ pub(super) async fn look(file: &Path) -> Vec<Finding> {
         }
         None => {
             findings.extend(ports::look(&config));
+            findings.extend(expiry::of_files(&config.tls));
             findings.extend(peers::named(&config.p2p.peers, own.as_deref()).await);
         }
     }

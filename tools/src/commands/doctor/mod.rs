@@ -1,10 +1,12 @@
 //! `weft doctor`: finds problems of a node and prints how to fix them.
 //!
 //! With `--config`, checks this machine for a node (settings, files, ports, disk, clock), and the
-//! node itself if it is running. Without it, checks the node of `--node`.
+//! node itself if it is running. Without it, checks the node of `--node`. With `--gateway`, checks
+//! what expires at a gateway.
 //!
 //! Invariant: the command changes nothing, and each problem comes with the next step.
 
+mod expiry;
 mod machine;
 mod peers;
 mod ports;
@@ -13,6 +15,7 @@ mod running;
 use std::path::PathBuf;
 
 use serde::Serialize;
+use weft_client::host::GatewayClient;
 
 use crate::{
     failure::{Exit, Failure},
@@ -25,6 +28,9 @@ pub(crate) struct Args {
     /// Check this machine for the node with this configuration, and the node if it is running
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Check instead what expires at the gateway with this HTTP address
+    #[arg(long, value_name = "URL", conflicts_with = "config")]
+    gateway: Option<String>,
     #[command(flatten)]
     target: Target,
 }
@@ -61,9 +67,13 @@ impl Finding {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let findings = match &args.config {
-        Some(file) => machine::look(file).await,
-        None => running::look(&args.target.client()?).await,
+    let findings = match (&args.config, &args.gateway) {
+        (Some(file), _) => machine::look(file).await,
+        (None, Some(url)) => {
+            let gateway = GatewayClient::new(url, args.target.authorities()?)?;
+            expiry::of_metrics(gateway.metrics().await)
+        }
+        (None, None) => running::look(&args.target.client()?).await,
     };
     let mut wrong = findings.iter().filter(|finding| !finding.ok);
     let first = wrong.next().map(|finding| finding.exit);
@@ -83,7 +93,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 fn text(findings: &[Finding]) -> String {
     let mut text = String::new();
     for Finding { name, ok, detail, next, .. } in findings {
-        let verdict = if *ok { "ok" } else { "FAIL" };
+        let verdict = match (ok, next) {
+            (false, _) => "FAIL",
+            (true, Some(_)) if *name == expiry::NAME => "WARN",
+            (true, _) => "ok",
+        };
         text.push_str(&format!("{verdict:<5}  {name:<9}  {detail}\n"));
         if let Some(next) = next {
             text.push_str(&format!("       {:<9}  next: {next}\n", ""));

@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use weft_client::host::{Finality, NodeClient};
 
-use super::Finding;
+use super::{Finding, expiry};
 use crate::{
     args::prefix::short,
     failure::Failure,
@@ -34,6 +34,9 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     findings.extend(RetentionStatus::of(&status).iter().flat_map(retention));
     findings.push(clock(node).await);
     findings.extend(committee_clock(&status.finality));
+    // A proxy can hide the metrics, which is no fault of the node.
+    let metrics = node.metrics().await;
+    findings.extend(metrics.is_ok().then(|| expiry::of_metrics(metrics)).unwrap_or_default());
     findings
 }
 
@@ -62,13 +65,14 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
             "finality" => "finality",
             "validator" => "validator",
             "evidence" => "evidence",
+            "clock" => "time",
             "protocol" => "start",
             _ => "other",
         };
         match (check.ok, name) {
             // Evidence is permanent and does not stop the node: not a problem, but it has a next
-            // step.
-            (true, "evidence") if detail.contains("; ") => {
+            // step. The check `committee` fails for a ledger time that is ahead.
+            (true, "evidence" | "time") if detail.contains("; ") => {
                 Finding { ok: true, ..from_node(name, &detail) }
             }
             // The first upgrade takes seconds. Other checks fail if validators are missing.

@@ -96,9 +96,8 @@ enum AttachAt {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
-    let correction_ms = clock_correction(&node, output).await;
-    let destination =
-        Destination { stream: &args.stream, content_type: args.content_type, correction_ms };
+    let clock = clock_correction(&node, output).await;
+    let destination = Destination { stream: &args.stream, content_type: args.content_type, clock };
     let source = open_source(&args, destination, output)?;
     if matches!(&source, Source::File(file) if file.count == 0) {
         return Ok(());

@@ -1,0 +1,74 @@
+//! `weft clock`: shows the time of a node, and confirms a step of its system clock.
+//!
+//! Invariant: a node accepts only the system time that the operator has seen.
+
+use std::path::PathBuf;
+
+use serde_json::json;
+use weft_client::host::network::{AcceptClock, NodeClocks};
+use weft_core::time::Time;
+use weft_node::Config;
+
+use crate::{
+    args::environment,
+    failure::Failure,
+    governance::operator::node_key,
+    output::Output,
+    target::{Target, local_client},
+    time::{date, span},
+};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    action: Option<Action>,
+    /// Configuration of the node on this machine; selects its key, and its API instead of --node
+    #[arg(long, global = true, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Confirm that the system clock of a running node is right; the ledger time never goes back
+    Accept {
+        /// Key file of the node [default: from the configuration]
+        #[arg(long, value_name = "FILE")]
+        key: Option<PathBuf>,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let config = args.config.as_deref().map(|file| Config::load(Some(file), environment(), &[]));
+    let config = config.transpose()?;
+    let node = config.as_ref().map_or_else(|| args.target.client(), local_client)?;
+    let mut clocks = node.clocks().await?;
+    if let Some(Action::Accept { key, yes }) = args.action {
+        let key = node_key(key.or(config.map(|one| one.node.key_file)), &node).await?;
+        let seen = AcceptClock(Time::from_millis(clocks.system_time));
+        let effect = "the ledger time follows for good, and all that ends before it expires";
+        output.note(&format!("system     {}\neffect     {effect}", date(clocks.system_time)));
+        if !yes && !output.confirm("Is this system time right?") {
+            return Err(Failure::usage("the time was not confirmed; nothing was sent")
+                .next("answer y, or add --yes"));
+        }
+        clocks = node.accept_clock(&*key, seen).await?;
+    }
+    let NodeClocks { time, system_time, refused_step_ms, .. } = clocks;
+    let value =
+        json!({ "time": time, "system_time": system_time, "refused_step_ms": refused_step_ms });
+    output.show(&value, || match refused_step_ms {
+        0 => format!("time       {}, as the system clock", date(time)),
+        step => format!(
+            "time       {}\nsystem     {}, {} ahead\nnext:      correct the system clock, or \
+             confirm it with `weft clock accept --config FILE`",
+            date(time),
+            date(system_time),
+            span(step)
+        ),
+    })
+}

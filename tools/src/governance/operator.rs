@@ -1,0 +1,37 @@
+//! Operator commands: the key with which the operator of a node signs them.
+
+use std::{path::PathBuf, sync::Arc};
+
+use weft_client::host::NodeClient;
+use weft_core::keys::Sign as _;
+use weft_keys::Key;
+
+use super::progress::fetch;
+use crate::{
+    args::prefix::short,
+    failure::{Exit, Failure},
+    key_source,
+};
+
+/// Loads the key, which must be that of `node`.
+pub(crate) async fn node_key(
+    file: Option<PathBuf>,
+    node: &NodeClient,
+) -> Result<Arc<Key>, Failure> {
+    let next = "select the node with --config FILE or --node URL, and its node.key with --key FILE";
+    let file =
+        file.ok_or_else(|| Failure::usage("the command needs the key of the node").next(next))?;
+    let key = key_source::open(&file)
+        .map_err(|failure| key_source::next_for_file(failure, &file, next))?;
+    let info = fetch(node).await.map_err(|failure| match failure.exit() {
+        Exit::Unreachable => failure.next("start the node; the command needs a running node"),
+        _ => failure,
+    })?;
+    if info.node != key.public_key().id().into() {
+        let (file, id, url) = (file.display(), short(info.node), node.url());
+        return Err(
+            Failure::usage(format!("{file} is not the key of node {id} at {url}")).next(next)
+        );
+    }
+    Ok(key)
+}
