@@ -27,6 +27,12 @@ groups:
         annotations:
           summary: "device {{ $labels.device }} is silent: check it, or run `weft device off`"
 
+      - alert: WeftGatewayClockWrong
+        expr: weft_gateway_clock_offset_seconds != 0
+        for: 5m
+        annotations:
+          summary: "the clock of gateway {{ $labels.instance }} is wrong: synchronize it by NTP"
+
   - name: weft
     rules:
       - alert: WeftDown
@@ -98,3 +104,19 @@ groups:
         for: 10m
         annotations:
           summary: "an approved config waits at {{ $labels.instance }}: see weft committee"
+
+      - alert: WeftClockStepRefused
+        expr: weft_clock_refused_step_seconds > 0
+        annotations:
+          summary: "the clock of {{ $labels.instance }} jumped: correct it, or `weft clock accept`"
+
+      - alert: WeftLedgerTimeDiffers
+        expr: weft_ledger_time_offset_seconds != 0
+        for: 2m
+        annotations:
+          summary: "the ledger time differs at {{ $labels.instance }}: check the clocks with NTP"
+
+      - alert: WeftExpiresSoon
+        expr: weft_expiry_seconds < 14 * 86400 or weft_gateway_expiry_seconds < 14 * 86400
+        annotations:
+          summary: "a {{ $labels.kind }} of {{ $labels.instance }} expires: see `weft doctor`"

@@ -36,6 +36,28 @@ tests:
           - {labels: '{alertname="WeftGatewayBacklog", instance="b"}', value: 1}
           - {labels: '{alertname="WeftFleetUnread", instance="b"}', value: 1}
 
+  - name: wrong clocks and coming expiries
+    interval: 1m
+    input_series:
+      - {series: 'weft_clock_refused_step_seconds{instance="a"}', values: "90000x20"}
+      - {series: 'weft_clock_refused_step_seconds{instance="fine"}', values: "0x20"}
+      - {series: 'weft_ledger_time_offset_seconds{instance="a"}', values: "-60x20"}
+      - {series: 'weft_ledger_time_offset_seconds{instance="fine"}', values: "0x20"}
+      - {series: 'weft_expiry_seconds{kind="reader_token", instance="a"}', values: "1209900-60x20"}
+      - {series: 'weft_expiry_seconds{kind="certificate", instance="fine"}', values: "2500000x20"}
+      - {series: 'weft_gateway_expiry_seconds{kind="certificate", instance="g"}', values: "-5x20"}
+      - {series: 'weft_gateway_clock_offset_seconds{instance="g"}', values: "-3600x20"}
+      - {series: 'weft_gateway_clock_offset_seconds{instance="fine"}', values: "0x20"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="WeftClockStepRefused", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftLedgerTimeDiffers", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftExpiresSoon", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftExpiresSoon", instance="g"}', value: 1}
+          - {labels: '{alertname="WeftGatewayClockWrong", instance="g"}', value: 1}
+
   - name: a healthy node that orders what comes in
     interval: 30s
     input_series:
