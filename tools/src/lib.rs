@@ -62,6 +62,7 @@ use self::{
 
 /// Runs the program `weft` with the arguments of this process and returns its exit code.
 pub fn main() -> ExitCode {
+    weft_durable::forward_database_log();
     let command = async |cli: Cli, output| run(cli.command, output).await;
     program::run_on_threads(Cli::from_process(), |cli: &Cli| cli.json, worker_threads, command)
 }

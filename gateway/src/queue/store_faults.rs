@@ -130,6 +130,28 @@ fn second_user<S: Subject>() {
     assert_eq!(S::try_open(dir.path()).unwrap().keys(), Vec::from_iter(0..31));
 }
 
+/// The files that a kill during the first start leaves.
+fn half_created<S: Subject>() {
+    for files in [&["0.jnl"][..], &["0.jnl", "version"], &["0.jnl", "version", "keyspaces/0/v0"]] {
+        let (dir, journal) = filled::<S>();
+        fs::remove_dir_all(journal.parent().unwrap()).unwrap();
+        fs::create_dir_all(journal.with_file_name("keyspaces/0")).unwrap();
+        files.iter().for_each(|name| fs::write(journal.with_file_name(name), "").unwrap());
+        S::try_open(dir.path()).unwrap().add(7);
+        assert_eq!(S::try_open(dir.path()).unwrap().keys(), [7]);
+    }
+}
+
+fn missing_version<S: Subject>() {
+    let (dir, journal) = filled::<S>();
+    let version = journal.with_file_name("version");
+    let bytes = fs::read(&version).unwrap();
+    fs::remove_file(&version).unwrap();
+    assert!(S::try_open(dir.path()).is_none());
+    fs::write(version, bytes).unwrap();
+    assert_eq!(S::try_open(dir.path()).unwrap().keys(), Vec::from_iter(0..30));
+}
+
 macro_rules! for_each_store {
     ($($fault:ident),*) => {$(
         mod $fault {
@@ -152,3 +174,4 @@ macro_rules! for_each_store {
 }
 
 for_each_store!(missing_journal, torn_journal, failed_sync, damaged_folder, second_user);
+for_each_store!(half_created, missing_version);

@@ -17,7 +17,7 @@ pub enum LogError {
     Installed,
 }
 
-/// Writes log events to standard error, as configured. One call per process.
+/// Writes log events, also those of the database, to standard error. One call per process.
 pub fn install(config: &LogConfig) -> Result<(), LogError> {
     let filter = EnvFilter::builder().parse(&config.filter)?;
     let lines = fmt().with_env_filter(filter).with_writer(io::stderr);
@@ -25,5 +25,6 @@ pub fn install(config: &LogConfig) -> Result<(), LogError> {
         LogFormat::Text => lines.with_ansi(io::stderr().is_terminal()).finish().try_init(),
         LogFormat::Json => lines.json().flatten_event(true).finish().try_init(),
     };
+    weft_durable::forward_database_log();
     installed.map_err(|_| LogError::Installed)
 }

@@ -18,12 +18,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fjall::{
-    AbstractTree as _, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Snapshot,
-};
+use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Snapshot};
+use lsm_tree::AbstractTree as _;
 
 use crate::{
-    DiskSpace, FREE_BYTES_MIN,
+    DiskSpace, FREE_BYTES_MIN, creation,
     file::{sync_folder, sync_parent},
     journal,
 };
@@ -52,7 +51,8 @@ impl Database {
     /// Opens or creates the database in `dir` with one keyspace, which is returned for reads.
     /// `memtable_bytes` must not exceed the size with which the keyspace was created.
     ///
-    /// Repairs the journals first. A panic of fjall over a damaged file becomes an error.
+    /// Repairs an interrupted creation and the journals first. A panic of fjall over a damaged file
+    /// becomes an error.
     #[expect(clippy::disallowed_methods, reason = "the home of this call")]
     pub fn open(
         dir: &Path,
@@ -60,7 +60,7 @@ impl Database {
         cache_bytes: u64,
         memtable_bytes: u64,
     ) -> fjall::Result<(Self, Keyspace)> {
-        let is_new = !dir.join("version").try_exists()?;
+        let is_new = creation::prepare(dir)?;
         if !is_new {
             check_keyspaces(dir)?;
             journal::repair(dir)?;

@@ -5,7 +5,11 @@
 //! Left out on purpose: records and group commit, which differ between the stores.
 
 #[cfg(feature = "database")]
+mod creation;
+#[cfg(feature = "database")]
 mod database;
+#[cfg(feature = "database")]
+mod database_log;
 mod directory;
 mod file;
 #[cfg(feature = "database")]
@@ -15,7 +19,10 @@ mod snapshot;
 mod space;
 
 #[cfg(feature = "database")]
-pub use self::database::{Database, is_disk_full};
+pub use self::{
+    database::{Database, is_disk_full},
+    database_log::forward_database_log,
+};
 pub use self::{
     directory::{DirectoryError, LockedDirectory},
     file::{rename, replace_file, replace_private_file, sync_parent},

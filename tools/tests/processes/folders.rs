@@ -44,6 +44,25 @@ fn network_folder_can_be_moved() {
     }
 }
 
+/// fjall notes each start, and names an earlier version of its files only in its log.
+#[test]
+fn the_log_has_errors_of_the_database_and_its_notes_only_on_request() {
+    let dir = tempfile::tempdir().unwrap();
+    init(dir.path());
+    let store = dir.path().join("net/node0/store");
+    fs::create_dir_all(store.join("data")).unwrap();
+    fs::write(store.join("format"), "weft-store 4\n").unwrap();
+    fs::write(store.join("data/version"), b"FJL\x02").unwrap();
+    for (filter, has_notes) in [("info", false), ("fjall=debug", true)] {
+        let log = run(dir.path(), &["node", "--config", "net/node0.toml", "--log", filter]).err;
+        assert!(
+            log.lines().any(|line| line.contains("ERROR fjall") && line.contains("V2")),
+            "{log}"
+        );
+        assert_eq!(log.contains("Recovering database"), has_notes, "{log}");
+    }
+}
+
 #[test]
 fn unknown_variables_get_a_warning() {
     let dir = tempfile::tempdir().unwrap();
