@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      held by the process that has the store open
-//! format    the line `weft-store 4`; 5 to 10 with data of protocol 2 to 7
+//! format    the line `weft-store 4`; 5 to 10 with data of protocol 2 to 7; 11 with pieces
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -43,6 +43,9 @@ const FORMAT_RECOVERY: u8 = 8;
 const FORMAT_AGREEMENTS: u8 = 9;
 /// The same records, and votes, outcomes and objects that programs of protocol 6 cannot read.
 const FORMAT_CORRECTIONS: u8 = 10;
+/// Any of the above, and checkpoints in pieces, of which earlier programs would read only the
+/// first. A store gets this format with its first new checkpoint, under each protocol.
+const FORMAT_PIECES: u8 = 11;
 
 /// A directory that this process alone uses.
 #[derive(Debug)]
@@ -62,13 +65,11 @@ impl Directory {
                 DirectoryError::Foreign(found) => StoreError::NotAStore { dir: dir(), found },
                 DirectoryError::File(path, source) => StoreError::File { path, source },
             })?;
-        match (FORMAT..=FORMAT_CORRECTIONS).find(|known| format_line(*known) == actual) {
+        match (FORMAT..=FORMAT_PIECES).find(|known| format_line(*known) == actual) {
             Some(format) => Ok(Self { locked, format: AtomicU8::new(format) }),
-            None => Err(StoreError::Format {
-                dir: dir(),
-                expected: format_line(FORMAT_CORRECTIONS),
-                actual,
-            }),
+            None => {
+                Err(StoreError::Format { dir: dir(), expected: format_line(FORMAT_PIECES), actual })
+            }
         }
     }
 
@@ -90,6 +91,11 @@ impl Directory {
             PROTOCOL_ROUND_TIME => self.raise_format(FORMAT_ROUND_TIME),
             _ => Ok(()),
         }
+    }
+
+    /// Raises the format durably for a record in several pieces.
+    pub(crate) fn raise_format_for_pieces(&self) -> io::Result<()> {
+        self.raise_format(FORMAT_PIECES)
     }
 
     /// Raises the format durably, unless it is `format` already.

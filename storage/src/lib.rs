@@ -27,6 +27,7 @@
 //! Left out on purpose: the pruning policy, which belongs to the machine; repair of damaged tables:
 //! a node fetches lost data from its peers.
 
+mod compaction;
 mod directory;
 mod disk;
 mod error;
@@ -49,6 +50,7 @@ use weft_core::{
 };
 
 pub use self::{
+    compaction::{CompactionSchedule, DeadSpace},
     disk::{Config, FjallStore, Lost, Opened},
     error::StoreError,
     memory::MemoryStore,
@@ -130,6 +132,11 @@ pub trait Store: Reads + Send + Sync {
     /// not report free space.
     fn space(&self) -> Option<Space> {
         None
+    }
+
+    /// Estimates the deleted data that still takes space, for a [`CompactionSchedule`].
+    fn dead_space(&self) -> DeadSpace {
+        DeadSpace::default()
     }
 
     /// Returns the space of pruned data to the file system. Blocks while all keys are rewritten,

@@ -11,6 +11,7 @@
 //! a                                -> count 2 | addresses    the address book
 //! f                                -> totals 40 | totals 40  of pruned and of all transactions
 //! r  table 1  key                  -> record                 records of consensus and the ledger
+//! c  table 1  key  number 4        -> piece                  the rest of a checkpoint, from 1 on
 //! ```
 //!
 //! Integers are big-endian in keys, so that ranges ascend, and little-endian in values, like in all
@@ -21,7 +22,7 @@
 //! Finding a transaction reads only `t` and `l`. The keys of `t` are random, so an LSM tree
 //! rewrites them repeatedly; the value is therefore the position alone. `l` is written in order.
 //!
-//! Invariant: only `a`, `f`, `r` and `b` are ever written twice, and only `b` tells the first
+//! Invariant: only `a`, `f`, `r`, `c` and `b` are ever written twice, and only `b` tells the first
 //! attachment of a body. If pruning removes that attachment and another stays, `b` is rewritten
 //! with the position of the other, whose `h` is replaced by `s` and `i`. Two bodies of one issuer
 //! with one sequence both stay, since the position is part of the key.
@@ -167,6 +168,19 @@ pub(crate) fn public_key(id: &KeyId) -> Vec<u8> {
 /// The key of a protocol record.
 pub(crate) fn of_table(table: Table, key_in_table: &[u8]) -> Vec<u8> {
     key(b"r", &[&[table as u8], key_in_table])
+}
+
+/// The key of a piece of the record with the key `whole` of [`of_table`]. Piece 0 has that key.
+pub(crate) fn piece(whole: &[u8], number: u32) -> Vec<u8> {
+    match whole.split_first() {
+        Some((_tag, rest)) if number > 0 => key(b"c", &[rest, &number.to_be_bytes()]),
+        _ => whole.to_vec(),
+    }
+}
+
+/// Key prefixes of the first and of the further pieces in a table.
+pub(crate) const fn piece_prefixes(table: Table) -> [[u8; 2]; 2] {
+    [[b'r', table as u8], [b'c', table as u8]]
 }
 
 /// The first key after all records of a table.

@@ -197,9 +197,9 @@ def check(old: Weft, new: Weft) -> None:
         upgrade_with_proofs(net)
         replace_validator(net)
         refused = old.run("node", *net.args[3])
-        if refused.code == 0 or "weft-store 10" not in refused.err:
+        if refused.code == 0 or "weft-store 11" not in refused.err:
             raise StepError(f"the released program does not name the store format: {refused.err}")
-        print("ok  the released program refuses a store of a later epoch")
+        print("ok  the released program refuses a store of a later format")
         net.upgrade(FOLLOWER)
         print("ok  a released follower continues after its upgrade")
         for number in net.nodes:

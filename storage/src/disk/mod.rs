@@ -16,6 +16,7 @@ pub(crate) mod database;
 mod entries;
 mod extent;
 pub(crate) mod failure;
+mod pieces;
 mod prune;
 mod read;
 mod recent_bodies;
@@ -27,7 +28,7 @@ pub(crate) mod writeback;
 use std::{
     collections::BTreeSet,
     error::Error,
-    fmt,
+    fmt, io,
     path::Path,
     sync::{Arc, Mutex, MutexGuard, OnceLock},
 };
@@ -45,7 +46,7 @@ use weft_durable::Database;
 
 use self::{
     damage::Damage, database::open_database, entries::Entries, extent::Extent, read::ReadError,
-    recent_bodies::RecentBodies, record_cache::RecordCache, writeback::Writeback,
+    recent_bodies::RecentBodies, record_cache::RecordCache, space::Turnover, writeback::Writeback,
 };
 use crate::{
     StoreError, Totals,
@@ -117,6 +118,7 @@ struct Disk {
     record_cache: Mutex<RecordCache>,
     failure: OnceLock<String>,
     damage: Damage,
+    turnover: Turnover,
     /// Dropped last.
     directory: Directory,
 }
@@ -144,6 +146,7 @@ impl FjallStore {
             record_cache: Mutex::default(),
             failure: OnceLock::new(),
             damage: Damage::default(),
+            turnover: Turnover::default(),
             directory,
         };
         let lost = disk.check(journal_bytes)?;
@@ -165,10 +168,17 @@ impl Disk {
         raised.map_err(|error| self.stop_writing("the format file was not written", &error))
     }
 
+    fn raise_format_for(&self, batch: &Batch) -> io::Result<()> {
+        if pieces::are_needed(batch) {
+            self.directory.raise_format_for_pieces()?;
+        }
+        self.directory.raise_format_for(batch)
+    }
+
     fn write(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         let mut witness = lock(&self.witness);
         self.stopped()?;
-        let raised = self.directory.raise_format_for(batch);
+        let raised = self.raise_format_for(batch);
         raised.map_err(|error| self.stop_writing("the format file was not written", &error))?;
         let mut extent = *lock(&self.extent);
         let capacity = RECORDS_PER_ATTACHMENT * batch.attached.len() + batch.records.iter().count();
@@ -205,6 +215,11 @@ impl Disk {
         let mut changed = Vec::new();
         for (table, key, value) in batch.records.iter() {
             let key = record::of_table(table, key);
+            if pieces::covers(table) {
+                let written = self.write_pieces(&key, value.map(AsRef::as_ref), &mut records);
+                written.map_err(|error| self.stop_reading(&error.into()))?;
+                continue;
+            }
             let is_cached = RecordCache::covers(table);
             if is_cached && !lock(&self.record_cache).begin_write(&key, value) {
                 continue;
@@ -223,6 +238,7 @@ impl Disk {
         lock(&self.record_cache).finish_writes(changed);
         lock(&self.recent_bodies).remember(bodies);
         *lock(&self.extent) = extent;
+        self.turnover.add_written(batch);
         if durable { self.sync(&mut witness, extent.totals) } else { Ok(()) }
     }
 

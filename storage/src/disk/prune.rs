@@ -73,6 +73,7 @@ impl Disk {
                     pruned.adopted.extend(successor);
                 }
                 self.relist(&entry.body, &placed, successor, records);
+                self.turnover.add_pruned(placed.sealed.len());
             }
             self.remove(&record, &placed.body, records);
             pruned.left = totals;

@@ -18,9 +18,9 @@ use weft_core::{
     units::{Position, Sequence},
 };
 
-use super::{Disk, FjallStore, RecordCache, lock};
+use super::{Disk, FjallStore, RecordCache, lock, pieces};
 use crate::{
-    ATTACHMENTS_LISTED_MAX, Space, Stats, Store, StoreError, Totals,
+    ATTACHMENTS_LISTED_MAX, DeadSpace, Space, Stats, Store, StoreError, Totals,
     record::{self, LogRecord},
 };
 
@@ -180,7 +180,12 @@ impl Disk {
         Ok(addresses)
     }
 
-    fn try_record(&self, key: &[u8]) -> Read<Option<Bytes>> {
+    fn try_record(&self, table: Table, key: &[u8]) -> Read<Option<Bytes>> {
+        if pieces::covers(table) {
+            let at = self.database.snapshot();
+            let first = at.get(&self.records, key)?;
+            return Ok(first.map(|first| self.join_pieces(&at, key, &first)).transpose()?);
+        }
         let found = self.records.get(key)?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
@@ -190,7 +195,12 @@ impl Disk {
         let at = self.database.snapshot();
         let entry = |guard: Guard| {
             let (key, value) = guard.into_inner()?;
-            Ok((record::key_in_table(&key)?, Bytes::copy_from_slice(&value)))
+            let value = if pieces::covers(table) {
+                self.join_pieces(&at, &key, &value)?
+            } else {
+                Bytes::copy_from_slice(&value)
+            };
+            Ok((record::key_in_table(&key)?, value))
         };
         at.range(&self.records, range).take(limit).map(entry).collect()
     }
@@ -261,7 +271,7 @@ impl Reads for FjallStore {
 
     fn record(&self, table: Table, key: &[u8]) -> Option<Bytes> {
         let key = record::of_table(table, key);
-        let load = || self.disk.try_record(&key);
+        let load = || self.disk.try_record(table, &key);
         let is_cached = self.request.is_none() && RecordCache::covers(table);
         self.answer(if is_cached { lock(&self.disk.record_cache).read(&key, load) } else { load() })
     }
@@ -335,6 +345,10 @@ impl Store for FjallStore {
 
     fn space(&self) -> Option<Space> {
         self.disk.space()
+    }
+
+    fn dead_space(&self) -> DeadSpace {
+        self.disk.dead_space()
     }
 
     fn compact(&self) -> std::io::Result<()> {

@@ -6,13 +6,24 @@
 //!
 //! Invariant: a compaction changes no record. A crash during it loses nothing.
 
-use std::{collections::BTreeMap, fs, path::Path, sync::Arc, thread, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    thread,
+    time::Duration,
+};
 
 use fjall::{AbstractTree as _, compaction::Leveled};
+use weft_core::machine::Batch;
 use weft_durable::DiskSpace;
 
-use super::Disk;
-use crate::Space;
+use super::{Disk, pieces::PIECE_BYTES};
+use crate::{DeadSpace, Space};
 
 /// Keys of no record, below and above all others. Their tombstones fill an empty memtable, which
 /// fjall would not flush, and make its table overlap every other one.
@@ -31,6 +42,34 @@ const RELOCATED_PART: usize = 4;
 /// Interval at which the end of a flush is polled.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 
+/// Bytes that enter and leave the store. The counts begin when the store is opened.
+#[derive(Debug, Default)]
+pub(super) struct Turnover {
+    written_bytes: AtomicU64,
+    /// Bodies pruned since the last compaction. fjall counts a body as stale only when a merge
+    /// meets its tombstone, which can take for ever in a quiet store.
+    pruned_bytes: AtomicU64,
+}
+
+impl Turnover {
+    pub(super) fn add_written(&self, batch: &Batch) {
+        let transactions = batch.attached.iter().map(|attached| attached.tx.bytes().len());
+        let values = batch.records.iter().filter_map(|(_, _, value)| Some(value?.len()));
+        let bytes: usize = transactions.chain(values).sum();
+        self.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub(super) fn add_pruned(&self, bytes: usize) {
+        self.pruned_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+}
+
+/// A blob file with many deleted values.
+struct FragmentedFile {
+    stale_bytes: u64,
+    live_bytes: u64,
+}
+
 impl Disk {
     pub(super) fn space(&self) -> Option<Space> {
         let dir = self.directory.path();
@@ -39,7 +78,35 @@ impl Disk {
         Some(Space { used_bytes, free_bytes, total_bytes, compaction_bytes })
     }
 
+    pub(super) fn dead_space(&self) -> DeadSpace {
+        let version = self.records.tree.current_version();
+        let (mut unmerged_bytes, mut tombstones) = (0, 0);
+        for table in version.l0().iter().flat_map(|run| run.iter()) {
+            unmerged_bytes += table.metadata.file_size;
+            tombstones += table.tombstone_count();
+        }
+        // Most tombstones of a quiet node delete a piece of a checkpoint in an unmerged table.
+        let mut in_tables = unmerged_bytes.min(tombstones * PIECE_BYTES as u64);
+        let merged = version.iter_levels().skip(1).flat_map(|level| level.iter());
+        for table in merged.flat_map(|run| run.iter()) {
+            let keys = &table.metadata.key_range;
+            if self.are_deleted_pieces(keys.min(), keys.max()) {
+                in_tables += table.metadata.file_size;
+            }
+        }
+        let fragmented = self.fragmented_files();
+        let is_relocated = fragmented.len() >= RELOCATED_PART;
+        let stale = fragmented.iter().filter(|_| is_relocated).map(|file| file.stale_bytes).sum();
+        let pruned = self.turnover.pruned_bytes.load(Ordering::Relaxed);
+        DeadSpace {
+            dead_bytes: in_tables + pruned.min(version.blob_files.on_disk_size()).max(stale),
+            database_bytes: self.records.disk_space(),
+            written_bytes: self.turnover.written_bytes.load(Ordering::Relaxed),
+        }
+    }
+
     pub(super) fn compact(&self) -> fjall::Result<()> {
+        self.turnover.pruned_bytes.store(0, Ordering::Relaxed);
         self.flush_memtable()?;
         self.records.major_compact()?;
         // The next merge drops the blob files that are now unreferenced. It needs two new tables.
@@ -57,7 +124,15 @@ impl Disk {
     fn compaction_bytes(&self) -> u64 {
         let version = self.records.tree.current_version();
         let tables: u64 = version.iter_tables().map(|table| table.metadata.file_size).sum();
-        let (mut one_file, mut live_bytes) = (version.gc_stats().clone(), BTreeMap::new());
+        let fragmented = self.fragmented_files();
+        let relocated = fragmented.iter().take(fragmented.len() / RELOCATED_PART);
+        tables + relocated.map(|file| file.live_bytes).sum::<u64>()
+    }
+
+    /// The fragmented blob files, oldest first.
+    fn fragmented_files(&self) -> Vec<FragmentedFile> {
+        let version = self.records.tree.current_version();
+        let (mut one_file, mut files) = (version.gc_stats().clone(), BTreeMap::new());
         for (id, entry) in version.gc_stats().iter() {
             // fjall shows stale bytes only as the sum over a map.
             one_file.clear();
@@ -66,10 +141,11 @@ impl Disk {
             let stale = one_file.stale_bytes();
             let file = version.blob_files.get(*id).and_then(|file| file.path().metadata().ok());
             if let Some(file) = file.filter(|file| stale >= file.len() / FRAGMENTED_PART) {
-                live_bytes.insert(*id, file.len().saturating_sub(stale));
+                let live_bytes = file.len().saturating_sub(stale);
+                files.insert(*id, FragmentedFile { stale_bytes: stale, live_bytes });
             }
         }
-        tables + live_bytes.values().take(live_bytes.len() / RELOCATED_PART).sum::<u64>()
+        files.into_values().collect()
     }
 
     /// Writes the memtable to a table. fjall's own wait would never end after a failed flush.

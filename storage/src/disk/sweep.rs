@@ -11,7 +11,7 @@
 //! the gap, or the entries below the floor; the next start detects either one and repeats the
 //! repair.
 //!
-//! Left out on purpose: keys, the address book and `r`, which contain no position.
+//! Left out on purpose: keys, the address book, `r` and `c`, which contain no position.
 
 use std::ops::Range;
 

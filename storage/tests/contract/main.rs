@@ -9,10 +9,12 @@
 
 mod damage;
 mod format;
+mod growth;
 mod kill;
 mod loss;
 mod model;
 mod opening;
+mod pieces;
 mod pruning;
 mod refused;
 mod space;

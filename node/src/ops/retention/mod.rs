@@ -3,6 +3,7 @@
 //! `policy` computes the limit, `controller` decides when to prune and to compact, `target` how
 //! much to prune, and `forecast` when the limit is reached. The machine does the pruning.
 //! `share` limits unfunded issuers near the limit.
+//! Below the limit, and in an archive, the [`CompactionSchedule`] frees the space of deleted data.
 //!
 //! Invariant: lack of space never pauses consensus. Only submissions of readings are refused.
 //!
@@ -22,7 +23,7 @@ use std::{
 use serde::Serialize;
 use tokio::{task::spawn_blocking, time::timeout};
 use weft_core::units::CommitIndex;
-use weft_storage::{Space, Store, read_for_client};
+use weft_storage::{CompactionSchedule, Space, Store, read_for_client};
 
 use self::{
     controller::Controller,
@@ -101,8 +102,8 @@ impl DiskMonitor {
 /// Runs until the node stops. A running compaction completes first.
 pub(crate) async fn run(api: SharedApi) {
     let (mut stop, controller) = (api.stopping.clone(), Controller::new(api.disk.usage().policy));
-    let (forecast, share) = Default::default();
-    let mut task = RetentionTask { api, controller, forecast, share };
+    let (schedule, forecast, share) = Default::default();
+    let mut task = RetentionTask { api, controller, schedule, forecast, share };
     loop {
         let pause;
         (pause, task) = match spawn_blocking(move || (task.step(), task)).await {
@@ -118,6 +119,7 @@ pub(crate) async fn run(api: SharedApi) {
 struct RetentionTask {
     api: SharedApi,
     controller: Controller,
+    schedule: CompactionSchedule,
     forecast: Forecast,
     share: ShareMonitor,
 }
@@ -140,6 +142,11 @@ impl RetentionTask {
             if let Err(error) = store.compact() {
                 tracing::error!(%error, "compaction failed; check the disk and its free space");
                 self.controller.handle_failure(self.api.clock.now());
+            }
+        } else if usage.prune_below == CommitIndex::ZERO {
+            let is_at_limit = usage.policy.is_exceeded(&space);
+            if let Err(error) = self.schedule.run(began, &*store, &space, is_at_limit) {
+                tracing::error!(%error, "compaction failed; check the disk and its free space");
             }
         }
         pause
