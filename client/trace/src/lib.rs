@@ -36,7 +36,7 @@ mod withdrawal;
 pub use answer::{Direction, Document, Goods, LoggerSpan, Request, Stay, Trace, TracedEvent};
 pub use epcis::{
     CONTEXT, Content, EVENT_BYTES_MAX, Event, Fault, Invalid, MasterData, Record, derived_id,
-    document, parse_document, query_document,
+    document, parse_document, query_document, read_document,
 };
 pub use file::{
     FileBatch, FileError, FileReading, NOT_COVERED, ProvenBatch, TraceFile, Verification,
@@ -47,4 +47,6 @@ pub use query::{Page, Query, QueryError};
 pub use recall::RECALL_COLUMNS;
 pub use time::{format_time, parse_time};
 pub use traverse::{TraceError, trace};
-pub use withdrawal::{declarations_of, find_by_id, withdrawn_by};
+pub use withdrawal::{
+    declaration_orders, declarations_of, find_by_id, withdrawn_by, withdrawn_orders,
+};

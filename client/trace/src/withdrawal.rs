@@ -4,43 +4,66 @@
 //! such event, the declaration withdraws the events with its content.
 
 use crate::{
-    Entry, Event, Lookup, Order, Scan,
+    Entry, Event, IndexKey, Lookup, Order, Record, Scan,
+    epcis::PAGE_MEMORY_MAX,
     index::{Cursor, Key, Window},
 };
 
 type Found<L> = Result<Vec<(Order, Entry)>, <L as Lookup>::Error>;
+type Orders<L> = Result<Vec<Order>, <L as Lookup>::Error>;
 
-/// The events and declarations of all companies that have this `eventID`.
+/// The events and declarations of all companies that have this `eventID`, up to the memory of one
+/// page. A query by `EQ_eventID` continues beyond it.
 pub fn find_by_id<L: Lookup>(lookup: &L, event_id: &str) -> Found<L> {
-    select(lookup, Key::EventId(event_id), Window::ALL, |_, _| true)
+    let key = Key::EventId(event_id).digest();
+    let mut cursor = Cursor::new(lookup, key, Window::ALL, Scan::Ascending);
+    let (mut found, mut memory) = (Vec::new(), 0);
+    while memory < PAGE_MEMORY_MAX
+        && let Some(order) = cursor.advance()?
+    {
+        if let Some(entry) = lookup.entry(order.position)? {
+            memory += entry.record.memory_bytes();
+            found.push((order, entry));
+        }
+    }
+    Ok(found)
 }
 
 /// The stored events that a declaration of this company withdraws.
 pub fn withdrawn_by<L: Lookup>(lookup: &L, company_id: &str, declaration: &Event) -> Found<L> {
-    let named = originals(lookup, company_id, declaration.id())?;
-    if !named.is_empty() {
-        return Ok(named);
-    }
-    // Equal content implies equal time and goods, so events need no key for their content.
-    let (facts, content) = (&declaration.facts, declaration.content_digest());
-    let key = facts.lines.first().map_or(Key::Events, |line| Key::Named(&line.id, line.role));
-    let instant = Window { from: Order::first_at(facts.time), until: Order::last_at(facts.time) };
-    select(lookup, key, instant, |company, event| {
-        company == company_id && !event.is_declaration() && event.content_digest() == content
-    })
+    load(lookup, withdrawn_orders(lookup, company_id, declaration)?)
 }
 
 /// The stored declarations that withdraw an event of this company.
 pub fn declarations_of<L: Lookup>(lookup: &L, company_id: &str, event: &Event) -> Found<L> {
-    let own = |key| select(lookup, key, Window::ALL, |company, _| company == company_id);
-    let content = event.content_digest();
-    let mut found = own(Key::DeclaredId(event.id()))?;
-    for (order, entry) in own(Key::DeclaredContent(&content))? {
-        let id = entry.record.event().map_or("", Event::id);
-        if id != event.id() && originals(lookup, company_id, id)?.is_empty() {
-            found.push((order, entry));
-        }
+    load(lookup, declaration_orders(lookup, company_id, event)?)
+}
+
+/// As [`withdrawn_by`], without the records, whose memory has no bound.
+pub fn withdrawn_orders<L: Lookup>(lookup: &L, company_id: &str, declaration: &Event) -> Orders<L> {
+    let named = originals(lookup, company_id, declaration.id())?;
+    if !named.is_empty() {
+        return Ok(named);
     }
+    let (time, content) = (declaration.time(), declaration.content_digest());
+    let instant = Window { from: Order::first_at(time), until: Order::last_at(time) };
+    select(lookup, company_id, content_key(declaration), instant, &|event| {
+        Ok(!event.is_declaration() && event.content_digest() == content)
+    })
+}
+
+/// As [`declarations_of`], without the records, whose memory has no bound.
+pub fn declaration_orders<L: Lookup>(lookup: &L, company_id: &str, event: &Event) -> Orders<L> {
+    let by_id = Key::DeclaredId(event.id());
+    let mut found = select(lookup, company_id, by_id, Window::ALL, &|_| Ok(true))?;
+    let content = event.content_digest();
+    found.extend(select(
+        lookup,
+        company_id,
+        Key::DeclaredContent(&content),
+        Window::ALL,
+        &|one| Ok(one.id() != event.id() && originals(lookup, company_id, one.id())?.is_empty()),
+    )?);
     Ok(found)
 }
 
@@ -51,29 +74,58 @@ pub(crate) fn is_corrective<L: Lookup>(
     event_id: &str,
 ) -> Result<bool, L::Error> {
     let key = Key::Corrective(event_id);
-    Ok(!select(lookup, key, Window::ALL, |company, _| company == company_id)?.is_empty())
+    Ok(!select(lookup, company_id, key, Window::ALL, &|_| Ok(true))?.is_empty())
 }
 
-fn originals<L: Lookup>(lookup: &L, company_id: &str, event_id: &str) -> Found<L> {
-    select(lookup, Key::EventId(event_id), Window::ALL, |company, event| {
-        company == company_id && !event.is_declaration()
-    })
+impl Record {
+    /// The few of the [`keys`](Self::keys) that the searches for withdrawn events and for their
+    /// declarations read.
+    pub fn withdrawal_keys(&self) -> Vec<IndexKey> {
+        let Some(event) = self.event() else { return Vec::new() };
+        let content = event.content_digest();
+        let keys = match event.is_declaration() {
+            true => [Key::DeclaredId(event.id()), Key::DeclaredContent(&content)],
+            false => [Key::EventId(event.id()), content_key(event)],
+        };
+        keys.map(Key::digest).into()
+    }
+}
+
+/// Equal content implies equal time and goods, so events need no key for their content.
+fn content_key(event: &Event) -> Key<'_> {
+    event.facts.lines.first().map_or(Key::Events, |line| Key::Named(&line.id, line.role))
+}
+
+fn originals<L: Lookup>(lookup: &L, company_id: &str, event_id: &str) -> Orders<L> {
+    let key = Key::EventId(event_id);
+    select(lookup, company_id, key, Window::ALL, &|event| Ok(!event.is_declaration()))
 }
 
 fn select<L: Lookup>(
     lookup: &L,
+    company_id: &str,
     key: Key<'_>,
     window: Window,
-    is_wanted: impl Fn(&str, &Event) -> bool,
-) -> Found<L> {
+    is_wanted: &dyn Fn(&Event) -> Result<bool, L::Error>,
+) -> Orders<L> {
     let mut cursor = Cursor::new(lookup, key.digest(), window, Scan::Ascending);
     let mut found = Vec::new();
     while let Some(order) = cursor.advance()? {
         if let Some(entry) = lookup.entry(order.position)?
-            && entry.record.event().is_some_and(|event| is_wanted(&entry.company.id, event))
+            && let Some(event) = entry.record.event()
+            && entry.company.id == company_id
+            && is_wanted(event)?
         {
-            found.push((order, entry));
+            found.push(order);
         }
+    }
+    Ok(found)
+}
+
+fn load<L: Lookup>(lookup: &L, orders: Vec<Order>) -> Found<L> {
+    let mut found = Vec::new();
+    for order in orders {
+        found.extend(lookup.entry(order.position)?.map(|entry| (order, entry)));
     }
     Ok(found)
 }

@@ -1,14 +1,14 @@
 //! Documents: splits an EPCIS document into records, and joins records into a document.
 
-use std::{mem, slice};
+use std::slice;
 
 use serde_json::{Map, Value, json};
 
 use super::{
     CONTEXT, Content, Event, Fields as _, Invalid, Record,
+    raw::{Frame, RawJson},
     schema::{ANY_DOCUMENT, DOCUMENT, QUERY_DOCUMENT},
     set,
-    validate::{check, parse_json},
 };
 use crate::{Entry, format_time};
 
@@ -17,52 +17,60 @@ use crate::{Entry, format_time};
 const COPIES_FACTOR_MAX: usize = 4;
 const COPIES_BYTES_MAX: usize = 32 << 20;
 
-const RESULTS: &str = "/epcisBody/queryResults/resultsBody";
+const RESULTS: [&str; 3] = ["epcisBody", "queryResults", "resultsBody"];
 
 /// Validates an `EPCISDocument` or `EPCISQueryDocument`. Returns its master data, then its events.
 /// A single event with its `@context` is a document too, as in the schema of the standard.
+///
+/// The records can need 100 times the memory of `bytes`; [`read_document`] keeps one at a time.
 pub fn parse_document(bytes: &[u8]) -> Result<Vec<Record>, Invalid> {
-    let mut document = parse_json(bytes)?;
-    if document.has("eventTime") && document.has("@context") {
-        return Ok(vec![Record::from_event(document)?]);
+    let mut records = Vec::new();
+    read_document(bytes, |record| {
+        records.push(record);
+        Ok(())
+    })?;
+    Ok(records)
+}
+
+/// Passes the records of [`parse_document`] to `accept`, one by one. After an error, also one of
+/// `accept`, the caller must discard the records that it has received.
+pub fn read_document(
+    bytes: &[u8],
+    mut accept: impl FnMut(Record) -> Result<(), Invalid>,
+) -> Result<(), Invalid> {
+    let json = RawJson::parse(bytes)?;
+    let document = json.frame();
+    if ["eventTime", "@context"].iter().all(|name| !document.field(name).is_null()) {
+        // A reading nests the event one level deeper, which can exceed the limit of the parser.
+        let reading = Record::from_event(json.tree()?)?.to_reading([0; 16]);
+        return accept(Record::from_reading(&reading)?);
     }
-    check(&document, &ANY_DOCUMENT)?;
-    let (shape, header, body) = match document.text("type") {
-        Some("EPCISDocument") => (&DOCUMENT, "/epcisHeader/epcisMasterData", "/epcisBody"),
-        _ => (&QUERY_DOCUMENT, RESULTS, RESULTS),
+    // The second check also names a value that is no object.
+    document.check(&ANY_DOCUMENT).or_else(|_| json.check(&ANY_DOCUMENT))?;
+    let (shape, header, body): (_, &[_], &[_]) = match document.field("type").tree()?.as_str() {
+        Some("EPCISDocument") => (&DOCUMENT, &["epcisHeader", "epcisMasterData"], &["epcisBody"]),
+        _ => (&QUERY_DOCUMENT, &RESULTS, &RESULTS),
     };
-    check(&document, shape)?;
-    let context = document.field("@context").clone();
-    let context_bytes = context.to_string().len();
-    let allowed = COPIES_BYTES_MAX.max(bytes.len().saturating_mul(COPIES_FACTOR_MAX));
-
-    let vocabularies = take_list(&mut document, format!("{header}/vocabularyList"));
-    let master_data = vocabularies.flat_map(|(outer, mut vocabulary)| {
-        let elements = take_list(&mut vocabulary, "/vocabularyElementList".to_owned());
-        elements.map(move |(inner, mut element)| {
-            set(&mut element, "type", vocabulary.field("type").clone());
-            let copied = vocabulary.text("type").map_or(0, str::len);
-            (format!("{outer}{inner}"), Content::master_data(element), copied)
+    document.check(shape)?;
+    let mut reader = RecordReader::new(document.field("@context"), bytes.len(), &mut accept);
+    let (pointer, vocabularies) = list_at(&document, header, "vocabularyList");
+    vocabularies.try_for_each(&mut |outer, vocabulary| {
+        let vocabulary = vocabulary.frame();
+        let kind = vocabulary.field("type").tree()?;
+        vocabulary.field("vocabularyElementList").try_for_each(&mut |inner, element| {
+            let content = element.tree().and_then(|mut element| {
+                set(&mut element, "type", kind.clone());
+                Content::master_data(element)
+            });
+            let pointer = format!("{pointer}/{outer}/vocabularyElementList/{inner}");
+            reader.add(&pointer, content, kind.as_str().map_or(0, str::len))
         })
-    });
-    let events = take_list(&mut document, format!("{body}/eventList"));
-    let events = events.map(|(pointer, event)| (pointer, Content::event(event), 0));
-
-    let (mut records, mut invalid, mut copies) = (Vec::new(), Invalid::default(), 0);
-    for (pointer, content, copied) in master_data.chain(events) {
-        copies += context_bytes + copied;
-        if copies > allowed {
-            return Err(Invalid::too_large(format!(
-                "each event is stored with the context of {context_bytes} bytes, and the copies \
-                 exceed {allowed} bytes; name the context by its URL, or split the document"
-            )));
-        }
-        match content.and_then(|content| Record::limited(context.clone(), content)) {
-            Ok(record) => records.push(record),
-            Err(faults) => invalid.include(&pointer, faults),
-        }
-    }
-    invalid.into_result().map(|()| records)
+    })?;
+    let (pointer, events) = list_at(&document, body, "eventList");
+    events.try_for_each(&mut |index, event| {
+        reader.add(&format!("{pointer}/{index}"), event.tree().and_then(Content::event), 0)
+    })?;
+    reader.invalid.into_result()
 }
 
 /// Joins records into an `EPCISDocument`.
@@ -157,9 +165,58 @@ fn parts(context: &Value) -> &[Value] {
     }
 }
 
-/// Removes the elements of the array at `pointer`, and returns each with its own pointer.
-fn take_list(value: &mut Value, pointer: String) -> impl Iterator<Item = (String, Value)> + use<> {
-    let list = value.pointer_mut(&pointer).and_then(Value::as_array_mut).map(mem::take);
-    let numbered = list.into_iter().flatten().enumerate();
-    numbered.map(move |(index, element)| (format!("{pointer}/{index}"), element))
+/// Returns the pointer and the value of the field `name` in the object at `path`.
+fn list_at<'a>(document: &Frame<'a>, path: &[&str], name: &str) -> (String, RawJson<'a>) {
+    let mut inner: Option<Frame<'a>> = None;
+    for field in path {
+        inner = Some(inner.as_ref().unwrap_or(document).field(field).frame());
+    }
+    (format!("/{}/{name}", path.join("/")), inner.as_ref().unwrap_or(document).field(name))
+}
+
+/// Joins the contents of a document with its context, and collects their faults.
+struct RecordReader<'a> {
+    context: Result<Value, Invalid>,
+    context_bytes: usize,
+    /// Bytes of the copies so far, and their limit.
+    copies: usize,
+    allowed: usize,
+    invalid: Invalid,
+    accept: &'a mut dyn FnMut(Record) -> Result<(), Invalid>,
+}
+
+impl<'a> RecordReader<'a> {
+    fn new(
+        raw: RawJson<'_>,
+        document_bytes: usize,
+        accept: &'a mut dyn FnMut(Record) -> Result<(), Invalid>,
+    ) -> Self {
+        let context = raw.tree();
+        let context_bytes = context.as_ref().map_or(raw.bytes(), |tree| tree.to_string().len());
+        let allowed = COPIES_BYTES_MAX.max(document_bytes.saturating_mul(COPIES_FACTOR_MAX));
+        Self { context, context_bytes, copies: 0, allowed, invalid: Invalid::default(), accept }
+    }
+
+    /// `copied` is the size of further fields that the record takes from the document, in bytes.
+    fn add(
+        &mut self,
+        pointer: &str,
+        content: Result<Content, Invalid>,
+        copied: usize,
+    ) -> Result<(), Invalid> {
+        let Self { context_bytes, allowed, .. } = *self;
+        self.copies += context_bytes + copied;
+        if self.copies > allowed {
+            return Err(Invalid::too_large(format!(
+                "each event is stored with the context of {context_bytes} bytes, and the copies \
+                 exceed {allowed} bytes; name the context by its URL, or split the document"
+            )));
+        }
+        match content.and_then(|content| Record::limited(self.context.clone()?, content)) {
+            Ok(record) if self.invalid.faults.is_empty() => return (self.accept)(record),
+            Ok(_) => {}
+            Err(faults) => self.invalid.include(pointer, faults),
+        }
+        Ok(())
+    }
 }

@@ -7,18 +7,23 @@
 mod digest;
 mod document;
 mod facts;
+mod memory;
+mod raw;
 mod record;
 mod schema;
 mod validate;
 
 use serde_json::Value;
 
-pub(crate) use self::facts::{Action, Facts, Kind, Line, Relation, Role};
 pub use self::{
     digest::derived_id,
-    document::{document, parse_document, query_document},
+    document::{document, parse_document, query_document, read_document},
     record::{Content, Event, MasterData, Record},
     validate::{Fault, Invalid},
+};
+pub(crate) use self::{
+    facts::{Action, Facts, Kind, Line, Relation, Role},
+    memory::PAGE_MEMORY_MAX,
 };
 
 /// The standard JSON-LD context.

@@ -4,13 +4,14 @@
 
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
+use weft_core::market::batch::READING_BYTES_MAX;
 
 use super::{
     CONTEXT, EVENT_BYTES_MAX, Facts, Fields as _, Invalid, derived_id,
     digest::digest,
     schema::{MASTER_DATA, READING},
     set,
-    validate::{check, check_event, parse_json},
+    validate::{check, check_event, invalid_json, json_bytes},
 };
 use crate::{Id, format_time, vocabulary::local_name};
 
@@ -75,7 +76,12 @@ impl Record {
 
     /// Decodes and validates the content of a reading.
     pub fn from_reading(bytes: &[u8]) -> Result<Self, Invalid> {
-        let mut reading = parse_json(bytes)?;
+        if bytes.len() > READING_BYTES_MAX {
+            let reason = format!("{} bytes exceed {READING_BYTES_MAX}", bytes.len());
+            return Err(Invalid::too_large(reason));
+        }
+        let mut reading: Value =
+            serde_json::from_slice(json_bytes(bytes)?).map_err(invalid_json)?;
         check(&reading, &READING)?;
         let mut take = |name| reading.get_mut(name).map(Value::take);
         let content = match (take("event"), take("masterData")) {
@@ -163,7 +169,7 @@ impl Content {
         Ok(Self::MasterData(MasterData { id, json }))
     }
 
-    fn json(&self) -> &Value {
+    pub(super) fn json(&self) -> &Value {
         match self {
             Self::Event(event) => &event.json,
             Self::MasterData(element) => &element.json,

@@ -53,12 +53,17 @@ impl Invalid {
         }
     }
 
+    /// Whether further faults are dropped.
+    pub(super) const fn is_full(&self) -> bool {
+        self.faults.len() >= FAULTS_MAX
+    }
+
     pub(super) fn into_result(self) -> Result<(), Self> {
         if self.faults.is_empty() { Ok(()) } else { Err(self) }
     }
 
     fn add(&mut self, pointer: &dyn fmt::Display, reason: impl fmt::Display) {
-        if self.faults.len() < FAULTS_MAX {
+        if !self.is_full() {
             let reason = format!("{:.300}", reason.to_string());
             self.faults.push(Fault { pointer: pointer.to_string(), reason });
         }
@@ -135,14 +140,17 @@ impl Invalid {
     }
 }
 
-/// Parses JSON in UTF-8, with or without a byte order mark.
-pub(super) fn parse_json(bytes: &[u8]) -> Result<Value, Invalid> {
+/// Removes the byte order mark of JSON in UTF-8, and refuses XML.
+pub(super) fn json_bytes(bytes: &[u8]) -> Result<&[u8], Invalid> {
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     if bytes.trim_ascii_start().starts_with(b"<") {
         return Err(Invalid::because("XML is not supported; export the events as EPCIS 2.0 JSON"));
     }
-    serde_json::from_slice(bytes)
-        .map_err(|error| Invalid::because(format!("invalid JSON: {error}")))
+    Ok(bytes)
+}
+
+pub(super) fn invalid_json(error: impl fmt::Display) -> Invalid {
+    Invalid::because(format!("invalid JSON: {error}"))
 }
 
 pub(super) fn check(value: &Value, shape: &Shape) -> Result<(), Invalid> {

@@ -25,6 +25,13 @@ pub const NOT_COVERED: &str = "A proof shows which gateway stated an event, and 
     show that the event is true, that nobody withdrew it, or that the file has all events. \
     Names and the contents of containers can come from any company in the file.";
 
+/// Maximum memory of the records of a file, in bytes. A larger file is not verified.
+const MEMORY_MAX: u64 = 2 << 30;
+
+/// Maximum length of a company, in bytes: more than an address and a stream name have. Each record
+/// and each fault repeats the company.
+const COMPANY_BYTES_MAX: usize = 256;
+
 /// The result of [`TraceFile::verify`]. The file is valid if there are no faults.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Verification {
@@ -57,8 +64,12 @@ impl TraceFile {
     /// Verifies each proof and each Merkle path, and repeats the trace.
     pub fn verify(&self, trust: &Trust, verifier: &impl Verify) -> Verification {
         let mut result = Verification::default();
-        let mut entries = Vec::new();
+        let (mut entries, mut memory) = (Vec::new(), 0);
         for (number, batch) in (1..).zip(&self.batches) {
+            if batch.company.len() > COMPANY_BYTES_MAX {
+                result.faults.push(format!("batch {number}: the company is damaged"));
+                continue;
+            }
             let company = batch.company();
             let mut fault =
                 |cause| result.faults.push(format!("batch {number} of {}: {cause}", company.name));
@@ -77,6 +88,11 @@ impl TraceFile {
                 // A name or a withdrawal has no line of its own that could be marked.
                 let is_marked = |one: &Record| one.event().is_some_and(|one| !one.is_declaration());
                 if let Some(record) = record.ok().filter(|record| proved || is_marked(record)) {
+                    memory += record.memory_bytes();
+                    if memory > MEMORY_MAX {
+                        fault("the events need more than 2 GiB; trace a shorter time".to_owned());
+                        return result;
+                    }
                     let chunk = sealed.as_ref().map(|sealed| sealed.chunk);
                     let capture = (*time, &batch.company, chunk, *item, record.fingerprint());
                     let (company, recorded) = (company.clone(), time.cast_signed());

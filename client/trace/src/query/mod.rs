@@ -15,6 +15,7 @@ use data_encoding::HEXLOWER;
 use self::filter::Filter;
 use crate::{
     Entry, Lookup, Order, Scan,
+    epcis::PAGE_MEMORY_MAX,
     index::{Cursor, Key, Window},
     parse_time,
 };
@@ -100,6 +101,7 @@ impl Query {
         }
 
         let (mut entries, mut previous, mut examined) = (Vec::new(), None, 0);
+        let mut memory = 0;
         while let Some((order, index)) = heads.pop_first() {
             let cursor = cursors.get_mut(index).expect("each head has a cursor");
             heads.extend(cursor.advance()?.map(|order| (order, index)));
@@ -109,11 +111,15 @@ impl Query {
             let Some(entry) = lookup.entry(order.position)? else { continue };
             let passes = |event| self.filters.iter().all(|filter| filter.matches(event));
             let is_match = entry.record.event().is_some_and(passes);
-            if examined == EXAMINED_MAX || (is_match && entries.len() == self.per_page) {
+            let is_full = entries.len() == self.per_page || memory >= PAGE_MEMORY_MAX;
+            if examined == EXAMINED_MAX || (is_match && is_full) {
                 return Ok(Page { entries, next: Some(HEXLOWER.encode(&order.to_bytes())) });
             }
             examined += 1;
-            entries.extend(is_match.then_some(entry));
+            if is_match {
+                memory += entry.record.memory_bytes();
+                entries.push(entry);
+            }
         }
         Ok(Page { entries, next: None })
     }

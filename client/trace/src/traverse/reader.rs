@@ -6,7 +6,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::{Outcome, TraceError, evidence::Evidence};
 use crate::{
-    Company, Content, Entry, Id, IndexKey, Lookup, Order, Scan, declarations_of,
+    Company, Content, Entry, Id, IndexKey, Lookup, Order, Scan, declaration_orders,
     epcis::Facts,
     index::{Cursor, Key, Window},
     withdrawal::is_corrective,
@@ -14,6 +14,8 @@ use crate::{
 
 /// Maximum size of the events that one trace reads, in bytes of JSON.
 const READ_BYTES_MAX: usize = 128 << 20;
+/// Maximum memory of their facts, in bytes. Events with serials need five times their JSON.
+const FACTS_BYTES_MAX: u64 = 1 << 30;
 /// Maximum work of one trace. A step is one search, or one event or item in its result.
 const STEPS_MAX: usize = 4_000_000;
 
@@ -34,6 +36,7 @@ pub(super) struct Reader<'a, L> {
     descriptions: BTreeMap<Id, Option<String>>,
     pub(super) evidence: Evidence,
     bytes: usize,
+    facts_bytes: u64,
     steps: usize,
 }
 
@@ -46,6 +49,7 @@ impl<'a, L: Lookup> Reader<'a, L> {
             descriptions: BTreeMap::new(),
             evidence: Evidence::default(),
             bytes: 0,
+            facts_bytes: 0,
             steps: 0,
         }
     }
@@ -110,7 +114,10 @@ impl<'a, L: Lookup> Reader<'a, L> {
 
     pub(super) fn charge(&mut self, steps: usize) -> Outcome<(), L> {
         self.steps += steps;
-        if self.steps > STEPS_MAX || self.bytes > READ_BYTES_MAX {
+        if self.steps > STEPS_MAX
+            || self.bytes > READ_BYTES_MAX
+            || self.facts_bytes > FACTS_BYTES_MAX
+        {
             return Err(TraceError::TooLarge);
         }
         Ok(())
@@ -136,8 +143,9 @@ impl<'a, L: Lookup> Reader<'a, L> {
         let Content::Event(event) = record.content else { return Ok(None) };
         let json = to_raw_value(event.json()).expect("a JSON value has a text");
         self.bytes += json.get().len();
+        self.facts_bytes += event.facts.memory_bytes();
         let is_live = !event.is_declaration()
-            && declarations_of(self.lookup, &company.id, &event)?.is_empty();
+            && declaration_orders(self.lookup, &company.id, &event)?.is_empty();
         Ok(is_live.then_some(LiveEvent { order, facts: event.facts, company, proved, json }))
     }
 

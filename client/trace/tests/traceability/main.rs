@@ -6,6 +6,7 @@ mod documents;
 mod events;
 mod files;
 mod identifiers;
+mod memory;
 mod model;
 mod queries;
 mod random;
