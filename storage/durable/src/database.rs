@@ -8,6 +8,8 @@
 //! fjall also halts writes at 30 unmerged tables, but only a flush starts a merge, and that merge
 //! can choose another level. The halt would then never end, so the writer merges before it.
 
+mod compaction;
+
 use std::{
     error::Error,
     fs, io, iter,
@@ -22,7 +24,7 @@ use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Snaps
 use lsm_tree::AbstractTree as _;
 
 use crate::{
-    DiskSpace, FREE_BYTES_MIN, creation,
+    DiskSpace, FREE_BYTES_MIN, FilePermit, OpenFiles, creation,
     file::{sync_folder, sync_parent},
     journal,
 };
@@ -45,6 +47,7 @@ pub struct Database {
     dir: PathBuf,
     memtable_bytes: u64,
     is_stalled: AtomicBool,
+    _files: FilePermit<'static>,
 }
 
 impl Database {
@@ -65,9 +68,11 @@ impl Database {
             check_keyspaces(dir)?;
             journal::repair(dir)?;
         }
+        let (_files, cached_files) = OpenFiles::of_process().take_database();
         let open = AssertUnwindSafe(|| {
             let inner = fjall::Database::builder(dir)
                 .cache_size(cache_bytes)
+                .max_cached_files(Some(cached_files))
                 .worker_threads(WORKERS)
                 .open()?;
             inner.keyspace(keyspace, || options).map(|records| (inner, records))
@@ -83,7 +88,10 @@ impl Database {
             sync_parent(dir)?;
         }
         let (dir, is_stalled) = (dir.to_owned(), AtomicBool::new(false));
-        Ok((Self { inner, records: records.clone(), dir, memtable_bytes, is_stalled }, records))
+        Ok((
+            Self { inner, records: records.clone(), dir, memtable_bytes, is_stalled, _files },
+            records,
+        ))
     }
 
     /// Begins a batch.

@@ -18,7 +18,12 @@ const MARKER: &str = "failed";
 const PIECE: usize = 1 << 20;
 
 pub(crate) fn mark_failed(dir: &Path) {
-    if let Err(error) = File::create(dir.join(MARKER)) {
+    let marker = dir.join(MARKER);
+    // A link to fjall's empty lock file also succeeds at the limit of open files.
+    let created = File::create(&marker).map(drop);
+    if let Err(error) = created.or_else(|_| fs::hard_link(dir.join("lock"), &marker))
+        && !marker.exists()
+    {
         tracing::warn!(%error, "cannot mark the database as failed; restart the machine");
     }
 }

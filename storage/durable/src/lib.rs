@@ -14,6 +14,7 @@ mod directory;
 mod file;
 #[cfg(feature = "database")]
 mod journal;
+mod open_files;
 mod read;
 mod snapshot;
 mod space;
@@ -26,7 +27,8 @@ pub use self::{
 pub use self::{
     directory::{DirectoryError, LockedDirectory},
     file::{rename, replace_file, replace_private_file, sync_parent},
+    open_files::{FilePermit, OpenFiles, out_of_files_text},
     read::{read_file, read_text},
     snapshot::{SnapshotEntry, snapshot_files},
-    space::{DiskSpace, FREE_BYTES_MIN, full_disk_text},
+    space::{DiskSpace, FREE_BYTES_MIN, directory_bytes, full_disk_text},
 };

@@ -1,6 +1,6 @@
 //! Space of a file system.
 
-use std::path::Path;
+use std::{fs, path::Path};
 
 /// Free space with which a database can continue, in bytes: a merge writes several tables.
 pub const FREE_BYTES_MIN: u64 = 256 << 20;
@@ -33,4 +33,17 @@ impl DiskSpace {
 pub fn full_disk_text(dir: &Path) -> String {
     let (dir, needed) = (dir.display(), FREE_BYTES_MIN >> 20);
     format!("the disk with {dir} is full; make room, at least {needed} MiB, and start again")
+}
+
+/// Size of all files below `dir`. A file that is deleted meanwhile does not count.
+pub fn directory_bytes(dir: &Path) -> u64 {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    let sizes = entries.map(|entry| match entry.metadata() {
+        Ok(found) if found.is_dir() => directory_bytes(&entry.path()),
+        // Journals are sparse files, so the allocated blocks count.
+        #[cfg(unix)]
+        Ok(file) => std::os::unix::fs::MetadataExt::blocks(&file) * 512,
+        _ => 0,
+    });
+    sizes.sum()
 }

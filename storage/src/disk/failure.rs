@@ -2,13 +2,16 @@
 
 use std::{error::Error, path::Path};
 
-use weft_durable::is_disk_full;
+use weft_durable::{is_disk_full, out_of_files_text};
 
 use super::{damage::renewal, read::ReadError};
 use crate::StoreError;
 
 /// Describes a write that failed.
 pub(super) fn of_write(what: &str, error: &(dyn Error + 'static), dir: &Path) -> String {
+    if let Some(cause) = out_of_files_text(error) {
+        return format!("{what}: {cause}");
+    }
     if is_disk_full(error, dir) {
         return StoreError::Full { dir: dir.to_path_buf() }.to_string();
     }
@@ -17,13 +20,18 @@ pub(super) fn of_write(what: &str, error: &(dyn Error + 'static), dir: &Path) ->
 
 /// Describes a failed read of the node itself.
 pub(super) fn of_read(error: &ReadError, dir: &Path) -> String {
+    if let Some(cause) = out_of_files_text(error) {
+        return format!("cannot read the store: {cause}");
+    }
     format!("{error}; start the node again, and if it stops again: {}", renewal(dir))
 }
 
 /// Describes a database that does not open.
 pub(crate) fn of_opening(source: Box<dyn Error + Send + Sync>, dir: &Path) -> StoreError {
     let dir = dir.to_path_buf();
-    if is_disk_full(&*source, &dir) {
+    if let Some(cause) = out_of_files_text(&*source) {
+        StoreError::Stopped { cause }
+    } else if is_disk_full(&*source, &dir) {
         StoreError::Full { dir }
     } else {
         StoreError::Open { dir, source }

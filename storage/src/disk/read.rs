@@ -55,6 +55,9 @@ impl FjallStore {
             return;
         };
         failure.get_or_init(|| {
+            if let Some(cause) = weft_durable::out_of_files_text(error) {
+                return cause;
+            }
             tracing::warn!(%error, "a client request failed on damaged data");
             self.disk.damage.add_request(error);
             error.to_string()

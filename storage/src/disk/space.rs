@@ -8,39 +8,21 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    thread,
-    time::Duration,
+    sync::atomic::{AtomicU64, Ordering},
 };
 
-use fjall::{AbstractTree as _, compaction::Leveled};
+use fjall::AbstractTree as _;
 use weft_core::machine::Batch;
-use weft_durable::DiskSpace;
+use weft_durable::{DiskSpace, directory_bytes};
 
 use super::{Disk, pieces::PIECE_BYTES};
 use crate::{DeadSpace, Space};
-
-/// Keys of no record, below and above all others. Their tombstones fill an empty memtable, which
-/// fjall would not flush, and make its table overlap every other one.
-const UNUSED_KEYS: [[u8; 1]; 2] = [[0], [u8::MAX]];
-
-/// Table size of the merge that follows a major compaction. With a small size, fjall merges into a
-/// new level and does not rewrite the last level again.
-const SMALL_TABLE_BYTES: u64 = 8 << 20;
 
 /// A blob file is fragmented if one part in this many is stale (fjall's `staleness_threshold`).
 const FRAGMENTED_PART: u64 = 4;
 
 /// A compaction rewrites one in this many fragmented blob files (fjall's `age_cutoff`).
 const RELOCATED_PART: usize = 4;
-
-/// Interval at which the end of a flush is polled.
-const FLUSH_POLL: Duration = Duration::from_millis(10);
 
 /// Bytes that enter and leave the store. The counts begin when the store is opened.
 #[derive(Debug, Default)]
@@ -107,16 +89,7 @@ impl Disk {
 
     pub(super) fn compact(&self) -> fjall::Result<()> {
         self.turnover.pruned_bytes.store(0, Ordering::Relaxed);
-        self.flush_memtable()?;
-        self.records.major_compact()?;
-        // The next merge drops the blob files that are now unreferenced. It needs two new tables.
-        self.flush_memtable()?;
-        self.flush_memtable()?;
-        let two = Leveled::default().with_l0_threshold(2).with_table_target_size(SMALL_TABLE_BYTES);
-        // Watermark 0: this merge keeps all versions of a record, so it affects no reader.
-        self.records.tree.compact(Arc::new(two), 0)?;
-        // A flush releases the earlier versions of the tree, which deletes their files.
-        self.flush_memtable()
+        self.database.compact()
     }
 
     /// A major compaction copies all tables, and the live values of the oldest fragmented blob
@@ -147,34 +120,4 @@ impl Disk {
         }
         files.into_values().collect()
     }
-
-    /// Writes the memtable to a table. fjall's own wait would never end after a failed flush.
-    fn flush_memtable(&self) -> fjall::Result<()> {
-        let mut unused = self.database.batch();
-        UNUSED_KEYS.into_iter().for_each(|key| unused.remove(&self.records, key));
-        self.database.write(unused)?;
-        let written = self.records.tree.get_highest_memtable_seqno();
-        self.database.seal_memtable()?;
-        while self.records.sealed_memtable_count() > 0
-            && self.records.tree.get_highest_persisted_seqno() < written
-        {
-            // Fails once a thread of the database has failed.
-            self.database.check()?;
-            thread::sleep(FLUSH_POLL);
-        }
-        Ok(())
-    }
-}
-
-/// Size of all files below `dir`. A file that is deleted meanwhile does not count.
-fn directory_bytes(dir: &Path) -> u64 {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let sizes = entries.map(|entry| match entry.metadata() {
-        Ok(found) if found.is_dir() => directory_bytes(&entry.path()),
-        // Journals are sparse files, so the allocated blocks count.
-        #[cfg(unix)]
-        Ok(file) => std::os::unix::fs::MetadataExt::blocks(&file) * 512,
-        _ => 0,
-    });
-    sizes.sum()
 }
