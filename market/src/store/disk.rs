@@ -112,6 +112,12 @@ impl Store for FjallStore {
         let found: fjall::Result<Vec<_>> = found.map(record).collect();
         found.map_err(|error| self.stop("cannot read records", &error))
     }
+
+    fn reclaim(&self) -> Result<(), StoreError> {
+        self.check_failure()?;
+        let reclaimed = self.database.reclaim(MEMTABLE_BYTES);
+        reclaimed.map(drop).map_err(|error| self.stop("cannot compact", &error))
+    }
 }
 
 fn disk_key(table: Table, key: &[u8]) -> Vec<u8> {

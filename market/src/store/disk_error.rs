@@ -2,10 +2,13 @@
 
 use std::path::Path;
 
-use weft_durable::{full_disk_text, is_disk_full};
+use weft_durable::{full_disk_text, is_disk_full, out_of_files_text};
 
 /// Describes the failed operation `what` on the database in `dir`.
 pub(super) fn describe(what: &str, error: &fjall::Error, dir: &Path) -> String {
+    if let Some(cause) = out_of_files_text(error) {
+        return format!("{what} in {}: {cause}", dir.display());
+    }
     if is_disk_full(error, dir) {
         return full_disk_text(dir);
     }

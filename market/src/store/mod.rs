@@ -101,6 +101,11 @@ pub trait Store: Send + Sync {
         from: &[u8],
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError>;
+
+    /// Returns the space of deleted records to the file system, if that is much. Can take minutes.
+    fn reclaim(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
 }
 
 /// Failure of a store. Always a matter for the operator: no remote peer can cause one.

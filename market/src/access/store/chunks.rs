@@ -22,7 +22,7 @@ use crate::{
     store::{StoreError, Table, WriteBatch},
 };
 
-const STREAM: u8 = b's';
+pub(super) const STREAM: u8 = b's';
 pub(super) const PENDING: u8 = b'p';
 
 /// Maximum number of chunks per receipt. Each receipt waits for a sync, so small chunks share one.
@@ -135,15 +135,8 @@ impl PrivateStore {
 
     /// Returns all streams that have chunks.
     pub async fn streams(&self) -> Result<Vec<PrivateStream>, StoreError> {
-        let what = "a private stream";
         let found = self.records.query(|records| records.all(STREAM)).await?;
-        let streams = found.iter().map(|(key, value)| {
-            let name = str::from_utf8(split_array::<8>(value, what)?.1).ok();
-            let name = name.and_then(|name| StreamName::parse(name).ok());
-            let name = name.ok_or(StoreError::Damaged { what })?;
-            Ok(PrivateStream { device: split(key, what)?.0, name })
-        });
-        streams.collect()
+        found.iter().map(|(key, value)| super::listing::decode_stream(key, value)).collect()
     }
 
     /// Deletes all chunks and keys of a stream. Returns false if a chunk is pending: acknowledged

@@ -23,6 +23,7 @@
 mod chunks;
 mod fleet;
 mod gaps;
+mod listing;
 mod local;
 mod receipts;
 mod roots;
@@ -72,6 +73,11 @@ impl PrivateStore {
         let (writer, records) = (GroupCommitWriter::start(store.clone()), Records(store));
         let appends = receipts::start_appender(records.clone(), writer.clone());
         Self { records, writer, appends, erasing: Arc::default(), followers: Arc::default() }
+    }
+
+    /// Returns the space of erased and expired chunks to the file system ([`Store::reclaim`]).
+    pub async fn reclaim(&self) -> Result<(), StoreError> {
+        self.records.query(|records| records.0.reclaim()).await
     }
 }
 
