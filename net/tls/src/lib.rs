@@ -11,6 +11,7 @@
 mod clients;
 pub mod cors;
 mod listen;
+mod open_files;
 
 use std::{
     fmt::Display,
@@ -39,6 +40,7 @@ use tokio_rustls::TlsAcceptor;
 pub use self::{
     clients::Client,
     listen::{ConnectionHandler, ConnectionLimits, ConnectionSlots, listen, wait_until_set},
+    open_files::{admit_device, file_refusals, file_shortage, only_probes},
 };
 
 /// Error of a certificate or key that cannot be used.

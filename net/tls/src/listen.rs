@@ -2,25 +2,37 @@
 //!
 //! Invariant: a connection is accepted only while a slot is free, and occupies the slot until it
 //! ends. A handshake that times out releases its slot.
+//!
+//! A connection beyond the budget of open files is closed, or serves one health check.
 
 use std::{sync::Arc, time::Duration};
 
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::TcpListener,
+    net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     task::JoinSet,
     time::{sleep, timeout},
 };
 use tokio_rustls::TlsAcceptor;
+use weft_durable::out_of_files_text;
 
-use crate::clients::{Client, ClientLimiter};
+use crate::{
+    clients::{Client, ClientLimiter},
+    open_files::{admit, admit_device},
+};
 
 /// Timeout of a TLS handshake.
 const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
 
 /// Delay after a failed accept, which usually means that file descriptors are exhausted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Connections of a listener beyond the budget of open files. Further ones wait to be accepted.
+const PROBES_MAX: usize = 8;
+
+/// Time after which a connection beyond the budget of open files is closed.
+const PROBE_TIME: Duration = Duration::from_secs(10);
 
 /// Protocol implementation for accepted connections.
 pub trait ConnectionHandler: Send + Sync + 'static {
@@ -33,6 +45,15 @@ pub trait ConnectionHandler: Send + Sync + 'static {
     ) -> impl Future<Output = ()> + Send
     where
         Io: AsyncRead + AsyncWrite + Unpin + Send + 'static;
+
+    /// Returns the handler for connections beyond the budget of open files, which serves only
+    /// health checks. Without one, those connections are closed.
+    fn for_probes(&self) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
 }
 
 /// Waits until a flag is set, or until its sender is dropped.
@@ -98,7 +119,8 @@ pub async fn listen<S: ConnectionHandler>(
     mut stop: watch::Receiver<bool>,
 ) {
     let ConnectionLimits { slots, clients, drain_time } = limits;
-    let mut connections = JoinSet::new();
+    let (probe_handler, probes) = (handler.for_probes().map(Arc::new), Semaphore::new(PROBES_MAX));
+    let (mut connections, probes) = (JoinSet::new(), Arc::new(probes));
     loop {
         let accepted = tokio::select! {
             biased;
@@ -112,7 +134,8 @@ pub async fn listen<S: ConnectionHandler>(
         let (stream, remote) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection");
+                let error = out_of_files_text(&error).unwrap_or_else(|| error.to_string());
+                tracing::warn!(error, "cannot accept a connection");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -127,20 +150,24 @@ pub async fn listen<S: ConnectionHandler>(
             tracing::debug!(%remote, "closed a connection: client limit reached");
             continue;
         };
-        // Responses are written as a whole, so delaying packets only adds latency.
-        let _ = stream.set_nodelay(true);
-        let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
-        connections.spawn(async move {
-            match tls {
-                None => handler.handle_connection(stream, client, stop).await,
-                Some(tls) => match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
-                    Ok(Ok(stream)) => handler.handle_connection(stream, client, stop).await,
-                    Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
-                    Err(_) => tracing::debug!("TLS handshake timed out"),
-                },
-            }
-            drop((permit, slot));
-        });
+        let file = if probe_handler.is_some() { admit(0) } else { admit_device() };
+        if let Some(file) = file {
+            let served = serve(stream, client, tls.clone(), handler.clone(), stop.clone());
+            connections.spawn(async move {
+                served.await;
+                drop((permit, slot, file));
+            });
+        } else if let Some(handler) = probe_handler.clone() {
+            let probe = tokio::select! {
+                () = wait_until_set(&mut stop) => break,
+                probe = probes.clone().acquire_owned() => probe,
+            };
+            let served = serve(stream, client, tls.clone(), handler, stop.clone());
+            connections.spawn(async move {
+                let _ = timeout(PROBE_TIME, served).await;
+                drop((permit, slot, probe));
+            });
+        }
     }
     drop(listener);
     let all = async {
@@ -151,4 +178,26 @@ pub async fn listen<S: ConnectionHandler>(
     if timeout(drain_time, all).await.is_err() {
         connections.shutdown().await;
     }
+}
+
+/// Boxed, so that the task of a connection has this state once.
+fn serve<S: ConnectionHandler>(
+    stream: TcpStream,
+    client: Client,
+    tls: Option<TlsAcceptor>,
+    handler: Arc<S>,
+    stop: watch::Receiver<bool>,
+) -> impl Future<Output = ()> + Send + use<S> {
+    // Responses are written as a whole, so delaying packets only adds latency.
+    let _ = stream.set_nodelay(true);
+    Box::pin(async move {
+        match tls {
+            None => handler.handle_connection(stream, client, stop).await,
+            Some(tls) => match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
+                Ok(Ok(stream)) => handler.handle_connection(stream, client, stop).await,
+                Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
+                Err(_) => tracing::debug!("TLS handshake timed out"),
+            },
+        }
+    })
 }

@@ -98,7 +98,7 @@ pub(crate) struct Readiness {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Check {
     /// `store`, `machine`, `peers`, `sync`, `finality`, `validator`, `evidence` or `clock`; also
-    /// `protocol` while a new network starts.
+    /// `protocol` while a new network starts, and `files` for a minute after a lack of open files.
     name: &'static str,
     /// Whether the check passed.
     ok: bool,
@@ -141,6 +141,8 @@ impl HealthSnapshot<'_> {
             let next = "wait, and check their state with `weft committee`";
             Check::failed("protocol", format!("the validators start protocol {protocol}; {next}"))
         }));
+        // Passes, because a load balancer would move the connections to the other nodes.
+        checks.extend(weft_tls::file_shortage().map(|cause| Check::passed("files", cause)));
         Readiness { ready: checks.iter().all(|check| check.ok), checks }
     }
 

@@ -23,7 +23,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
     ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-trace"]),
     ("client/js/wasm", &["weft-core", "weft-client", "weft-formats"]),
-    ("net/tls", &[]),
+    ("net/tls", &["weft-durable"]),
     (
         "node",
         &[

@@ -90,6 +90,12 @@ impl Problem {
             .retry_after(Duration::from_millis(500))
     }
 
+    /// A connection beyond the limit of open files. `cause` contains the next step.
+    pub(crate) fn no_files(cause: &str) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "busy", cause)
+            .retry_after(Duration::from_secs(1))
+    }
+
     /// The node is shutting down.
     pub(crate) fn stopping() -> Self {
         let detail = "this node is stopping or has stopped; see /readyz, or use another node";

@@ -4,7 +4,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use axum::{Router, extract::Request};
+use axum::{Router, extract::Request, response::IntoResponse as _};
 use futures_util::future::join_all;
 use hyper::{body::Incoming, server::conn::http1, service::Service as _};
 use hyper_util::{
@@ -18,9 +18,11 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 use weft_tls::{
-    Client, ConnectionHandler, ConnectionLimits, ServedCertificate, listen, wait_until_set,
+    Client, ConnectionHandler, ConnectionLimits, ServedCertificate, listen, only_probes,
+    wait_until_set,
 };
 
+use super::problem::Problem;
 use crate::{
     node::StartError,
     ops::config::{Config, unusable},
@@ -111,5 +113,9 @@ impl ConnectionHandler for HttpHandler {
         if let Err(error) = ended {
             tracing::debug!(%error, "connection failed");
         }
+    }
+
+    fn for_probes(&self) -> Option<Self> {
+        Some(Self(only_probes(self.0.clone(), |cause| Problem::no_files(cause).into_response())))
     }
 }

@@ -10,7 +10,10 @@ use prometheus_client::{
 use weft_client::host::expiry::ExpiryKind;
 use weft_mldsa::CacheStats;
 
-use super::{Kind, disk::DiskGauges, expanded_keys::ExpandedKeyMetrics, time::TimeGauges};
+use super::{
+    Kind, disk::DiskGauges, expanded_keys::ExpandedKeyMetrics, open_files::OpenFileMetrics,
+    time::TimeGauges,
+};
 use crate::{clock::ClockState, ops::retention::DiskUsage};
 
 /// Current values of all gauges.
@@ -214,6 +217,7 @@ pub(super) struct GaugeMetrics {
     counts: Group,
     sizes: Group,
     disk: DiskGauges,
+    open_files: OpenFileMetrics,
     expanded_keys: ExpandedKeyMetrics,
     time: TimeGauges,
 }
@@ -226,6 +230,7 @@ impl GaugeMetrics {
             counts: Group::register(registry, COUNTS, counts),
             sizes: Group::register(registry, SIZES, sizes),
             disk: DiskGauges::register(registry),
+            open_files: OpenFileMetrics::register(registry),
             expanded_keys: ExpandedKeyMetrics::register(registry),
             time: TimeGauges::register(registry),
         }
@@ -235,6 +240,7 @@ impl GaugeMetrics {
         self.counts.set(values);
         self.sizes.set(values);
         self.disk.set(&values.disk);
+        self.open_files.update();
         self.expanded_keys.set(&values.expanded_keys);
         self.time.set(values);
     }
