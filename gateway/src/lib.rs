@@ -37,6 +37,7 @@ mod preflight;
 mod private;
 mod queue;
 mod receipt;
+mod resources;
 mod run;
 mod send;
 mod supervise;

@@ -17,6 +17,7 @@ use crate::{
     device::DeviceName,
     lock::lock,
     queue::QueueStats,
+    resources::ResourceMetrics,
     upload::{Accepted, Refusal},
 };
 
@@ -34,6 +35,7 @@ struct DeviceLabel {
 #[derive(Default)]
 pub(crate) struct Metrics {
     registry: Mutex<Registry>,
+    pub(crate) resources: ResourceMetrics,
     accepted: Counter,
     repeated: Counter,
     ignored: Counter,
@@ -67,6 +69,7 @@ impl Metrics {
         let mut registry = Registry::with_prefix("weft_gateway");
         let metrics = Self::default();
         let m = &metrics;
+        m.resources.register(&mut registry);
         registry.register("accepted", "Messages stored durably", m.accepted.clone());
         registry.register(
             "repeated",

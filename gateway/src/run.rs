@@ -217,6 +217,7 @@ impl Gateway {
                 files,
                 ledger::follow(&blocks, &logins, &node, claims),
                 logins.expire(),
+                crate::resources::maintain(current.clone(), devices.clone(), clock.clone()),
                 monitor_disk_and_clock(current, backlog, clock, stuck),
             );
         });

@@ -101,7 +101,7 @@ impl QueueSupervisor {
                 let cause = self.current.close(failure);
                 tracing::error!(
                     cause,
-                    "queue closed after a disk failure; messages are refused until it reopens"
+                    "queue closed after a failed write; messages are refused until it reopens"
                 );
                 sender.abort();
             } else {

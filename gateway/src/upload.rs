@@ -140,7 +140,7 @@ pub(crate) enum Refusal {
     #[error("queue full: retry in {} s", .retry_after.as_secs())]
     Full { retry_after: Duration },
     /// The disk failed, or the gateway is shutting down. The message may be stored.
-    #[error("storage error: the gateway cannot write to its disk; check its log")]
+    #[error("storage error: the gateway cannot write to its store; check its log")]
     Storage,
     /// A control message cannot be routed.
     #[error(transparent)]

@@ -7,15 +7,13 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::timeout,
-};
+use tokio::time::timeout;
 use weft_core::device::AccountRef;
 use weft_trace::Trace;
 
 use super::{
     Context, EpcisError, Scope, View, blocking,
+    budget::Budget,
     capture::Captures,
     follower::Follower,
     indexer::Indexer,
@@ -27,9 +25,6 @@ use crate::{
     lock::lock,
 };
 
-/// Maximum captures, queries and traces of a company at once. Further requests wait.
-const REQUESTS_MAX: usize = 4;
-
 /// Maximum wait for a running capture, after which its events count as missing.
 const CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -39,24 +34,19 @@ pub(crate) struct Company {
     context: Arc<Context>,
     pub(super) store: Arc<TraceStore>,
     followers: Mutex<BTreeMap<DeviceName, Arc<Follower>>>,
-    requests: Arc<Semaphore>,
+    pub(crate) budget: Budget,
 }
 
 impl Company {
     pub(super) fn start(context: Arc<Context>, store: TraceStore, device: AccountRef) -> Self {
-        let (store, requests) = (Arc::new(store), Arc::new(Semaphore::new(REQUESTS_MAX)));
+        let (store, budget) = (Arc::new(store), Budget::new(context.budget.clone()));
         let captures = Captures::start(Indexer::new(context.clone(), store.clone(), device));
-        Self { captures, context, store, followers: Mutex::default(), requests }
+        Self { captures, context, store, followers: Mutex::default(), budget }
     }
 
     /// Returns the address of the device.
     pub(crate) fn address(&self) -> String {
         self.store.address()
-    }
-
-    /// Waits until a further request may use memory and a thread.
-    pub(crate) async fn permit(&self) -> OwnedSemaphorePermit {
-        self.requests.clone().acquire_owned().await.expect("the semaphore is never closed")
     }
 
     /// Runs `read` over the records of `scope`, on a thread that may block.
@@ -65,7 +55,7 @@ impl Company {
         scope: Scope,
         read: impl FnOnce(&View<'_>) -> T + Send + 'static,
     ) -> Result<T, EpcisError> {
-        let (store, permit) = (self.store.clone(), self.permit().await);
+        let (store, permit) = (self.store.clone(), self.budget.worker().await);
         blocking(move || {
             let _permit = permit;
             Ok(read(&store.view(&scope)))

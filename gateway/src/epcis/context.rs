@@ -9,6 +9,7 @@ use tokio::sync::OnceCell;
 use weft_client::host::{NodeClient, market::BuyerEndpoint};
 use weft_core::{address::Address, epoch::Trust, time::Time};
 
+use super::budget::CommonBudget;
 use crate::{
     clock::Clock,
     ingest::Ingest,
@@ -31,6 +32,7 @@ pub(crate) struct Context {
     pub(super) trust: OnceCell<Trust>,
     /// Opened for the first source.
     pub(super) socket: OnceCell<Arc<BuyerEndpoint>>,
+    pub(super) budget: Arc<CommonBudget>,
     backlog: Arc<Mutex<Backlog>>,
     clock: Clock,
 }
@@ -46,6 +48,7 @@ impl Context {
             node: queue.node.clone(),
             trust: OnceCell::new(),
             socket: OnceCell::new(),
+            budget: CommonBudget::new(),
             backlog: queue.backlog.clone(),
             clock: queue.clock.clone(),
         }

@@ -2,6 +2,7 @@
 
 use tokio::task::spawn_blocking;
 use weft_core::codec::DecodeError;
+use weft_durable::out_of_files_text;
 
 use crate::{device::DeviceName, queue, upload::Refusal};
 
@@ -39,7 +40,8 @@ pub(crate) async fn blocking<T: Send + 'static>(
 
 impl From<fjall::Error> for EpcisError {
     fn from(error: fjall::Error) -> Self {
-        Self::Storage(format!("the trace store failed: {error}; check the disk"))
+        let cause = out_of_files_text(&error).unwrap_or_else(|| format!("{error}; check the disk"));
+        Self::Storage(format!("the trace store failed: {cause}"))
     }
 }
 

@@ -18,10 +18,13 @@ use super::{
     prover::StreamProver,
     store::{FinalChunk, Origin, PostedBatch, TraceStore},
 };
-use crate::lock::lock;
+use crate::{device::EventStream, lock::lock};
 
 /// Pause after a failure of a store, and after an invalid proof.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// Most streams that a recovery adds. A device can also invent the names of partners' streams.
+const FOUND_STREAMS_MAX: usize = 4_096;
 
 /// The indexer of one company. Dropping the indexer ends its tasks.
 pub(super) struct Indexer {
@@ -45,6 +48,19 @@ impl Indexer {
             tasks.spawn(retry_proofs(self.prover(stream)));
             tasks
         });
+    }
+
+    /// Indexes a stream that has readings, if it is one of events. Returns whether it is indexed.
+    pub(super) fn add_found(&self, stream: &StreamName) -> bool {
+        let Some((_, kind)) = EventStream::parse(stream.as_str()) else { return false };
+        let is_indexed = matches!(kind, EventStream::Company) || {
+            let tasks = lock(&self.tasks);
+            tasks.len() < FOUND_STREAMS_MAX || tasks.contains_key(stream)
+        };
+        if is_indexed {
+            self.add_stream(stream);
+        }
+        is_indexed
     }
 
     /// Returns all added streams.

@@ -13,6 +13,7 @@
 //! **Invariant: the stream of a partner has only the company's own records that a capture shared,
 //! and their error declarations.** Followed events never reach a stream.
 
+mod budget;
 mod capture;
 mod company;
 mod context;
@@ -25,7 +26,8 @@ mod source_status;
 mod store;
 
 pub(crate) use self::{
-    capture::{CaptureCounts, CaptureJob},
+    budget::Permit,
+    capture::{CaptureCounts, CaptureJob, PackedRecords},
     company::Company,
     context::Context,
     error::{EpcisError, blocking},

@@ -56,7 +56,9 @@ use tokio::{
     sync::{Mutex as AsyncMutex, watch},
     time::{sleep, timeout},
 };
-use weft_tls::{Client, ConnectionHandler, ConnectionSlots, wait_until_set};
+use weft_tls::{
+    Client, ConnectionHandler, ConnectionSlots, file_shortage, only_probes, wait_until_set,
+};
 
 use super::mqtt::Mqtt;
 use crate::{
@@ -80,6 +82,9 @@ const HEAD_TIME: Duration = Duration::from_secs(60);
 
 /// Timeout for the body of a request.
 const BODY_TIME: Duration = Duration::from_secs(30);
+
+/// Retry delay for clients while a limit of connections is reached.
+const FULL_PAUSE: Duration = Duration::from_secs(10);
 
 /// Maximum length of a request header, in bytes.
 const HEAD_BYTES: usize = 16 * 1024;
@@ -170,6 +175,15 @@ impl ConnectionHandler for HttpHandler {
             tracing::debug!(%error, "connection failed");
         }
     }
+
+    fn for_probes(&self) -> Option<Self> {
+        Some(Self(only_probes(self.0.clone(), no_connection)))
+    }
+}
+
+/// Refuses a request because a limit of connections is reached.
+fn no_connection(cause: &str) -> Response {
+    problem_text(StatusCode::SERVICE_UNAVAILABLE, "full", cause, Some(FULL_PAUSE))
 }
 
 /// Authenticates the device of the path by the headers.
@@ -256,7 +270,8 @@ async fn health(State(http): State<Arc<Http>>) -> Response {
         // A wrong clock is reported with status 200, because a restart would not help.
         None => {
             let clock = http.clock.problem().map(|problem| problem + "\n").unwrap_or_default();
-            format!("ok\n{clock}").into_response()
+            let files = file_shortage().map(|problem| problem + "\n").unwrap_or_default();
+            format!("ok\n{clock}{files}").into_response()
         }
         Some(cause) => (StatusCode::SERVICE_UNAVAILABLE, format!("{cause}\n")).into_response(),
     }

@@ -99,6 +99,7 @@ impl PrivateService {
             never = upkeep.post_roots() => never,
             never = upkeep.erase_streams(consumer) => never,
             never = upkeep.prune_fleet(self.fleet_keep, &self.metrics) => never,
+            never = upkeep.reclaim_space() => never,
             never = self.listen(&service) => never,
         }
     }

@@ -32,6 +32,10 @@ use crate::{
 /// Pause between two runs of each task.
 const PERIOD: Duration = Duration::from_secs(60);
 
+/// Pauses before the first search for the space of deleted chunks, and between two searches.
+const RECLAIM_START: Duration = Duration::from_secs(3_600);
+const RECLAIM_PERIOD: Duration = Duration::from_secs(86_400);
+
 /// Name under which the queue schedules the roots, like the messages of a device.
 const ROOT_SENDER: &str = "@access";
 
@@ -88,6 +92,17 @@ impl Upkeep<'_> {
         }
     }
 
+    /// Frees the disk space of deleted chunks once a day.
+    pub(super) async fn reclaim_space(&self) -> Infallible {
+        sleep(RECLAIM_START).await;
+        loop {
+            if let Err(error) = self.store.reclaim().await {
+                tracing::error!(cause = self.chunks.report(&error), "cannot free disk space");
+            }
+            sleep(RECLAIM_PERIOD).await;
+        }
+    }
+
     /// Returns whether the queue has stored the root. The queue drops a repeat.
     async fn enqueue(&self, root: ReceiptRoot) -> bool {
         let (bytes, (answer, stored)) = (root.to_bytes(), oneshot::channel());
@@ -110,12 +125,24 @@ impl Upkeep<'_> {
         self.ingest.queue.send(incoming).await.is_ok() && matches!(stored.await, Ok(Ok(_)))
     }
 
+    /// Looks at one stream of each device, so the number of streams costs nothing until a sale.
     async fn erase_once(&self, consumer: &dyn ChunkConsumer) -> Result<(), StoreError> {
-        let fleet = PrivateStream::fleet();
-        for stream in self.store.streams().await?.into_iter().filter(|one| *one != fleet) {
-            let is_ended = !self.is_in_use(&stream) && self.is_of_earlier_owner(&stream).await;
-            if is_ended && !consumer.needs(&stream).await && self.store.erase(&stream).await? {
-                tracing::info!(stream = %stream.name, "chunks erased: device sold or retired");
+        let (fleet, mut after) = (PrivateStream::fleet().device, None);
+        while let Some(first) = self.store.next_device(after).await? {
+            let device = *after.insert(first.device);
+            if device == fleet || self.is_in_use(&first) || !self.is_of_earlier_owner(&first).await
+            {
+                continue;
+            }
+            let mut page = self.store.streams_of(device, None).await?;
+            while !page.is_empty() {
+                for stream in page.iter().filter(|stream| !self.is_in_use(stream)) {
+                    if !consumer.needs(stream).await && self.store.erase(stream).await? {
+                        let stream = &stream.name;
+                        tracing::info!(%stream, "chunks erased: device sold or retired");
+                    }
+                }
+                page = self.store.streams_of(device, page.last()).await?;
             }
         }
         Ok(())

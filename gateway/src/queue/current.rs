@@ -32,6 +32,11 @@ impl CurrentStore {
         lock(&self.state)
     }
 
+    /// Returns the data directory.
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// Returns the store, for one operation.
     pub(crate) fn store(&self) -> Result<Arc<Store>, StoreError> {
         self.state().as_ref().map(Arc::clone).map_err(|cause| StoreError::Closed(cause.clone()))

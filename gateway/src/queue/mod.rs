@@ -17,6 +17,7 @@ mod current;
 mod dedup;
 mod deliveries;
 mod entry;
+mod expiry;
 mod free_space;
 mod group_commit;
 mod held;

@@ -32,7 +32,7 @@ use weft_core::{
     time::Time,
     units::Sequence,
 };
-use weft_durable::Database;
+use weft_durable::{Database, out_of_files_text};
 
 use super::{
     Entry, FreeSpace, NetworkBinding, Outgoing, WriteBatch,
@@ -81,11 +81,14 @@ pub(crate) struct Store {
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum StoreError {
     /// The disk failed.
-    #[error("the queue's disk failed: {0}")]
+    #[error("the queue's store failed: {0}")]
     Disk(String),
     /// Another process has the queue open.
     #[error("another process uses it; stop that gateway")]
     Locked,
+    /// The process or the machine has too many open files.
+    #[error("{0}")]
+    OutOfFiles(String),
     /// The disk is full.
     #[error("{0}")]
     Full(FreeSpace),
@@ -107,6 +110,9 @@ pub(crate) enum StoreError {
 
 impl From<fjall::Error> for StoreError {
     fn from(error: fjall::Error) -> Self {
+        if let Some(cause) = out_of_files_text(&error) {
+            return Self::OutOfFiles(cause);
+        }
         match error {
             fjall::Error::Io(error) => error.into(),
             fjall::Error::Poisoned => {
@@ -120,7 +126,7 @@ impl From<fjall::Error> for StoreError {
 
 impl From<std::io::Error> for StoreError {
     fn from(error: std::io::Error) -> Self {
-        Self::Disk(error.to_string())
+        out_of_files_text(&error).map_or_else(|| Self::Disk(error.to_string()), Self::OutOfFiles)
     }
 }
 

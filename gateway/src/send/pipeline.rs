@@ -123,7 +123,9 @@ impl DeliveryPipeline {
             has_batch_route: AtomicBool::new(true),
             outgoing: Arc::new(Semaphore::new(OUTGOING_MAX)),
             submitting: Arc::new(Semaphore::new(SUBMITTING_MAX)),
-            following: Semaphore::new(FOLLOWING_MAX),
+            following: Semaphore::new(
+                weft_durable::OpenFiles::of_process().outgoing(FOLLOWING_MAX),
+            ),
             outcomes: Arc::default(),
             held: held::HeldBodies::default(),
             sender,

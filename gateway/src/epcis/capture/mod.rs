@@ -6,6 +6,7 @@
 //! Invariant: one task per company handles its captures in turn, and completes a capture whose
 //! client has disconnected.
 
+mod packed;
 mod pending;
 mod plan;
 mod recovery;
@@ -27,15 +28,14 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
-use weft_trace::Record;
 
-pub(crate) use self::plan::CaptureCounts;
+pub(crate) use self::{packed::PackedRecords, plan::CaptureCounts};
 use self::{
     pending::PendingRecords,
     plan::CapturePlanner,
     recovery::{BUSY, recover},
 };
-use super::{EpcisError, blocking, indexer::Indexer};
+use super::{EpcisError, Permit, blocking, indexer::Indexer};
 use crate::{
     device::DeviceName,
     queue::Content,
@@ -66,14 +66,14 @@ type Answer<T> = oneshot::Sender<Result<T, EpcisError>>;
 
 enum Command {
     /// Answered with the number of the job.
-    Capture(Document, Answer<(u64, CaptureCounts)>),
+    Capture(Document, Permit, Answer<(u64, CaptureCounts)>),
     IsRunning(u64, Answer<bool>),
 }
 
 struct Document {
     device: DeviceName,
     partner: Option<StreamName>,
-    records: Vec<Record>,
+    records: PackedRecords,
 }
 
 struct CaptureTask {
@@ -96,10 +96,12 @@ impl Captures {
         &self,
         device: DeviceName,
         partner: Option<StreamName>,
-        records: Vec<Record>,
+        records: PackedRecords,
+        worker: Permit,
     ) -> Result<(CaptureJob, CaptureCounts), EpcisError> {
         let document = Document { device, partner, records };
-        let (number, counts) = self.ask(|answer| Command::Capture(document, answer)).await?;
+        let (number, counts) =
+            self.ask(|answer| Command::Capture(document, worker, answer)).await?;
         Ok((self.running_job(number), counts))
     }
 
@@ -140,7 +142,7 @@ impl CaptureTask {
             while let Ok(command) = timeout(IDLE_PERIOD, commands.recv()).await {
                 // The client may have disconnected.
                 match command {
-                    Some(Command::Capture(document, answer)) => {
+                    Some(Command::Capture(document, _worker, answer)) => {
                         drop(answer.send(self.capture(document).await));
                     }
                     Some(Command::IsRunning(job, answer)) => {

@@ -31,7 +31,7 @@ pub(super) struct PendingRecords {
     /// By position, in the order of capture.
     records: BTreeMap<u64, PendingRecord>,
     fingerprints: BTreeMap<StreamName, HashMap<[u8; 16], [u8; 16]>>,
-    /// Index of the records, without the copies for partners.
+    /// Index of the records for withdrawals, without the copies for partners.
     index: BTreeSet<([u8; 16], Order)>,
     bytes: usize,
 }
@@ -104,7 +104,7 @@ impl PendingRecords {
         aws_lc_rs::rand::fill(&mut salt).expect("the library aborts if it has no random source");
         let (reading, order) = (record.to_reading(salt), record.order(0, self.end()));
         let keys = match EventStream::parse(stream.as_str()) {
-            Some((_, EventStream::Company)) => record.keys(),
+            Some((_, EventStream::Company)) => record.withdrawal_keys(),
             _ => Vec::new(),
         };
         self.index.extend(keys.iter().map(|key| (key.0, order)));

@@ -5,9 +5,9 @@
 
 use serde::Serialize;
 use weft_core::tx::StreamName;
-use weft_trace::{Event, Record, declarations_of, withdrawn_by};
+use weft_trace::{Event, Lookup as _, Order, Record, declaration_orders, withdrawn_orders};
 
-use super::pending::PendingRecords;
+use super::{PackedRecords, pending::PendingRecords};
 use crate::epcis::{EpcisError, store::TraceStore};
 
 /// Numbers of records in a capture.
@@ -33,15 +33,16 @@ pub(super) struct CapturePlanner<'a> {
 impl CapturePlanner<'_> {
     pub(super) fn plan(
         mut self,
-        records: &[Record],
+        records: &PackedRecords,
         own: &StreamName,
         partner: Option<&StreamName>,
     ) -> Result<CaptureCounts, EpcisError> {
         let (start, mut stored) = (self.pending.end(), 0);
-        for record in records {
-            stored += usize::from(self.add(own, record)?);
+        for packed in records.iter() {
+            stored += usize::from(self.add(own, &packed.unpack()?)?);
         }
-        for record in records {
+        for packed in records.iter().filter(|one| partner.is_some() || one.is_declaration) {
+            let record = &packed.unpack()?;
             if let Some(partner) = partner {
                 self.share(record, partner)?;
             }
@@ -50,15 +51,16 @@ impl CapturePlanner<'_> {
             }
         }
         let shared = self.pending.since(start).count() - stored;
-        Ok(CaptureCounts { stored, repeated: records.len() - stored, shared })
+        Ok(CaptureCounts { stored, repeated: records.iter().len() - stored, shared })
     }
 
     /// Copies a record after its declarations, so the partner never traces a withdrawn event.
     fn share(&mut self, record: &Record, partner: &StreamName) -> Result<(), EpcisError> {
         if let Some(event) = record.event().filter(|event| !event.is_declaration()) {
             let own = self.pending.with_store(self.store);
-            for (_, declaration) in declarations_of(&own, &own.company.id, event)? {
-                self.add(partner, &declaration.record)?;
+            for order in declaration_orders(&own, &own.company.id, event)? {
+                let Some(declaration) = self.record(order)? else { continue };
+                self.add(partner, &declaration)?;
             }
         }
         self.add(partner, record).map(drop)
@@ -67,8 +69,9 @@ impl CapturePlanner<'_> {
     /// Copies a declaration to each stream with an event that the declaration withdraws.
     fn distribute(&mut self, record: &Record, declaration: &Event) -> Result<(), EpcisError> {
         let own = self.pending.with_store(self.store);
-        for (_, withdrawn) in withdrawn_by(&own, &own.company.id, declaration)? {
-            let name = self.store.identify(&withdrawn.record).name;
+        for order in withdrawn_orders(&own, &own.company.id, declaration)? {
+            let Some(withdrawn) = self.record(order)? else { continue };
+            let name = self.store.identify(&withdrawn).name;
             for stream in self.streams {
                 if self.pending.fingerprint(self.store, stream, &name)?.is_some() {
                     self.add(stream, record)?;
@@ -76,6 +79,10 @@ impl CapturePlanner<'_> {
             }
         }
         Ok(())
+    }
+
+    fn record(&self, order: Order) -> Result<Option<Record>, EpcisError> {
+        Ok(self.pending.with_store(self.store).entry(order.position)?.map(|entry| entry.record))
     }
 
     fn add(&mut self, stream: &StreamName, record: &Record) -> Result<bool, EpcisError> {

@@ -10,7 +10,6 @@ use weft_trace::Record;
 
 use super::pending::PendingRecords;
 use crate::{
-    device::EventStream,
     epcis::{EpcisError, blocking, indexer::Indexer},
     queue::Content,
     upload::Refusal,
@@ -49,9 +48,8 @@ fn queued(indexer: &Indexer) -> Result<Vec<(StreamName, Reading)>, EpcisError> {
     for entry in queue.messages() {
         if let Content::Private { device, stream, reading } = entry?.content
             && device == indexer.device
-            && EventStream::parse(stream.as_str()).is_some()
+            && indexer.add_found(&stream)
         {
-            indexer.add_stream(&stream);
             readings.push((stream, reading));
         }
     }
@@ -61,10 +59,11 @@ fn queued(indexer: &Indexer) -> Result<Vec<(StreamName, Reading)>, EpcisError> {
 
 async fn sealed(indexer: &Indexer) -> Result<Vec<(StreamName, Reading)>, EpcisError> {
     let chunks = indexer.context.chunks.open().await?;
-    let mut streams = chunks.streams().await?;
-    streams
-        .retain(|it| it.device == indexer.device && EventStream::parse(it.name.as_str()).is_some());
-    streams.iter().for_each(|stream| indexer.add_stream(&stream.name));
+    let (mut streams, mut page) = (Vec::new(), chunks.streams_of(indexer.device, None).await?);
+    while !page.is_empty() {
+        streams.extend(page.iter().filter(|stream| indexer.add_found(&stream.name)).cloned());
+        page = chunks.streams_of(indexer.device, page.last()).await?;
+    }
     let (mut readings, mut bytes) = (Vec::new(), 0);
     for stream in streams {
         let mut next = indexer.next_chunk(&stream).await?;

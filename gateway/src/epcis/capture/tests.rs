@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use proptest::{collection::vec, prelude::*};
+use weft_trace::Record;
 
 use super::*;
 use crate::epcis::store::tests::{OWN, SHOP, append, event, open, stream};
@@ -31,7 +32,8 @@ proptest! {
         let first = [(0, false, 0, false), (1, false, 0, false)];
         for (number, is_declaration, target, is_indexed) in first.into_iter().chain(steps) {
             let partner = (target > 0 && !is_declaration).then(|| &streams[target]);
-            let (start, records) = (pending.end(), [record(number, is_declaration)]);
+            let (start, mut records) = (pending.end(), PackedRecords::default());
+            records.push(&record(number, is_declaration)).unwrap();
             let planner = CapturePlanner { store, pending, streams, job: 1 };
             planner.plan(&records, &streams[0], partner).unwrap();
             for new in pending.since(start) {

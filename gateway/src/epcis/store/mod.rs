@@ -28,7 +28,7 @@ use weft_core::{
 };
 use weft_durable::{
     Database, DirectoryError, DiskSpace, FREE_BYTES_MIN, LockedDirectory, full_disk_text,
-    is_disk_full,
+    is_disk_full, out_of_files_text,
 };
 
 use self::records::{
@@ -305,10 +305,8 @@ impl TraceStore {
                 true => full_disk_text(dir),
                 false => format!("cannot write to {}: {error}; check the disk", dir.display()),
             };
-            tracing::error!(
-                cause,
-                "a trace store has failed; it opens again when the disk has room"
-            );
+            let cause = out_of_files_text(&error).unwrap_or(cause);
+            tracing::error!(cause, "a trace store has failed; it opens again when it can write");
             self.failed.get_or_init(Instant::now);
             write_failure()
         })
@@ -317,9 +315,7 @@ impl TraceStore {
 
 /// The text has no path, because the warning for a source shows it to the company.
 fn write_failure() -> EpcisError {
-    EpcisError::Storage(
-        "cannot write to the trace store; check the disk of this gateway".to_owned(),
-    )
+    EpcisError::Storage("cannot write to the trace store; check the log of this gateway".to_owned())
 }
 
 fn body_key(origin: OriginNumber, body: BodyId) -> Vec<u8> {

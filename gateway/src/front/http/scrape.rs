@@ -25,6 +25,7 @@ pub(super) async fn metrics(State(http): State<Arc<Http>>) -> Response {
         let devices = last_messages(&http).unwrap_or_default();
         let now = http.clock.date(http.clock.now());
         http.metrics.expiries.update(http.certificate.as_ref(), now);
+        http.metrics.resources.update(http.current.dir());
         let stats = lock(&http.backlog).stats();
         http.metrics.text(stats, devices, http.clock.now())
     });

@@ -2,30 +2,30 @@
 //!
 //! Invariant: a WebSocket connection occupies an MQTT connection slot until it ends.
 
-use std::{io, net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{io, net::Ipv4Addr, sync::Arc};
 
 use axum::{
     body::Bytes,
     extract::{State, WebSocketUpgrade, ws::Message},
-    http::StatusCode,
     response::Response,
 };
 use futures_util::{SinkExt as _, StreamExt as _, future::ready};
 use tokio_util::io::{CopyToBytes, SinkWriter, StreamReader};
-use weft_tls::{Client, ConnectionHandler as _};
+use weft_durable::OpenFiles;
+use weft_tls::{Client, ConnectionHandler as _, admit_device};
 
-use super::{Http, problem_text};
+use super::{Http, no_connection};
 
 /// Maximum length of a WebSocket message, in bytes.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
-/// Retry delay for clients while all slots are occupied.
-const FULL_PAUSE: Duration = Duration::from_secs(10);
-
 pub(super) async fn upgrade(State(http): State<Arc<Http>>, upgrade: WebSocketUpgrade) -> Response {
     let Some(slot) = http.mqtt_slots.try_acquire() else {
-        let detail = "connection limit reached (mqtt.connections_max); retry later";
-        return problem_text(StatusCode::SERVICE_UNAVAILABLE, "full", detail, Some(FULL_PAUSE));
+        return no_connection("connection limit reached (mqtt.connections_max); retry later");
+    };
+    // The listener returns its file to the budget at the upgrade.
+    let Some(file) = admit_device() else {
+        return no_connection(&OpenFiles::of_process().shortage_text());
     };
     let upgrade = upgrade.protocols(["mqtt"]).max_message_size(MESSAGE_BYTES_MAX);
     upgrade.on_upgrade(async move |socket| {
@@ -49,6 +49,6 @@ pub(super) async fn upgrade(State(http): State<Arc<Http>>, upgrade: WebSocketUpg
         http.mqtt
             .handle_connection(tokio::io::join(reader, writer), remote, http.stop.clone())
             .await;
-        drop(slot);
+        drop((slot, file));
     })
 }

@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use super::{Caller, Problem, ProblemKind, ROOT, time_text};
 use crate::{
-    epcis::{CaptureCounts, CaptureJob, blocking},
+    epcis::{CaptureCounts, CaptureJob, PackedRecords, blocking},
     front::http::encoding::read_unpacked,
 };
 
@@ -45,11 +45,12 @@ pub(super) async fn capture(
 ) -> Result<Response, Problem> {
     let read_only = "the operator token only reads; capture with name and token of the device";
     let device = device.ok_or_else(|| Problem::new(ProblemKind::Login, read_only))?;
-    let _permit = company.permit().await;
+    let _document = company.budget.document().await;
     let body = read_document(&headers, body).await?;
     check_media_type(&headers, &body)?;
-    let records = blocking(move || Ok(weft_trace::parse_document(&body))).await??;
-    let (job, counts) = company.captures.capture(device, partner, records).await?;
+    let worker = company.budget.worker().await;
+    let (records, worker) = blocking(move || Ok((PackedRecords::parse(&body), worker))).await?;
+    let (job, counts) = company.captures.capture(device, partner, records?, worker).await?;
     let location = [(LOCATION, format!("{ROOT}{}/{}", uri.path(), job.id))];
     Ok((StatusCode::ACCEPTED, location, view(job, Some(counts))).into_response())
 }

@@ -10,7 +10,7 @@ use axum::{
 };
 use weft_trace::{Entry, Query, find_by_id, query_document};
 
-use super::{Caller, Http, Problem, ProblemKind, ROOT, parameters, unknown_path};
+use super::{Caller, Http, Problem, ProblemKind, ROOT, hold_until_read, parameters, unknown_path};
 use crate::epcis::Scope;
 
 const PAGE_TOKEN: &str = "nextPageToken";
@@ -45,14 +45,17 @@ pub(super) async fn by_id(
 ) -> Result<Response, Problem> {
     let ((scope, _), id) = (parse(&caller, &uri)?, caller.id.clone());
     let warning = warning_header(&caller, &scope).await?;
-    let found = caller.company.read(scope, move |view| find_by_id(view, &id)).await??;
-    if found.is_empty() {
+    let permit = caller.company.budget.response().await;
+    let found = caller.company.read(scope, move |view| {
+        let entries = Vec::from_iter(find_by_id(view, &id)?.into_iter().map(|(_, entry)| entry));
+        Ok::<_, Problem>((!entries.is_empty()).then(|| document(&http, &entries)))
+    });
+    let Some(found) = found.await?? else {
         let detail =
             format!("unknown event {:?}; check the id, or wait for its capture", caller.id);
         return Ok((warning, Problem::new(ProblemKind::NotFound, detail)).into_response());
-    }
-    let entries = Vec::from_iter(found.into_iter().map(|(_, entry)| entry));
-    Ok((warning, document(&http, &entries)).into_response())
+    };
+    Ok(hold_until_read((warning, found).into_response(), permit).await)
 }
 
 fn parse(caller: &Caller, uri: &Uri) -> Result<(Scope, Query), Problem> {
@@ -75,12 +78,13 @@ async fn page(
     query: Query,
 ) -> Result<Response, Problem> {
     let warning = warning_header(caller, &scope).await?;
+    let permit = caller.company.budget.response().await;
     let response = caller.company.read(scope, move |view| {
         let page = query.run(view)?;
         let link = page.next.map(|token| [(LINK, next_link(&uri, &token))]);
-        Ok((link, warning, document(&http, &page.entries)).into_response())
+        Ok::<_, Problem>((link, warning, document(&http, &page.entries)).into_response())
     });
-    response.await?
+    Ok(hold_until_read(response.await??, permit).await)
 }
 
 /// An `EPCISQueryDocument` has no field that marks a result as incomplete.

@@ -5,6 +5,7 @@
 mod caller;
 mod capture;
 mod events;
+mod held_response;
 mod parameters;
 mod problem;
 mod trace;
@@ -22,6 +23,7 @@ use weft_core::time::Time;
 
 use self::{
     caller::Caller,
+    held_response::hold_until_read,
     problem::{Problem, ProblemKind},
 };
 use super::Http;

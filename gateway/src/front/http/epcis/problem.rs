@@ -123,7 +123,7 @@ impl From<EpcisError> for Problem {
             }
             EpcisError::Refused(_) | EpcisError::Storage(_) => {
                 tracing::error!(%error, "cannot answer an EPCIS request");
-                let detail = "storage error: the gateway cannot use its disk; check its log";
+                let detail = "storage error: the gateway cannot use its store; check its log";
                 Self::new(ProblemKind::Storage, detail)
             }
         }

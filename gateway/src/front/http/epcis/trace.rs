@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use weft_trace::{Request, Trace, TraceError, TraceFile};
 
-use super::{Caller, Problem, ProblemKind, parameters, time_text};
+use super::{Caller, Problem, ProblemKind, hold_until_read, parameters, time_text};
 
 struct TraceOptions {
     request: Request,
@@ -27,6 +27,7 @@ pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem>
     let TraceOptions { request, proofs, refresh } = TraceOptions::parse(&caller.id, &uri)?;
     let warnings = caller.company.warnings(&caller.scope(), refresh).await?;
     let company = caller.company.clone();
+    let permit = company.budget.response().await;
     let response = caller.company.read(caller.scope(), move |view| {
         let mut trace = weft_trace::trace(view, &request).map_err(|error| match error {
             // A missing source can be the cause.
@@ -37,12 +38,12 @@ pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem>
         })?;
         trace.warnings.extend(warnings);
         trace.warnings.extend(company.removed_sources(&trace));
-        Ok(match proofs {
+        Ok::<_, Problem>(match proofs {
             true => Json(ProvenTrace { file: view.trace_file(&trace)?, trace }).into_response(),
             false => Json(trace).into_response(),
         })
     });
-    response.await?
+    Ok(hold_until_read(response.await??, permit).await)
 }
 
 pub(super) async fn company(caller: Caller) -> Json<Value> {

@@ -24,6 +24,7 @@ use std::{
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 use weft_client::host::{self, ClientError, NodeClient};
+use weft_durable::OpenFiles;
 
 use self::feed::FeedHandle;
 pub(super) use self::message::ReadingMessage;
@@ -68,7 +69,7 @@ impl Readers {
             node,
             anonymous,
             metrics,
-            slots: Semaphore::new(READERS_MAX),
+            slots: Semaphore::new(OpenFiles::of_process().outgoing(READERS_MAX)),
             feeds: Mutex::default(),
         }
     }
@@ -108,7 +109,7 @@ impl Readers {
         if let Some(handle) = running.filter(|handle| handle.feed.serves(&access)) {
             return Ok((handle, slot));
         }
-        if feeds.len() >= FEEDS_MAX {
+        if feeds.len() >= OpenFiles::of_process().outgoing(FEEDS_MAX) {
             return Err(UNAVAILABLE);
         }
         let handle = Arc::new(FeedHandle::start(node, access, commit, self.metrics.clone()));
