@@ -16,6 +16,7 @@
 //! join       a further node of a running network
 //! keys       credentials, and agents that refuse or are killed
 //! market     paid streams between two processes that are killed
+//! open_files more connections than the limit of open files allows
 //! peers      devices that authenticate each other while the node is stopped
 //! power      a gateway on a disk that loses everything without a sync
 //! network    several nodes: same transactions, after crashes and for new nodes
@@ -54,6 +55,7 @@ mod keys;
 mod market;
 mod money;
 mod network;
+mod open_files;
 mod pairing;
 mod peers;
 mod power;

@@ -3,7 +3,7 @@
 mod login;
 
 use bytes::Bytes;
-use reqwest::{Method, header::CONTENT_TYPE};
+use reqwest::{Method, StatusCode, header::CONTENT_TYPE};
 
 pub use self::login::{GatewayLogin, LoginError};
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT};
@@ -62,6 +62,20 @@ impl GatewayClient {
         answer: &[u8],
     ) -> Result<(), ClientError> {
         self.exchange(Method::POST, &["ctl", device, topic.as_str()], answer).await.map(drop)
+    }
+
+    /// Returns the warnings and failures of the health check, each with its cause.
+    pub async fn problems(&self) -> Result<Vec<String>, ClientError> {
+        let response = self.0.answer(self.0.get(&["healthz"], &[])).await?;
+        let is_down = response.status() == StatusCode::SERVICE_UNAVAILABLE;
+        let response = if is_down { response } else { self.0.accepted(response).await? };
+        let body = self.0.read(response).await?;
+        let text = String::from_utf8_lossy(&body);
+        let problems = text.strip_prefix("ok\n").or(is_down.then_some(&text)).ok_or_else(|| {
+            let reason = "the health check is not that of a gateway".to_owned();
+            ClientError::NotANode { url: self.0.url().to_owned(), reason }
+        })?;
+        Ok(problems.lines().map(str::to_owned).collect())
     }
 
     async fn exchange(

@@ -1,12 +1,13 @@
 //! `weft doctor`: finds problems of a node and prints how to fix them.
 //!
 //! With `--config`, checks this machine for a node (settings, files, ports, disk, clock), and the
-//! node itself if it is running. Without it, checks the node of `--node`. With `--gateway`, checks
-//! what expires at a gateway.
+//! node itself if it is running. Without it, checks the node of `--node`, or the gateway of
+//! `--gateway`.
 //!
 //! Invariant: the command changes nothing, and each problem comes with the next step.
 
 mod expiry;
+mod gateway;
 mod machine;
 mod peers;
 mod ports;
@@ -15,7 +16,6 @@ mod running;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use weft_client::host::GatewayClient;
 
 use crate::{
     failure::{Exit, Failure},
@@ -28,7 +28,7 @@ pub(crate) struct Args {
     /// Check this machine for the node with this configuration, and the node if it is running
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Check instead what expires at the gateway with this HTTP address
+    /// Check instead the health and the expiries of the gateway with this HTTP address
     #[arg(long, value_name = "URL", conflicts_with = "config")]
     gateway: Option<String>,
     #[command(flatten)]
@@ -69,10 +69,7 @@ impl Finding {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let findings = match (&args.config, &args.gateway) {
         (Some(file), _) => machine::look(file).await,
-        (None, Some(url)) => {
-            let gateway = GatewayClient::new(url, args.target.authorities()?)?;
-            expiry::of_metrics(gateway.metrics().await)
-        }
+        (None, Some(url)) => gateway::look(url, args.target.authorities()?).await?,
         (None, None) => running::look(&args.target.client()?).await,
     };
     let mut wrong = findings.iter().filter(|finding| !finding.ok);

@@ -67,6 +67,7 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
             "evidence" => "evidence",
             "clock" => "time",
             "protocol" => "start",
+            "files" => "files",
             _ => "other",
         };
         match (check.ok, name) {
@@ -77,6 +78,7 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
             }
             // The first upgrade takes seconds. Other checks fail if validators are missing.
             (_, "start") => Finding { ok: true, ..from_node(name, &detail) },
+            (_, "files") => from_node(name, &detail),
             (true, _) => Finding::fine(name, detail),
             (false, _) => from_node(name, &detail),
         }
@@ -101,7 +103,7 @@ async fn epoch(node: &NodeClient) -> Option<Finding> {
 }
 
 /// A failed check as the node describes it: cause, semicolon, next step.
-fn from_node(name: &'static str, detail: &str) -> Finding {
+pub(super) fn from_node(name: &'static str, detail: &str) -> Finding {
     match detail.split_once("; ") {
         Some((cause, next)) => Finding::wrong(name, cause, next),
         None => Finding::wrong(name, detail, "check the log of the node"),
