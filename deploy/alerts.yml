@@ -19,6 +19,20 @@ groups:
         annotations:
           summary: "gateway {{ $labels.instance }} has the only copy of readings: check its exporter"
 
+      - alert: WeftGatewayDiskFilling
+        # The trend of the last two days reaches zero within two weeks.
+        expr: >-
+          predict_linear(weft_gateway_disk_free_bytes[2d], 14 * 86400) < 0
+          and weft_gateway_disk_free_bytes >= 0
+        for: 6h
+        annotations:
+          summary: "the disk of gateway {{ $labels.instance }} fills within two weeks: enlarge it"
+
+      - alert: WeftGatewayOpenFiles
+        expr: increase(weft_gateway_open_files_refusals_total[10m]) > 0
+        annotations:
+          summary: "gateway {{ $labels.instance }} refuses connections: raise its LimitNOFILE"
+
       - alert: WeftDeviceSilent
         # One hour in total. A new device has the time 0, and so 45 minutes for its first message.
         # `max`, because a device may use any of several gateways.
@@ -46,6 +60,11 @@ groups:
         for: 2m
         annotations:
           summary: "{{ $labels.instance }} is not ready: its /readyz names the cause"
+
+      - alert: WeftOpenFiles
+        expr: increase(weft_open_files_refusals_total[10m]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections: raise its LimitNOFILE"
 
       - alert: WeftNothingFinal
         # The two series differ in `kind`, which `and` would compare as well.

@@ -58,6 +58,22 @@ tests:
           - {labels: '{alertname="WeftExpiresSoon", instance="g"}', value: 1}
           - {labels: '{alertname="WeftGatewayClockWrong", instance="g"}', value: 1}
 
+  - name: a lack of open files, and a gateway whose disk fills
+    interval: 2m
+    input_series:
+      - {series: 'weft_gateway_open_files_refusals_total{instance="a"}', values: "0+1x220"}
+      - {series: 'weft_gateway_disk_free_bytes{instance="a"}', values: "9000000-1000x220"}
+      - {series: 'weft_open_files_refusals_total{instance="b"}', values: "0+1x220"}
+      - {series: 'weft_gateway_open_files_refusals_total{instance="c"}', values: "5x220"}
+      - {series: 'weft_gateway_disk_free_bytes{instance="c"}', values: "9000000-10x220"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 7h
+        exp_samples:
+          - {labels: '{alertname="WeftGatewayOpenFiles", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftGatewayDiskFilling", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftOpenFiles", instance="b"}', value: 1}
+
   - name: a healthy node that orders what comes in
     interval: 30s
     input_series:
