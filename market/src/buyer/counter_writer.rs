@@ -11,13 +11,15 @@ pub(super) struct CounterWriter {
     /// The write in flight, and the index that it makes durable.
     in_flight: Option<(Ticket, u32)>,
     is_required: bool,
+    /// Whether a key has arrived since the last write.
+    has_new_key: bool,
     durable: u32,
 }
 
 impl CounterWriter {
     /// Starts with a counter of this index on disk.
     pub(super) const fn new(durable: u32) -> Self {
-        Self { last: 0, in_flight: None, is_required: false, durable }
+        Self { last: 0, in_flight: None, is_required: false, has_new_key: false, durable }
     }
 
     /// Highest index on disk: no higher payment may be sent.
@@ -30,6 +32,22 @@ impl CounterWriter {
         self.is_required = true;
     }
 
+    /// Notes a received key, which the next write includes.
+    pub(super) const fn note_key(&mut self) {
+        self.has_new_key = true;
+    }
+
+    /// Requests a write if a received key is not on disk, as when no further chunk follows.
+    pub(super) const fn require_write_of_keys(&mut self) {
+        self.is_required |= self.has_new_key;
+    }
+
+    /// Takes back all payments above `index`. Another use of these indices needs a new write.
+    pub(super) fn roll_back(&mut self, index: u32) {
+        self.durable = self.durable.min(index);
+        self.in_flight = self.in_flight.map(|(ticket, written)| (ticket, written.min(index)));
+    }
+
     /// Emits the counter if a write is required and no other write is in flight.
     pub(super) fn flush(&mut self, counter: &Counter, out: &mut Out) {
         let emitted = out.write.as_ref().map(|(ticket, _)| *ticket);
@@ -37,7 +55,7 @@ impl CounterWriter {
         if !self.is_required || is_busy {
             return;
         }
-        self.is_required = false;
+        (self.is_required, self.has_new_key) = (false, false);
         let ticket = self.in_flight.map_or_else(
             || {
                 self.last += 1;

@@ -77,6 +77,8 @@ pub struct Buyer {
     last_refusal: Option<Refusal>,
     /// Number of readings received since the start.
     readings_received: u64,
+    /// The purchase stops before this chunk.
+    chunks_end: u64,
     is_stopping: bool,
     has_ended: bool,
     now: Time,
@@ -123,10 +125,17 @@ impl Buyer {
             failed_connections: 0,
             last_refusal: None,
             readings_received: 0,
+            chunks_end: u64::MAX,
             is_stopping: false,
             has_ended: false,
             now: Time::ZERO,
         }
+    }
+
+    /// Pays for no chunk from `sequence` on. Such a chunk ends the purchase with
+    /// [`EndReason::Stopped`].
+    pub const fn stop_before(&mut self, sequence: u64) {
+        self.chunks_end = sequence;
     }
 
     /// Handles one input and appends its outputs to `out`. Several inputs can share one `out`.
@@ -149,6 +158,7 @@ impl Buyer {
                 self.settings.channel = *channel;
                 // A top-up may have removed the cause of the refusal.
                 self.last_refusal = None;
+                self.writer.require_write_of_keys();
                 self.pay(out);
             }
             Input::Channel(None) => self.end(EndReason::Settled, Code::Closed, 0, out),

@@ -7,7 +7,7 @@ use weft_core::{
 };
 
 use super::{
-    Buyer, Code, Connection, EndReason, Event, Exposure, Out, ToSeller,
+    Buyer, Code, Connection, Counter, EndReason, Event, Exposure, Out, ToSeller,
     pending_chunk::{BatchLookup, PENDING_CHUNKS_MAX, PendingChunk},
 };
 use crate::{
@@ -20,6 +20,7 @@ use crate::{
 impl Buyer {
     /// Stores a received chunk, and looks up its batch on the ledger.
     pub(super) fn handle_chunk(&mut self, chunk: SealedChunk, out: &mut Out) {
+        self.release_payments_of_lost_chunks(&chunk);
         let SealedChunk { sequence, end, ticks, batch, .. } = chunk;
         let paid = PaidChunk { index: end, sequence, batch, ticks };
         let is_paid = self.counter.unkeyed.contains(&paid);
@@ -34,6 +35,24 @@ impl Buyer {
         self.pending.insert(sequence, PendingChunk::new(chunk, lookups_max));
         // The chunk may be paid already, and the payment may have been lost in transit.
         self.send_payment(out);
+    }
+
+    /// Takes back the payments without a key if the seller offers a later chunk for the same
+    /// indices. The seller has then lost both the payments and their chunks, as after a restore.
+    /// The indices pay for the later chunks instead, so the exposure does not grow.
+    fn release_payments_of_lost_chunks(&mut self, offered: &SealedChunk) {
+        let Connection::Open { sent, key_due, .. } = &mut self.connection else { return };
+        let (keyed, lacking) = (self.counter.keyed(), self.counter.lacking());
+        let is_replacement = keyed.checked_add(offered.ticks) == Some(offered.end)
+            && offered.sequence > lacking
+            && !self.pending.contains_key(&lacking);
+        let exposed = self.counter.exposed();
+        let are_all_unkeyed = exposed > 0 && u64::from(keyed) + exposed == self.counter.paid.into();
+        if is_replacement && are_all_unkeyed {
+            (*sent, *key_due) = (keyed.min(*sent), None);
+            self.counter = Counter { paid: keyed, next: lacking, unkeyed: Vec::new() };
+            self.writer.roll_back(keyed);
+        }
     }
 
     /// Verifies all chunks that wait for this batch.
@@ -97,7 +116,7 @@ impl Buyer {
         let next = unpaid.find(is_next).filter(|pending| pending.is_verified());
         let Some(next) = next else { return false };
         let SealedChunk { sequence, ticks, end, batch, .. } = next.chunk;
-        match self.check_payment(ticks, end) {
+        match self.check_payment(sequence, ticks, end) {
             PaymentDecision::Pay => {}
             PaymentDecision::Wait => return false,
             PaymentDecision::End(reason, code) => {
@@ -126,13 +145,16 @@ impl Buyer {
         expected.sum::<Option<u64>>().is_none_or(|sum| received.saturating_add(sum) >= max)
     }
 
-    /// Checks whether a chunk of `ticks` with the end index `end` may be paid now. The cheapest
-    /// check comes first.
-    fn check_payment(&self, ticks: u32, end: u32) -> PaymentDecision {
+    /// Checks whether chunk `sequence` of `ticks` with the end index `end` may be paid now. The
+    /// cheapest check comes first.
+    fn check_payment(&self, sequence: u64, ticks: u32, end: u32) -> PaymentDecision {
         let (channel, unkeyed) = (&self.settings.channel, &self.counter.unkeyed);
         let price = Amount(channel.terms.price.0.saturating_mul(ticks.into()));
         if unkeyed.len() >= self.window.size() {
             return PaymentDecision::Wait;
+        }
+        if sequence >= self.chunks_end {
+            return PaymentDecision::end(EndReason::Stopped, Code::Stopping, unkeyed);
         }
         match self.settings.wanted.exposure {
             Exposure::OneChunk if !unkeyed.is_empty() => return PaymentDecision::Wait,
@@ -208,6 +230,7 @@ impl Buyer {
     /// Reports the readings of a decrypted chunk, and continues to pay.
     fn deliver_chunk(&mut self, at: usize, paid: PaidChunk, chunk: Chunk, out: &mut Out) {
         self.counter.unkeyed.remove(at);
+        self.writer.note_key();
         self.pending.remove(&paid.sequence);
         self.window.record_success();
         let count = chunk.without_blinding().len() as u64;

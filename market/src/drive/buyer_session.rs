@@ -176,6 +176,16 @@ impl BuyerSession {
         self.handle(Input::Stop);
     }
 
+    /// Stops before chunk `sequence`, as [`Buyer::stop_before`] does.
+    pub const fn stop_before(&mut self, sequence: u64) {
+        self.buyer.stop_before(sequence);
+    }
+
+    /// Ends the session at once, as the end of its channel does.
+    pub fn interrupt(&mut self) {
+        self.handle(Input::Channel(None));
+    }
+
     /// Returns the next event; `None` after the end. The call confirms that the previous event was
     /// processed. Dropping the future loses nothing.
     pub async fn next(&mut self) -> Option<Result<BuyerSessionEvent, BuyerSessionError>> {

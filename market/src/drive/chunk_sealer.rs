@@ -24,7 +24,7 @@ use super::{
     clock,
     group_commit::GroupCommitWriter,
     ledger::{Ledger, LedgerError},
-    retry::retry_transient,
+    retry::{post_sealed, retry_transient},
 };
 use crate::{
     seal::{self, Chunker, ChunkerError, Sealed, StreamSecret},
@@ -34,6 +34,9 @@ use crate::{
 /// Maximum number of batches in flight. If a batch is final after one second, this is also the
 /// maximum number of chunks per second.
 const IN_FLIGHT_MAX: usize = 64;
+
+/// Maximum number of deleted chunks per new chunk, which limits the size of a write.
+const DROPS_MAX: usize = 1_024;
 
 /// Permanent failure of the sealer.
 #[derive(Debug, thiserror::Error)]
@@ -75,6 +78,8 @@ pub(crate) struct ChunkSealer {
     pub(crate) stored_bytes: u64,
     /// Maximum total length. The oldest chunks are deleted first.
     pub(crate) retention_bytes: u64,
+    /// Maximum number of chunks for sale. No buyer can get older ones, so they are deleted.
+    pub(crate) listed_max: usize,
     pub(crate) next: u64,
 }
 
@@ -123,7 +128,7 @@ impl ChunkSealer {
         Ok(())
     }
 
-    /// Seals and stores a chunk. Deletes the oldest chunks beyond the retention limit.
+    /// Seals and stores a chunk. Deletes the oldest chunks beyond the retention limits.
     async fn seal(
         &mut self,
         mut chunk: Chunk,
@@ -140,8 +145,10 @@ impl ChunkSealer {
         self.stored.push_back((self.next, stored.length.into()));
         self.stored_bytes += u64::from(stored.length);
         let mut dropped = None;
-        while self.stored_bytes > self.retention_bytes
-            && self.stored.len() > 1
+        let kept_min = self.stored.len().saturating_sub(DROPS_MAX).max(1);
+        let kept_max = self.listed_max.saturating_add(IN_FLIGHT_MAX);
+        while (self.stored_bytes > self.retention_bytes || self.stored.len() > kept_max)
+            && self.stored.len() > kept_min
             && let Some((sequence, length)) = self.stored.pop_front()
         {
             self.stored_bytes = self.stored_bytes.saturating_sub(length);
@@ -173,8 +180,7 @@ async fn publish_batch(
     chunk: StoredChunk,
 ) -> Result<StoredChunk, LedgerError> {
     if let Some(sealed) = &chunk.waiting {
-        retry_transient(|| ledger.send(sealed)).await?;
-        retry_transient(|| ledger.finish(chunk.body)).await?;
+        post_sealed(&*ledger, sealed).await?;
     }
     Ok(chunk)
 }

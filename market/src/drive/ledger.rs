@@ -11,9 +11,10 @@ use std::{pin::Pin, time::Duration};
 use weft_core::{
     address::Address,
     digest::BodyId,
-    market::objects::Listing,
+    market::objects::{Channel, Listing},
     time::Time,
-    tx::{Data, NetworkId, Payload, SealedBody},
+    tx::{Data, NetworkId, Offer, Payload, SealedBody},
+    units::Amount,
 };
 
 use crate::ledger::OpenChannel;
@@ -53,6 +54,27 @@ pub trait Ledger: Send + Sync {
     /// Waits for a commit with another time than `last`, and returns the time of the newest commit.
     /// Returns `last` again if no such commit arrives within some seconds.
     fn committed(&self, last: Time) -> LedgerFuture<'_, Time>;
+
+    /// Minimum deposit of a channel.
+    fn deposit_min(&self) -> LedgerFuture<'_, Amount> {
+        Box::pin(async { Ok(Amount::ZERO) })
+    }
+
+    /// Lists the open channels in which the account pays for `offer`.
+    fn channels_for(&self, _offer: BodyId) -> LedgerFuture<'_, Vec<Channel>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Looks up the claimed ticks of a settled channel; `None` if its record is pruned.
+    fn settled_ticks(&self, _channel: BodyId) -> LedgerFuture<'_, Option<u32>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The first chunk of `offer`, at or after `from`, whose batch the node has not pruned;
+    /// `u64::MAX` if the node has none of these batches. Tells a pruned batch from an invented one.
+    fn first_unpruned<'a>(&'a self, _offer: &'a Offer, from: u64) -> LedgerFuture<'a, u64> {
+        Box::pin(async move { Ok(from) })
+    }
 }
 
 /// Failure of a ledger request.
@@ -80,5 +102,10 @@ impl LedgerError {
     /// Whether the same request may succeed later.
     pub const fn is_passing(&self) -> bool {
         matches!(self, Self::Passing { .. })
+    }
+
+    /// Whether this is a refusal with one of `codes`.
+    pub fn has_code_in(&self, codes: &[&str]) -> bool {
+        matches!(self, Self::Refused { code, .. } if codes.contains(&code.as_str()))
     }
 }

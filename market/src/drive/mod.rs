@@ -6,7 +6,9 @@
 //!  link             frames over a QUIC stream
 //!  chunk_sealer     readings -> sealed chunks, stored and published
 //!  seller_service   seller: many connections, one state machine
-//!  channel          opens or resumes the payment channel of a buyer
+//!  channel          opens and extends the payment channel of a buyer
+//!  channel_survey   a buyer's channels of one offer, compared with the ledger
+//!  chain_seed       secrets of a buyer's pay chains
 //!  buyer_session    buyer: one channel, one connection at a time
 //!  terms_request    terms and samples, without a channel
 //!  retry            repeats ledger requests after transient errors
@@ -16,7 +18,9 @@
 //! are bounded. Drivers make no decision about payments.
 
 mod buyer_session;
+mod chain_seed;
 mod channel;
+mod channel_survey;
 mod chunk_sealer;
 mod clock;
 mod dial;
@@ -30,14 +34,14 @@ mod terms_request;
 
 pub use self::{
     buyer_session::{BuyerSession, BuyerSessionError, BuyerSessionEvent},
-    channel::{
-        BuyerChannel, ChannelSettings, OpenError, PurchaseHistory, open_channel, resume_channel,
-    },
+    channel::{BuyerChannel, ChannelSettings, OpenError, extend_channel, open_channel},
+    channel_survey::{ChannelSurvey, PurchaseHistory, resume_channel},
     chunk_sealer::ChunkSealerError,
     dial::{Dial, DialError, DialFuture},
     group_commit::GroupCommitWriter,
     ledger::{Ledger, LedgerError, LedgerFuture},
     link::LinkError,
+    retry::retry_transient,
     seller_service::{
         SellerService, SellerServiceError, SellerServiceEvent, SellerServiceSettings,
     },
@@ -50,10 +54,8 @@ pub use self::{
     buyer_session::{
         BuyerSession as Stall, BuyerSessionError as StallError, BuyerSessionEvent as Told,
     },
-    channel::{
-        BuyerChannel as Resumed, ChannelSettings as Opening, PurchaseHistory as Past,
-        open_channel as open, resume_channel as resume,
-    },
+    channel::{BuyerChannel as Resumed, ChannelSettings as Opening, open_channel as open},
+    channel_survey::{PurchaseHistory as Past, resume_channel as resume},
     chunk_sealer::ChunkSealerError as PressError,
     dial::DialFuture as Dialled,
     group_commit::GroupCommitWriter as Scribe,

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use weft_core::time::Backoff;
+use weft_core::{time::Backoff, tx::SealedBody};
 
-use super::ledger::LedgerError;
+use super::ledger::{Ledger, LedgerError};
 
 /// Pause before the first retry. Each further pause is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
@@ -14,7 +14,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Repeats `request` until it succeeds or fails permanently.
-pub(crate) async fn retry_transient<T, F>(mut request: impl FnMut() -> F) -> Result<T, LedgerError>
+pub async fn retry_transient<T, F>(mut request: impl FnMut() -> F) -> Result<T, LedgerError>
 where
     F: Future<Output = Result<T, LedgerError>>,
 {
@@ -28,5 +28,25 @@ where
             }
             result => return result,
         }
+    }
+}
+
+/// Sends a body and waits for its effect, also across a replacement of the node's store. A body
+/// whose sequence was used in the history that the new store lacks counts as applied.
+pub(crate) async fn post_sealed(
+    ledger: &dyn Ledger,
+    sealed: &SealedBody,
+) -> Result<(), LedgerError> {
+    let post = || async {
+        retry_transient(|| ledger.send(sealed)).await?;
+        retry_transient(|| ledger.finish(sealed.body.id())).await
+    };
+    match post().await {
+        Err(error) if error.has_code_in(&["not_found"]) => post().await,
+        Err(error) if error.has_code_in(&["pruned"]) => match post().await {
+            Err(error) if error.has_code_in(&["pruned", "seq_used"]) => Ok(()),
+            result => result,
+        },
+        result => result,
     }
 }

@@ -111,13 +111,21 @@ async fn exchange(
     sample: bool,
 ) -> Result<SellerTerms, TermsRequestError> {
     let (quic, _sender, mut receiver) = send_request(dial, listing, request.ask(sample)).await?;
-    let mut chunks = Vec::new();
+    let (mut chunks, mut unpruned) = (Vec::new(), 0);
     let quote = loop {
         let frame: ToBuyer = receiver.next().await?.ok_or(LinkError::Ended)?;
+        let sequence = if let ToBuyer::Sample(sample) = &frame { sample.sequence } else { 0 };
         match request.handle_frame(frame)? {
             TermsResponse::Quote(quote) => break quote,
             TermsResponse::Look(batch) => {
                 let found = look_up_batch(ledger, batch, listing).await?;
+                if found.is_none() && sequence >= unpruned {
+                    unpruned = ledger.first_unpruned(&listing.offer, sequence).await?;
+                }
+                // Nobody can verify a sample whose batch is pruned.
+                if found.is_none() && sequence < unpruned {
+                    continue;
+                }
                 let verified = request.handle_batch(batch, found.as_deref())?;
                 chunks.extend(verified.map(|(sequence, chunk)| SampleChunk {
                     sequence,

@@ -9,7 +9,7 @@ use super::ListedChunk;
 pub(super) struct Catalogue {
     chunks: BTreeMap<u64, ListedChunk>,
     limit: usize,
-    /// One above the highest sequence ever added.
+    /// One above the highest sequence ever added or skipped.
     next: u64,
 }
 
@@ -29,6 +29,10 @@ impl Catalogue {
         if self.chunks.len() > self.limit {
             self.chunks.pop_first();
         }
+    }
+
+    pub(super) fn continue_at(&mut self, sequence: u64) {
+        self.next = self.next.max(sequence);
     }
 
     pub(super) fn drop_below(&mut self, below: u64) {

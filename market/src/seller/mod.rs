@@ -149,6 +149,11 @@ impl Seller {
         Time::from_millis(self.now.as_millis().saturating_add_signed(self.clock_offset_ms))
     }
 
+    /// States the sequence of the next chunk, after sequences that this seller has skipped.
+    pub fn continue_at(&mut self, sequence: u64) {
+        self.catalogue.continue_at(sequence);
+    }
+
     /// Handles one input and appends its outputs to `out`. Several inputs can share one `out`.
     pub fn handle(&mut self, now: Time, input: Input, out: &mut Out) {
         self.now = self.now.max(now);

@@ -4,28 +4,38 @@
 //! Purchase   channel 32   secret 32 | sealed body that opens the channel
 //! Progress   channel 32   `buyer::Counter`
 //! Spent      offer 32     base units 8, spent through settled channels
-//! Spent      offer 32 | channel 32   first chunk 8 | end of the received chunks 8, once settled
+//! Single     "seed"       32 secret bytes, from which the pay chains of new channels derive
+//! Single     "found" | channel 32   channel of a newer copy of this store, as on the ledger
 //! ```
+//!
+//! `buyer_position` has the records of bought and missing chunks.
 //!
 //! Invariant: the secret of a pay chain is on disk before its channel is opened. Otherwise a crash
 //! could lock a deposit that nobody can spend.
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use weft_core::{
+    address::Address,
     codec::{Decode as _, Encode as _, Reader},
     digest::BodyId,
-    market::chain::PayChain,
+    market::{chain::PayChain, objects::Channel},
     tx::{ChannelOpen, Payload, SealedBody},
     units::Amount,
 };
 
-use super::{Store, StoreError, Table, WriteBatch};
+use super::{
+    Store, StoreError, Table, WriteBatch,
+    buyer_position::{range_key, start_range},
+};
 use crate::buyer::Counter;
 
 /// Number of records per read.
 const PAGE: usize = 256;
+
+/// Prefix of the keys of found channels.
+const FOUND: &[u8] = b"found";
 
 /// Payment channel of a buyer.
 #[derive(Clone)]
@@ -54,6 +64,24 @@ impl Purchase {
     pub fn chain(&self) -> Option<PayChain> {
         let terms = self.terms()?;
         PayChain::new(terms.salt, self.secret, terms.length)
+    }
+}
+
+/// Channel that is not known to be settled.
+#[derive(Clone)]
+pub(crate) struct StoredChannel {
+    pub(crate) id: BodyId,
+    pub(crate) payer: Address,
+    /// Terms at the time of the record.
+    pub(crate) terms: ChannelOpen,
+    /// `None` if a newer copy of this store opened the channel.
+    pub(crate) purchase: Option<Purchase>,
+}
+
+impl StoredChannel {
+    fn of(purchase: Purchase) -> Option<Self> {
+        let (id, payer) = (purchase.channel(), purchase.sealed.body.issuer);
+        Some(Self { id, payer, terms: purchase.terms()?.clone(), purchase: Some(purchase) })
     }
 }
 
@@ -88,8 +116,7 @@ impl BuyerRecords {
         let mut batch = progress(&channel, counter);
         batch.put(Table::Purchase, channel.as_bytes(), record);
         if let Some(terms) = purchase.terms() {
-            let chunks = encode_range(&(counter.next..counter.next));
-            batch.put(Table::Spent, &range_key(&terms.offer, &channel), chunks);
+            start_range(&mut batch, &terms.offer, &channel, counter.next);
         }
         self.store.write(&batch)
     }
@@ -97,52 +124,58 @@ impl BuyerRecords {
     /// Reads all channels, in the order of their ids.
     pub fn purchases(&self) -> Result<Vec<Purchase>, StoreError> {
         let invalid = || StoreError::Damaged { what: "a channel" };
-        let values = self.values_below(Table::Purchase, &[])?;
-        values.iter().map(|value| decode_purchase(value).ok_or_else(invalid)).collect()
+        let records = self.records_below(Table::Purchase, &[])?;
+        records.iter().map(|(_, value)| decode_purchase(value).ok_or_else(invalid)).collect()
     }
 
-    /// The first chunk of `offer`, at or after `from`, that no open or settled channel has bought.
-    pub fn first_unbought(&self, offer: &BodyId, from: u64) -> Result<u64, StoreError> {
-        let mut ranges = Vec::new();
-        for value in self.values_below(Table::Spent, offer.as_bytes())? {
-            ranges.push(decode_range(&value)?);
+    /// Reads the channels of `offer`, oldest first.
+    pub(crate) fn channels_of(&self, offer: &BodyId) -> Result<Vec<StoredChannel>, StoreError> {
+        let mut all: Vec<_> = self.purchases()?.into_iter().filter_map(StoredChannel::of).collect();
+        for (_, value) in self.records_below(Table::Single, FOUND)? {
+            let Channel { id, payer, terms, .. } = Channel::from_bytes(&value)
+                .map_err(|_| StoreError::Damaged { what: "a channel" })?;
+            all.push(StoredChannel { id, payer, terms, purchase: None });
         }
-        for purchase in self.purchases()? {
-            if purchase.terms().is_some_and(|terms| terms.offer == *offer) {
-                ranges.extend(self.bought(offer, &purchase.channel())?);
-            }
+        all.retain(|channel| channel.terms.offer == *offer);
+        all.sort_by_key(|channel| channel.terms.expiry);
+        Ok(all)
+    }
+
+    /// Writes a channel that a newer copy of this store has opened. `next` is the first chunk that
+    /// this copy lacks.
+    pub(crate) fn put_found(&self, channel: &Channel, next: u64) -> Result<(), StoreError> {
+        let mut batch = progress(&channel.id, &Counter::starting_at(next));
+        batch.put(Table::Single, &found_key(&channel.id), channel.to_bytes());
+        start_range(&mut batch, &channel.terms.offer, &channel.id, next);
+        self.store.write(&batch)
+    }
+
+    /// Reads the seed of pay chains, or stores `fresh` as the seed.
+    pub(crate) fn seed(&self, fresh: [u8; 32]) -> Result<[u8; 32], StoreError> {
+        if let Some(seed) = self.store.read(Table::Single, b"seed")? {
+            let invalid = StoreError::Damaged { what: "the seed of pay chains" };
+            return seed[..].try_into().map_err(|_| invalid);
         }
-        ranges.sort_by_key(|range| range.start);
-        let skip =
-            |next: u64, range: &Range<u64>| if range.contains(&next) { range.end } else { next };
-        Ok(ranges.iter().fold(from, skip))
+        let mut batch = WriteBatch::default();
+        batch.put(Table::Single, b"seed", fresh.to_vec());
+        self.store.write(&batch).map(|()| fresh)
     }
 
-    /// The chunks that a stored channel has received; `None` without a payment.
-    fn bought(&self, offer: &BodyId, channel: &BodyId) -> Result<Option<Range<u64>>, StoreError> {
-        let counter = self.counter(channel)?;
-        let first = match self.store.read(Table::Spent, &range_key(offer, channel))? {
-            Some(value) => decode_range(&value)?.start,
-            // An earlier program opened the channel.
-            None => 0,
-        };
-        Ok((counter.paid > 0).then(|| first..counter.lacking()))
-    }
-
-    /// The values of all keys that extend `prefix`, in the order of the keys.
-    fn values_below(&self, table: Table, prefix: &[u8]) -> Result<Vec<Bytes>, StoreError> {
-        let (mut values, mut from) = (Vec::new(), prefix.to_vec());
+    /// The records of all keys that extend `prefix`, in the order of the keys.
+    pub(super) fn records_below(
+        &self,
+        table: Table,
+        prefix: &[u8],
+    ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
+        let mut records: Vec<(Vec<u8>, Bytes)> = Vec::new();
         loop {
-            from.push(0);
+            let from = [records.last().map_or(prefix, |(key, _)| key), &[0]].concat();
             let mut page = self.store.list(table, &from, PAGE)?;
             page.retain(|(key, _)| key.starts_with(prefix));
             let is_last = page.len() < PAGE;
-            for (key, value) in page {
-                values.push(value);
-                from = key;
-            }
+            records.extend(page);
             if is_last {
-                return Ok(values);
+                return Ok(records);
             }
         }
     }
@@ -165,22 +198,53 @@ impl BuyerRecords {
 
     /// Deletes a settled or rejected channel, but keeps its amount spent and its range of chunks.
     pub fn forget(&self, purchase: &Purchase) -> Result<(), StoreError> {
-        let channel = purchase.channel();
-        let mut batch = WriteBatch::default();
+        let channel = StoredChannel::of(purchase.clone());
+        channel.map_or(Ok(()), |channel| self.settle(&channel, None, false))
+    }
+
+    /// Deletes a channel that never opened. The position stays as it was.
+    pub(crate) fn remove_rejected(&self, purchase: &Purchase) -> Result<(), StoreError> {
+        let (id, mut batch) = (purchase.channel(), WriteBatch::default());
         if let Some(terms) = purchase.terms() {
-            let paid = self.counter(&channel)?.paid;
-            let Amount(before) = self.spent(&terms.offer)?;
-            let spent = terms.price.0.saturating_mul(paid.into());
-            let spent = Amount(before.saturating_add(spent));
-            batch.put(Table::Spent, terms.offer.as_bytes(), spent.to_bytes());
-            let key = range_key(&terms.offer, &channel);
-            match self.bought(&terms.offer, &channel)? {
-                Some(chunks) => batch.put(Table::Spent, &key, encode_range(&chunks)),
-                None => batch.remove(Table::Spent, &key),
-            }
+            batch.remove(Table::Spent, &range_key(&terms.offer, &id));
         }
-        batch.remove(Table::Purchase, channel.as_bytes());
-        batch.remove(Table::Progress, channel.as_bytes());
+        batch.remove(Table::Purchase, id.as_bytes());
+        batch.remove(Table::Progress, id.as_bytes());
+        self.store.write(&batch)
+    }
+
+    /// As [`Self::forget`], for a channel that paid out `claimed` ticks, if that is known. A newer
+    /// copy of this store paid the ticks that the counter lacks. `is_per_chunk`: each of them
+    /// bought one chunk.
+    pub(crate) fn settle(
+        &self,
+        channel: &StoredChannel,
+        claimed: Option<u32>,
+        is_per_chunk: bool,
+    ) -> Result<(), StoreError> {
+        let StoredChannel { id, terms, .. } = channel;
+        let mut counter = self.counter(id)?;
+        let keyed = counter.keyed();
+        // An unclaimed payment without a key has cost nothing, so its chunk is bought again.
+        if claimed.is_some_and(|claimed| claimed <= keyed)
+            && u64::from(keyed) + counter.exposed() == u64::from(counter.paid)
+        {
+            counter = Counter { paid: keyed, ..Counter::starting_at(counter.lacking()) };
+        }
+        let (lacking, claimed) = (counter.lacking(), claimed.unwrap_or(0));
+        let unknown_ticks = claimed.saturating_sub(counter.paid);
+        counter.paid += unknown_ticks;
+        if is_per_chunk {
+            counter.next = counter.next.saturating_add(unknown_ticks.into());
+        }
+        let is_outdated = unknown_ticks > 0 && !is_per_chunk;
+        let mut batch = self.close_range(channel, &counter, lacking, is_outdated)?;
+        let Amount(before) = self.spent(&terms.offer)?;
+        let spent = before.saturating_add(terms.price.0.saturating_mul(counter.paid.into()));
+        batch.put(Table::Spent, terms.offer.as_bytes(), Amount(spent).to_bytes());
+        batch.remove(Table::Purchase, id.as_bytes());
+        batch.remove(Table::Single, &found_key(id));
+        batch.remove(Table::Progress, id.as_bytes());
         self.store.write(&batch)
     }
 }
@@ -192,20 +256,8 @@ pub(crate) fn progress(channel: &BodyId, counter: &Counter) -> WriteBatch {
     batch
 }
 
-fn range_key(offer: &BodyId, channel: &BodyId) -> Vec<u8> {
-    [offer.to_bytes(), channel.to_bytes()].concat()
-}
-
-fn encode_range(chunks: &Range<u64>) -> Vec<u8> {
-    [chunks.start.to_le_bytes(), chunks.end.to_le_bytes()].concat()
-}
-
-fn decode_range(value: &Bytes) -> Result<Range<u64>, StoreError> {
-    let mut reader = Reader::new(value);
-    match (reader.u64(), reader.u64()) {
-        (Ok(start), Ok(end)) => Ok(start..end),
-        _ => Err(StoreError::Damaged { what: "the chunks of a channel" }),
-    }
+fn found_key(channel: &BodyId) -> Vec<u8> {
+    [FOUND, channel.as_bytes()].concat()
 }
 
 fn decode_purchase(value: &Bytes) -> Option<Purchase> {
@@ -214,26 +266,4 @@ fn decode_purchase(value: &Bytes) -> Option<Purchase> {
     let sealed = SealedBody::from_bytes(reader.rest()).ok()?;
     let purchase = Purchase { secret, sealed };
     purchase.terms().is_some().then_some(purchase)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::store::MemoryStore;
-
-    #[test]
-    fn stored_ranges_skip_only_the_bought_chunks_of_their_offer() {
-        let mut batch = WriteBatch::default();
-        batch.put(Table::Spent, &[1; 32], Amount(7).to_bytes());
-        for [offer, channel, first, end] in
-            [[1_u8, 0, 4, 6], [1, 1, 2, 4], [1, 2, 7, 8], [2, 3, 0, 9]]
-        {
-            let value = vec![first, 0, 0, 0, 0, 0, 0, 0, end, 0, 0, 0, 0, 0, 0, 0];
-            batch.put(Table::Spent, &[[offer; 32], [channel; 32]].concat(), value);
-        }
-        let records = BuyerRecords::new(Arc::new(MemoryStore::default()));
-        records.store().write(&batch).unwrap();
-        let first = |from| records.first_unbought(&BodyId([1; 32]), from).unwrap();
-        assert_eq!([0, 2, 5, 6, 7, 8].map(first), [0, 6, 6, 6, 8, 8]);
-    }
 }

@@ -14,6 +14,7 @@
 //! [`GroupCommitWriter`]: crate::drive::GroupCommitWriter
 
 mod buyer;
+mod buyer_position;
 mod disk;
 mod disk_error;
 mod memory;
@@ -23,21 +24,22 @@ use std::{collections::BTreeMap, io, path::PathBuf};
 
 use bytes::Bytes;
 
-pub(crate) use self::{
-    buyer::progress,
-    seller::{drop_chunk, finish_chunk, put_chunk, write_items},
-};
 pub use self::{
     buyer::{BuyerRecords, Purchase},
+    buyer_position::Position,
     disk::FjallStore,
     memory::MemoryStore,
     seller::{SellerRecords, StoredChunk},
+};
+pub(crate) use self::{
+    buyer::{StoredChannel, progress},
+    seller::{drop_chunk, finish_chunk, put_chunk, write_items},
 };
 
 /// Kind of a record. The number is the first byte of each key on disk and never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Table {
-    /// Single records of a stream.
+    /// Single records of a stream or a purchase.
     Single = 0,
     /// Chunks of a seller, without their ciphertexts.
     Chunk = 1,

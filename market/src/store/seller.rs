@@ -4,6 +4,9 @@
 //! Single      "secret"     32 secret bytes
 //! Single      "stream"     name of the stream
 //! Single      "offer"      sealed body of the offer
+//! Single      "blinded"    first blinded chunk 8
+//! Single      "next"       lowest sequence of a new chunk 8, after skipped ones
+//! Single      "known"      account sequence 8: no chunk that this store lacks has a lower one
 //! Chunk       sequence 8   0 | batch 123 | length 4 | sealed body     until the batch is final
 //!                          1 | batch 123 | length 4 | body id 32      afterwards
 //! Ciphertext  sequence 8   sealed chunk
@@ -175,17 +178,43 @@ impl SellerRecords {
         if self.blinded_from()?.is_some() {
             return Ok(());
         }
-        let next = self.chunks()?.last().map_or(0, |last| last.batch.chunk + 1);
         let mut batch = WriteBatch::default();
-        batch.put(Table::Single, b"blinded", next.to_le_bytes().to_vec());
+        put_number(&mut batch, b"blinded", self.next_after(&self.chunks()?)?);
         self.store.write(&batch)
     }
 
     /// Reads the sequence of the first blinded chunk; `None` if the seller does not blind.
     pub fn blinded_from(&self) -> Result<Option<u64>, StoreError> {
-        let found = self.store.read(Table::Single, b"blinded")?;
-        let decoded = found.map(|bytes| bytes[..].try_into().map(u64::from_le_bytes)).transpose();
-        decoded.map_err(|_| StoreError::Damaged { what: "the first blinded chunk" })
+        self.number(b"blinded", "the first blinded chunk")
+    }
+
+    /// The sequence of the next chunk, where `chunks` are all stored chunks.
+    pub fn next_after(&self, chunks: &[StoredChunk]) -> Result<u64, StoreError> {
+        let lowest = self.number(b"next", "the next chunk")?.unwrap_or(0);
+        Ok(chunks.last().map_or(0, |last| last.batch.chunk.saturating_add(1)).max(lowest))
+    }
+
+    /// Reads the account sequence below which this store knows each batch of its stream. A newer
+    /// copy of the store can have posted batches from there on. `None` for an older program.
+    pub fn known_until(&self) -> Result<Option<u64>, StoreError> {
+        self.number(b"known", "the known sequences")
+    }
+
+    /// Writes the account sequence of [`Self::known_until`].
+    pub fn put_known_until(&self, sequence: u64) -> Result<(), StoreError> {
+        let mut batch = WriteBatch::default();
+        put_number(&mut batch, b"known", sequence);
+        self.store.write(&batch)
+    }
+
+    /// Continues at chunk `next`, which is above all batches below the account sequence
+    /// `known_until`. Deletes the `void` chunks, whose batches cannot become final.
+    pub fn continue_at(&self, next: u64, known_until: u64, void: &[u64]) -> Result<(), StoreError> {
+        let mut batch = WriteBatch::default();
+        put_number(&mut batch, b"next", next);
+        put_number(&mut batch, b"known", known_until);
+        void.iter().for_each(|sequence| drop_chunk(&mut batch, *sequence));
+        self.store.write(&batch)
     }
 
     /// Reads all stored chunks, ascending.
@@ -234,6 +263,12 @@ impl SellerRecords {
         Ok(claims.collect())
     }
 
+    fn number(&self, key: &[u8], what: &'static str) -> Result<Option<u64>, StoreError> {
+        let found = self.store.read(Table::Single, key)?;
+        let decoded = found.map(|bytes| bytes[..].try_into().map(u64::from_le_bytes)).transpose();
+        decoded.map_err(|_| StoreError::Damaged { what })
+    }
+
     fn all<T: Decode>(&self, table: Table, what: &'static str) -> Result<Vec<T>, StoreError> {
         let mut all = Vec::new();
         let mut from = Vec::new();
@@ -254,6 +289,7 @@ impl SellerRecords {
 /// Writes a sealed chunk. `body` is the signed body with its batch, which is not sent yet.
 pub(crate) fn put_chunk(batch: &mut WriteBatch, sealed: &Sealed, body: SealedBody) -> StoredChunk {
     let length = u32::try_from(sealed.ciphertext.len()).unwrap_or(u32::MAX);
+    put_number(batch, b"known", body.body.sequence.0.saturating_add(1));
     let (id, waiting) = (body.body.id(), Some(Box::new(body)));
     let chunk = StoredChunk { batch: sealed.batch.clone(), length, body: id, waiting };
     let key = sealed.batch.chunk.to_be_bytes();
@@ -292,4 +328,8 @@ pub(crate) fn write_items(items: &[Write]) -> WriteBatch {
         }
     }
     batch
+}
+
+fn put_number(batch: &mut WriteBatch, key: &[u8], number: u64) {
+    batch.put(Table::Single, key, number.to_le_bytes().to_vec());
 }

@@ -127,3 +127,24 @@ fn a_seller_of_an_older_version_may_reject_the_proof() {
     world.seller_sends(&ToBuyer::Error(Refusal::new(Code::BadTick, 0)));
     assert!(!world.events.iter().any(|event| matches!(event, Event::Ended(_))));
 }
+
+/// The copy of the seller lacks both a payment and its chunk, whose key never arrived.
+#[test]
+fn the_payment_of_a_lost_chunk_buys_the_next_one() {
+    let mut world = World::new(Scenario::default());
+    world.connect();
+    world.publish(1);
+    world.run();
+    world.publish(2);
+    world.pay_without_delivery();
+    world.crash_seller(false);
+    world.checker.is_restored = true;
+    world.publish(2);
+    world.chunks.remove(&1);
+    world.start_seller();
+    world.connect();
+    world.run();
+    assert_eq!(world.delivered(), [0, 2]);
+    assert!(world.events.contains(&Event::Gap { from: 1, to: 2 }), "{:?}", world.events);
+    assert_eq!(world.buyer.as_ref().unwrap().counter().paid, 3);
+}

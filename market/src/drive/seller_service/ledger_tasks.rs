@@ -3,11 +3,12 @@
 //! Invariant: at most [`REQUESTS_MAX`] requests are in flight. A failed request is repeated, and
 //! never reported as a result.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use tokio::{
     sync::{Semaphore, mpsc},
     task::JoinHandle,
+    time::sleep,
 };
 use weft_core::{
     digest::BodyId,
@@ -19,13 +20,16 @@ use super::task_event::TaskEvent;
 use crate::{
     drive::{
         ledger::{Ledger, LedgerError},
-        retry::retry_transient,
+        retry::{post_sealed, retry_transient},
     },
     seller::{Input, LedgerRequest},
 };
 
 /// Maximum number of requests in flight.
 const REQUESTS_MAX: usize = 32;
+
+/// Pause after a refused request for the newest commit. Without commits, service pauses.
+const WATCH_PAUSE: Duration = Duration::from_secs(30);
 
 /// Runs the ledger requests of the seller, and reports their results as events.
 pub(super) struct LedgerTasks {
@@ -80,8 +84,7 @@ async fn submit_claim(ledger: &dyn Ledger, claim: ChannelClaim, events: &mpsc::S
     let (channel, index) = (claim.channel, claim.claim.index);
     let submitted = async {
         let sealed = retry_transient(|| ledger.seal(Payload::ChannelClaim(claim.clone()))).await?;
-        retry_transient(|| ledger.send(&sealed)).await?;
-        retry_transient(|| ledger.finish(sealed.body.id())).await
+        post_sealed(ledger, &sealed).await
     };
     let result: Result<(), LedgerError> = submitted.await;
     if let Err(error) = &result {
@@ -100,7 +103,7 @@ async fn watch_commits(ledger: Arc<dyn Ledger>, events: mpsc::Sender<TaskEvent>)
             Err(error) => {
                 let trouble = format!("cannot watch the commits of the ledger: {error}");
                 let _ = events.send(TaskEvent::Trouble(trouble)).await;
-                return;
+                sleep(WATCH_PAUSE).await;
             }
         }
         if events.send(TaskEvent::Input(Input::Committed { time: last })).await.is_err() {

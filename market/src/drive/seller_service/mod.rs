@@ -187,13 +187,14 @@ impl SellerService {
             chunker,
             writer: writer.clone(),
             ledger: ledger.clone(),
-            next: state.chunks.last().map_or(0, |last| last.batch.chunk + 1),
+            next: state.next,
+            listed_max: settings.limits.listed,
             stored_bytes: state.chunks.iter().map(|chunk| u64::from(chunk.length)).sum(),
             stored: state.chunks.iter().map(StoredChunk::extent).collect(),
             retention_bytes: settings.retention_bytes,
         };
         let (network, listing) = (ledger.network(), settings.listing);
-        let seller = Seller::new(
+        let mut seller = Seller::new(
             seller::Settings { network, listing, secret, limits: settings.limits },
             verify,
             state.leaves,
@@ -203,6 +204,7 @@ impl SellerService {
                 .map(|chunk| chunk.listed_without_blinding(unit, blinded_from))
                 .collect(),
         );
+        seller.continue_at(unfinished.first().map_or(state.next, |chunk| chunk.batch.chunk));
         let (readings, sealer_events, sealer) =
             start_sealer(sealer, unfinished, task_sender.clone());
         let actor = SellerActor {
@@ -300,6 +302,7 @@ fn start_sealer(
 struct StoredState {
     blinded_from: Option<u64>,
     chunks: Vec<StoredChunk>,
+    next: u64,
     leaves: Vec<seller::ChannelLeaves>,
     counters: Vec<seller::Counter>,
 }
@@ -310,6 +313,7 @@ impl StoredState {
             let (chunks, leaves) = (records.chunks()?, records.opened()?);
             Ok::<_, StoreError>(Self {
                 blinded_from: records.blinded_from()?,
+                next: records.next_after(&chunks)?,
                 chunks,
                 leaves,
                 counters: records.counters()?,

@@ -1,0 +1,213 @@
+//! Position of a buyer in an offer: the chunks that it has bought or lacks, over all channels.
+//!
+//! ```text
+//! Spent    offer 32 | channel 32             first chunk 8 | end of the chunks 8, once settled
+//! Single   "position" | offer 32             next chunk 8 | 1 if outdated, of a settled channel
+//! Single   "gap" | offer 32 | first chunk 8  first chunk 8 | end 8, until the gap is reported
+//! ```
+//!
+//! Invariant: a write that moves the position over missing chunks also stores their gap.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use weft_core::{codec::Reader, digest::BodyId};
+
+use super::{BuyerRecords, StoreError, StoredChannel, Table, WriteBatch, progress};
+use crate::buyer::Counter;
+
+/// Place at which a purchase continues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Position {
+    /// First chunk that is not paid.
+    pub next: u64,
+    /// First paid chunk whose readings are not recorded as received; otherwise `next`.
+    pub lacking: u64,
+    /// Whether a newer copy of the store has bought an unknown number of further chunks.
+    pub is_outdated: bool,
+}
+
+impl BuyerRecords {
+    /// The first chunk of `offer`, at or after `from`, that no open or settled channel has bought.
+    pub fn first_unbought(&self, offer: &BodyId, from: u64) -> Result<u64, StoreError> {
+        let skip =
+            |next: u64, range: &Range<u64>| if range.contains(&next) { range.end } else { next };
+        Ok(self.bought(offer)?.iter().fold(from, skip))
+    }
+
+    /// The first bought chunk of `offer` after the unbought chunk `from`.
+    pub fn next_bought(&self, offer: &BodyId, from: u64) -> Result<Option<u64>, StoreError> {
+        Ok(self.bought(offer)?.iter().map(|range| range.start).find(|start| *start > from))
+    }
+
+    /// Reads the position in `offer`; `None` before its first channel.
+    pub fn position(&self, offer: &BodyId) -> Result<Option<Position>, StoreError> {
+        let settled = self.settled_position(offer)?;
+        let counter = match (self.channels_of(offer)?.last(), settled) {
+            (Some(newest), _) => self.counter(&newest.id)?,
+            (None, Some((next, _))) => Counter::starting_at(next),
+            // An earlier program has settled the channels.
+            (None, None) => match self.bought(offer)?.iter().map(|range| range.end).max() {
+                Some(next) => Counter::starting_at(next),
+                None => return Ok(None),
+            },
+        };
+        let next = self.first_unbought(offer, counter.next)?;
+        let lacking = if counter.unkeyed.is_empty() { next } else { counter.lacking() };
+        Ok(Some(Position { next, lacking, is_outdated: settled == Some((next, true)) }))
+    }
+
+    /// Gives up the chunks below `to` that `channel` lacks, paid or not, and stores their gap. No
+    /// session may use the channel meanwhile.
+    pub fn skip_to(&self, offer: &BodyId, channel: &BodyId, to: u64) -> Result<(), StoreError> {
+        let mut counter = self.counter(channel)?;
+        let gap = counter.lacking()..to;
+        counter.unkeyed.retain(|paid| paid.sequence >= to);
+        counter.next = counter.next.max(to);
+        let mut batch = progress(channel, &counter);
+        put_gap(&mut batch, offer, &gap);
+        self.store().write(&batch)
+    }
+
+    /// Reads the gaps of `offer` that are not reported yet, ascending.
+    pub fn gaps(&self, offer: &BodyId) -> Result<Vec<Range<u64>>, StoreError> {
+        let records = self.records_below(Table::Single, &gap_prefix(offer))?;
+        records.iter().map(|(_, value)| decode_range(value)).collect()
+    }
+
+    /// Deletes the gaps of `offer` after their report.
+    pub fn forget_gaps(&self, offer: &BodyId) -> Result<(), StoreError> {
+        let mut batch = WriteBatch::default();
+        for (key, _) in self.records_below(Table::Single, &gap_prefix(offer))? {
+            batch.remove(Table::Single, &key);
+        }
+        self.store().write(&batch)
+    }
+
+    /// Creates the writes that keep the chunks of a settled channel, which lacks those from
+    /// `lacking` on. Adjacent ranges become one, so their number does not grow with the channels.
+    pub(super) fn close_range(
+        &self,
+        channel: &StoredChannel,
+        counter: &Counter,
+        lacking: u64,
+        is_outdated: bool,
+    ) -> Result<WriteBatch, StoreError> {
+        let (offer, mut batch) = (&channel.terms.offer, WriteBatch::default());
+        put_gap(&mut batch, offer, &(lacking..counter.next));
+        let is_outdated =
+            is_outdated || self.settled_position(offer)? == Some((counter.next, true));
+        let position = [&counter.next.to_le_bytes()[..], &[is_outdated.into()]].concat();
+        batch.put(Table::Single, &position_key(offer), position);
+        let mut chunks = self.range_of(channel, counter)?;
+        let open = self.channels_of(offer)?;
+        for (key, value) in self.records_below(Table::Spent, offer.as_bytes())? {
+            let other = decode_range(&value)?;
+            let is_settled = open.iter().all(|one| range_key(offer, &one.id) != key);
+            if is_settled && other.start <= chunks.end && chunks.start <= other.end {
+                chunks = chunks.start.min(other.start)..chunks.end.max(other.end);
+                batch.remove(Table::Spent, &key);
+            }
+        }
+        batch.put(Table::Spent, &range_key(offer, &channel.id), encode_range(&chunks));
+        Ok(batch)
+    }
+
+    /// The ranges of chunks that are bought or given up, by their starts.
+    fn bought(&self, offer: &BodyId) -> Result<Vec<Range<u64>>, StoreError> {
+        let mut ranges = Vec::new();
+        for (_, value) in self.records_below(Table::Spent, offer.as_bytes())? {
+            ranges.push(decode_range(&value)?);
+        }
+        for channel in self.channels_of(offer)? {
+            ranges.push(self.range_of(&channel, &self.counter(&channel.id)?)?);
+        }
+        ranges.retain(|range| !range.is_empty());
+        ranges.sort_by_key(|range| range.start);
+        Ok(ranges)
+    }
+
+    fn range_of(&self, channel: &StoredChannel, to: &Counter) -> Result<Range<u64>, StoreError> {
+        let key = range_key(&channel.terms.offer, &channel.id);
+        Ok(match self.store().read(Table::Spent, &key)? {
+            Some(value) => decode_range(&value)?.start..to.next,
+            // An earlier program opened the channel.
+            None if to.paid > 0 => 0..to.next,
+            None => to.next..to.next,
+        })
+    }
+
+    fn settled_position(&self, offer: &BodyId) -> Result<Option<(u64, bool)>, StoreError> {
+        let Some(value) = self.store().read(Table::Single, &position_key(offer))? else {
+            return Ok(None);
+        };
+        let mut reader = Reader::new(&value);
+        match (reader.u64(), reader.u8()) {
+            (Ok(next), Ok(is_outdated)) => Ok(Some((next, is_outdated == 1))),
+            _ => Err(StoreError::Damaged { what: "the position of a purchase" }),
+        }
+    }
+}
+
+/// Writes the first chunk of a new channel.
+pub(super) fn start_range(batch: &mut WriteBatch, offer: &BodyId, channel: &BodyId, first: u64) {
+    batch.put(Table::Spent, &range_key(offer, channel), encode_range(&(first..first)));
+}
+
+fn put_gap(batch: &mut WriteBatch, offer: &BodyId, gap: &Range<u64>) {
+    if !gap.is_empty() {
+        let key = [&gap_prefix(offer), &gap.start.to_be_bytes()[..]].concat();
+        batch.put(Table::Single, &key, encode_range(gap));
+    }
+}
+
+fn gap_prefix(offer: &BodyId) -> Vec<u8> {
+    [&b"gap"[..], offer.as_bytes()].concat()
+}
+
+fn position_key(offer: &BodyId) -> Vec<u8> {
+    [&b"position"[..], offer.as_bytes()].concat()
+}
+
+pub(super) fn range_key(offer: &BodyId, channel: &BodyId) -> Vec<u8> {
+    [&offer.as_bytes()[..], channel.as_bytes()].concat()
+}
+
+fn encode_range(chunks: &Range<u64>) -> Vec<u8> {
+    [chunks.start.to_le_bytes(), chunks.end.to_le_bytes()].concat()
+}
+
+fn decode_range(value: &Bytes) -> Result<Range<u64>, StoreError> {
+    let mut reader = Reader::new(value);
+    match (reader.u64(), reader.u64()) {
+        (Ok(start), Ok(end)) => Ok(start..end),
+        _ => Err(StoreError::Damaged { what: "the chunks of a channel" }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use weft_core::{codec::Encode as _, units::Amount};
+
+    use super::*;
+    use crate::store::MemoryStore;
+
+    #[test]
+    fn stored_ranges_skip_only_the_bought_chunks_of_their_offer() {
+        let mut batch = WriteBatch::default();
+        batch.put(Table::Spent, &[1; 32], Amount(7).to_bytes());
+        for [offer, channel, first, end] in
+            [[1_u8, 0, 4, 6], [1, 1, 2, 4], [1, 2, 7, 8], [2, 3, 0, 9]]
+        {
+            let value = vec![first, 0, 0, 0, 0, 0, 0, 0, end, 0, 0, 0, 0, 0, 0, 0];
+            batch.put(Table::Spent, &[[offer; 32], [channel; 32]].concat(), value);
+        }
+        let records = BuyerRecords::new(Arc::new(MemoryStore::default()));
+        records.store().write(&batch).unwrap();
+        let first = |from| records.first_unbought(&BodyId([1; 32]), from).unwrap();
+        assert_eq!([0, 2, 5, 6, 7, 8].map(first), [0, 6, 6, 6, 8, 8]);
+    }
+}
