@@ -6,6 +6,7 @@
 use std::io::{self, Write as _};
 
 use serde::Serialize;
+use serde_json::Value;
 use weft_client::host::content::foreign;
 
 use crate::failure::Failure;
@@ -65,10 +66,16 @@ impl Output {
     /// Prints a note to standard error. Errors are ignored: a closed standard error must not stop
     /// the command.
     pub fn note(self, text: &str) {
+        self.note_with(text, []);
+    }
+
+    /// Prints a note whose JSON form has further `fields`.
+    pub(crate) fn note_with<const N: usize>(self, text: &str, fields: [(&str, Value); N]) {
         if let Some(notes) = self.notes {
             return notes(&foreign::lines(text));
         }
-        let line = if self.json { &serde_json::json!({ "note": text }).to_string() } else { text };
+        let fields = [("note", Value::from(text))].into_iter().chain(fields);
+        let line = if self.json { &Value::from_iter(fields).to_string() } else { text };
         let _ = writeln!(io::stderr(), "{}", foreign::lines(line));
     }
 

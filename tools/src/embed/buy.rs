@@ -82,7 +82,7 @@ impl Client {
 
     async fn deliver(&self, args: Args, caller: &Caller) -> Result<(), Failure> {
         let mut purchase = self.open_purchase(args).await?;
-        purchase.renews_after_payment = true;
+        purchase.ends_at_limit = true;
         let offer = purchase.stream.listing().offer.clone();
         let (stream, issuer) =
             (offer.stream.as_str(), &offer.source.text(self.node.tips().await?.kind));

@@ -2,17 +2,25 @@
 
 use std::sync::Arc;
 
+use tokio::task::spawn_blocking;
 use weft_client::host::{
     NodeClient,
-    market::{Budget, HttpLedger, MarketError, PurchaseEvent, PurchasedReading, StreamPurchase},
+    market::{
+        Budget, BuyerEndpoint, HttpLedger, MarketError, PurchaseEvent, PurchasedReading,
+        StreamPurchase,
+    },
 };
-use weft_core::market::batch::SealLevel;
+use weft_core::{digest::BodyId, market::batch::SealLevel};
 use weft_market::{
     buyer::EndReason,
-    drive::{LedgerError, OpenError},
+    drive::{GroupCommitWriter, LedgerError, OpenError},
+    store::{BuyerRecords, FjallStore, Store},
 };
 
-use super::{context::ContextArgs, errors::from_end, is_unlisted, trust::TrustArgs};
+use super::{
+    context::ContextArgs, ended_offer::describe_ended_offer, errors::from_end, report_gap,
+    trust::TrustArgs,
+};
 use crate::{
     args::id::{IdKind, ShortId},
     failure::Failure,
@@ -20,14 +28,19 @@ use crate::{
     output::Output,
 };
 
+/// Possible causes of a gap.
+const GAP_CAUSES: &str = "the seller lacks them, the node has pruned their proofs, or another copy \
+                          of this directory bought them";
+
 /// A purchase with an open channel. Other commands can use its key.
 pub(crate) struct Purchase {
     pub(crate) stream: StreamPurchase,
-    /// Whether a run that uses up a resumed channel opens the next one. A command ends with its
-    /// released exit code instead, and its next run opens the channel.
-    pub(crate) renews_after_payment: bool,
+    /// Whether a rest that buys no chunk counts as the spending limit, also after a payment. A
+    /// command ends with the code `channel_used` instead.
+    pub(crate) ends_at_limit: bool,
+    /// The channel of the last note.
+    channel: BodyId,
     node: NodeClient,
-    end: Option<EndReason>,
     output: Output,
 }
 
@@ -46,70 +59,61 @@ impl Purchase {
             Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
             None => context.ledger,
         };
+        let (dir, dial) = (args.buyer_dir(offer), BuyerEndpoint::open().await?);
+        let store =
+            spawn_blocking(move || FjallStore::open(&dir)).await.map_err(Failure::failed)?;
+        let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
+        let (records, writer) = (BuyerRecords::new(store.clone()), GroupCommitWriter::start(store));
+        let key = context.key;
         let opened =
-            StreamPurchase::open(offer, budget, &args.buyer_dir(offer), context.key, ledger).await;
+            StreamPurchase::open_with(offer, budget, &records, writer, key, ledger, dial).await;
         context.lock.share().await?;
         let stream = match opened {
             Ok(stream) => stream,
+            Err(MarketError::NoOffer) => return Err(describe_ended_offer(&records, offer, output)),
             Err(error) => return Err(describe_opening_error(error, &context.node).await),
         };
-        output.note(&format!("channel {}", stream.channel()));
-        Ok(Self { stream, renews_after_payment: false, node: context.node, end: None, output })
+        let channel = stream.channel();
+        output.note(&format!("channel {channel}"));
+        Ok(Self { stream, ends_at_limit: false, channel, node: context.node, output })
     }
 
     /// Confirms the previous reading and returns the next one; `None` after a stop or at the
     /// spending limit. A rest that pays a unit but no chunk is a failure. Cancel safe.
     pub(crate) async fn next(&mut self) -> Result<Option<PurchasedReading>, Failure> {
-        loop {
-            if let Some(bought) = self.next_of_channel().await? {
-                return Ok(Some(bought));
-            }
-            match self.end.take() {
-                None | Some(EndReason::Stopped) => {}
-                Some(end @ EndReason::SpendCap { .. }) => self.output.note(&end.to_string()),
-                Some(EndReason::ChainUsed) if self.renew().await? => continue,
-                Some(end) => return Err(from_end(&end)),
-            }
-            return Ok(None);
-        }
-    }
-
-    async fn renew(&mut self) -> Result<bool, Failure> {
-        if self.stream.has_paid() && !self.renews_after_payment {
-            return Ok(false);
-        }
-        match self.stream.renew().await {
-            Ok(true) => {
-                self.output.note(&format!("channel {}", self.stream.channel()));
-                Ok(true)
-            }
-            Ok(false) => Ok(false),
-            Err(error) => Err(describe_opening_error(error, &self.node).await),
-        }
-    }
-
-    async fn next_of_channel(&mut self) -> Result<Option<PurchasedReading>, Failure> {
         while let Some(event) = self.stream.next().await {
-            match event? {
-                PurchaseEvent::Reading(bought) => return Ok(Some(*bought)),
-                PurchaseEvent::Gap { from, to } => self.output.note(&format!(
-                    "gap: chunks {from} to {} are missing: the seller deleted them, or another \
-                     copy of this directory bought them",
-                    to - 1
-                )),
-                PurchaseEvent::Waiting(cause) => self.report_wait(&cause).await,
-                // The loop continues until the received readings are recorded.
-                PurchaseEvent::Ended(end) => self.end = Some(end),
+            if self.channel != self.stream.channel() {
+                self.channel = self.stream.channel();
+                self.output.note(&format!("channel {}", self.channel));
+            }
+            match event {
+                Ok(PurchaseEvent::Reading(bought)) => return Ok(Some(*bought)),
+                Ok(PurchaseEvent::Gap { from, to }) => {
+                    report_gap(self.output, &(from..to), GAP_CAUSES)
+                }
+                Ok(PurchaseEvent::Waiting(cause)) => self.output.note(&format!("waiting: {cause}")),
+                Ok(PurchaseEvent::Ended(end)) => return self.handle_end(end).await.map(|()| None),
+                Err(MarketError::NoOffer) => {
+                    let (records, offer) = (self.stream.records(), self.stream.listing().id);
+                    return Err(describe_ended_offer(records, offer, self.output));
+                }
+                Err(error) => return Err(describe_opening_error(error, &self.node).await),
             }
         }
         Ok(None)
     }
 
-    async fn report_wait(&self, cause: &str) {
-        self.output.note(&format!("waiting: {cause}"));
-        if is_unlisted(&self.node, self.stream.listing().id).await {
-            self.output.note("the offer has ended; `weft balance` shows when the deposit returns");
+    async fn handle_end(&mut self, end: EndReason) -> Result<(), Failure> {
+        match end {
+            EndReason::Stopped => {}
+            EndReason::SpendCap { .. } => self.output.note(&end.to_string()),
+            EndReason::ChainUsed if self.ends_at_limit || !self.stream.has_paid() => {
+                self.stream.renew().await?;
+                return Err(from_end(&end));
+            }
+            _ => return Err(from_end(&end)),
         }
+        Ok(())
     }
 }
 
@@ -130,8 +134,11 @@ async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Failur
             if code == "small_deposit"
     );
     let failure = Failure::from(error);
+    if !is_small {
+        return failure;
+    }
     match params_in_force(node).await {
-        Ok(params) if is_small => failure.next(format!(
+        Ok(params) => failure.next(format!(
             "raise --max to at least {}, the minimum deposit of a channel, plus the amount already \
              spent on this offer",
             params.dust

@@ -53,6 +53,7 @@ mod gateway;
 mod join;
 mod keys;
 mod market;
+mod market_restore;
 mod money;
 mod network;
 mod open_files;

@@ -57,6 +57,13 @@ impl NodeClient {
         let answer: Answer = self.json(&["v1", "accounts", address, "channels"], &query).await?;
         Ok(MarketPage { items: answer.channels, next: answer.next })
     }
+
+    /// Returns the index of the oldest commit that the node keeps; 1 for a complete history.
+    #[cfg(feature = "market")]
+    pub(crate) async fn lowest_commit(&self) -> Result<u64, ClientError> {
+        let status: serde_json::Value = self.json(&["v1", "status"], &[]).await?;
+        Ok(status.pointer("/finality/lowest").and_then(serde_json::Value::as_u64).unwrap_or(1))
+    }
 }
 
 pub(super) fn paging(after: Option<&str>, limit: u16) -> Vec<(&'static str, String)> {

@@ -4,7 +4,13 @@
 //! of the account's current key. With [`HttpLedger::proving`], batches are also verified against
 //! the committee, so that a dishonest node cannot make a buyer pay for a batch that does not exist.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use tokio::time::{Instant, sleep};
 use weft_core::{
@@ -13,16 +19,17 @@ use weft_core::{
     digest::BodyId,
     epoch::Trust,
     genesis::Genesis,
-    market::objects::Listing,
+    market::objects::{Channel, Listing},
     time::Time,
-    tx::{Data, NetworkId, Payload, SealedBody, Transaction},
+    tx::{Data, NetworkId, Offer, Payload, SealedBody, Transaction},
+    units::{Amount, Sequence},
 };
 use weft_market::{
     drive::{Ledger, LedgerError, LedgerFuture},
     ledger::OpenChannel,
 };
 
-use super::{convert, prove::BatchProver};
+use super::{convert, history, prove::BatchProver};
 use crate::host::{ClientError, FinalOutcome, NodeClient, Poster, machine_time};
 
 /// Timeout for a final outcome.
@@ -31,6 +38,9 @@ const FINAL_TIME: Duration = Duration::from_secs(60);
 /// Interval and time limit of polls for a new commit.
 const COMMIT_POLL: Duration = Duration::from_millis(500);
 const COMMIT_TIME: Duration = Duration::from_secs(5);
+
+/// Number of offers or channels per request.
+const PAGE: u16 = 1_000;
 
 /// Ledger interface over HTTP, for the account of a poster.
 #[derive(Clone)]
@@ -41,6 +51,8 @@ pub struct HttpLedger {
     /// Committee that must certify batches; `None` to trust the node.
     prover: Option<Arc<BatchProver>>,
     guard: Option<Arc<dyn SealGuard>>,
+    /// Highest commit index that a node has reported.
+    newest_commit: Arc<AtomicU64>,
 }
 
 /// Code around each signature of an [`HttpLedger`], such as a lock of a key that programs share.
@@ -57,7 +69,7 @@ impl HttpLedger {
     /// Reads from `node` and posts through `poster`.
     pub async fn open(node: NodeClient, poster: Arc<Poster>) -> Result<Self, ClientError> {
         let kind = node.tips().await?.kind;
-        Ok(Self { node, poster, kind, prover: None, guard: None })
+        Ok(Self { node, poster, kind, prover: None, guard: None, newest_commit: Arc::default() })
     }
 
     /// Requires a proof by the committee of `genesis` for each batch, instead of trusting the node.
@@ -89,8 +101,48 @@ impl HttpLedger {
         &self.node
     }
 
+    /// Lists the offers of the account for `stream`.
+    pub(super) async fn own_listings(&self, stream: &str) -> Result<Vec<Listing>, ClientError> {
+        let page = self.node.offers(None, PAGE, Some(stream), Some(&self.poster.address())).await?;
+        page.items.into_iter().map(|shown| convert::listing(shown, self.kind)).collect()
+    }
+
+    /// Looks up an object of the ledger. Its absence counts only at a node that is not behind, as
+    /// one with a replaced store is at first.
+    async fn look_up<T, F>(&self, request: impl Fn() -> F) -> Result<Option<T>, LedgerError>
+    where
+        F: Future<Output = Result<T, ClientError>>,
+    {
+        if let Some(found) = found_or_none(request().await)? {
+            return Ok(Some(found));
+        }
+        let seen = self.newest_commit.load(Ordering::Relaxed);
+        let status = self.node.status().await.map_err(ledger_error)?;
+        if history::is_syncing(&status) || status.finality.committed < seen {
+            return Err(history::behind(&self.node));
+        }
+        found_or_none(request().await)
+    }
+
+    async fn own_channels(&self, offer: BodyId) -> Result<Vec<Channel>, ClientError> {
+        let (address, mut after, mut channels) = (self.poster.address(), None, Vec::new());
+        loop {
+            let page = self.node.channels(&address, after.as_deref(), PAGE).await?;
+            let is_last = page.items.len() < PAGE.into();
+            for shown in page.items {
+                if shown.terms.offer == offer && shown.payer == address {
+                    channels.extend(convert::channel(shown, self.kind)?);
+                }
+            }
+            if is_last {
+                return Ok(channels);
+            }
+            after = Some(page.next);
+        }
+    }
+
     async fn find_channel(&self, id: BodyId) -> Result<Option<Box<OpenChannel>>, LedgerError> {
-        let Some(shown) = found_or_none(self.node.channel(id).await)? else { return Ok(None) };
+        let Some(shown) = self.look_up(|| self.node.channel(id)).await? else { return Ok(None) };
         let account = self.node.account(&shown.payer).await.map_err(ledger_error)?;
         let Some(channel) = convert::channel(shown, self.kind).map_err(ledger_error)? else {
             return Ok(None);
@@ -119,6 +171,7 @@ impl HttpLedger {
         let end = Instant::now() + COMMIT_TIME;
         loop {
             let status = self.node.status().await.map_err(ledger_error)?;
+            self.newest_commit.fetch_max(status.finality.committed, Ordering::Relaxed);
             let time = Time::from_millis(status.finality.time);
             if time != last || Instant::now() >= end {
                 return Ok(time);
@@ -139,6 +192,11 @@ impl Ledger for HttpLedger {
 
     fn seal(&self, payload: Payload) -> LedgerFuture<'_, SealedBody> {
         Box::pin(async move {
+            // Another purchase may have used the key since this one opened its first channel.
+            if matches!(payload, Payload::ChannelOpen(_) | Payload::ChannelTopUp(_)) {
+                let account = self.node.account(&self.poster.address()).await;
+                self.poster.count_from(Sequence(account.map_err(ledger_error)?.next)).await;
+            }
             let sealed = self.poster.seal_draft(|builder, sequence| {
                 let draft = builder.payload(sequence, payload.clone())?;
                 Ok(draft.time(machine_time()))
@@ -173,7 +231,9 @@ impl Ledger for HttpLedger {
 
     fn listing(&self, offer: BodyId) -> LedgerFuture<'_, Option<Listing>> {
         Box::pin(async move {
-            let Some(shown) = found_or_none(self.node.offer(offer).await)? else { return Ok(None) };
+            let Some(shown) = self.look_up(|| self.node.offer(offer)).await? else {
+                return Ok(None);
+            };
             convert::listing(shown, self.kind).map(Some).map_err(ledger_error)
         })
     }
@@ -192,6 +252,33 @@ impl Ledger for HttpLedger {
 
     fn committed(&self, last: Time) -> LedgerFuture<'_, Time> {
         Box::pin(self.next_commit(last))
+    }
+
+    fn deposit_min(&self) -> LedgerFuture<'_, Amount> {
+        Box::pin(async move {
+            match found_or_none(self.node.network().await)? {
+                Some(network) => Ok(network.config.decoded().params.dust),
+                // A node of protocol 1 has no such route.
+                None => Ok(self.node.genesis().await.map_err(ledger_error)?.params.dust),
+            }
+        })
+    }
+
+    fn channels_for(&self, offer: BodyId) -> LedgerFuture<'_, Vec<Channel>> {
+        Box::pin(async move { self.own_channels(offer).await.map_err(ledger_error) })
+    }
+
+    fn settled_ticks(&self, channel: BodyId) -> LedgerFuture<'_, Option<u32>> {
+        Box::pin(async move {
+            Ok(found_or_none(self.node.channel(channel).await)?.map(|shown| shown.claimed))
+        })
+    }
+
+    fn first_unpruned<'a>(&'a self, offer: &'a Offer, from: u64) -> LedgerFuture<'a, u64> {
+        let source = offer.source.text(self.kind);
+        Box::pin(async move {
+            history::first_unpruned(&self.node, &source, offer.stream.as_str(), from).await
+        })
     }
 }
 

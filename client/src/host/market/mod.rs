@@ -3,7 +3,10 @@
 //! ```text
 //!  sell      a stream of readings -> an offer, chunks on the ledger, buyers served
 //!  buy       an offer and a budget -> readings, each verified against the ledger
+//!  restart   the chunk and the offer at which a seller continues
+//!  renewal   the channel and the chunk at which a buyer continues
 //!  ledger    ledger interface of both
+//!  history   lookups whose answer depends on the history that a node has
 //!  prove     proofs of batches by the committee
 //!  endpoint  sockets
 //!  access    ledger state for the readers of private streams
@@ -15,14 +18,20 @@
 //! Left out on purpose: choosing offers, and encryption of stored keys.
 
 mod access;
+mod budget;
 mod buy;
 mod claims;
 mod convert;
 mod endpoint;
+mod history;
 mod ledger;
 mod prove;
+mod renewal;
+mod restart;
+mod sample;
 mod sell;
 
+use tokio::task::spawn_blocking;
 use weft_core::tx::Payload;
 use weft_market::{
     buyer::EndReason,
@@ -38,18 +47,22 @@ use super::{ClientError, PostError};
 
 pub use self::{
     access::ledger_view,
-    buy::{Budget, PurchaseEvent, PurchasedReading, StreamPurchase, sample},
+    budget::{Budget, PurchaseEvent, PurchasedReading},
+    buy::StreamPurchase,
     claims::{ClaimResult, claim, close},
     endpoint::{BuyerEndpoint, SellerEndpoint},
     ledger::{HttpLedger, SealGuard},
     prove::BatchProver,
+    restart::SaleStart,
+    sample::sample,
     sell::{SaleSettings, StreamSale},
 };
 
 // Earlier names, which programs may still use.
 #[doc(hidden)]
 pub use self::{
-    buy::{PurchaseEvent as Progress, PurchasedReading as Bought, StreamPurchase as Buying},
+    budget::{PurchaseEvent as Progress, PurchasedReading as Bought},
+    buy::StreamPurchase as Buying,
     claims::ClaimResult as Claimed,
     endpoint::{BuyerEndpoint as Caller, SellerEndpoint as Counter},
     sell::{SaleSettings as Sale, StreamSale as Selling},
@@ -112,6 +125,15 @@ pub async fn post(ledger: &HttpLedger, payload: Payload) -> Result<(), MarketErr
     let sealed = ledger.seal(payload).await?;
     ledger.send(&sealed).await?;
     Ok(ledger.finish(sealed.body.id()).await?)
+}
+
+/// Runs blocking `work` on a copy of `records`.
+async fn blocking<R: Clone + Send + 'static, T: Send + 'static>(
+    records: &R,
+    work: impl FnOnce(R) -> Result<T, StoreError> + Send + 'static,
+) -> Result<T, MarketError> {
+    let records = records.clone();
+    Ok(spawn_blocking(move || work(records)).await.map_err(|_| OpenError::Stopping)??)
 }
 
 /// Returns 32 random bytes for a key.

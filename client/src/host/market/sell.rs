@@ -3,10 +3,7 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt as _};
-use tokio::{
-    sync::broadcast,
-    task::{JoinHandle, spawn_blocking},
-};
+use tokio::{sync::broadcast, task::JoinHandle};
 use weft_core::{
     digest::BodyId,
     keys::HostVerifier,
@@ -20,14 +17,17 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    drive::{Ledger, SellerService, SellerServiceError, SellerServiceEvent, SellerServiceSettings},
+    drive::{Ledger, SellerService, SellerServiceEvent, SellerServiceSettings},
     seal::ChunkLimits,
     seller::{Limits, Revenue},
-    store::{FjallStore, SellerRecords, StoreError},
+    store::{FjallStore, SellerRecords},
 };
 use weft_net::{AlpnEndpoint, AlpnListener};
 
-use super::{HttpLedger, MarketError, SellerEndpoint, post};
+use super::{
+    HttpLedger, MarketError, SellerEndpoint, blocking, post,
+    restart::{SaleStart, find_start, keep_recording, record_sequences},
+};
 use crate::host::machine_time;
 
 /// Settings of an offer.
@@ -101,14 +101,18 @@ pub struct StreamSale {
     ledger: Arc<HttpLedger>,
     listing: Listing,
     is_blinded: bool,
+    start: SaleStart,
+    records: SellerRecords,
     acceptor: JoinHandle<()>,
+    recorder: Option<JoinHandle<()>>,
     /// Socket, closed with the service.
     _door: Option<AlpnEndpoint>,
 }
 
 impl StreamSale {
     /// Starts selling with the store in the directory `dir`, and accepts buyers at `endpoint`. An
-    /// earlier offer is reused if its terms are equal. Otherwise a new offer replaces it.
+    /// earlier offer is reused if its terms are equal. Otherwise a new offer replaces it. The
+    /// chunks continue above those of each earlier run, also if `dir` is an older copy.
     pub async fn open(
         sale: SaleSettings,
         dir: &Path,
@@ -116,18 +120,21 @@ impl StreamSale {
         ledger: Arc<HttpLedger>,
     ) -> Result<Self, MarketError> {
         let offer = sale.offer(&ledger, &endpoint)?;
-        let (dir, fresh) = (dir.to_owned(), super::random_secret()?);
-        let stream = offer.stream.clone();
-        let opened = blocking(move || {
+        let (stream, fresh) = (offer.stream.clone(), super::random_secret()?);
+        let dir = dir.to_owned();
+        let opened = blocking(&dir, move |dir| {
             let records = SellerRecords::new(Arc::new(FjallStore::open(&dir)?));
             let secret = records.open(&stream, fresh)?;
             let offer = records.offer()?;
             Ok((records, secret, offer))
         });
         let (records, secret, before) = opened.await?;
+        let listed = ledger.own_listings(&sale.stream).await?;
+        let mut start = find_start(&ledger, &records, &offer, &listed).await?;
         let listing = ensure_listed(&ledger, &records, before, offer, sale.cut).await?;
-        let stored = records.clone();
-        let is_blinded = blocking(move || stored.blinded_from()).await?.is_some();
+        let others = ledger.own_listings(&sale.stream).await?.into_iter().map(|other| other.id);
+        start.other_offers = others.filter(|other| *other != listing.id).collect();
+        let is_blinded = blocking(&records, |records| records.blinded_from()).await?.is_some();
         let settings = SellerServiceSettings {
             level: sale.level,
             retention_bytes: sale.retention_bytes,
@@ -136,10 +143,19 @@ impl StreamSale {
         };
         let driver: Arc<dyn Ledger> = ledger.clone();
         let service =
-            SellerService::open(settings, secret, records, driver, Arc::new(HostVerifier)).await?;
+            SellerService::open(settings, secret, records.clone(), driver, Arc::new(HostVerifier))
+                .await?;
         let service = Arc::new(service);
         let acceptor = tokio::spawn(accept_buyers(endpoint.guests, service.clone()));
-        Ok(Self { service, ledger, listing, is_blinded, acceptor, _door: endpoint.door })
+        let recorder =
+            start.is_certain.then(|| tokio::spawn(keep_recording(ledger.clone(), records.clone())));
+        let _door = endpoint.door;
+        Ok(Self { service, ledger, listing, is_blinded, start, records, acceptor, recorder, _door })
+    }
+
+    /// Returns the findings at the start, such as chunks that a restored directory lacks.
+    pub const fn start(&self) -> &SaleStart {
+        &self.start
     }
 
     /// Returns the offer as listed on the ledger.
@@ -198,13 +214,18 @@ impl StreamSale {
     /// Notifies all buyers, claims their payments, and waits for the ledger for at most 30 s.
     pub async fn stop(self) -> Result<(), MarketError> {
         self.acceptor.abort();
-        Ok(self.service.stop().await?)
+        self.service.stop().await?;
+        if self.start.is_certain {
+            record_sequences(&self.ledger, &self.records).await;
+        }
+        Ok(())
     }
 }
 
 impl Drop for StreamSale {
     fn drop(&mut self) {
         self.acceptor.abort();
+        self.recorder.iter().for_each(JoinHandle::abort);
     }
 }
 
@@ -229,39 +250,57 @@ async fn ensure_listed(
     let is_single = requested.unit == Unit::Reading && cut.count == 1;
     let offer =
         Offer { unit: if is_single { Unit::Chunk } else { requested.unit }, ..requested.clone() };
-    let stored = records.clone();
     // With blinding, single readings would cost two ticks under the requested terms.
-    let was_blinded = blocking(move || stored.blinded_from()).await?.is_some();
-    let stored = records.clone();
-    let start_blinding = blocking(move || stored.start_blinding());
-    if let Some(before) = &before {
-        // The earlier offer may be unsent, listed or expired. Sending it again is idempotent.
-        let id = before.body.id();
-        let sent = async {
-            ledger.send(before).await?;
-            ledger.finish(id).await
-        };
-        if sent.await.is_ok()
-            && let Some(listing) = ledger.listing(id).await?
+    let was_blinded = blocking(records, |records| records.blinded_from()).await?.is_some();
+    let start_blinding = blocking(records, |records| records.start_blinding());
+    if let Some(before) = &before
+        && let Some(listing) = find_stored_offer(ledger, before).await?
+    {
+        if is_same(&listing.offer, &offer) || (!was_blinded && is_same(&listing.offer, &requested))
         {
-            if is_same(&listing.offer, &offer)
-                || (!was_blinded && is_same(&listing.offer, &requested))
-            {
-                if matches!(listing.offer.unit, Unit::Chunk | Unit::Minute) {
-                    start_blinding.await?;
-                }
-                return Ok(listing);
+            if matches!(listing.offer.unit, Unit::Chunk | Unit::Minute) {
+                start_blinding.await?;
             }
-            post(ledger, Payload::OfferEnd(OfferEnd { offer: id })).await?;
+            return Ok(listing);
         }
+        post(ledger, Payload::OfferEnd(OfferEnd { offer: listing.id })).await?;
     }
     start_blinding.await?;
+    // A newer copy of the directory may have listed these terms, which include the endpoint.
+    let listed = ledger.own_listings(offer.stream.as_str()).await?.into_iter();
+    let mut listed = listed.filter(|listing| !listing.is_over(machine_time()));
+    if let Some(listing) = listed.find(|listing| is_same(&listing.offer, &offer)) {
+        return Ok(listing);
+    }
     let sealed = ledger.seal(Payload::Offer(offer)).await?;
-    let (records, written) = (records.clone(), sealed.clone());
-    blocking(move || records.put_offer(&written)).await?;
+    let written = sealed.clone();
+    blocking(records, move |records| records.put_offer(&written)).await?;
     ledger.send(&sealed).await?;
     ledger.finish(sealed.body.id()).await?;
     ledger.listing(sealed.body.id()).await?.ok_or(MarketError::NoOffer)
+}
+
+/// Looks up the offer of an earlier run; `None` if it has ended or expired. An offer that is not
+/// listed may be unsent, and sending it again is idempotent.
+async fn find_stored_offer(
+    ledger: &HttpLedger,
+    sealed: &SealedBody,
+) -> Result<Option<Listing>, MarketError> {
+    let id = sealed.body.id();
+    if matches!(&sealed.body.payload, Payload::Offer(offer) if offer.expiry < machine_time()) {
+        return Ok(None);
+    }
+    if let Some(listing) = ledger.listing(id).await? {
+        return Ok(Some(listing));
+    }
+    let sent = async {
+        ledger.send(sealed).await?;
+        ledger.finish(id).await
+    };
+    match sent.await {
+        Err(error) if error.is_passing() => Err(error.into()),
+        _ => Ok(ledger.listing(id).await?),
+    }
 }
 
 /// Whether two offers have the same terms, apart from their expiry.
@@ -271,10 +310,4 @@ fn is_same(listed: &Offer, new: &Offer) -> bool {
 
 fn span(time: Duration) -> Span {
     Span::from_millis(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
-) -> Result<T, MarketError> {
-    Ok(spawn_blocking(work).await.map_err(|_| SellerServiceError::Closed)??)
 }

@@ -39,8 +39,9 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) struct Args {
     /// Id of the offer, as shown by `weft market list`
     offer: ShortId,
-    /// Maximum amount to spend on this offer, in base units, over all runs in one directory. It is
-    /// deposited, so it must reach the minimum balance of an account: 1000 on `weft dev`
+    /// Maximum amount to spend on this offer, in base units, over all runs in one directory. The
+    /// unspent part is deposited, so it must reach the minimum balance of an account: 1000 on `weft
+    /// dev`
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
     max: u64,
     /// Most that you can lose to a dishonest seller, in base units [default: price of one chunk]
@@ -50,7 +51,8 @@ pub(crate) struct Args {
     /// per reading (message)
     #[arg(long, value_name = "LEVEL", default_value = "gateway", value_parser = parse_level)]
     level: SealLevel,
-    /// First chunk to buy, if the seller still has it [default: the next one, or resume]
+    /// First chunk to buy, if the seller still has it [default: where this directory stopped, or
+    /// the next one]
     #[arg(long, value_name = "CHUNK")]
     from: Option<u64>,
     /// Stop after this number of readings. If the last chunk has more, the next run prints the

@@ -4,18 +4,23 @@ use std::time::Duration;
 
 use serde_json::json;
 use tokio::time::sleep;
-use weft_client::host::{ListedOffer, NodeClient, market::post};
+use weft_client::host::{
+    ListedOffer, NodeClient,
+    market::{HttpLedger, post},
+};
 use weft_core::{
     market::objects::Listing,
+    time::Time,
     tx::{OfferEnd, Payload},
     units::Amount,
 };
+use weft_market::drive::Ledger as _;
 
 use crate::{
     args::id::{IdKind, ShortId},
     devices::{PAGE, for_each},
     failure::{Exit, Failure},
-    market::{context::ContextArgs, is_unlisted},
+    market::context::ContextArgs,
     output::Output,
     print::money::grouped,
 };
@@ -46,17 +51,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Waits until a transaction has ended the offer. After an expiry, open channels continue.
-pub(super) async fn wait_for_end(node: &NodeClient, listing: &Listing) {
+/// Waits until the offer is no longer listed. Returns whether it has expired; otherwise a
+/// transaction has ended it.
+pub(super) async fn wait_for_end(ledger: &HttpLedger, listing: &Listing) -> bool {
     loop {
         sleep(POLL_PAUSE).await;
-        if is_unlisted(node, listing.id).await
-            && node
-                .commit(None)
-                .await
-                .is_ok_and(|commit| commit.time <= listing.offer.expiry.as_millis())
+        if let Ok(None) = ledger.listing(listing.id).await
+            && let Ok(time) = ledger.committed(Time::ZERO).await
         {
-            return;
+            return listing.is_over(time);
         }
     }
 }

@@ -13,6 +13,7 @@ mod list;
 mod private_source;
 mod reading_row;
 mod revenue;
+mod sale_notes;
 mod sample;
 mod sell;
 mod source_choice;

@@ -1,18 +1,20 @@
 //! Private source: the stored and the new readings of a private stream, for a seller.
 //!
 //! Invariant: each reading is sold once, also across crashes. The cursor may lag, because a start
-//! adds the readings of the chunks that the seller stored after the cursor.
+//! adds the readings of the chunks that the seller stored after the cursor. After a gap in the
+//! source or in the seller's chunks, the times of the readings replace that count.
 
 use std::{
     cell::RefCell,
     collections::VecDeque,
-    fs, mem,
+    fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::market::{MarketError, StreamSale};
+use weft_client::host::market::{MarketError, SaleStart, StreamSale};
+use weft_core::time::Time;
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
 
 use crate::{
@@ -30,6 +32,8 @@ pub(super) struct PrivateSource {
     access: StreamAccess,
     file: PathBuf,
     progress: RefCell<Progress>,
+    /// Time of the latest reading in the seller's chunks.
+    latest: Time,
 }
 
 /// Position in the private stream: after `skip` readings from the start of `chunk`.
@@ -46,6 +50,32 @@ struct Cursor {
     source: String,
     sold: u64,
     position: Position,
+    /// Chunks that a restored seller lacks contain the next readings up to this time, in ms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lost_until: Option<u64>,
+}
+
+/// Recognises the sold readings at the start of the source.
+struct SoldReadings {
+    /// Number of sold readings that are still to come.
+    count: u64,
+    latest: Time,
+    lost_until: Option<Time>,
+}
+
+impl SoldReadings {
+    /// `has_gap`: earlier chunks of the source are missing, and with them some of `count`.
+    fn is_sold(&mut self, has_gap: bool, time: Time) -> bool {
+        if has_gap && time > self.latest {
+            self.count = 0;
+        }
+        if self.count > 0 {
+            self.count -= 1;
+            return true;
+        }
+        self.lost_until.take_if(|until| time > *until);
+        self.lost_until.is_some()
+    }
 }
 
 struct Progress {
@@ -53,8 +83,6 @@ struct Progress {
     /// The position after each reading that the seller has not reported yet. The seller's queue
     /// limits their number. `None` after a missed report.
     pending: Option<VecDeque<Position>>,
-    /// The chunk after the last gap of the private stream.
-    gap_end: u64,
 }
 
 /// The file of the cursor for the records in `dir`.
@@ -76,20 +104,27 @@ impl PrivateSource {
         let (file, source) =
             (cursor_file(dir), format!("{}/{}/{stream}", device.id.first_key(), device.generation));
         let stored = stored_readings(dir).map_err(MarketError::from)?;
-        let sold = stored.last().map_or(0, |(chunk, _)| chunk + 1);
-        let earlier = load(&file)?.filter(|cursor| cursor.source == source && cursor.sold <= sold);
+        let sold = stored.last().map_or(0, |last| last.chunk + 1);
+        // The cursor is ahead of the stored chunks after skipped numbers.
+        let earlier = load(&file)?.filter(|cursor| cursor.source == source && sold > 0);
+        let lost_until = earlier.as_ref().and_then(|cursor| cursor.lost_until);
         let position =
             earlier.map_or_else(Position::default, |Cursor { sold, position, .. }| {
-                let later =
-                    stored.iter().filter(|(chunk, _)| *chunk >= sold).map(|(_, count)| count);
+                let later = stored.iter().filter(|one| one.chunk >= sold).map(|one| one.count);
                 Position { skip: position.skip + later.sum::<u64>(), ..position }
             });
-        let progress = Progress {
-            cursor: Cursor { source, sold, position },
-            pending: Some(VecDeque::new()),
-            gap_end: 0,
-        };
-        Ok(Self { access, file, progress: RefCell::new(progress) })
+        let cursor = Cursor { source, sold, position, lost_until };
+        let progress = RefCell::new(Progress { cursor, pending: Some(VecDeque::new()) });
+        let latest = stored.iter().map(|one| one.last).max().unwrap_or_default();
+        Ok(Self { access, file, progress, latest })
+    }
+
+    /// Moves the cursor over the chunks that the seller has skipped at its start.
+    pub(super) fn continue_at(&self, start: &SaleStart) -> Result<(), Failure> {
+        let cursor = &mut self.progress.borrow_mut().cursor;
+        cursor.sold = start.next;
+        cursor.lost_until = start.sealed_until.map(Time::as_millis).or(cursor.lost_until);
+        self.save(cursor)
     }
 
     /// Fails unless the gateway releases the stream, so that no bond is locked for nothing.
@@ -107,17 +142,15 @@ impl PrivateSource {
         mut reader: ChunkReader<'_>,
         sale: &StreamSale,
     ) -> Result<(), Failure> {
-        let mut sold = self.progress.borrow().cursor.position.skip;
+        let Cursor { position, lost_until, .. } = self.progress.borrow().cursor;
+        let mut sold = SoldReadings {
+            count: position.skip,
+            latest: self.latest,
+            lost_until: lost_until.map(Time::from_millis),
+        };
         while let Some((posted, readings)) = reader.next().await? {
-            if mem::replace(&mut self.progress.borrow_mut().gap_end, reader.gap_end)
-                < reader.gap_end
-            {
-                // The sold readings that remain to be skipped were in the gap.
-                sold = 0;
-            }
             for (skip, opened) in (1..).zip(readings) {
-                if sold > 0 {
-                    sold -= 1;
+                if sold.is_sold(reader.gap_end > 0, opened.reading.time) {
                     continue;
                 }
                 if let Some(pending) = &mut self.progress.borrow_mut().pending {
@@ -131,19 +164,19 @@ impl PrivateSource {
 
     /// Moves the cursor over a chunk that is for sale.
     pub(super) fn handle_published(&self, chunk: u64, readings: u16) -> Result<(), Failure> {
-        let Progress { cursor, pending, gap_end } = &mut *self.progress.borrow_mut();
+        let Progress { cursor, pending } = &mut *self.progress.borrow_mut();
         if chunk > cursor.sold {
             *pending = None;
         }
         let Some(pending) = pending.as_mut().filter(|_| chunk == cursor.sold) else {
             return Ok(());
         };
-        // A start cannot count readings across a gap, so the cursor does not lag there.
-        let is_due = cursor.position.chunk < *gap_end;
         cursor.position =
             pending.drain(..usize::from(readings)).next_back().unwrap_or(cursor.position);
         cursor.sold += 1;
-        if is_due || cursor.sold.is_multiple_of(CURSOR_PERIOD) { self.save(cursor) } else { Ok(()) }
+        let is_due =
+            cursor.lost_until.take().is_some() || cursor.sold.is_multiple_of(CURSOR_PERIOD);
+        if is_due { self.save(cursor) } else { Ok(()) }
     }
 
     fn save(&self, cursor: &Cursor) -> Result<(), Failure> {
@@ -162,8 +195,15 @@ fn load(file: &Path) -> Result<Option<Cursor>, Failure> {
     })
 }
 
-/// Each stored chunk of the seller, with its number of readings apart from the blinding.
-fn stored_readings(dir: &Path) -> Result<Vec<(u64, u64)>, StoreError> {
+/// A stored chunk of the seller.
+struct StoredReadings {
+    chunk: u64,
+    /// Number of readings apart from the blinding.
+    count: u64,
+    last: Time,
+}
+
+fn stored_readings(dir: &Path) -> Result<Vec<StoredReadings>, StoreError> {
     if !dir.exists() {
         return Ok(Vec::new());
     }
@@ -171,7 +211,10 @@ fn stored_readings(dir: &Path) -> Result<Vec<(u64, u64)>, StoreError> {
     let blinded_from = records.blinded_from()?.unwrap_or(u64::MAX);
     let batches = records.chunks()?.into_iter().map(|stored| stored.batch);
     Ok(batches
-        .map(|one| (one.chunk, one.count.saturating_sub((one.chunk >= blinded_from).into()).into()))
+        .map(|one| {
+            let count = one.count.saturating_sub((one.chunk >= blinded_from).into()).into();
+            StoredReadings { chunk: one.chunk, count, last: one.last }
+        })
         .collect())
 }
 
@@ -180,9 +223,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_sold_readings_are_skipped_after_a_gap() {
+        // Three readings are sold, the last one at time 3.
+        let unsold = |has_gap: bool, lost_until: Option<u64>, times: &[u64]| {
+            let (latest, lost_until) = (Time::from_millis(3), lost_until.map(Time::from_millis));
+            let mut sold = SoldReadings { count: 3, latest, lost_until };
+            let times = times.iter().copied();
+            times.filter(|ms| !sold.is_sold(has_gap, Time::from_millis(*ms))).collect::<Vec<_>>()
+        };
+        assert_eq!(unsold(false, None, &[1, 2, 3, 0, 4]), [0, 4]);
+        assert_eq!(unsold(true, None, &[3, 4, 2]), [4, 2]);
+        assert_eq!(unsold(true, None, &[8, 9]), [8, 9]);
+        assert_eq!(unsold(false, Some(5), &[1, 2, 3, 4, 5, 6, 2]), [6, 2]);
+    }
+
+    #[test]
     fn the_sample_of_version_1_is_read() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files/sell.source.json");
-        let Cursor { source, sold, position } = load(file.as_ref()).unwrap().unwrap();
+        let Cursor { source, sold, position, .. } = load(file.as_ref()).unwrap().unwrap();
         assert!(source.ends_with("/1/van-4/air"));
         assert_eq!((sold, position), (3, Position { chunk: 0, skip: 3 }));
     }

@@ -21,7 +21,12 @@ use weft_core::{
 };
 use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
 
-use super::{end::wait_for_end, private_source::PrivateSource, source_choice::StreamArgs};
+use super::{
+    end::wait_for_end,
+    private_source::PrivateSource,
+    sale_notes::{report_end, report_start},
+    source_choice::StreamArgs,
+};
 use crate::{
     failure::Failure,
     import::{guess, parse_content_type, source, telemetry::Gauges},
@@ -101,7 +106,8 @@ pub(crate) struct Args {
     /// Public addresses of this seller, if they differ from --listen; up to four, comma-separated
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     advertise: Vec<SocketAddr>,
-    /// Lifetime of the offer, in days: 1 to 365
+    /// Lifetime of the offer, in days: 1 to 365. The command then ends, and its next run lists a
+    /// new offer
     #[arg(
         long,
         value_name = "DAYS",
@@ -109,7 +115,8 @@ pub(crate) struct Args {
         value_parser = value_parser!(u16).range(1..=i64::from(DAYS_MAX)),
     )]
     days: u16,
-    /// Maximum size of stored chunks for buyers of older readings, in MiB
+    /// Maximum size of stored chunks for buyers of older readings, in MiB. At most the newest
+    /// 65,536 chunks are kept
     #[arg(long, value_name = "MIB", default_value_t = 1024)]
     keep: u32,
     /// End the offer when the command exits, instead of after --days. The end of an offer refunds
@@ -150,6 +157,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     )
     .await?;
     context.lock.share().await?;
+    report_start(sale.start(), output);
+    private.map(|source| source.continue_at(sale.start())).transpose()?;
     show_offer(&sale, private.is_some(), output)?;
     let publishing = async {
         match private.zip(reader) {
@@ -159,11 +168,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     let (served, has_ended) = tokio::select! {
         served = serve(&sale, publishing, private, output) => (served, false),
-        () = wait_for_end(&context.node, sale.listing()) => (Ok(()), true),
+        has_expired = wait_for_end(&context.ledger, sale.listing()) => {
+            (report_end(sale.listing(), has_expired, output), true)
+        }
     };
-    if has_ended {
-        output.note("the offer has ended");
-    } else if args.once {
+    if args.once && !has_ended {
         sale.end_offer().await?;
     }
     let revenue = sale.revenue().await?;

@@ -189,7 +189,7 @@ impl Purchases {
                 Some(Ok(Progress::Waiting(cause))) => PurchaseEvent::Note(cause.into()),
                 Some(Ok(Progress::Gap { from, to })) => {
                     let last = to.saturating_sub(1);
-                    PurchaseEvent::Note(format!("the seller lacks chunks {from} to {last}").into())
+                    PurchaseEvent::Note(format!("gap: chunks {from} to {last} are missing").into())
                 }
             };
             if sender.send(event).is_err() && !is_stopping {

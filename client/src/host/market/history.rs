@@ -1,0 +1,133 @@
+//! Batches in the history of a node: the oldest one for a buyer, the newest one for a seller.
+//!
+//! Invariant: a batch that a node lacks counts as never posted only if that node is up to date and
+//! has all history.
+
+use std::{ops::Range, time::Duration};
+
+use tokio::time::{Instant, sleep};
+use weft_core::{codec::Decode as _, market::batch::SealedBatch, time::Time, tx::ContentType};
+use weft_market::drive::LedgerError;
+
+use super::ledger::ledger_error;
+use crate::host::{BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Status, machine_time};
+
+/// Number of transactions per request.
+const PAGE: u16 = 1_000;
+
+/// Maximum number of requests in a search for the newest batch. Older sequences count as unknown.
+const PAGES_MAX: usize = 64;
+
+/// Interval and time limit of polls for a recent commit.
+pub(super) const POLL: Duration = Duration::from_millis(200);
+const CATCH_UP_TIME: Duration = Duration::from_secs(10);
+
+/// State of a node's history.
+pub(super) struct Coverage {
+    /// Whether the node has the commits up to the requested time.
+    pub(super) is_current: bool,
+    /// Whether the node has all commits from the first one on.
+    pub(super) is_complete: bool,
+}
+
+impl Coverage {
+    /// Waits for a limited time until the node has a commit at or after `time`.
+    pub(super) async fn until(node: &NodeClient, time: Time) -> Result<Self, ClientError> {
+        let end = Instant::now() + CATCH_UP_TIME;
+        loop {
+            let status = node.status().await?;
+            let is_current = !is_syncing(&status) && status.finality.time >= time.as_millis();
+            if is_current || Instant::now() >= end {
+                return Ok(Self { is_current, is_complete: node.lowest_commit().await? <= 1 });
+            }
+            sleep(POLL).await;
+        }
+    }
+}
+
+/// Result of a search for the newest batch among some sequences of an account.
+#[derive(Default)]
+pub(super) struct BatchSearch {
+    pub(super) newest: Option<SealedBatch>,
+    /// Number of searched transactions that the node has shown.
+    pub(super) seen: u64,
+    /// Whether the search ended early, or the node withholds the history.
+    pub(super) is_partial: bool,
+}
+
+/// Searches the `sequences` of the account at `address` for the newest batch of `stream`.
+pub(super) async fn newest_batch(
+    node: &NodeClient,
+    (address, stream): (&str, &str),
+    mut sequences: Range<u64>,
+) -> Result<BatchSearch, ClientError> {
+    let mut search = BatchSearch::default();
+    for _ in 0..PAGES_MAX {
+        if sequences.is_empty() || search.newest.is_some() {
+            return Ok(search);
+        }
+        let start = sequences.end.saturating_sub(PAGE.into()).max(sequences.start);
+        let Some((mut entries, _)) = page(node, address, Cursor(start)).await? else { break };
+        entries.retain(|entry| entry.sequence < sequences.end);
+        search.seen += entries.len() as u64;
+        search.newest = entries.iter().rev().find_map(|entry| batch_of(entry, stream));
+        sequences.end = start;
+    }
+    Ok(BatchSearch { is_partial: true, ..search })
+}
+
+/// Implements [`weft_market::drive::Ledger::first_unpruned`] for the account at `source`.
+pub(super) async fn first_unpruned(
+    node: &NodeClient,
+    source: &str,
+    stream: &str,
+    from: u64,
+) -> Result<u64, LedgerError> {
+    let coverage = Coverage::until(node, machine_time()).await.map_err(ledger_error)?;
+    if coverage.is_complete {
+        return Ok(from);
+    }
+    let mut after = Cursor::START;
+    loop {
+        let Some((entries, next)) = page(node, source, after).await.map_err(ledger_error)? else {
+            return Ok(from);
+        };
+        let mut chunks = entries.iter().filter_map(|entry| Some(batch_of(entry, stream)?.chunk));
+        if let Some(first) = chunks.find(|chunk| *chunk >= from) {
+            return Ok(first);
+        }
+        if next <= after {
+            return if coverage.is_current { Ok(u64::MAX) } else { Err(behind(node)) };
+        }
+        after = next;
+    }
+}
+
+/// Whether the node fetches a snapshot or commits that it has missed.
+pub(super) fn is_syncing(status: &Status) -> bool {
+    status.more.contains_key("sync")
+}
+
+pub(super) fn behind(node: &NodeClient) -> LedgerError {
+    let cause = format!("the node at {} lacks the newest commits; retry later", node.url());
+    LedgerError::Passing { cause, retry_after: None }
+}
+
+/// Transactions of an account with the next cursor; `None` without a token for all content.
+async fn page(
+    node: &NodeClient,
+    address: &str,
+    after: Cursor,
+) -> Result<Option<(Vec<HistoryEntry>, Cursor)>, ClientError> {
+    match node.history(address, after, PAGE).await {
+        Err(ClientError::Refused(problem)) if matches!(problem.status, 401 | 403) => Ok(None),
+        page => page.map(|page| Some((page.items, page.next))),
+    }
+}
+
+fn batch_of(entry: &HistoryEntry, stream: &str) -> Option<SealedBatch> {
+    let BodyView::Data(data) = &entry.content else { return None };
+    let is_batch =
+        data.stream == stream && ContentType(data.content_type) == ContentType::SEALED_BATCH;
+    SealedBatch::from_bytes(&data.bytes().filter(|_| is_batch)?).ok()
+}

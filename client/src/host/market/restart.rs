@@ -1,0 +1,173 @@
+//! Restart of a seller: finds the next chunk, also after a restore from an older copy.
+//!
+//! A batch uses one sequence of the seller's account, and pruning keeps the count of these
+//! sequences. Each sequence that neither store nor node can explain therefore counts as one chunk.
+//!
+//! Invariant: the next chunk is above each chunk that any copy of the store has sold. A key follows
+//! from the number of its chunk, so no sold key is used again.
+
+use std::{ops::Range, sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep, timeout};
+use weft_core::{
+    digest::BodyId,
+    market::objects::Listing,
+    time::{Span, Time},
+    tx::Offer,
+};
+use weft_market::{
+    drive::Ledger as _,
+    store::{SellerRecords, StoredChunk},
+};
+
+use super::{
+    HttpLedger, MarketError, blocking,
+    history::{BatchSearch, Coverage, POLL, newest_batch},
+};
+use crate::host::{LedgerAccount, codes, machine_time};
+
+/// Age of the newest commit up to which a node is current, if the account has nothing in flight.
+const LAG_MAX: Span = Span::from_secs(10);
+
+/// Timeout for the outcome of a transaction that was in flight before the start.
+const OUTCOME_TIME: Duration = Duration::from_secs(10);
+
+/// Interval at which a running seller records the sequences of its account: below each retention.
+const RECORD_INTERVAL: Duration = Duration::from_secs(10 * 60);
+
+/// Findings at the start of a sale.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct SaleStart {
+    /// Sequence of the next chunk.
+    pub next: u64,
+    /// Chunks that the store lacks: a newer copy has sealed them or may have done so, or their
+    /// batches cannot become final. Buyers report them as gaps.
+    pub gaps: Vec<Range<u64>>,
+    /// Time of the last reading that a newer copy of the store has sealed, if the node shows it.
+    pub sealed_until: Option<Time>,
+    /// Other listed offers of this account and stream, which this sale does not serve.
+    pub other_offers: Vec<BodyId>,
+    /// Whether the node was up to date, so that no further batch of another copy can appear.
+    pub(super) is_certain: bool,
+}
+
+/// Finds and stores the next chunk of `offer`. `listed` are the account's offers of that stream.
+pub(super) async fn find_start(
+    ledger: &HttpLedger,
+    records: &SellerRecords,
+    offer: &Offer,
+    listed: &[Listing],
+) -> Result<SaleStart, MarketError> {
+    let (mut waiting, stored_next, known) = blocking(records, |records| {
+        let chunks = records.chunks()?;
+        let after_offer = records.offer()?.map(|offer| offer.body.sequence.0.saturating_add(1));
+        Ok((
+            chunks.iter().filter(|chunk| chunk.waiting.is_some()).cloned().collect::<Vec<_>>(),
+            records.next_after(&chunks)?,
+            records.known_until()?.or(after_offer),
+        ))
+    })
+    .await?;
+    let mut are_void =
+        join_all(waiting.iter().map(|chunk| is_void(ledger, chunk))).await.into_iter();
+    waiting.retain(|_| are_void.next() == Some(true));
+    let void_sequences =
+        waiting.iter().filter_map(|chunk| Some(chunk.waiting.as_ref()?.body.sequence.0));
+    let from = known.into_iter().chain(void_sequences).min().unwrap_or(0);
+    let found = search(ledger, offer.stream.as_str(), from).await?;
+    // A new store has a new secret. Only buyers of a listed offer depend on pruned numbers.
+    let unknown = if known.is_some() || !listed.is_empty() { found.unknown } else { 0 };
+    let newest = found.batches.newest.filter(|batch| batch.chunk >= stored_next);
+    let above = newest.as_ref().map_or(stored_next, |batch| batch.chunk.saturating_add(1));
+    let (next, known_until) = (above.saturating_add(unknown), found.end.max(known.unwrap_or(0)));
+    let void: Vec<u64> = waiting.iter().map(|chunk| chunk.batch.chunk).collect();
+    let gaps = void.iter().map(|chunk| *chunk..chunk.saturating_add(1));
+    let gaps = gaps.chain(Some(stored_next..next).filter(|gap| !gap.is_empty())).collect();
+    blocking(records, move |records| records.continue_at(next, known_until, &void)).await?;
+    let is_same_sale =
+        known.is_some() || listed.iter().any(|listing| listing.offer.endpoint == offer.endpoint);
+    let sealed_until = newest.filter(|_| is_same_sale).map(|batch| batch.last);
+    Ok(SaleStart { next, gaps, sealed_until, is_certain: found.is_current, ..SaleStart::default() })
+}
+
+/// Records that no other copy of the store has used the present sequences of the account. Claims
+/// and other commands then cause no gap at a start after their pruning.
+pub(super) async fn record_sequences(ledger: &HttpLedger, records: &SellerRecords) {
+    let Ok(account) = ledger.node().account(&ledger.poster().address()).await else { return };
+    let used = account.ledger.consumed;
+    // A failure costs no more than skipped numbers.
+    let _ = blocking(records, move |records| match records.known_until()? {
+        Some(known) if known >= used => Ok(()),
+        _ => records.put_known_until(used),
+    })
+    .await;
+}
+
+pub(super) async fn keep_recording(ledger: Arc<HttpLedger>, records: SellerRecords) {
+    loop {
+        sleep(RECORD_INTERVAL).await;
+        record_sequences(&ledger, &records).await;
+    }
+}
+
+/// Sequences of the account that the store does not know.
+struct SequenceSearch {
+    batches: BatchSearch,
+    /// Number of sequences after the newest batch whose transactions the node does not show.
+    unknown: u64,
+    /// End of the examined sequences.
+    end: u64,
+    is_current: bool,
+}
+
+async fn search(
+    ledger: &HttpLedger,
+    stream: &str,
+    from: u64,
+) -> Result<SequenceSearch, MarketError> {
+    let (node, address) = (ledger.node(), ledger.poster().address());
+    let signed = ledger.poster().next_sequence().await.0;
+    let mut account = node.account(&address).await?;
+    // Other programs may use the key. Their later transactions are no batches of a lost run.
+    let sent = account.next;
+    let is_in_flight = signed.max(sent) > account.ledger.consumed;
+    let time = if is_in_flight { machine_time() } else { machine_time().before(LAG_MAX) };
+    let Coverage { is_current, is_complete } = Coverage::until(node, time).await?;
+    let deadline = Instant::now() + OUTCOME_TIME;
+    loop {
+        account = node.account(&address).await?;
+        if account.ledger.consumed >= sent || !is_current || Instant::now() >= deadline {
+            break;
+        }
+        sleep(POLL).await;
+    }
+    let consumed = account.ledger.consumed;
+    let end = consumed.max(if is_current { sent } else { sent.max(signed) });
+    let batches = newest_batch(node, (&address, stream), from..consumed).await?;
+    // A node prunes its oldest transactions first, so it shows all after the newest batch.
+    let is_covered = batches.newest.is_some() || (is_complete && !batches.is_partial);
+    let pruned =
+        if is_covered { 0 } else { count_used(&account.ledger, from).saturating_sub(batches.seen) };
+    let unknown = pruned.saturating_add(end.saturating_sub(consumed.max(from)));
+    Ok(SequenceSearch { batches, unknown, end, is_current })
+}
+
+/// Number of used sequences at or above `from`.
+fn count_used(account: &LedgerAccount, from: u64) -> u64 {
+    let unused = account.gaps.iter().map(|gap| gap.end.saturating_sub(gap.first.max(from)));
+    unused.fold(account.consumed.saturating_sub(from), u64::saturating_sub)
+}
+
+/// Whether the batch of a chunk cannot become final: its sequence is used, either by another body
+/// or in pruned history. No buyer could verify the chunk at this node.
+async fn is_void(ledger: &HttpLedger, chunk: &StoredChunk) -> bool {
+    let Some(sealed) = &chunk.waiting else { return false };
+    let posted = async {
+        ledger.send(sealed).await?;
+        ledger.finish(chunk.body).await
+    };
+    let outcome = timeout(OUTCOME_TIME, posted).await;
+    matches!(outcome, Ok(Err(error)) if error.has_code_in(&["seq_used", codes::PRUNED]))
+}

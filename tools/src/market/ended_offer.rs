@@ -1,0 +1,36 @@
+//! End of an offer, for its buyer: names the chunk at which a new offer of the stream continues.
+
+use weft_client::host::market::MarketError;
+use weft_core::digest::BodyId;
+use weft_market::store::BuyerRecords;
+
+use super::report_gap;
+use crate::{failure::Failure, output::Output};
+
+/// The failure of a purchase whose `offer` is not listed. Reports its position and its last gaps.
+pub(super) fn describe_ended_offer(
+    records: &BuyerRecords,
+    offer: BodyId,
+    output: Output,
+) -> Failure {
+    let failure = Failure::from(MarketError::NoOffer);
+    let (Ok(Some(position)), Ok(mut gaps)) = (records.position(&offer), records.gaps(&offer))
+    else {
+        return failure;
+    };
+    gaps.extend(Some(position.lacking..position.next).filter(|gap| !gap.is_empty()));
+    for gap in &gaps {
+        report_gap(output, gap, "the offer has ended before they were recorded as received");
+    }
+    let next = position.next;
+    output.note_with(
+        &format!(
+            "the offer has ended or expired before chunk {next}; `weft balance` shows when the \
+             deposit returns"
+        ),
+        [("next_chunk", next.into())],
+    );
+    failure.next(format!(
+        "find the seller's new offer with `weft market list`, and buy it with --from {next}"
+    ))
+}
