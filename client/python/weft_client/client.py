@@ -162,8 +162,8 @@ class Client(Requests):
 
         All runs with one `directory` together pay at most `max_spend`, and each chunk once. The
         next run repeats a chunk that the loop did not finish. The iterator ends at `max_spend`, or
-        with the chunk that has reading number `limit`. `first_chunk` is the start of a new
-        channel, unless that chunk is bought. `level` and `committee` are as for the command.
+        with the chunk that has reading number `limit`. Without `first_chunk`, a run continues where
+        the last one stopped. `first_chunk`, `level` and `committee` are as for the command.
         """
         purchase = self._buy(
             offer,
