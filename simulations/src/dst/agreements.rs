@@ -135,6 +135,7 @@ pub(super) fn run(plan: &Plan, world: &mut World) -> Result<usize, Violation> {
     let archive = world.add_archive();
     world.connect(archive, 0);
     if plan.options.validators == 1 {
+        world.add_quiet_account(0);
         let is_old = |world: &World| world.node(0).status().is_some_and(|one| one.certified >= AGE);
         world.reach("the age of the network", Span::from_secs(3_600), is_old)?;
     }

@@ -1,4 +1,4 @@
-//! Missing keys: what the API of a node and a client do after the refusal `unknown_key`.
+//! Missing keys: quiet accounts, and what node and client do after the refusal `unknown_key`.
 
 use weft_core::{
     digest::KeyId,
@@ -6,9 +6,24 @@ use weft_core::{
     machine::{Archive, Input},
 };
 
-use super::{World, clients::Client, measure::Issuer, posters::Poster};
+use super::{
+    World,
+    clients::Client,
+    device::{Device, attach},
+    measure::Issuer,
+    posters::Poster,
+};
 
 impl World {
+    /// Registers an account at node `at` that posts nothing more, so no later snapshot has its key.
+    pub(crate) fn add_quiet_account(&mut self, at: usize) {
+        let key = self.settings.scheme.key(&self.seed.bytes("quiet", 0));
+        let sealed = Device::of(key, self.genesis.network()).body(vec![0], self.now);
+        let (tips, anchor, rules) = self.attach_point(at).expect("the node runs");
+        let tx = attach(&sealed, &tips, anchor, &rules, &mut self.seed.dice("quiet", 0));
+        self.submit_transaction(at, &tx);
+    }
+
     /// Lets node `at` ask its peers for the key `id`, and lets the issuer supply its key.
     pub(super) fn handle_unknown_key(&mut self, issuer: Issuer, at: usize, id: KeyId) {
         let device = match issuer {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
-    machine::SubmitRefusal,
+    machine::{Archive, SubmitRefusal},
     time::{Span, Time},
     tx::SealedBody,
 };
@@ -93,6 +93,12 @@ impl World {
     /// Number of acknowledged bodies of all posters.
     pub fn acknowledged(&self) -> u64 {
         self.posters.iter().map(|poster| poster.acknowledged).sum()
+    }
+
+    /// Whether the ledger of node `at` has the account of each poster.
+    pub(crate) fn has_all_posters(&self, at: usize) -> bool {
+        let archive = Archive::new(self.node(at).store());
+        self.posters.iter().all(|poster| archive.account(&poster.device.address()).is_some())
     }
 
     pub(crate) fn post(&mut self, number: usize) {

@@ -60,7 +60,7 @@ fn slow_agreements_end_with_equal_steps_on_all_nodes() {
 
 /// A node that has just joined acknowledges the registration of the sensor with a stale anchor.
 #[test]
-fn sensor_repeats_a_stale_registration() {
+fn node_repeats_a_stale_registration() {
     let report = Plan::draw(CampaignKind::Agreements, 584).end().unwrap();
     assert!(report.counts["stale"] > 0);
 }

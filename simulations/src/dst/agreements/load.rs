@@ -76,6 +76,8 @@ pub(super) struct Load {
     now: Time,
     /// Ledger time at which the load ends, unless clocks are wrong.
     until: Time,
+    /// Whether the load has closed the network to all accounts but one.
+    has_closed: bool,
     dice: Dice,
 }
 
@@ -102,6 +104,7 @@ impl Load {
             payments: Vec::new(),
             now: world.now(),
             until: world.now() + span,
+            has_closed: false,
             dice: seed.dice("agreement load", 0),
         };
         for owner in 0..PARTIES {

@@ -28,7 +28,12 @@ impl Load {
         let status = world.node(self.archive).status();
         let is_corrected =
             status.is_some_and(|one| one.epoch.anchor_config.protocol >= PROTOCOL_CORRECTIONS);
-        if MEMBERS_ONLY.contains(&action) && world.settings().seed.is_multiple_of(2) {
+        if action == MEMBERS_ONLY[0] {
+            // A closed network would refuse a late registration, and no sensor registers twice.
+            self.has_closed =
+                world.settings().seed.is_multiple_of(2) && world.has_all_posters(self.archive);
+        }
+        if MEMBERS_ONLY.contains(&action) && self.has_closed {
             let organisation = (action == MEMBERS_ONLY[0]).then(|| self.account(0).1);
             world.propose_change(ConfigChange::Members(organisation));
         }
