@@ -10,7 +10,7 @@ use std::{
 
 use tar::{Builder, EntryType, Header};
 use weft_client::host::machine_time;
-use weft_durable::{SnapshotEntry, snapshot_files};
+use weft_durable::{OpenFiles, SnapshotEntry, snapshot_files};
 
 use super::{DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place};
 use crate::failure::Failure;
@@ -42,6 +42,8 @@ impl Backup {
             places.push(Place { name, path: path.clone() });
         }
         let roots = Vec::from_iter(places.iter().map(|place| place.path.clone()));
+        // Raises the limit of open files, because a snapshot keeps each file open.
+        OpenFiles::of_process();
         let entries = snapshot_files(&roots).map_err(unreadable)?;
         let (kind, time) = (kind.to_owned(), machine_time().as_millis());
         Ok(Self { manifest: Manifest { format: FORMAT, kind, time, places }, entries })
