@@ -23,6 +23,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         tests: "--test worlds sync::open_bodies",
     },
     Mutant {
+        name: "attach-far-anchors",
+        invariant: "the floor of the log advances",
+        package: "core",
+        function: "Components::has_far_anchor",
+        change: Body("false"),
+        tests: "--test worlds seeds::all_bodies_become_final_after_rare_faults",
+    },
+    Mutant {
         name: "trust-the-named-issuer",
         invariant: "queries count a body only under a key of its issuer",
         package: "core",
