@@ -93,6 +93,11 @@ impl Directory {
         }
     }
 
+    /// Whether the store has had a record in several pieces.
+    pub(crate) fn has_pieces(&self) -> bool {
+        self.format.load(Ordering::Relaxed) >= FORMAT_PIECES
+    }
+
     /// Raises the format durably for a record in several pieces.
     pub(crate) fn raise_format_for_pieces(&self) -> io::Result<()> {
         self.raise_format(FORMAT_PIECES)

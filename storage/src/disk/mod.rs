@@ -151,6 +151,7 @@ impl FjallStore {
         };
         let lost = disk.check(journal_bytes)?;
         disk.raise_format_for_stored()?;
+        disk.count_whole_checkpoints();
         Ok(Opened { store: Self { disk: Arc::new(disk), request: None }, lost })
     }
 }

@@ -81,6 +81,24 @@ fn a_merged_table_counts_as_dead_once_all_its_checkpoints_are_deleted() {
 }
 
 #[test]
+fn blob_files_of_an_earlier_format_count_as_dead_until_one_compaction() {
+    for (format, expected_kb) in [(10, 32), (11, 0)] {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("format"), format!("weft-store {format}\n")).unwrap();
+        drop(open(dir.path()).unwrap());
+        set_whole(dir.path(), b"k", &value(32_768, 0));
+        let (database, records) = database(dir.path());
+        records.rotate_memtable_and_wait().unwrap();
+        drop((database, records));
+        let store = open(dir.path()).unwrap().store;
+        assert_eq!(store.dead_space().dead_bytes / 1_000, expected_kb);
+        store.compact().unwrap();
+        assert!(store.dead_space().dead_bytes < 1_000);
+        assert_eq!(store.record(Table::Checkpoint, b"k"), Some(value(32_768, 0)));
+    }
+}
+
+#[test]
 fn the_first_pieces_raise_each_earlier_format_and_their_bytes_are_frozen() {
     for format in 4..=10 {
         let dir = tempfile::tempdir().unwrap();
