@@ -26,7 +26,7 @@ use weft_net::NetConfig;
 use weft_storage::{MemoryStore, Space, Stats, StoreError, Totals};
 
 use super::*;
-use crate::ops::config::FixedPeer;
+use crate::{ops::config::FixedPeer, supervise::spawn};
 
 /// A memory store that can be told to fail all writes.
 #[derive(Default)]

@@ -19,7 +19,7 @@ pub struct Budget {
     /// First chunk to buy; `None` for the directory's position, or else the next chunk. A resumed
     /// channel ignores it. No chunk that the directory has bought is bought again.
     pub from: Option<u64>,
-    /// Number of options readings. Nothing is paid after the chunk that contains the last of them.
+    /// Number of wanted readings. Nothing is paid after the chunk that contains the last of them.
     pub readings: Option<u64>,
 }
 

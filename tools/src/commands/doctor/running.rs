@@ -36,7 +36,9 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     findings.extend(committee_clock(&status.finality));
     // A proxy can hide the metrics, which is no fault of the node.
     let metrics = node.metrics().await;
-    findings.extend(metrics.is_ok().then(|| expiry::of_metrics(metrics)).unwrap_or_default());
+    if metrics.is_ok() {
+        findings.extend(expiry::of_metrics(metrics));
+    }
     findings
 }
 
