@@ -22,6 +22,9 @@ PROTOCOL = 7
 CLOCK_TOLERANCE = 120
 # Distance from the API port of a node to its port for peers, as `weft init` chooses it.
 PEER_PORT_OFFSET = 100
+# A reading causes about five rounds. More readings would only slow the rounds, and each later sync.
+ROUNDS_PER_READING = 4
+TRICKLE_PERIOD = 0.25
 
 
 class Network:
@@ -128,12 +131,14 @@ class Network:
         trickle = Service(self.weft, "trickle")
         trickle.start("post", "trickle", "-", "--key", key)
         try:
-            committed, changed = 0, time.monotonic()
+            committed, changed = self.finality(0)["committed"], time.monotonic()
+            readings = 1
             while not is_done():
-                for _ in range(25):
+                for _ in range(readings):
                     trickle.write("1")
-                    time.sleep(0.02)
+                    time.sleep(TRICKLE_PERIOD / readings)
                 finality = self.finality(0)
+                readings = 1 + (finality["committed"] - committed) // ROUNDS_PER_READING
                 if finality["committed"] > committed:
                     committed, changed = finality["committed"], time.monotonic()
                 elif time.monotonic() > changed + self.weft.patience:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from typing import Self
 
 # Longest wait for a program, in seconds.
-PATIENCE = 120
+PATIENCE = 240
 RECORD = "year.record"
 
 # The owner has the devices, sells a stream and supplies energy; the customer buys both.

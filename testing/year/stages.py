@@ -181,7 +181,8 @@ def _wait_for_signing(plant: Plant, node: int) -> None:
     net = plant.net
     end = time.monotonic() + plant.weft.patience
     while net.failed_checks(node) and time.monotonic() < end:
-        plant.clock.advance(1)
+        if net.finality(node)["signing"] == "observer" and net.finality(node)["committed"]:
+            plant.clock.advance(1)
         time.sleep(0.1)
     net.settle()
 
