@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+import backups
 import clients
 import commands
 import http_api
@@ -46,6 +47,7 @@ def observe(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> dict
             found |= sessions.market(weft, facts)
         found |= later.answers(weft, url, facts)
         found |= traces.answers(weft, url, facts)
+        found |= backups.answers(weft, facts)
         found |= commands.changes(weft, facts)
         found |= commands.texts(weft, facts)
         found |= http_api.metrics(url, "node")

@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+import backups
 import later
 import traces
 from expect import loosen
@@ -98,6 +99,7 @@ def make(weft: Weft) -> None:
     with node(weft):
         list_facts(weft, facts)
         prove(weft, facts)
+    backups.make(weft, facts)
     (weft.folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
 
 
