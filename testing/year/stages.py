@@ -120,6 +120,7 @@ def halt(plant: Plant, random: Random) -> None:
         plant.clock.advance(12 * HOUR)
         plant.send(PUBLIC)
         plant.send(PRIVATE)
+    require(plant, lambda: _check_backlog_report(plant))
     net.start(*stopped)
     net.settle()
 
@@ -149,8 +150,13 @@ def wrong_clock(plant: Plant, random: Random) -> None:
     _step_beyond_bound(plant, span)
     plant.send(PUBLIC)
     plant.send(PRIVATE)
+    plant.sell()
     plant.clock.step(-span)
     plant.net.settle()
+    require(plant, lambda: check_buyer(plant))
+    times = [row["time"] / 1000 for row in [*plant.buyer.rows(), *plant.reader.rows()]]
+    if max(times) > plant.clock.now() + CLOCK_TOLERANCE:
+        raise StepError(f"a reading has the time of the wrong clock: {max(times):.0f} s")
 
 
 def accept_clock(plant: Plant, _random: Random) -> None:
@@ -174,6 +180,12 @@ def outlive_terms(plant: Plant, _random: Random) -> None:
     plant.seller.stop()
     record.offer = plant.start_seller()
     plant.start_buyer("--from", str(plant.buyer.rows()[-1]["chunk"] + 1))
+
+
+def _check_backlog_report(plant: Plant) -> str | None:
+    doctor = plant.weft.run("doctor", "--gateway", plant.gateway_url)
+    is_reported = doctor.code == 1 and b"has waited" in doctor.out
+    return None if is_reported else f"weft doctor misses the waiting readings: {doctor.out!r}"
 
 
 def _wait_for_signing(plant: Plant, node: int) -> None:

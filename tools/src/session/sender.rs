@@ -42,7 +42,7 @@ pub(crate) struct Sender<'a> {
     /// Number of acknowledged readings.
     pub(crate) count: u64,
     pub(crate) link: Option<Link>,
-    node: &'a NodeClient,
+    pub(crate) node: &'a NodeClient,
     builder: Builder,
     key: Arc<dyn Sign>,
     report: Report<'a>,

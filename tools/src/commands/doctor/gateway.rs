@@ -1,9 +1,12 @@
-//! Check of a running gateway for `weft doctor`: its health check, and what expires.
+//! Check of a running gateway for `weft doctor`: its health check, its queue, and what expires.
 
 use weft_client::host::{Authorities, GatewayClient};
 
 use super::{Finding, expiry, running::from_node};
-use crate::failure::Failure;
+use crate::{failure::Failure, time::span};
+
+/// Age from which a waiting message shows that the gateway cannot post; as `WeftGatewayBacklog`.
+const WAIT_MAX_MS: u64 = 300_000;
 
 pub(super) async fn look(url: &str, authorities: Authorities) -> Result<Vec<Finding>, Failure> {
     let gateway = GatewayClient::new(url, authorities)?;
@@ -22,6 +25,18 @@ pub(super) async fn look(url: &str, authorities: Authorities) -> Result<Vec<Find
     if findings.is_empty() {
         findings.push(Finding::fine("gateway", format!("{url} accepts readings")));
     }
-    findings.extend(expiry::of_metrics(gateway.metrics().await));
+    let metrics = gateway.metrics().await;
+    findings.extend(metrics.as_deref().ok().and_then(backlog));
+    findings.extend(expiry::of_metrics(metrics));
     Ok(findings)
+}
+
+/// Fails for a message that waits, whatever the cause: the health check covers only the intake.
+fn backlog(metrics: &str) -> Option<Finding> {
+    let age = metrics.lines().find_map(|line| line.strip_prefix("weft_gateway_oldest_age_ms "));
+    let age_ms = age?.parse().ok().filter(|age_ms| *age_ms > WAIT_MAX_MS)?;
+    let detail = format!("the oldest message has waited for {}", span(age_ms));
+    let next = "check the log of the gateway for the cause, such as a node that is down, an ended \
+                membership or a replaced key";
+    Some(Finding::wrong("queue", detail, next))
 }

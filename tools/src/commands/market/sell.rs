@@ -9,7 +9,10 @@ use clap::{ArgGroup, value_parser};
 use futures_util::StreamExt as _;
 use serde_json::json;
 use tokio::{sync::broadcast::error::RecvError, time::interval};
-use weft_client::host::market::{SaleSettings, SellerEndpoint, StreamSale};
+use weft_client::host::{
+    NodeClient,
+    market::{SaleSettings, SellerEndpoint, StreamSale},
+};
 use weft_core::{
     market::{
         batch::Reading,
@@ -33,7 +36,7 @@ use crate::{
     market::context::ContextArgs,
     output::Output,
     signals::shutdown_signal,
-    time::now_ms,
+    time::clock_correction,
 };
 
 /// Interval between two telemetry readings.
@@ -163,7 +166,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let publishing = async {
         match private.zip(reader) {
             Some((source, reader)) => source.publish(reader, &sale).await,
-            None => publish(&args, &sale, output).await,
+            None => publish(&args, &sale, context.ledger.node(), output).await,
         }
     };
     let (served, has_ended) = tokio::select! {
@@ -205,9 +208,9 @@ impl Args {
         }
     }
 
-    fn reading(&self, bytes: Vec<u8>) -> Reading {
+    fn reading(&self, bytes: Vec<u8>, time: Time) -> Reading {
         let content_type = self.content_type.unwrap_or_else(|| guess(&bytes));
-        Reading { time: Time::from_millis(now_ms()), content_type, bytes }
+        Reading { time, content_type, bytes }
     }
 }
 
@@ -275,13 +278,20 @@ async fn serve(
 }
 
 /// Publishes all readings of the source.
-async fn publish(args: &Args, sale: &StreamSale, output: Output) -> Result<(), Failure> {
+async fn publish(
+    args: &Args,
+    sale: &StreamSale,
+    node: &NodeClient,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut clock = clock_correction(node, output).await;
     if args.telemetry {
         let (mut ticks, mut gauges) = (interval(TELEMETRY_INTERVAL), Gauges::new());
         loop {
             ticks.tick().await;
             let text = serde_json::to_vec(&gauges.read()).map_err(Failure::failed)?;
-            sale.publish(args.reading(text)).await?;
+            clock.follow_step(node, output).await;
+            sale.publish(args.reading(text, clock.now())).await?;
         }
     }
     let mut items = match &args.csv {
@@ -289,7 +299,8 @@ async fn publish(args: &Args, sale: &StreamSale, output: Output) -> Result<(), F
         None => source::standard_input(),
     };
     while let Some(item) = items.next().await {
-        sale.publish(args.reading(item?.bytes)).await?;
+        clock.follow_step(node, output).await;
+        sale.publish(args.reading(item?.bytes, clock.now())).await?;
     }
     Ok(())
 }

@@ -168,7 +168,7 @@ fn import_name(args: &Args, poster: &Poster) -> Import {
 /// Posts items as they arrive, up to the first invalid one.
 async fn post_all(
     items: Items,
-    destination: Destination<'_>,
+    mut destination: Destination<'_>,
     mut overlap: Option<Overlap<'_>>,
     account: &mut Account,
     sender: &mut Sender<'_>,
@@ -176,6 +176,7 @@ async fn post_all(
 ) -> Result<(), Failure> {
     let (mut chunks, mut skipped) = (items.ready_chunks(CHUNK_MAX), 0);
     while let Some(chunk) = chunks.next().await {
+        destination.clock.follow_step(sender.node, output).await;
         let mut members = Vec::new();
         let collect = async {
             for item in chunk {
