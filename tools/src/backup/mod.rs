@@ -50,6 +50,8 @@ pub(crate) struct Place {
     name: String,
     /// Absolute path at the time of the backup.
     pub(crate) path: PathBuf,
+    /// Whether the file is part of the registry, whose files are valid only together.
+    pub(crate) is_registry: bool,
 }
 
 /// Writer that passes its bytes on, and computes their digest.

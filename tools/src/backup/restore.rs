@@ -12,9 +12,10 @@ use std::{
 
 use serde::Serialize;
 use weft_client::host::machine_time;
+use weft_gateway::GatewayFiles;
 
 use super::{
-    Manifest,
+    Manifest, Place,
     extract::{CheckedBackup, set_mode},
 };
 use crate::failure::Failure;
@@ -69,6 +70,9 @@ pub(crate) fn restore(
              and --to FOLDER selects another folder; nothing was changed",
         ));
     }
+    if existing == Existing::Keep {
+        refuse_mixture(&backup, &places)?;
+    }
     install(&backup, &places).map_err(|error| {
         Failure::failed(format!("cannot restore {}: {error}", file.display())).next(
             "check free space and permissions, and repeat the command with --missing; a place that \
@@ -76,6 +80,36 @@ pub(crate) fn restore(
         )
     })?;
     Ok((backup.manifest, places))
+}
+
+/// Refuses a partial restore that has no effect, or whose files do not fit the kept ones. An older
+/// `private.toml` beside a newer registry would make a later device public.
+fn refuse_mixture(backup: &CheckedBackup, places: &[RestoredPlace]) -> Result<(), Failure> {
+    let all = || backup.manifest.places.iter().zip(places);
+    let changed = |is_meant: fn(&Place) -> bool| {
+        let kept = all().filter(|(place, result)| is_meant(place) && !result.restored);
+        let changed = kept.filter(|(place, result)| !backup.equals(&place.name, &result.path));
+        Vec::from_iter(changed.map(|(_, result)| result.path.display().to_string())).join(", ")
+    };
+    let replace = "--replace restores all, and moves the existing data aside; nothing was changed";
+    if !places.iter().any(|place| place.restored) {
+        let cause = "no file or directory is missing as a whole, and a part cannot return alone";
+        return Err(Failure::usage(cause).next(replace));
+    }
+    let account = changed(|place| place.name == GatewayFiles::ACCOUNT);
+    if !account.is_empty() {
+        let cause = format!("the existing files are those of another gateway, as {account} shows");
+        return Err(Failure::usage(cause).next(replace));
+    }
+    let registry = changed(|place| place.is_registry);
+    if !registry.is_empty() && all().any(|(place, result)| place.is_registry && result.restored) {
+        let cause = format!("a file of the registry is missing, and others changed: {registry}");
+        return Err(Failure::usage(cause).next(
+            "use a newer backup, or move the changed files away and repeat the command; nothing \
+             was changed",
+        ));
+    }
+    Ok(())
 }
 
 fn install(backup: &CheckedBackup, places: &[RestoredPlace]) -> io::Result<()> {

@@ -72,6 +72,32 @@ fn existing_data_is_never_lost_and_a_running_service_is_never_touched() {
 }
 
 #[test]
+fn a_partial_restore_mixes_no_files_that_belong_together() {
+    let names = ["devices.toml", "private.toml", "gateway.id", "queue"];
+    // For each file: 0 is unchanged, 1 is missing, 2 has changed since the backup.
+    for number in 0..3_u32.pow(4) {
+        let states = [1, 3, 9, 27].map(|digit| number / digit % 3);
+        let dir = tempfile::tempdir().unwrap();
+        let (paths, file) = (names.map(|name| dir.path().join(name)), dir.path().join("file"));
+        paths.iter().for_each(|path| fs::write(path, "old").unwrap());
+        let mut backup = Backup::take("gateway", &paths).unwrap();
+        backup.mark_registry(&paths[..2]);
+        backup.write(&file).unwrap();
+        for (path, state) in paths.iter().zip(states) {
+            match state {
+                1 => fs::remove_file(path).unwrap(),
+                2 => fs::write(path, "new").unwrap(),
+                _ => {}
+            }
+        }
+        let is_mixed = states[2] == 2 || matches!(states[..2], [1, 2] | [2, 1]);
+        let is_restored = restore(&file, None, Existing::Keep).is_ok();
+        assert_eq!(is_restored, states.contains(&1) && !is_mixed, "{states:?}");
+        assert_eq!(paths.iter().all(|path| path.exists()), is_restored || !states.contains(&1));
+    }
+}
+
+#[test]
 fn a_truncated_or_changed_file_is_refused_before_any_write() {
     let dir = service();
     let (file, to) = (dir.path().join("file"), dir.path().join("to"));
@@ -100,7 +126,7 @@ fn no_name_and_no_link_leaves_the_target() {
         ("../outside", "files/p/file", EntryType::Regular, false),
         ("p", "files/p/file", EntryType::Regular, true),
     ] {
-        let places = vec![Place { name: place.into(), path: to.join("p") }];
+        let places = vec![Place { name: place.into(), path: to.join("p"), is_registry: false }];
         let manifest = Manifest { format: FORMAT, kind: "test".into(), time: 0, places };
         let manifest = serde_json::to_vec(&manifest).unwrap();
         let mut archive = Builder::new(DigestWriter::new(Vec::new()));

@@ -39,7 +39,7 @@ impl Backup {
             while name.is_empty() || places.iter().any(|place| place.name == name) {
                 name.insert(0, '_');
             }
-            places.push(Place { name, path: path.clone() });
+            places.push(Place { name, path: path.clone(), is_registry: false });
         }
         let roots = Vec::from_iter(places.iter().map(|place| place.path.clone()));
         // Raises the limit of open files, because a snapshot keeps each file open.
@@ -47,6 +47,12 @@ impl Backup {
         let entries = snapshot_files(&roots).map_err(unreadable)?;
         let (kind, time) = (kind.to_owned(), machine_time().as_millis());
         Ok(Self { manifest: Manifest { format: FORMAT, kind, time, places }, entries })
+    }
+
+    /// Marks the places at `paths` as the files of the registry.
+    pub(crate) fn mark_registry(&mut self, paths: &[PathBuf]) {
+        let paths = Vec::from_iter(paths.iter().filter_map(|path| resolve(path).ok()));
+        self.manifest.places.iter_mut().for_each(|it| it.is_registry = paths.contains(&it.path));
     }
 
     /// Creates `file`, or replaces an earlier backup. Returns the size in bytes.

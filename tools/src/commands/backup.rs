@@ -58,6 +58,9 @@ fn take_gateway(args: &FileArgs, output: Output) -> Result<Backup, Failure> {
         return Err(Failure::usage(format!("{} has no queue", own.data_dir.display()))
             .next("pass the flags and the environment with which the gateway has run"));
     }
+    let is_registry =
+        |path: &&PathBuf| **path == own.devices_file || path.extension() == Some("toml".as_ref());
+    let registry = Vec::from_iter(paths.iter().filter(is_registry).cloned());
     if !Location::of(&own.key_file).is_file() {
         output.note("note: the backup lacks the key, which is no file; back it up at its source");
     }
@@ -65,7 +68,9 @@ fn take_gateway(args: &FileArgs, output: Output) -> Result<Backup, Failure> {
     let named = [&own.ca_file, &tls.certificate_file, &tls.key_file].map(Clone::clone);
     let more = of_key.into_iter().chain(named).chain(args.config.clone());
     paths.extend(more.filter(|path| path.is_file()));
-    Backup::take("gateway", &paths)
+    let mut backup = Backup::take("gateway", &paths)?;
+    backup.mark_registry(&registry);
+    Ok(backup)
 }
 
 fn take_market(dir: &Path, output: Output) -> Result<Backup, Failure> {

@@ -34,6 +34,13 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         _ => Existing::Refuse,
     };
     let (manifest, places) = restore(&args.file, args.to.as_deref(), existing)?;
+    if manifest.places.iter().zip(&places).any(|(place, it)| place.is_registry && it.restored) {
+        output.note(
+            "warning: the registry is that of the backup; before you start the gateway, repeat \
+             each later `weft device` command, or topics that were ignored since are published, \
+             and tokens that were ended since work again",
+        );
+    }
     let shown = serde_json::to_value(&places).map_err(Failure::failed)?;
     let value =
         serde_json::json!({ "kind": manifest.kind, "time": manifest.time, "places": shown });
