@@ -102,7 +102,7 @@ fn devices_authenticate_command_read_and_delegate_without_a_node() {
 
 fn find_by_contact(site: &Site<'_>, door: &str, uri: &str) {
     let connect = format!("connect weft:{door}");
-    site.peer("robot", &connect).fails(5, &["has posted no endpoint"]);
+    site.peer("robot", &connect).fails(5, &["stores no endpoint"]);
     let posted =
         json(&site.online(&format!("post contact --json --data {uri} --key door.key")).ok());
     let body = posted["body"].as_str().unwrap();
