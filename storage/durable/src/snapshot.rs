@@ -7,6 +7,7 @@
 //! Invariant: a snapshot equals the files after a kill at one instant. The writer does not wait.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File, Metadata},
     io::{self, ErrorKind, Read, Seek as _, SeekFrom},
     path::{Path, PathBuf},
@@ -40,6 +41,10 @@ pub struct SnapshotEntry {
     content: Option<(File, u64)>,
 }
 
+/// End of each journal at an earlier attempt, by path and inode. The search for an end reads up to
+/// 64 MiB. If each attempt repeated it, none would fit between two flushes of a busy store.
+type JournalEnds = BTreeMap<(PathBuf, u64), u64>;
+
 /// A name in a folder.
 #[derive(PartialEq, Eq)]
 struct Listed {
@@ -55,8 +60,9 @@ struct Listed {
 /// Takes a snapshot of the files and folders `roots`. Follows links. Parents precede their entries.
 pub fn snapshot_files(roots: &[PathBuf]) -> io::Result<Vec<SnapshotEntry>> {
     let mut cause = io::Error::other("the files change without a pause; try again");
+    let mut ends = JournalEnds::new();
     for _ in 0..TRIES {
-        match try_snapshot(roots) {
+        match try_snapshot(roots, &mut ends) {
             Ok(Some(entries)) => return Ok(entries),
             Ok(None) => {}
             Err(error) if error.kind() == ErrorKind::NotFound => cause = error,
@@ -83,7 +89,10 @@ impl SnapshotEntry {
 }
 
 /// `None` if the files changed.
-fn try_snapshot(roots: &[PathBuf]) -> io::Result<Option<Vec<SnapshotEntry>>> {
+fn try_snapshot(
+    roots: &[PathBuf],
+    ends: &mut JournalEnds,
+) -> io::Result<Option<Vec<SnapshotEntry>>> {
     let (listed, mut entries) = (list(roots)?, Vec::new());
     let mut window = vec![0; WINDOW];
     for Listed { root, name, path, is_folder, inode, mode } in &listed {
@@ -96,7 +105,12 @@ fn try_snapshot(roots: &[PathBuf]) -> io::Result<Option<Vec<SnapshotEntry>>> {
         let content = file.map(|file| (file, 0));
         let mut entry = SnapshotEntry { root: *root, name: name.clone(), mode: *mode, content };
         if let Some((file, end)) = entry.journal() {
-            *end = search_end(file, &mut window)?;
+            *end = match ends.get(&(path.clone(), *inode)) {
+                // A start of the service can cut the journal.
+                Some(known) if *known <= file.metadata()?.len() => *known,
+                _ => search_end(file, &mut window)?,
+            };
+            ends.insert((path.clone(), *inode), *end);
         }
         entries.push(entry);
     }
