@@ -99,6 +99,8 @@ const ROUTES: &[&str] = &[
     "/v1/bodies",
     "/v1/bodies/batch",
     "/v1/bodies/{id}",
+    "/v1/clock",
+    "/v1/clock/accept",
     "/v1/commits/latest",
     "/v1/commits/{index}",
     "/v1/dag",
