@@ -28,8 +28,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "agreement-history-omits-step",
         invariant: "A1 the history is a digest over each byte of each step",
         package: "core",
-        function: "Agreement::extend_history",
-        change: Swap("hasher.chain(&step.to_bytes())", "hasher"),
+        function: "history_after",
+        change: Swap(".chain(&step.to_bytes())", ""),
         tests: STEPS,
     },
     Mutant {
