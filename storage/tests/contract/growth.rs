@@ -171,9 +171,13 @@ fn one_compaction_frees_all_deleted_checkpoints() {
     let blobs = fs::read_dir(dir.path().join("data/keyspaces/1/blobs")).unwrap();
     let blob_bytes: u64 = blobs.map(|file| file.unwrap().metadata().unwrap().len()).sum();
     assert!(blob_bytes < node.transaction_bytes * 6 / 5, "{blob_bytes} bytes in blob files");
-    (0..60).for_each(|_| node.commit());
-    let dead = node.store.dead_space();
-    assert!(dead.dead_bytes > dead.database_bytes / 5, "{dead:?}");
+    // The estimate has the deletions only after a flush, which runs in the background.
+    let becomes_due = (0..200).any(|_| {
+        node.commit();
+        let dead = node.store.dead_space();
+        dead.dead_bytes > dead.database_bytes / 5
+    });
+    assert!(becomes_due, "{:?}", node.store.dead_space());
 }
 
 #[test]
