@@ -52,8 +52,8 @@ def mqtt(address: str, token: str) -> dict[str, Any]:
         link.sendall(packet(0x10, head + text("c1") + text("thermo") + text(token)))
         link.sendall(packet(0x82, b"\x00\x01" + text("dn/thermo/#") + b"\x00"))
         link.sendall(packet(0x32, text("up/thermo/mqtt") + b"\x00\x07" + b"21.4"))
-        # A "final" of an earlier upload of the device can arrive before the own "attached".
-        while any(state not in answers for state in STATES):
+        # Receipts of an earlier upload of the device can arrive before the own answers.
+        while any(name not in answers for name in ("puback", *STATES)):
             kind, content = receive(link)
             if kind in (CONNACK, PUBACK, SUBACK):
                 answers[{CONNACK: "connack", PUBACK: "puback", SUBACK: "suback"}[kind]] = (

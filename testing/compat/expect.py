@@ -27,6 +27,10 @@ LOOSE = {
 # The first item of a list that describes all items of a list of any length.
 EACH = "<each>"
 
+# A number or null. Each release gives null once the forecast exceeds the retention, which for an
+# old sample happens at the second measurement, a few seconds after the start.
+FORECAST = ".days_until_full"
+
 
 def shape(value: Any) -> Any:
     """Replaces all values by their types."""
@@ -78,7 +82,7 @@ def stable(first: Any, second: Any, name: str = "") -> Any:
 
 def breaks(recorded: Any, present: Any, path: str = "") -> Iterator[str]:
     """Names every difference that a user's program would notice."""
-    if recorded in ("<any>", None):
+    if recorded in ("<any>", None) or (present is None and path.endswith(FORECAST)):
         return
     if isinstance(recorded, dict):
         if not isinstance(present, dict):
