@@ -20,7 +20,7 @@ import sessions
 import traces
 import upgrade
 from expect import breaks, stable
-from program import StepError, Weft
+from program import StepError, Weft, poll
 
 HERE = Path(__file__).resolve().parent
 SAMPLES = HERE / "samples"
@@ -38,6 +38,7 @@ def observe(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> dict
     with sample.node(weft) as server:
         url = server.ready["api"]
         found["event of weft node"] = server.ready
+        await_recorded_commit(weft, facts, recorded)
         found |= http_api.answers(url, facts)
         found |= http_api.paths(url)
         found |= commands.transcript(weft, commands.READS, facts)
@@ -52,6 +53,17 @@ def observe(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> dict
         found |= commands.texts(weft, facts)
         found |= http_api.metrics(url, "node")
     return found
+
+
+def await_recorded_commit(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> None:
+    """Waits for the idle commits that the node had made when the balances were recorded.
+
+    An answer names the newest commit, which may be later than the recorded one, but not earlier.
+    """
+    balances = [answer for place, answer in recorded.items() if place.startswith("weft balance")]
+    commits = [line.get("commit") for answer in balances for line in answer.get("output", [])]
+    last = max((commit for commit in commits if isinstance(commit, int)), default=0)
+    poll(f"commit {last}", lambda: weft.value("balance", facts["payee"])["commit"] >= last)
 
 
 def run_clients(weft: Weft, built: clients.Built) -> list[str]:
