@@ -80,10 +80,17 @@ impl UnusedKeys {
         }
     }
 
-    /// Notes the signing key of an attached body.
+    /// Notes the signing key of an attached body. The first key of an account loses its last use,
+    /// so that further bodies cost one read.
     pub(crate) fn note_signer(body: &Body, next: Position, tables: &mut Tables<'_>) {
-        if !has_account(body.signing_key(), tables) {
-            postpone(body.signing_key(), next, tables);
+        let id = body.signing_key();
+        if !is_used_before(id, next, tables) {
+            return;
+        }
+        if has_account(id, tables) {
+            tables.remove_state(StateKey::KeyUse(id));
+        } else {
+            tables.write_state(StateKey::KeyUse(id), &next);
         }
     }
 
@@ -190,9 +197,14 @@ fn schedule(id: KeyId, position: Position, tables: &mut Tables<'_>) {
 
 /// Notes a use of a key whose review is open.
 fn postpone(id: KeyId, position: Position, tables: &mut Tables<'_>) {
-    if tables.read_state::<Position>(StateKey::KeyUse(id)).is_some_and(|used| used < position) {
+    if is_used_before(id, position, tables) {
         tables.write_state(StateKey::KeyUse(id), &position);
     }
+}
+
+/// Whether a key has an open review, and its last use lies before `position`.
+fn is_used_before(id: KeyId, position: Position, tables: &Tables<'_>) -> bool {
+    tables.read_state::<Position>(StateKey::KeyUse(id)).is_some_and(|used| used < position)
 }
 
 /// Whether the key is the first key of an account. Accounts are never deleted.

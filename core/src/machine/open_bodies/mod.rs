@@ -156,8 +156,8 @@ impl OpenBodies {
     }
 
     fn insert(&mut self, key: BodyKey, open: OpenBody, tables: &Tables<'_>) {
-        let is_unregistered = lacks_account(&key, tables)
-            && (open.until.is_some() || !self.has_registration(key.issuer));
+        let is_unregistered = (open.until.is_some() || !self.has_registration(key.issuer))
+            && lacks_account(&key, tables);
         self.unregistered += usize::from(is_unregistered);
         self.bodies.insert(key, OpenBody { is_unregistered, ..open });
     }
