@@ -52,8 +52,9 @@ pub(super) struct StepRule {
 }
 
 impl StepRule {
-    /// Trusts the system clock, unless an earlier run has refused it.
-    pub(super) fn start(sample: Sample, refusal: Option<Refusal>) -> Self {
+    /// Trusts the system clock, unless an earlier run has refused it. `ledger` is the time of the
+    /// last commit.
+    pub(super) fn start(sample: Sample, refusal: Option<Refusal>, ledger: Time) -> Self {
         let (time, followed_ms) = refusal.map_or((sample.system, 0), |refusal| {
             // With or without a reboot, at least this time has passed.
             let uptime_ms = sample.uptime.as_millis();
@@ -63,7 +64,10 @@ impl StepRule {
         let offset = sample.offset_of(time);
         let offset_max = sample.offset_of(sample.system);
         let trusted = offset.saturating_sub_unsigned(followed_ms).min(offset_max);
-        Self { offset, trusted, peak: offset }
+        // An earlier run of this node can have caused a lead within the bound.
+        let ledger = sample.offset_of(ledger);
+        let rule = Self { offset, trusted, peak: offset };
+        if rule.allows(ledger) { Self { peak: offset.max(ledger), ..rule } } else { rule }
     }
 
     /// Follows the system clock within the bound. `ledger` is the time of the last commit. Returns
@@ -119,7 +123,7 @@ mod tests {
 
     impl Host {
         fn new(system: i64, ledger: i64) -> Self {
-            let rule = StepRule::start(sample(system, HOUR), None);
+            let rule = StepRule::start(sample(system, HOUR), None, time(ledger));
             Self { rule, system, uptime: HOUR, ledger }
         }
 
@@ -142,7 +146,7 @@ mod tests {
         fn restart(&mut self, by: i64, uptime: i64) -> i64 {
             let refusal = self.rule.refusal(sample(self.system, self.uptime));
             (self.system, self.uptime) = (self.system + by, uptime);
-            self.rule = StepRule::start(sample(self.system, uptime), refusal);
+            self.rule = StepRule::start(sample(self.system, uptime), refusal, time(self.ledger));
             self.step(0)
         }
     }
@@ -168,6 +172,13 @@ mod tests {
             assert!(host.ledger <= NOW + 24 * HOUR);
             assert_eq!(host.step(NOW - host.system), 0, "the steps were taken back");
         }
+    }
+
+    #[test]
+    fn a_restart_does_not_turn_an_own_lead_into_a_foreign_one() {
+        let mut host = Host::new(NOW, NOW);
+        assert_eq!([host.step(23 * HOUR), host.restart(-23 * HOUR, HOUR)], [0, 0]);
+        assert_eq!(host.step(46 * HOUR), 46);
     }
 
     #[test]

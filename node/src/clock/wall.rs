@@ -87,8 +87,8 @@ impl WallClock {
                 Some(Refusal::default())
             }
         };
-        let (rule, save_at) =
-            (StepRule::start(clock.sample(), refusal), refusal.map(|_| Time::ZERO));
+        let rule = StepRule::start(clock.sample(), refusal, ledger);
+        let save_at = refusal.map(|_| Time::ZERO);
         let state = State { rule, ledger, ledger_offset: LedgerOffset::default(), save_at };
         Self { clock, file, state: Mutex::new(state) }
     }
@@ -118,7 +118,7 @@ impl WallClock {
         }
         let step_ms = sample.system.since(state.rule.time(sample)).as_millis();
         tracing::warn!(step_ms, "the operator has confirmed the system clock");
-        state.rule = StepRule::start(sample, None);
+        state.rule = StepRule::start(sample, None, state.ledger);
         Some(self.publish(&mut state, sample))
     }
 

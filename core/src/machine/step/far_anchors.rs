@@ -30,7 +30,8 @@ impl Components {
 
     /// Rejects a transaction with a far anchor. A node that may lag tells its client to retry.
     pub(super) fn reject_far(&mut self, source: Source, tx: &Verified, cx: &mut Context<'_>) {
-        let reason = if cx.now.since(self.execution.chain.time()) >= LAG_MIN {
+        let now = cx.shared.wall_time.unwrap_or(cx.now);
+        let reason = if now.since(self.execution.chain.time()) >= LAG_MIN {
             SubmitRefusal::Behind
         } else {
             Refusal::Anchor { actual: tx.transaction().attachment.anchor }.into()

@@ -111,8 +111,8 @@ async fn post_transaction(
         return api.settled(known, body, finality).await;
     }
     api.fetch_key(candidate.signing_key()).await?;
-    api.check_transaction(&candidate).await?;
-    let acknowledged = api.acknowledged(candidate, false).await;
+    let charged = api.check_transaction(&candidate).await?;
+    let acknowledged = api.refund_refused(charged, api.acknowledged(candidate, false).await);
     api.settled(acknowledged, body, finality).await
 }
 
@@ -195,9 +195,9 @@ impl Api {
             Attachable::OnDisk(_, submitted) => Ok((StatusCode::OK, Json(submitted))),
             Attachable::Attached(candidate) => self.acknowledged(*candidate, true).await,
             Attachable::Due(bits) => {
-                self.check_issuer(sealed).await?;
-                self.charge(client, bits)?;
-                self.attach_here(sealed).await
+                let charged = self.check_issuer(sealed).await?;
+                self.refund_refused(charged, self.charge(client, bits))?;
+                self.refund_refused(charged, self.attach_here(sealed).await)
             }
         }
     }

@@ -60,13 +60,16 @@ impl ListFilter {
     ) -> Result<Option<Authentic<'b>>, Undecided> {
         let archive = Archive::new(store);
         let is_ordered = archive.verdict(&entry.id).is_some();
-        let (attachments, (_, time)) = (store.attachments(&entry.body), status.committed);
+        let attachments = store.attachments(&entry.body);
+        let (_, time) = status.committed;
         let is_admitted = archive.admits(body, &attachments, &status.epoch.current.config, time);
-        match archive.authenticate(body, &attachments).filter(|_| is_admitted) {
-            None if !is_ordered && self.waits_at(entry.position, store.next_position()) => {
-                Err(Undecided)
-            }
-            decided => Ok(decided),
+        match archive.authenticate(body, &attachments) {
+            Some(authentic) if is_admitted => Ok(Some(authentic)),
+            _ if is_ordered => Ok(None),
+            _ if self.waits_at(entry.position, store.next_position()) => Err(Undecided),
+            // The issuer knows a commit that this node lacks, and that commit can admit it.
+            authentic => Ok(authentic
+                .filter(|_| entry.attachment.anchor.round.count() > status.anchor.round.count())),
         }
     }
 

@@ -57,6 +57,13 @@ pub(crate) struct UnfundedShare {
     by_key: Recent<KeyId, Instant>,
 }
 
+/// A part of the share that was taken for a body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ShareCharge {
+    key: KeyId,
+    cost: Duration,
+}
+
 impl UnfundedShare {
     pub(super) fn new(data_dir: &Path) -> Self {
         Self {
@@ -90,7 +97,7 @@ impl UnfundedShare {
         bytes: u64,
         limit_bytes: u64,
         now: Instant,
-    ) -> Result<(), Duration> {
+    ) -> Result<ShareCharge, Duration> {
         let cost = TURNOVER.mul_f64(bytes as f64 / limit_bytes.max(bytes).max(1) as f64);
         let mut common = lock(&self.common);
         let own = self.by_key.find(&key).unwrap_or(now);
@@ -101,7 +108,16 @@ impl UnfundedShare {
         }
         *common = now.max(*common) + cost;
         self.by_key.insert(key, now.max(own) + cost * 4 / 3);
-        Ok(())
+        Ok(ShareCharge { key, cost })
+    }
+
+    /// Takes back the charge for a body that was not stored.
+    pub(crate) fn refund(&self, ShareCharge { key, cost }: ShareCharge) {
+        let mut common = lock(&self.common);
+        *common = common.checked_sub(cost).unwrap_or(*common);
+        if let Some(own) = self.by_key.find(&key).and_then(|own| own.checked_sub(cost * 4 / 3)) {
+            self.by_key.insert(key, own);
+        }
     }
 
     /// Reads the exempt accounts. Returns the first mistake; the other lines count.
@@ -211,7 +227,16 @@ mod tests {
             let (taken, share, now) = flood(keys);
             assert!((LIMIT / 4..LIMIT / 4 + LIMIT / 50).contains(&taken), "{taken}");
             let pause = share.take(KeyId([99; 32]), READING, LIMIT, now).unwrap_err();
-            assert_eq!(share.take(KeyId([99; 32]), READING, LIMIT, now + pause), Ok(()));
+            assert!(share.take(KeyId([99; 32]), READING, LIMIT, now + pause).is_ok());
+        }
+    }
+
+    #[test]
+    fn refunded_bodies_use_nothing() {
+        let share = UnfundedShare::new(Path::new(""));
+        let now = Instant::now();
+        for _ in 0..LIMIT / READING {
+            share.refund(share.take(KeyId::ZERO, READING, LIMIT, now).unwrap());
         }
     }
 

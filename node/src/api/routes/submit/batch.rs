@@ -14,7 +14,9 @@ use weft_core::{
     tx::{SealedBody, Transaction},
 };
 
-use super::{Api, ApiResult, Attachable, Client, Octets, Problem, SharedApi, Submitted};
+use super::{
+    Api, ApiResult, Attachable, Client, Octets, Problem, SharedApi, Submitted, issuers::Charged,
+};
 use crate::pipeline::submit::Pending;
 
 /// Maximum number of bodies per request.
@@ -37,7 +39,7 @@ pub(super) struct SubmittedBodies {
 /// A checked body in the submission queue or on disk.
 enum Queued {
     OnDisk(Submitted),
-    Pending(BodyId, Pending),
+    Pending(BodyId, Pending, Charged),
 }
 
 /// Submits up to 64 signed bodies in one request: their bytes without separators, at most 1 MiB.
@@ -84,7 +86,7 @@ pub(super) async fn post_bodies(
             }
         }
     }
-    Ok(Json(acknowledge(queued, refused).await))
+    Ok(Json(acknowledge(&api, queued, refused).await))
 }
 
 /// Submits up to 64 complete transactions in one request: their bytes without separators, at most
@@ -117,10 +119,10 @@ pub(super) async fn post_transactions(
     for tx in &transactions {
         match api.queue_transaction(tx).await {
             Ok(pending) => queued.push(pending),
-            Err(problem) => return Ok(Json(acknowledge(queued, Some(problem)).await)),
+            Err(problem) => return Ok(Json(acknowledge(&api, queued, Some(problem)).await)),
         }
     }
-    Ok(Json(acknowledge(queued, None).await))
+    Ok(Json(acknowledge(&api, queued, None).await))
 }
 
 /// Splits a request into its items. `noun` names them in errors.
@@ -142,10 +144,11 @@ fn parse<T: Decode>(bytes: &[u8], noun: &str) -> ApiResult<Vec<T>> {
 }
 
 /// Waits until the queued bodies are on disk. `refused` is the error of the body after them.
-async fn acknowledge(queued: Vec<Queued>, refused: Option<Problem>) -> SubmittedBodies {
+async fn acknowledge(api: &Api, queued: Vec<Queued>, refused: Option<Problem>) -> SubmittedBodies {
     let mut submitted = Vec::with_capacity(queued.len());
-    for body in queued {
-        match body.placed().await {
+    // Also waits for the bodies after a refused one, which can need a refund.
+    for placed in join_all(queued.into_iter().map(|body| body.placed(api))).await {
+        match placed {
             Ok(placed) => submitted.push(placed),
             Err(problem) => return SubmittedBodies { submitted, refused: Some(problem) },
         }
@@ -154,14 +157,14 @@ async fn acknowledge(queued: Vec<Queued>, refused: Option<Problem>) -> Submitted
 }
 
 impl Queued {
-    async fn placed(self) -> ApiResult<Submitted> {
+    async fn placed(self, api: &Api) -> ApiResult<Submitted> {
         match self {
             Self::OnDisk(submitted) => Ok(submitted),
-            Self::Pending(body, pending) => {
+            Self::Pending(body, pending, charged) => {
                 let id = pending.id();
                 let placed = pending.placed().await;
-                let placed = placed.map_err(|error| Problem::of_submission(error, &id))?;
-                Ok(Submitted::new(id, body, placed.position))
+                let placed = placed.map_err(|error| Problem::of_submission(error, &id));
+                Ok(Submitted::new(id, body, api.refund_refused(charged, placed)?.position))
             }
         }
     }
@@ -175,8 +178,9 @@ impl Api {
             .checks
             .parse(tx.to_bytes().into())
             .inspect_err(|refusal| self.metrics.refusal("local", refusal.code()))?;
-        self.check_transaction(&candidate).await?;
-        Ok(Queued::Pending(candidate.body_id(), self.queue(candidate)?))
+        let charged = self.check_transaction(&candidate).await?;
+        let body = candidate.body_id();
+        Ok(Queued::Pending(body, self.refund_refused(charged, self.queue(candidate))?, charged))
     }
 
     /// Queues a checked body without waiting for the disk. A new attachment has the parent
@@ -189,19 +193,19 @@ impl Api {
         before: Option<TxId>,
     ) -> ApiResult<(TxId, Queued)> {
         let body = sealed.body.id();
-        let candidate = match state? {
+        let (candidate, charged) = match state? {
             Attachable::OnDisk(id, submitted) => {
                 return Ok((id, Queued::OnDisk(submitted)));
             }
-            Attachable::Attached(candidate) => *candidate,
+            Attachable::Attached(candidate) => (*candidate, None),
             Attachable::Due(bits) => {
-                self.check_issuer(sealed).await?;
-                self.charge(client, bits)?;
-                self.attach(sealed, before).await?
+                let charged = self.check_issuer(sealed).await?;
+                self.refund_refused(charged, self.charge(client, bits))?;
+                (self.refund_refused(charged, self.attach(sealed, before).await)?, charged)
             }
         };
         let id = candidate.id();
-        let pending = self.queue(candidate)?;
-        Ok((id, Queued::Pending(body, pending)))
+        let pending = self.refund_refused(charged, self.queue(candidate))?;
+        Ok((id, Queued::Pending(body, pending, charged)))
     }
 }

@@ -1,7 +1,8 @@
 //! Checks of issuers: refuses new bodies that would take disk space from others.
 //!
 //! Invariant: only a node that has executed all commits up to the request refuses permanently. The
-//! checks are local policy; the same bodies still arrive from peers.
+//! checks are local policy; the same bodies still arrive from peers. The disk share pays only
+//! for bodies that the node stores.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,13 +13,14 @@ use weft_core::{
     admit::{Candidate, Refusal},
     authenticity::Authentic,
     codec::{Decode as _, Encode as _},
+    digest::KeyId,
     machine::{Archive, Status, SubmitRefusal},
     time::Span,
     tx::{Body, SealedBody, Transaction},
 };
 
 use super::{Api, ApiResult, Problem};
-use crate::ops::retention::share::{EXEMPT_FILE, FUNDED_MIN};
+use crate::ops::retention::share::{EXEMPT_FILE, FUNDED_MIN, ShareCharge};
 
 /// Largest content of an outsider that passes unless it is a reading, in bytes. The ledger refuses
 /// such a payment or proposal finally, which a refusal of one node could not do.
@@ -30,34 +32,44 @@ const ORDER_TIME: Span = Span::from_secs(1);
 /// Longest wait for that ledger time. The ledger time of an idle network trails by up to 4 s.
 const MEMBER_WAIT: Duration = Duration::from_secs(8);
 
+/// The charge to the disk share for a body that passed the checks, if it needs one.
+pub(super) type Charged = Option<ShareCharge>;
+
 impl Api {
     /// Checks disk space and issuer for a transaction whose signature is not verified yet.
-    pub(super) async fn check_transaction(&self, candidate: &Candidate) -> ApiResult<()> {
+    pub(super) async fn check_transaction(&self, candidate: &Candidate) -> ApiResult<Charged> {
         if !self.refuses_readings() && !self.checks_issuers() {
-            return Ok(());
+            return Ok(None);
         }
         let tx = Transaction::from_bytes(candidate.bytes()).map_err(Refusal::from)?;
         let sealed = SealedBody { body: tx.body, seal: tx.seal };
         if self.is_stored(&sealed).await? {
-            return Ok(());
+            return Ok(None);
         }
         self.check_space(&sealed.body.payload)?;
         self.check_member(&sealed.body).await?;
-        if self.needs_share(&sealed.body).await? {
-            // A forged body must not use up the share.
-            self.check_body(&sealed).await?;
-            self.charge_share(&sealed)?;
-        }
-        Ok(())
+        let Some(payer) = self.payer(&sealed.body).await? else { return Ok(None) };
+        // A forged body must not use up the share.
+        self.check_body(&sealed).await?;
+        self.charge_share(payer, &sealed).map(Some)
     }
 
     /// Checks the issuer of a body with a verified signature.
-    pub(super) async fn check_issuer(&self, sealed: &SealedBody) -> ApiResult<()> {
+    pub(super) async fn check_issuer(&self, sealed: &SealedBody) -> ApiResult<Charged> {
         if !self.checks_issuers() || self.is_stored(sealed).await? {
-            return Ok(());
+            return Ok(None);
         }
         self.check_member(&sealed.body).await?;
-        if self.needs_share(&sealed.body).await? { self.charge_share(sealed) } else { Ok(()) }
+        let payer = self.payer(&sealed.body).await?;
+        payer.map(|payer| self.charge_share(payer, sealed)).transpose()
+    }
+
+    /// Passes on the result of a later step with a body, and refunds its charge after a refusal.
+    pub(super) fn refund_refused<T>(&self, charged: Charged, step: ApiResult<T>) -> ApiResult<T> {
+        if let (Some(charge), Err(_)) = (charged, &step) {
+            self.disk.share().refund(charge);
+        }
+        step
     }
 
     fn checks_issuers(&self) -> bool {
@@ -83,7 +95,10 @@ impl Api {
         if !self.is_for_members() || !is_bulk() {
             return Ok(());
         }
-        let (decided_at, first) = (self.clock.now() + ORDER_TIME, self.committed());
+        // The ledger time can be ahead of a clock that was set back.
+        let (_, ledger_time) = self.status.borrow().committed;
+        let decided_at = self.wall.now().max(ledger_time) + ORDER_TIME;
+        let first = self.committed();
         let (mut updates, deadline) = (self.status.clone(), Instant::now() + MEMBER_WAIT);
         loop {
             let status = updates.borrow().clone();
@@ -134,25 +149,27 @@ impl Api {
             .retry_after(Duration::from_secs(1))
     }
 
-    /// Only readings count. Other payloads can have a deadline, such as the claim of a channel.
-    async fn needs_share(&self, body: &Body) -> ApiResult<bool> {
+    /// The key whose part of the share pays for a body. Only readings count: other payloads can
+    /// have a deadline, such as the claim of a channel.
+    async fn payer(&self, body: &Body) -> ApiResult<Option<KeyId>> {
         if body.payload.reading().is_none() || !self.disk.usage().limits_unfunded {
-            return Ok(false);
+            return Ok(None);
         }
         let (disk, body) = (self.disk.clone(), body.clone());
         self.read(move |store| {
             let archive = Archive::new(store);
-            // Anybody can repeat the pruned bodies of a funded account.
-            let is_used =
-                archive.account(&body.issuer).is_some_and(|it| !it.is_fresh(body.sequence));
-            is_used || !disk.share().is_funded(archive, &body, &[])
+            // Anybody can repeat the pruned bodies of an account, so their signer does not pay.
+            if archive.account(&body.issuer).is_some_and(|it| !it.is_fresh(body.sequence)) {
+                return Some(KeyId::ZERO);
+            }
+            (!disk.share().is_funded(archive, &body, &[])).then(|| body.signing_key())
         })
         .await
     }
 
-    fn charge_share(&self, sealed: &SealedBody) -> ApiResult<()> {
+    fn charge_share(&self, key: KeyId, sealed: &SealedBody) -> ApiResult<ShareCharge> {
         let (bytes, limit_bytes) = (sealed.to_bytes().len(), self.disk.usage().limit_bytes());
-        let (key, now) = (sealed.body.signing_key(), Instant::now().into_std());
+        let now = Instant::now().into_std();
         self.disk.share().take(key, bytes as u64, limit_bytes, now).map_err(|pause| {
             let detail = format!(
                 "this node is near its disk limit, and accounts without funds have used their \
