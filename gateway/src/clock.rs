@@ -168,10 +168,15 @@ impl Clock {
         if dated < SET_SINCE { Time::ZERO } else { dated }
     }
 
-    /// Whether a device that states `time` at an instant of this clock has a wrong clock. An old
+    /// Converts a stamp of an earlier run, whose clock was ahead of this one at the start: the
+    /// stamp counts as it is, unless it lies after `start`, an instant of this clock.
+    pub(crate) fn date_earlier(&self, stamp: Time, start: Time) -> Time {
+        if stamp < SET_SINCE { Time::ZERO } else { stamp.min(self.date(start)) }
+    }
+
+    /// Whether a device that states `time` at the network's time `now` has a wrong clock. An old
     /// time is valid, because devices deliver stored readings.
-    pub(crate) fn is_wrong(&self, time: Time, instant: Time) -> bool {
-        let now = self.date(instant);
+    pub(crate) fn is_wrong(time: Time, now: Time) -> bool {
         let ahead = u128::from(time.since(now).as_millis());
         time < SET_SINCE || (now != Time::ZERO && ahead > CLOCK_DIFFERENCE_MAX.as_millis())
     }
@@ -210,17 +215,29 @@ mod tests {
     }
 
     #[test]
+    fn stamps_of_an_earlier_run_outlast_a_start_in_1970() {
+        let clock = Clock::default();
+        clock.state().set_offset(56 * YEAR_MS);
+        let boot = Time::from_millis(300_000);
+        let now = clock.date(boot);
+        let day = Span::from_secs(86_400);
+        assert_eq!(clock.date_earlier(now.before(day), boot), now.before(day));
+        assert_eq!(clock.date_earlier(now + day, boot), now, "the earlier clock was ahead");
+        assert_eq!(clock.date_earlier(boot + day, boot), Time::ZERO, "it was not set either");
+    }
+
+    #[test]
     fn impossible_times_of_devices_are_detected() {
         let (clock, now) = (Clock::default(), Time::from_millis(1_760_000_000_000));
         let at = |seconds: i64| {
             Time::from_millis(now.as_millis().saturating_add_signed(1_000 * seconds))
         };
         for (seconds, is_wrong) in [(0, false), (9, false), (11, true), (-400 * 86_400, false)] {
-            assert_eq!(clock.is_wrong(at(seconds), now), is_wrong, "{seconds} s");
+            assert_eq!(Clock::is_wrong(at(seconds), now), is_wrong, "{seconds} s");
         }
-        assert!(clock.is_wrong(Time::from_millis(946_684_800_000), now), "2000-01-01");
-        let boot = Time::from_millis(5_000);
-        assert!(!clock.is_wrong(now, boot), "the gateway cannot tell before it has the time");
+        assert!(Clock::is_wrong(Time::from_millis(946_684_800_000), now), "2000-01-01");
+        let boot = clock.date(Time::from_millis(5_000));
+        assert!(!Clock::is_wrong(now, boot), "the gateway cannot tell before it has the time");
     }
 
     /// Reads the clock at an uptime of one minute.

@@ -166,7 +166,11 @@ impl GatewayFiles {
                 is_listed = spawn_blocking(move || files.record()).await.unwrap_or(false);
             }
             known.extend(present.clone());
-            let missing = Vec::from_iter(known.iter().filter(|it| !present.contains_key(it.0)));
+            // A listing also lacks files when the process has no descriptor left.
+            let is_missing = |(role, path): &(&String, &PathBuf)| {
+                !present.contains_key(*role) && !is_present(role, path)
+            };
+            let missing = Vec::from_iter(known.iter().filter(is_missing));
             let paths = Vec::from_iter(missing.iter().map(|(_, path)| (*path).clone()));
             metrics.missing_files(paths.len());
             let error = FilesError::Missing(paths.clone());

@@ -186,11 +186,11 @@ impl QueueSupervisor {
     pub(crate) fn load(&self, store: &Store) -> Result<(), StoreError> {
         let mut backlog = Backlog::new(self.limits);
         let ingest = self.ingest.upgrade();
-        let now = self.clock.now();
+        backlog.loaded = self.clock.now();
         for entry in store.waiting()? {
             let mut entry = entry?;
             // The clock of an earlier run can have been ahead.
-            entry.received = entry.received.min(now);
+            entry.received = entry.received.min(backlog.loaded);
             let device = ingest.as_ref().and_then(|ingest| ingest.devices.device(&entry.device));
             backlog.add(&entry, device.is_some_and(|device| device.batch));
         }

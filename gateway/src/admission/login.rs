@@ -218,8 +218,10 @@ impl LoginService {
         loop {
             sleep(EXPIRY_PERIOD).await;
             let now = self.clock.now();
-            // A far expiry stems from a clock that was ahead.
-            let has_ended = |expiry| expiry <= now || expiry > now + TOKEN_TIME + TOKEN_TIME;
+            // Under a right clock, a far expiry stems from a clock that was ahead.
+            let is_right = self.clock.is_measured() && self.clock.offset_ms() == 0;
+            let has_ended =
+                |expiry| expiry <= now || (is_right && expiry > now + TOKEN_TIME + TOKEN_TIME);
             let is_over = |address: &Address| {
                 self.devices.logins().get(address).is_some_and(|login| has_ended(login.expiry))
             };

@@ -123,6 +123,8 @@ pub(crate) struct Backlog {
     refilled: Time,
     /// Bytes that may still be added before the disk is measured again.
     disk_allowance: u64,
+    /// Time at which the waiting messages were loaded. It limits their times of arrival.
+    pub(crate) loaded: Time,
 }
 
 /// Messages that a device may send next.
@@ -147,6 +149,7 @@ impl Backlog {
             was_lagging: false,
             refilled: Time::ZERO,
             disk_allowance: u64::MAX,
+            loaded: Time::ZERO,
         }
     }
 

@@ -13,6 +13,7 @@ use weft_client::host::machine_time;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     device::AccountRef,
+    time::Time,
     tx::StreamName,
 };
 use weft_market::access::PrivateStream;
@@ -55,7 +56,7 @@ impl Store {
         // Chunks of an earlier queue refer to the numbers of its messages.
         if known.is_some() || (end == 0 && dir.join("private").exists()) {
             writes.insert(COPIED_END, end.to_le_bytes());
-            writes.skip_messages();
+            writes.skip_messages(Time::ZERO);
         }
         writes.commit(None)
     }
@@ -116,9 +117,10 @@ impl WriteBatch<'_> {
         self.insert(FIRST_CHUNK, sequence.to_le_bytes());
     }
 
-    /// Continues the message numbers above those of any earlier run.
-    pub(crate) fn skip_messages(&mut self) {
-        let floor = machine_time().as_millis().saturating_mul(IDS_PER_MS);
+    /// Continues the message numbers above those of any earlier run. `network` is the time of the
+    /// network, or zero if that is unknown.
+    pub(crate) fn skip_messages(&mut self, network: Time) {
+        let floor = machine_time().max(network).as_millis().saturating_mul(IDS_PER_MS);
         self.insert(ID_FLOOR, floor.to_le_bytes());
     }
 

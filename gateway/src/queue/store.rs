@@ -73,7 +73,7 @@ pub(crate) struct Store {
     unwritten: Mutex<Vec<OwnedWriteBatch>>,
     pub(super) old_receipts: u64,
     /// Number of the next message at the opening.
-    pub(super) first_new_id: u64,
+    pub(crate) first_new_id: u64,
     pub(super) synced: GroupCommit,
 }
 

@@ -13,6 +13,7 @@ use weft_core::time::Time;
 
 use super::Sender;
 use crate::{
+    clock::Clock,
     device::DeviceName,
     lock::lock,
     queue::{Content, Entry},
@@ -71,23 +72,30 @@ impl Sender {
 
     /// Sets the time of each message; `taken` contains the times of arrival.
     pub(super) fn date(&self, entries: &mut [Entry], taken: &[(MessageId, Time)]) {
+        let loaded = lock(&self.backlog).loaded;
         for entry in entries {
+            let stamp = entry.received;
             let found = taken.binary_search_by_key(&entry.id, |(id, _)| *id).ok();
             if let Some((_, received)) = found.and_then(|at| taken.get(at)) {
                 entry.received = *received;
             }
+            let arrival = if stamp > loaded && entry.id.0 < self.store.first_new_id {
+                self.clock.date_earlier(stamp, entry.received)
+            } else {
+                self.clock.date(entry.received)
+            };
             let time = match &mut entry.content {
                 Content::Reading { time, .. } => time,
                 Content::Private { reading, .. } => &mut reading.time,
                 Content::Fleet(fleet) => &mut fleet.reading.time,
                 Content::Sealed(_) => continue,
             };
-            if *time != Time::ZERO && self.clock.is_wrong(*time, entry.received) {
+            if *time != Time::ZERO && Clock::is_wrong(*time, arrival) {
                 self.report(&entry.device, *time);
                 *time = Time::ZERO;
             }
             if *time == Time::ZERO {
-                *time = self.clock.date(entry.received);
+                *time = arrival;
             }
         }
     }

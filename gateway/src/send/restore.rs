@@ -28,7 +28,7 @@ use weft_market::{
 use self::waiting::WaitingMessages;
 use super::{PAUSE_MIN, Sender};
 use crate::{
-    device::EventStream,
+    device::{DeviceName, EventStream},
     lock::lock,
     private::chunk_stream,
     queue::{Entry, NextChunk, StoreError, WriteBatch},
@@ -95,7 +95,11 @@ impl Sender {
     }
 
     /// Returns bodies from the sequence `from` on; `None` if the node withholds them.
-    async fn history(&self, account: &str, from: u64) -> Option<Page<HistoryEntry>> {
+    async fn history(
+        &self,
+        account: &str,
+        from: u64,
+    ) -> Result<Option<Page<HistoryEntry>>, ClientError> {
         let node = match &self.ingest.devices.trace_settings().reader_token {
             Some(token) => self.node.clone().with_token(token),
             None => self.node.clone(),
@@ -103,7 +107,8 @@ impl Sender {
         loop {
             match node.history(account, Cursor(from), PAGE).await {
                 Err(error) if error.is_transient() => sleep(RETRY_PAUSE).await,
-                page => return page.ok(),
+                Err(ClientError::Refused(problem)) if problem.status < 500 => return Ok(None),
+                page => return page.map(Some),
             }
         }
     }
@@ -127,7 +132,7 @@ impl Sender {
         let (mut bodies, mut from, mut expected) =
             (UnknownBodies::default(), unknown.start, unknown.start);
         while from < unknown.end
-            && let Some(page) = self.history(account, from).await
+            && let Some(page) = self.history(account, from).await?
             && page.next.0 > from
         {
             for entry in page.items.iter().filter(|entry| entry.sequence < unknown.end) {
@@ -221,7 +226,7 @@ impl Sender {
         writes.set_first_chunk(self.store.first_chunk()?.saturating_add(bodies.hidden));
         bodies.finals.iter().for_each(|(body, entries)| complete(*body, entries, &mut writes));
         if count > 0 {
-            writes.skip_messages();
+            writes.skip_messages(self.clock.date(self.clock.now()));
         }
         writes.mark_checked();
         writes.commit(Some(Sequence(unknown.end - 1)))?;
@@ -278,6 +283,10 @@ impl Sender {
     /// Marks each chunk as lost that the queue has counted and the private store cannot release.
     async fn mark_gaps(&self) -> Result<(), RestoreError> {
         for (name, _) in self.store.next_chunks()? {
+            // The chunks of a sold or retired device are erased on purpose.
+            if device_of(&name).is_some_and(|device| !self.ingest.devices.is_enabled(&device)) {
+                continue;
+            }
             let Some(stream) = self.current_stream(&name) else { continue };
             self.chunks.skip_to(&stream, self.store.next_chunk(&stream)?).await?;
         }
@@ -315,9 +324,15 @@ impl Sender {
         if *name == fleet.name {
             return Some(fleet);
         }
-        let device = self.ingest.devices.claim(&name.as_str().split('/').next()?.parse().ok()?)?;
+        let device = self.ingest.devices.claim(&device_of(name)?)?;
         Some(PrivateStream { device, name: name.clone() })
     }
+}
+
+/// The device of a private stream; `None` for the stream of a fleet.
+fn device_of(name: &StreamName) -> Option<DeviceName> {
+    let device = name.as_str().split('/').next().filter(|_| *name != PrivateStream::fleet().name);
+    device?.parse().ok()
 }
 
 /// Removes messages that took effect in `body`, and stores their receipts.

@@ -32,8 +32,9 @@ struct Candidate {
     /// The message without its bytes.
     entry: Entry,
     digest: [u8; 32],
-    time_ms: u64,
-    tolerance_ms: u64,
+    /// The times that the lost run can have given, each with its tolerance in ms: the clock of
+    /// that run was as wrong as the one of this run, or it was right.
+    times: [(Time, u64); 2],
 }
 
 impl WaitingMessages {
@@ -111,17 +112,16 @@ impl Candidate {
             Content::Sealed(_) => return None,
         };
         let digest = delivery_key(&[&std::mem::take(bytes)]);
-        let (time, tolerance_ms) =
-            match stated == Time::ZERO || clock.is_wrong(stated, entry.received) {
-                true => (clock.date(entry.received), DATING_MS),
-                false => (stated, 0),
-            };
-        Some(Self { entry, digest, time_ms: time.as_millis(), tolerance_ms })
+        let times = [clock.date(entry.received), entry.received].map(|arrival| {
+            if Clock::is_wrong(stated, arrival) { (arrival, DATING_MS) } else { (stated, 0) }
+        });
+        Some(Self { entry, digest, times })
     }
 
     fn is_between(&self, first_ms: u64, last_ms: u64) -> bool {
-        let (first, last) =
-            (first_ms.saturating_sub(self.tolerance_ms), last_ms.saturating_add(self.tolerance_ms));
-        (first..=last).contains(&self.time_ms)
+        self.times.iter().any(|(time, tolerance_ms)| {
+            let first = first_ms.saturating_sub(*tolerance_ms);
+            (first..=last_ms.saturating_add(*tolerance_ms)).contains(&time.as_millis())
+        })
     }
 }
