@@ -61,7 +61,7 @@ def run(program: Path, folder: Path, validators: int, seed: int) -> None:
 
     with Plant(program, Record(validators, reserve_ports(), str(folder))) as plant:
         first_day.set_up(plant, SLEEPERS)
-        check(plant, "first_day", 0.5)
+        check(plant, "first_day", 1.5)
         for stage in plan(random):
             stage(plant, random)
             check(plant, stage.__name__, random.uniform(1, STAGE_DAYS_MAX))
