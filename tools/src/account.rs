@@ -234,7 +234,7 @@ impl Account {
     /// The key of a key file or a credential.
     ///
     /// # Panics
-    /// If an agent or a token keeps the key.
+    /// If an agent or a token keeps the key, or its scheme is Dilithium2.
     #[deprecated(note = "use `signer`, which also supports agents and tokens")]
     pub fn shared_key(&self) -> Arc<HostKey> {
         self.key.host_key().expect("the key is in a file")

@@ -60,13 +60,15 @@ impl Network {
     /// Opens the network in `dir` and creates what is missing: a key for each node, keys of funded
     /// accounts, and the genesis that `plan` describes. The nodes listen at `ports`.
     pub fn open_or_make(dir: &Path, plan: &Plan<'_>, ports: &[Ports]) -> Result<Self, Failure> {
-        Self::open_or_make_with(dir, plan, PROTOCOL_GENESIS, ports)
+        Self::open_or_make_with(dir, plan, &Params::dev().schemes, PROTOCOL_GENESIS, ports)
     }
 
-    /// Like [`Self::open_or_make`], with the start protocol of a new network.
+    /// Like [`Self::open_or_make`], with the signature schemes and the start protocol of a new
+    /// network.
     pub(crate) fn open_or_make_with(
         dir: &Path,
         plan: &Plan<'_>,
+        schemes: &[Scheme],
         protocol: u16,
         ports: &[Ports],
     ) -> Result<Self, Failure> {
@@ -85,7 +87,8 @@ impl Network {
         let genesis = if is_taken(&file) {
             genesis_file::load(&file)?
         } else {
-            let genesis = plan.genesis(keys, funded(&dir)?)?;
+            let mut genesis = plan.genesis(keys, funded(&dir)?)?;
+            genesis.params.schemes = schemes.to_vec();
             store_genesis(&dir, &genesis, protocol)?;
             genesis
         };

@@ -4,7 +4,9 @@
 //! scheme = "ml-dsa-44"
 //! seed = "64 hexadecimal digits"
 //! ```
-//! A file of exactly 32 bytes is a seed of ML-DSA-44, as the C and Python clients store it.
+//! A file of exactly 32 bytes is a seed of ML-DSA-44, as the C and Python clients store it. A
+//! key of Dilithium2 has no seed: its file has the public and then the secret key, as the bytes of
+//! `pqcrypto-dilithium`. Only [`crate::open`] reads that form.
 //!
 //! Invariant: a key file is never partly written and never readable by other users. It is written
 //! under another name with mode 0600, synced, and then linked to its path, which must not exist.
@@ -96,35 +98,24 @@ impl Seed {
 
     /// Reads a key file. Rejects a file that other users can read.
     pub fn load(path: &Path) -> Result<Self, KeyFileError> {
-        let unreadable = |cause| KeyFileError::Unreadable { path: path.into(), cause };
-        refuse_open(path, &fs::metadata(path).map_err(unreadable)?)?;
-        Self::read(path)
+        Self::parse(path, &load(path)?)
     }
 
-    /// Reads a key file, whatever its permissions.
-    pub(crate) fn read(path: &Path) -> Result<Self, KeyFileError> {
-        let content = weft_durable::read_file(path)
-            .map_err(|cause| KeyFileError::Unreadable { path: path.into(), cause })?;
-        let (scheme, bytes) = content::parse(&content)
+    /// Reads the `content` of the key file at `path`.
+    pub(crate) fn parse(path: &Path, content: &[u8]) -> Result<Self, KeyFileError> {
+        let (scheme, bytes) = content::parse(content)
             .map_err(|cause| KeyFileError::Malformed { path: path.into(), cause })?;
         Ok(Self { scheme, bytes })
     }
 
     /// Creates a key file. Never overwrites a file.
     pub fn store(&self, path: &Path) -> Result<(), KeyFileError> {
-        Self::create(path, content::to_text(self.scheme, self.bytes).as_bytes())
+        create(path, content::to_text(self.scheme, self.bytes).as_bytes())
     }
 
     /// Creates a file with a new seed in the form of the C and Python clients.
     pub fn create_raw(path: &Path) -> Result<(), KeyFileError> {
-        Self::create(path, &Self::generate(Scheme::MlDsa44)?.bytes)
-    }
-
-    fn create(path: &Path, content: &[u8]) -> Result<(), KeyFileError> {
-        create_new(path, content, 0o600).map_err(|cause| match cause.kind() {
-            io::ErrorKind::AlreadyExists => KeyFileError::Exists { path: path.into() },
-            _ => KeyFileError::Unwritable { path: path.into(), cause },
-        })
+        create(path, &Self::generate(Scheme::MlDsa44)?.bytes)
     }
 
     /// Derives the key.
@@ -142,6 +133,27 @@ impl fmt::Debug for Seed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Seed(..)")
     }
+}
+
+/// Reads the content of a key file. Rejects a file that other users can read.
+pub(crate) fn load(path: &Path) -> Result<Vec<u8>, KeyFileError> {
+    let unreadable = |cause| KeyFileError::Unreadable { path: path.into(), cause };
+    refuse_open(path, &fs::metadata(path).map_err(unreadable)?)?;
+    read(path)
+}
+
+/// Reads the content of a key file, whatever its permissions.
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, KeyFileError> {
+    weft_durable::read_file(path)
+        .map_err(|cause| KeyFileError::Unreadable { path: path.into(), cause })
+}
+
+/// Creates a key file with this content. Never overwrites a file.
+pub(crate) fn create(path: &Path, content: &[u8]) -> Result<(), KeyFileError> {
+    create_new(path, content, 0o600).map_err(|cause| match cause.kind() {
+        io::ErrorKind::AlreadyExists => KeyFileError::Exists { path: path.into() },
+        _ => KeyFileError::Unwritable { path: path.into(), cause },
+    })
 }
 
 #[cfg(unix)]

@@ -32,7 +32,10 @@ use std::{
 
 use weft_core::{
     address::Address,
-    keys::{HostKey, HostVerifier, KeyError, PublicKey, Scheme, Sign, Signature, Verify as _},
+    keys::{
+        Dilithium2Key, HostKey, HostVerifier, KeyError, PublicKey, Scheme, Sign, Signature,
+        Verify as _,
+    },
     tx::Body,
 };
 
@@ -47,9 +50,10 @@ use crate::key_file::KeyFileError;
 /// Opens the key at `uri`. Blocks while an agent or a token answers.
 pub fn open(uri: &Path) -> Result<Key, OpenError> {
     match Location::of(uri) {
-        Location::File(path) => Ok(Key::from_seed(&Seed::load(path)?)?),
+        Location::File(path) => Ok(Key::from_file(path, &key_file::load(path)?)?),
         Location::Credential(name) => {
-            Ok(Key::from_seed(&Seed::read(&location::credential_file(name)?)?)?)
+            let path = location::credential_file(name)?;
+            Ok(Key::from_file(&path, &key_file::read(&path)?)?)
         }
         Location::Agent(socket) => Ok(agent::open(socket)?),
         Location::Pkcs11(attributes) => Ok(pkcs11::open(attributes, None)?),
@@ -59,6 +63,11 @@ pub fn open(uri: &Path) -> Result<Key, OpenError> {
 /// Creates a key in a file or in a token, and opens it. Never replaces a key.
 pub fn create(uri: &Path, scheme: Scheme) -> Result<Key, OpenError> {
     match Location::of(uri) {
+        Location::File(path) if scheme == Scheme::Dilithium2 => {
+            let key = Dilithium2Key::generate();
+            key_file::create(path, &key.to_stored())?;
+            Ok(Key(Secret::Dilithium2(key)))
+        }
         Location::File(path) => {
             let seed = Seed::generate(scheme)?;
             // Checks the seed before it is stored.
@@ -80,6 +89,7 @@ pub struct Key(Secret);
 
 enum Secret {
     Local { key: Arc<HostKey>, seed: Seed },
+    Dilithium2(Dilithium2Key),
     External(ExternalKey),
 }
 
@@ -107,6 +117,18 @@ impl Key {
         Ok(Self(Secret::Local { key: Arc::new(seed.key()?), seed: seed.clone() }))
     }
 
+    /// Opens the key in the `content` of the key file at `path`.
+    fn from_file(path: &Path, content: &[u8]) -> Result<Self, KeyFileError> {
+        if content.len() != Dilithium2Key::STORED_BYTES || str::from_utf8(content).is_ok() {
+            return Self::from_seed(&Seed::parse(path, content)?);
+        }
+        let key = Dilithium2Key::from_stored(content).map_err(|error| KeyFileError::Malformed {
+            path: path.into(),
+            cause: format!("{error}; the public key must stand before the secret key"),
+        })?;
+        Ok(Self(Secret::Dilithium2(key)))
+    }
+
     fn external(
         backend: impl Backend + 'static,
         public: PublicKey,
@@ -117,26 +139,26 @@ impl Key {
         Self(Secret::External(ExternalKey { backend, public, account, last_failure, is_failing }))
     }
 
-    /// The seed, unless an agent or a token keeps the secret.
+    /// The seed, unless an agent or a token keeps the secret. A key of Dilithium2 has none.
     pub const fn seed(&self) -> Option<&Seed> {
         match &self.0 {
             Secret::Local { seed, .. } => Some(seed),
-            Secret::External(_) => None,
+            Secret::Dilithium2(_) | Secret::External(_) => None,
         }
     }
 
-    /// The derived key, unless an agent or a token keeps the secret.
+    /// The key that is derived from [`Self::seed`].
     pub fn host_key(&self) -> Option<Arc<HostKey>> {
         match &self.0 {
             Secret::Local { key, .. } => Some(key.clone()),
-            Secret::External(_) => None,
+            Secret::Dilithium2(_) | Secret::External(_) => None,
         }
     }
 
     /// The account that the key signs for, if the back end knows it.
     pub const fn account(&self) -> Option<Address> {
         match &self.0 {
-            Secret::Local { .. } => None,
+            Secret::Local { .. } | Secret::Dilithium2(_) => None,
             Secret::External(external) => external.account,
         }
     }
@@ -144,7 +166,7 @@ impl Key {
     /// The cause of the latest [`KeyError::Signing`] of an agent or a token.
     pub fn last_failure(&self) -> Option<BackendError> {
         match &self.0 {
-            Secret::Local { .. } => None,
+            Secret::Local { .. } | Secret::Dilithium2(_) => None,
             Secret::External(external) => lock(&external.last_failure).clone(),
         }
     }
@@ -161,6 +183,7 @@ impl Sign for Key {
     fn public_key(&self) -> &PublicKey {
         match &self.0 {
             Secret::Local { key, .. } => key.public_key(),
+            Secret::Dilithium2(key) => key.public_key(),
             Secret::External(external) => &external.public,
         }
     }
@@ -168,6 +191,7 @@ impl Sign for Key {
     fn sign(&self, message: &[u8]) -> Result<Signature, KeyError> {
         match &self.0 {
             Secret::Local { key, .. } => key.sign(message),
+            Secret::Dilithium2(key) => key.sign(message),
             Secret::External(external) => external.accept(message, external.backend.sign(message)),
         }
     }
@@ -175,6 +199,7 @@ impl Sign for Key {
     fn sign_body(&self, body: &Body) -> Result<Signature, KeyError> {
         match &self.0 {
             Secret::Local { key, .. } => key.sign_body(body),
+            Secret::Dilithium2(key) => key.sign_body(body),
             Secret::External(external) => {
                 external.accept(body.id().as_bytes(), external.backend.sign_body(body))
             }

@@ -17,7 +17,7 @@ use weft_core::{
     tx::Body,
 };
 
-use super::Key;
+use super::{Key, Secret};
 
 /// Pause between two attempts, and so the delay of a shutdown.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -44,7 +44,7 @@ impl RetryingKey {
         loop {
             let signed = sign();
             // A failure inside this process means faulty memory, and is never repeated.
-            if signed.is_ok() || self.key.seed().is_some() {
+            if signed.is_ok() || !matches!(self.key.0, Secret::External(_)) {
                 return signed;
             }
             if (self.is_stopping)() {

@@ -11,7 +11,7 @@ use std::{
 
 use clap::value_parser;
 use serde_json::json;
-use weft_core::epoch::PROTOCOL_NEWEST;
+use weft_core::{epoch::PROTOCOL_NEWEST, params::Params};
 
 use crate::{
     failure::Failure,
@@ -75,7 +75,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if args.founders.is_selected() {
         return args.founders.create(&args.out, &plan, args.protocol, output);
     }
-    let network = Network::open_or_make_with(&args.out, &plan, args.protocol, &ports)?;
+    let schemes = Params::dev().schemes;
+    let network = Network::open_or_make_with(&args.out, &plan, &schemes, args.protocol, &ports)?;
     for index in 0..network.members.len() {
         network.write_config(index)?;
         let data_dir = network.config(index).node.data_dir;

@@ -46,7 +46,8 @@ pub(crate) struct Args {
 enum Action {
     /// Create a key; never overwrites a file or a key in a token
     New {
-        /// Signature scheme: ml-dsa-44 (smaller signatures) or ml-dsa-65 (stronger)
+        /// Signature scheme: ml-dsa-44 (smaller signatures), ml-dsa-65 (stronger), or dilithium2
+        /// (the draft of pqcrypto-dilithium, which not every network accepts)
         #[arg(long, default_value = "ml-dsa-44")]
         scheme: Scheme,
         /// Also write the public key of a validator to this new file, for `weft init --validator`
@@ -124,9 +125,11 @@ fn show(key: &Key, file: &Path, secret: bool, output: Output) -> Result<(), Fail
     let scheme = key.public_key().scheme().name();
     let file = file.display().to_string();
     if secret && key.seed().is_none() {
-        return Err(
-            Failure::usage("an agent or a token does not reveal its secret").next("omit --secret")
-        );
+        let cause = match key.public_key().scheme() {
+            Scheme::Dilithium2 => "a key of dilithium2 has no seed; its file is the secret",
+            _ => "an agent or a token does not reveal its secret",
+        };
+        return Err(Failure::usage(cause).next("omit --secret"));
     }
     // A node id has the size of a seed and prints as hexadecimal digits.
     let secret = key.seed().filter(|_| secret).map(|seed| NodeId(seed.bytes).to_string());

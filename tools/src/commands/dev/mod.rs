@@ -27,7 +27,7 @@ use tokio::{
     time::{Instant, interval, sleep_until, timeout},
 };
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
-use weft_core::epoch::PROTOCOL_NEWEST;
+use weft_core::{epoch::PROTOCOL_NEWEST, keys::Scheme};
 use weft_node::{Config, Node, Setting, StopCause, config::LogConfig, genesis_file};
 
 use self::{
@@ -160,7 +160,8 @@ fn open_network(args: &Args, count: u16, output: Output) -> Result<Network, Fail
         output.note(&format!("ports from {wanted} are taken; using ports from {api}"));
     }
     let protocol = args.protocol.unwrap_or(PROTOCOL_NEWEST);
-    Network::open_or_make_with(&args.dir, &Plan { label: "dev", work_bits: 12 }, protocol, &ports)
+    let plan = Plan { label: "dev", work_bits: 12 };
+    Network::open_or_make_with(&args.dir, &plan, &Scheme::ALL, protocol, &ports)
 }
 
 /// Validates `--set` before the folder changes.
