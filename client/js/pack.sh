@@ -23,8 +23,12 @@ CARGO_ENCODED_RUSTFLAGS="$remaps--remap-path-prefix=$PWD=/weft" \
 npm_config_include=dev sh xtask/lint/install.sh
 rm -rf "$package"
 node target/tools/javascript/node_modules/typescript/bin/tsc --project client/js >&2
-install -m 644 "${CARGO_TARGET_DIR:-target}/wasm32-unknown-unknown/browser/weft_js.wasm" \
-    "$package/dist/weft.wasm"
+wasm=${CARGO_TARGET_DIR:-target}/wasm32-unknown-unknown/browser/weft_js.wasm
+base64=$(gzip -9 -n <"$wasm" | base64 | tr -d '\n')
+printf 'export default "%s";\n' "$base64" >"$package/dist/weft-wasm.js"
+# The package does not load this file. Build scripts for version 0.1.0 copy it.
+install -m 644 "$wasm" "$package/dist/weft.wasm"
 cp client/js/package.json client/js/README.md LICENSE "$package"
+(cd "$package" && npm pkg set "version=$(sed -n 's/^version = "\(.*\)"/\1/p' ../../../Cargo.toml)")
 archive=$(npm pack --loglevel error --pack-destination "$out" "./$package")
 echo "$out/$archive"

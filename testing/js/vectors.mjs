@@ -1,12 +1,12 @@
 // The installed package without a node: shared vectors, altered proofs, and invalid input.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { gzipSync } from "node:zlib";
 
-import { client, root, wasm } from "./installed.mjs";
+import { client, root, run, wasm } from "./installed.mjs";
 
 const { Key, ProofError, UsageError, verify } = client;
 const lines = readFileSync(`${root}/core/tests/data/clients.txt`, "utf8").split("\n");
@@ -79,11 +79,28 @@ test("an invalid committee is an error of the caller", async () => {
 });
 
 test("the archive is small, needs no install script, and has the version of Weft", (context) => {
-  const size = gzipSync(readFileSync("node_modules/weft-client/dist/weft.wasm")).length;
+  const size = gzipSync(readFileSync("node_modules/weft-client/dist/weft-wasm.js")).length;
   context.diagnostic(`WebAssembly: ${size} bytes with gzip`);
   assert.ok(size <= 300_000);
   const manifest = JSON.parse(readFileSync("node_modules/weft-client/package.json", "utf8"));
   assert.equal(manifest.scripts ?? manifest.dependencies, undefined);
   const workspace = readFileSync(`${root}/Cargo.toml`, "utf8");
   assert.equal(manifest.version, /^version = "(.*)"/m.exec(workspace)?.[1]);
+});
+
+test("bundles of esbuild need no other file", async () => {
+  const [[, file]] = cases("key");
+  const source = `import { Key } from "weft-client";
+    Key.from(new Uint8Array([${bytes(file).join()}])).then((key) => console.log(key.id));`;
+  writeFileSync("bundled.js", source);
+  const esbuild = `${root}/target/tools/javascript/node_modules/.bin/esbuild`;
+  for (const [platform, format, out] of [
+    ["node", "cjs", "out/node.cjs"], ["node", "esm", "out/node.mjs"],
+    ["browser", "iife", "out/page.cjs"],
+  ]) {
+    const flags = ["--bundle", `--platform=${platform}`, `--format=${format}`, `--outfile=${out}`];
+    const { stderr } = await run(esbuild, ["bundled.js", "--log-level=warning", ...flags]);
+    assert.equal(stderr, "");
+    assert.equal((await run("node", [out])).stdout.trim(), (await Key.from(bytes(file))).id, out);
+  }
 });

@@ -4,8 +4,6 @@ import { UsageError } from "./errors.js";
 import type { Key } from "./key.js";
 
 export interface Platform {
-  /** Reads a file of this package. */
-  load(url: URL): Promise<BufferSource>;
   /** Reads an environment variable. */
   variable(name: string): string | undefined;
   /** Opens a key file, or the default one. */
@@ -13,11 +11,6 @@ export interface Platform {
 }
 
 export const platform: Platform = {
-  async load(url) {
-    const response = await fetch(url);
-    if (!response.ok) throw new Error(`status ${response.status}`);
-    return response.arrayBuffer();
-  },
   variable: () => undefined,
   async openKey() {
     throw new UsageError("this platform has no key files; pass a Key, as from Key.generate()");

@@ -5,7 +5,6 @@
 import type { Row } from "./api.js";
 import { toBytes, toText } from "./bytes.js";
 import { UsageError, WeftError, describe } from "./errors.js";
-import { platform } from "./platform.js";
 
 export interface Signer { key: string; address: string; network: string }
 export interface Sealed { body: string; sequence: number; bytes: string }
@@ -68,14 +67,15 @@ export async function call<Name extends keyof Functions>(
 }
 
 async function load(): Promise<Exports> {
-  // Bundlers recognise this expression, and copy the file.
-  const url = new URL("./weft.wasm", import.meta.url);
   try {
-    const { instance } = await WebAssembly.instantiate(await platform.load(url));
+    const { default: base64 } = await import("./weft-wasm.js");
+    const packed = Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
+    const bytes = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
+    const { instance } = await WebAssembly.instantiate(await new Response(bytes).arrayBuffer());
     return instance.exports as unknown as Exports;
   } catch (cause) {
     loaded = undefined;
-    const message = `cannot load ${url}: ${describe(cause)}; copy dist/weft.wasm to that place`;
-    throw new WeftError("failed", message, { cause });
+    const next = "serve all files of the package, and allow WebAssembly on the page";
+    throw new WeftError("failed", `cannot load WebAssembly: ${describe(cause)}; ${next}`, { cause });
   }
 }

@@ -1,12 +1,9 @@
 // Entry for Node.js: adds the key files and the environment variables of the command line.
 
-import { readFile } from "node:fs/promises";
-
 import { type Platform, platform } from "../platform.js";
 import { openKey } from "./key-file.js";
 
 Object.assign(platform, {
-  load: (url) => readFile(url),
   variable: (name) => process.env[name] || undefined,
   openKey,
 } satisfies Platform);
