@@ -1,0 +1,52 @@
+# A network of one validator, and a gateway for sensors.
+#
+#   docker compose -f deploy/compose.yml up --detach --wait
+#   docker compose -f deploy/compose.yml exec gateway weft-entry device new thermo-1
+#
+# The ports are open to this machine only, because they have no TLS.
+name: weft
+
+x-weft: &weft
+  image: weft
+  pull_policy: never
+
+services:
+  # Creates keys and genesis at the first start, and keeps them afterwards.
+  init:
+    <<: *weft
+    build:
+      context: ..
+      dockerfile: deploy/Containerfile
+    entrypoint: [sh, -c]
+    command: ["test -e /data/net/genesis.toml || weft-entry init --nodes 1 --out /data/net"]
+    volumes: [node:/data]
+
+  node:
+    <<: *weft
+    command: [node, --config, /data/net/node0.toml]
+    environment:
+      WEFT_NODE__DATA_DIR: /data/net/node0
+    volumes: [node:/data]
+    ports: ["127.0.0.1:4811:4811"]
+    depends_on:
+      init:
+        condition: service_completed_successfully
+    healthcheck:
+      test: [CMD, weft-entry, doctor, --node, "http://127.0.0.1:4811"]
+      interval: 10s
+    restart: unless-stopped
+
+  gateway:
+    <<: *weft
+    command: [gateway, --node, "http://node:4811"]
+    volumes: [gateway:/data]
+    ports: ["127.0.0.1:1883:1883", "127.0.0.1:4880:4880", "127.0.0.1:5683:5683/udp"]
+    depends_on: [node]
+    healthcheck:
+      test: [CMD, weft-entry, doctor, --gateway, "http://127.0.0.1:4880"]
+      interval: 10s
+    restart: unless-stopped
+
+volumes:
+  node:
+  gateway:
