@@ -2,8 +2,9 @@
 //!
 //! Nodes serve two modules from `node/explorer`. They are in the repository, so that building a
 //! node needs no further compiler target. This step builds them again and compares every byte; the
-//! build removes local paths, so all machines make the same file. If the target is missing, the
-//! last lines of the check say so. The file must also pass the shared vectors of offline
+//! build removes local paths, so all machines with one compiler make the same file. If the target
+//! is missing or the compiler is another one, the last lines of the check say so.
+//! The file must also pass the shared vectors of offline
 //! verification, which Node.js runs.
 //!
 //! Invariant: this step changes no source. After a change of `core` that affects the verifier, the
@@ -27,6 +28,9 @@ const LINK: &str = "-C link-arg=--compress-relocations";
 const BUILT: &str = "target/wasm32-unknown-unknown/browser/weft_verifier.wasm";
 const SERVED: &str = "node/explorer/verifier.wasm";
 
+/// The compiler that made the committed modules. Another one makes other bytes.
+const COMPILER: &str = "rustc 1.95.0 (59807616e 2026-04-14)";
+
 const VECTORS: &str = "node client/verifier/tests/vectors.mjs";
 /// Longest that a page should load for one check, in bytes.
 const BYTES_MAX: usize = 512 * 1024;
@@ -42,6 +46,26 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let line = format!("not checked: {SERVED} and modules/compiled; `{add}` first");
         return Ok(Passed { note: "not built".to_owned(), unchecked: Some(line) });
     }
+    let (_, compiler) = shell.output(&Command::new("rustc --version"))?;
+    let mut passed = if compiler.trim() == COMPILER {
+        Passed { note: compare(shell)?, unchecked: None }
+    } else {
+        let line = format!("not compared: {SERVED} and modules/compiled, which {COMPILER} made");
+        Passed { note: "NOT COMPARED".to_owned(), unchecked: Some(line) }
+    };
+    if shell.has("node") {
+        shell.run(&Command::new(VECTORS))?;
+        passed.note += ", passes its vectors";
+    } else {
+        let line = format!("not checked: the vectors of {SERVED}; install nodejs first");
+        passed.unchecked =
+            Some(Vec::from_iter(passed.unchecked.into_iter().chain([line])).join("\n"));
+    }
+    Ok(passed)
+}
+
+/// Fails unless the committed files equal a new build. Returns their number and sizes.
+fn compare(shell: &Shell) -> Result<String> {
     let templates = templates::compare(shell)?;
     let (mut sizes, mut copies) = (Vec::new(), String::new());
     for (feature, served, bytes_max) in MODULES {
@@ -56,13 +80,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if !copies.is_empty() {
         bail!("the served verifier is not what the sources make; please type{copies}");
     }
-    let note = format!("{templates} templates; verifier {}, as served", sizes.join(" and "));
-    if !shell.has("node") {
-        let line = format!("not checked: the vectors of {SERVED}; install nodejs first");
-        return Ok(Passed { note, unchecked: Some(line) });
-    }
-    shell.run(&Command::new(VECTORS))?;
-    Ok(Passed { note: format!("{note}, passes its vectors"), unchecked: None })
+    Ok(format!("{templates} templates; verifier {}, as served", sizes.join(" and ")))
 }
 
 fn build(shell: &Shell, feature: &str, bytes_max: usize) -> Result<Vec<u8>> {
