@@ -190,7 +190,8 @@ impl Default for HttpConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CoapConfig {
-    /// UDP address; port 0 selects a free port. Default `127.0.0.1:5683`, because there is no DTLS.
+    /// UDP address; port 0 selects a free port. Default `127.0.0.1:5683`: CoAP is not encrypted,
+    /// so only this machine is served.
     pub listen: SocketAddr,
     /// Maximum concurrent requests; further ones are dropped, and clients retransmit them. Default
     /// 1,024.

@@ -87,7 +87,7 @@ pub(crate) enum Command {
     Firmware(firmware::Args),
     /// Let sensor data decide about payments and devices
     Agree(agree::Args),
-    /// Record the way of goods, and trace a lot backward and forward (EPCIS 2.0)
+    /// Record supply-chain events, and trace where goods came from and went (EPCIS 2.0)
     Trace(trace::Args),
     /// Manage the tokens that let others read streams
     Token(token::Args),
@@ -143,8 +143,12 @@ pub(crate) enum Command {
 
 impl Cli {
     /// Parses the arguments of this process, with the values of the context as defaults.
-    pub(crate) fn from_process() -> Result<Self, clap::Error> {
-        let command = help::complete(Self::command()).mut_subcommands(|command| {
+    pub(crate) fn from_process(commit: &str) -> Result<Self, clap::Error> {
+        let mut command = Self::command();
+        if !commit.is_empty() {
+            command = command.version(&*format!("{} ({commit})", weft_node::VERSION).leak());
+        }
+        let command = help::complete(command).mut_subcommands(|command| {
             // A default of its flags would override its configuration file.
             if command.get_name() == "gateway" { command } else { with_defaults(command) }
         });

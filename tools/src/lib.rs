@@ -62,9 +62,19 @@ use self::{
 
 /// Runs the program `weft` with the arguments of this process and returns its exit code.
 pub fn main() -> ExitCode {
+    main_of_commit("")
+}
+
+/// Like [`main`]. `--version` also names `commit`, unless that is empty.
+pub fn main_of_commit(commit: &str) -> ExitCode {
     weft_durable::forward_database_log();
     let command = async |cli: Cli, output| run(cli.command, output).await;
-    program::run_on_threads(Cli::from_process(), |cli: &Cli| cli.json, worker_threads, command)
+    program::run_on_threads(
+        Cli::from_process(commit),
+        |cli: &Cli| cli.json,
+        worker_threads,
+        command,
+    )
 }
 
 /// A node on at most two cores gets one worker thread: the checks and the machine need the other

@@ -9,6 +9,11 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// Empty outside of a repository. Here and not in the library, which a new commit then leaves as
+/// it is.
+const COMMIT: &str =
+    git_version::git_version!(args = ["--always", "--abbrev=8", "--exclude=*"], fallback = "");
+
 fn main() -> ExitCode {
-    weft_cli::main()
+    weft_cli::main_of_commit(COMMIT)
 }

@@ -15,6 +15,13 @@ use clap::Parser;
 
 use crate::{failure::Failure, key_source, output::Output};
 
+/// Warns if the program was built without `--release`, as `./dev` and the tests build it.
+pub fn warn_if_unoptimised(output: Output) {
+    if cfg!(debug_assertions) {
+        output.note("warning: this build is not optimised and is slow; build it with --release");
+    }
+}
+
 /// Runs `command` with the arguments of this process and returns the exit code.
 ///
 /// `is_json` tells whether the arguments ask for output in JSON.

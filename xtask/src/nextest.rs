@@ -1,9 +1,12 @@
-//! Tests of the workspace, run by cargo-nextest: one process per test, each with a time limit.
+//! Tests: `cargo test`, and the other tests of the workspace in cargo-nextest.
 //!
-//! The name of a slow test begins with `slow_`. `.config/nextest.toml` has both classes and their
-//! limits. All commands select the whole workspace with all features, so that they share one build.
+//! `cargo test` covers the default members, and ignores tests that are slow or need another
+//! program. The name of a slow test begins with `slow_`. `.config/nextest.toml` has the classes and
+//! their time limits. All selections share one build.
+//!
+//! Invariant: the steps `test`, `workspace` and `slow` together run each test once.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use crate::report::tests_summary;
 use crate::setup::NEXTEST;
@@ -14,27 +17,46 @@ use crate::tiny;
 /// The selection that all builds for tests share.
 pub(crate) const WORKSPACE: &str = "--workspace --all-features";
 
-/// Runs the tests that are not slow, and the examples in docs.
+/// Runs the test command of the README.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new("cargo test --no-fail-fast"))?;
+    Ok(passed(shell))
+}
+
+/// Runs the tests that `cargo test` leaves out, unless they are slow.
+pub(crate) fn workspace_step(shell: &Shell) -> Result<Passed> {
     // A test of the gateway needs this library, whose build must not count against a time limit.
     shell.run(&Command::new(tiny::BUILD))?;
-    let seed = run(shell, "")?;
-    shell.run(&Command::new(&format!("cargo test {WORKSPACE} --doc")))?;
-    Ok(passed(shell, seed))
+    let members = Vec::from_iter(default_members(shell)?.iter().map(|it| format!("package({it})")));
+    shell.run(&selection(shell, &format!("--filterset !({})", members.join("+")))?)?;
+    shell.run(&selection(shell, "--run-ignored only")?)?;
+    Ok(passed(shell))
 }
 
 /// Runs the slow tests.
 pub(crate) fn slow_step(shell: &Shell) -> Result<Passed> {
-    let seed = run(shell, "--profile slow")?;
-    Ok(passed(shell, seed))
+    shell.run(&selection(shell, "--profile slow --run-ignored all")?)?;
+    Ok(passed(shell))
+}
+
+/// Runs all tests with random inputs that follow from the commit id.
+pub(crate) fn seeds_step(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new(tiny::BUILD))?;
+    let seed = fresh_seed(shell).to_string();
+    for profile in ["default", "slow"] {
+        let tests = selection(shell, &format!("--profile {profile} --run-ignored all"))?;
+        shell.run(&tests.env("WEFT_SEED", &seed).env("PROPTEST_RNG_SEED", &seed))?;
+    }
+    Ok(Passed { note: format!("{}, seeds from {seed}", passed(shell).note), unchecked: None })
 }
 
 /// Runs the tests of `package` whose names contain one of `names`; all if `names` is empty.
 ///
 /// `--package` would select other features of the libraries, and so build them again.
 pub(crate) fn run_package(package: &str, names: &[&str]) -> Result<()> {
-    let filter = format!("--filterset package({package}) {}", names.join(" "));
-    run(&Shell::streaming()?, &filter).map(drop)
+    let shell = Shell::streaming()?;
+    let filter = format!("--run-ignored all --filterset package({package}) {}", names.join(" "));
+    shell.run(&selection(&shell, &filter)?)
 }
 
 /// `cargo nextest run` with these arguments. Installs the program if necessary.
@@ -42,22 +64,19 @@ pub(crate) fn command(shell: &Shell, arguments: &str) -> Result<Command> {
     NEXTEST.command(shell, &format!("nextest run {arguments}"))
 }
 
-/// Runs the selected tests, and returns the seed of their random inputs.
-fn run(shell: &Shell, selection: &str) -> Result<u64> {
-    let seed = fresh_seed(shell);
-    let tests = command(shell, &format!("{WORKSPACE} {selection}"))?;
-    let text = seed.to_string();
-    shell.run(&tests.env("WEFT_SEED", &text).env("PROPTEST_RNG_SEED", &text))?;
-    Ok(seed)
+fn selection(shell: &Shell, arguments: &str) -> Result<Command> {
+    command(shell, &format!("{WORKSPACE} {arguments}"))
 }
 
-fn passed(shell: &Shell, seed: u64) -> Passed {
-    let seeds = format!("fresh seeds from {seed}");
-    let note = match tests_summary(&shell.transcript()) {
-        Some(tests) => format!("{tests}, {seeds}"),
-        None => seeds,
-    };
-    Passed { note, unchecked: None }
+/// Names of the packages that `cargo test` selects.
+fn default_members(shell: &Shell) -> Result<Vec<String>> {
+    let (ran, tree) = shell.output(&Command::new("cargo tree --quiet --depth 0"))?;
+    ensure!(ran, "cargo tree failed: {tree}");
+    Ok(tree.lines().filter_map(|line| Some(line.split_once(' ')?.0.to_owned())).collect())
+}
+
+fn passed(shell: &Shell) -> Passed {
+    Passed { note: tests_summary(&shell.transcript()).unwrap_or_default(), unchecked: None }
 }
 
 /// The first of the seeds of this commit; 0 outside of a repository.
@@ -65,4 +84,26 @@ fn fresh_seed(shell: &Shell) -> u64 {
     let head = shell.output(&Command::new("git -c safe.directory=* rev-parse HEAD"));
     let id = head.map(|(_, id)| id).unwrap_or_default();
     id.get(..8).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    /// Each library of a selection, with its features.
+    fn libraries(selection: &str) -> BTreeSet<String> {
+        let tree = format!("cargo tree --quiet --prefix none --format {{p}}:{{f}} {selection}");
+        let (ran, text) = Shell::streaming().unwrap().output(&Command::new(&tree)).unwrap();
+        assert!(ran, "{text}");
+        text.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    }
+
+    #[test]
+    fn the_workspace_shares_the_build_of_cargo_test() {
+        let (default, all) = (libraries(""), libraries(WORKSPACE));
+        let rebuilt = Vec::from_iter(default.difference(&all));
+        assert!(rebuilt.is_empty(), "add features to the dev-dependencies of tools: {rebuilt:?}");
+    }
 }

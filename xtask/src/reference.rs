@@ -25,7 +25,10 @@ fn run(shell: &Shell, option: &str) -> Result<()> {
 /// Writes the OpenAPI document of the node, and then the pages.
 pub(crate) fn write() -> Result<()> {
     let shell = Shell::streaming()?;
-    let openapi = format!("{} --lib --run-ignored only write_openapi", nextest::WORKSPACE);
+    let openapi = format!(
+        "{} --lib --ignore-default-filter --run-ignored only write_openapi",
+        nextest::WORKSPACE
+    );
     shell.run(&nextest::command(&shell, &openapi)?)?;
     run(&shell, "")
 }

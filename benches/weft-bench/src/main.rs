@@ -112,6 +112,7 @@ fn main() -> ExitCode {
 }
 
 async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    program::warn_if_unoptimised(output);
     match args.bench {
         Bench::Load(args) => load::run(args, output).await,
         Bench::Gateway(args) => gateway::run(args, output).await,

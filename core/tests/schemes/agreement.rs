@@ -115,6 +115,7 @@ fn mutated_signatures_get_one_verdict() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_mutated_signatures_get_one_verdict() {
     let shares =
         [(Scheme::MlDsa44, 60_000), (Scheme::MlDsa65, 40_000), (Scheme::Dilithium2, 20_000)];

@@ -61,6 +61,7 @@ fn the_malicious_signer_has_valid_keys() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_the_signer_reproduces_the_golden_cases() {
     assert!(rendered(&made()) == FROZEN, "not the frozen bytes; see `freeze`");
 }

@@ -13,6 +13,7 @@ fn metric(text: &str, name: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn slow_after_an_outage_the_queue_drains_in_order_and_live_data_has_priority() {
     const COUNT: usize = 300;
     let network = TestNetwork::new();

@@ -31,6 +31,7 @@ async fn network(client: &NodeClient) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Python, and a release build of client/c"]
 async fn readings_sealed_in_c_and_python_reach_the_node() {
     let setup = TestNetwork::new();
     let (c, python) = (setup.device("c"), setup.device("python"));

@@ -5,6 +5,7 @@ use weft_core::params::ORDER_LAG;
 use crate::support::{World, account::Account, http::Api};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn slow_a_stale_acknowledged_body_is_attached_again_after_a_restart() {
     let world = World::of_one(&[1]);
     let (busy, alone) = (Account::new(&world.genesis, 1), Account::new(&world.genesis, 2));

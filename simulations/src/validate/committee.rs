@@ -175,6 +175,7 @@ mod tests {
     use crate::validate::RowStatus;
 
     #[test]
+    #[ignore = "slow"]
     fn slow_committee_latencies_match_the_derived_values() {
         let bench = Bench::brief();
         let rows = [leaders(&bench), transactions(&bench), silent_leader(&bench)];

@@ -50,6 +50,7 @@ const EVENTS: [&str; 38] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn slow_agreements_end_with_equal_steps_on_all_nodes() {
     let reports = SEEDS.map(|seed| Plan::draw(CampaignKind::Agreements, seed).end().unwrap());
     let counts = reports.iter().flat_map(|report| &report.counts);
@@ -67,6 +68,7 @@ fn node_repeats_a_stale_registration() {
 
 /// A node that handles 500 inputs per second joins under load. Each peer starts with an eager link.
 #[test]
+#[ignore = "slow"]
 fn slow_gossip_does_not_starve_a_state_sync() {
     let report = Plan::draw(CampaignKind::Agreements, 475).end().unwrap();
     assert!(report.counts["jumped by a snapshot"] > 0);

@@ -59,6 +59,7 @@ fn banned(world: &World, honest: &[usize], byzantine: usize) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_invalid_messages_end_the_connection_at_once() {
     for attack in [Attack::ForgedSeal, Attack::Garbage, Attack::TooLittleWork, Attack::OtherNetwork]
     {
@@ -123,6 +124,7 @@ fn too_many_requests_end_the_connection() {
 /// Valid transactions are accepted regardless of size and timestamp; known ones count as
 /// duplicates.
 #[test]
+#[ignore = "slow"]
 fn slow_unusual_valid_transactions_are_accepted() {
     for attack in [Attack::Huge, Attack::StrangeTimes, Attack::Repeats] {
         let (world, honest, byzantine) = against(&[attack], Answers::Empty);
@@ -151,6 +153,7 @@ fn answers_keep_the_upload_rate_per_peer() {
 
 /// Cheap attacks that look like bad luck are not punished, but their cost is limited.
 #[test]
+#[ignore = "slow"]
 fn slow_floods_have_a_limited_cost() {
     for attack in [Attack::FalseHave, Attack::FalseAddresses, Attack::Greed] {
         let (world, honest, _) = against(&[attack], Answers::Silence);

@@ -26,6 +26,7 @@ fn world(seed: u64) -> (World, Vec<usize>) {
 /// c - d
 /// ```
 #[test]
+#[ignore = "slow"]
 fn slow_one_byzantine_validator_of_four_does_not_stop_commits() {
     for (seed, behaviour) in (0..).zip([
         Behaviour::Silent,

@@ -21,6 +21,7 @@ fn busy(settings: Settings) -> (World, Vec<usize>) {
 
 /// The validator loses power repeatedly, each time at the same point of a step that syncs.
 #[test]
+#[ignore = "slow"]
 fn slow_validator_never_equivocates_after_crashes_at_any_point() {
     let boundaries = [
         Boundary::BeforeWrite,

@@ -109,16 +109,19 @@ fn latency_is_kept_beside_one_funded_spammer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_latency_is_kept_beside_ten_funded_spammers() {
     assert_latency_is_kept(10, 10);
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_latency_is_kept_beside_ten_unfunded_spammers() {
     assert_latency_is_kept(10, 0);
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_latency_is_kept_beside_a_thousand_unfunded_spammers() {
     assert_latency_is_kept(1_000, 0);
 }
@@ -126,6 +129,7 @@ fn slow_latency_is_kept_beside_a_thousand_unfunded_spammers() {
 /// All demand more than the capacity: four issuers with weights from 1 to 8, and a thousand
 /// identities without funds.
 #[test]
+#[ignore = "slow"]
 fn slow_shares_follow_the_weights_under_overload() {
     let weights = [1_u64, 2, 4, 8];
     let funds = weights.map(|weight| Amount(weight * 1_000)).into();

@@ -74,6 +74,7 @@ fn late_joiner_receives_transactions_without_children() {
 /// Submissions continue, and short pages and walks force the new node to read the plain log in many
 /// answers.
 #[test]
+#[ignore = "slow"]
 fn slow_late_joiner_catches_up_under_load() {
     let mut settings = Settings::new(4);
     settings.limits.ancestors_bytes = 64 << 10;
@@ -119,6 +120,7 @@ fn partitioned_nodes_agree_after_reconnection() {
 /// No node has configured peers, and 12 nodes are split until each side has enough connections.
 /// Afterwards, both sides must reconnect although no node lacks peers.
 #[test]
+#[ignore = "slow"]
 fn slow_separate_networks_merge_after_a_long_partition() {
     let mut settings = Settings::new(6);
     settings.limits.peers_target = 3;

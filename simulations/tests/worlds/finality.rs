@@ -35,6 +35,7 @@ fn commits(world: &World, node: usize) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_committees_of_all_sizes_agree_on_the_order() {
     for validators in [1, 2, 3, 4, 7] {
         let (mut world, nodes) = busy(validators, validators, secs(10));
@@ -217,6 +218,7 @@ fn followers_in_a_line_and_late_joiners_get_every_commit() {
 /// d crashes; 64 leaders later it is no longer a leader; a restarts before, at and after that time
 /// ```
 #[test]
+#[ignore = "slow"]
 fn slow_restart_around_a_schedule_change_keeps_agreement() {
     for (seed, leaders) in (21..).zip([62, 63, 64, 65, 127, 128, 130]) {
         let (mut world, nodes) = busy(seed, 4, secs(40));

@@ -14,6 +14,7 @@ fn key_count(world: &World, node: usize) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_keys_of_quiet_accounts_pass_from_snapshot_to_snapshot_across_crashes() {
     let mut settings = Settings { validators: 1, ..Settings::new(14) };
     settings.limits.rounds.min = ms(20);

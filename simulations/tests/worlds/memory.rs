@@ -190,6 +190,7 @@ fn equivocator_and_a_late_validator_do_not_stop_commits() {
 
 /// At any time, one of four validators is down or without its signing memory, in random ways.
 #[test]
+#[ignore = "slow"]
 fn slow_no_equivocation_with_one_faulty_validator_at_a_time() {
     for seed in 100..108 {
         let (mut world, nodes, until) = busy(seed, 4, secs(40));

@@ -107,6 +107,7 @@ fn all_nodes_reach_the_last_epoch_after_a_recovery() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_all_nodes_agree_after_random_faults() {
     let kept = FAILED_TO_SPREAD.map(|seed| Plan::draw(CampaignKind::Spread, seed));
     let reports = campaign(CampaignKind::Spread, kept.into(), &SOMETIMES_SPREAD);
@@ -117,6 +118,7 @@ fn slow_all_nodes_agree_after_random_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_all_bodies_become_final_after_random_faults() {
     let draw = |seed| Plan::draw(CampaignKind::Finality, seed);
     let unsold = FAILED_UNSOLD.map(Plan::unsold);
@@ -125,6 +127,7 @@ fn slow_all_bodies_become_final_after_random_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_all_nodes_reach_the_last_epoch_after_random_faults() {
     let kept = FAILED_EPOCHS.into_iter().chain([SHOWS_RECOVERY]);
     let kept = kept.map(|seed| Plan::draw(CampaignKind::Epochs, seed));

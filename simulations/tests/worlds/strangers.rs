@@ -80,6 +80,7 @@ fn store_far(world: &mut World, seed: u8, parent: TxId, round: u64) -> TxId {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_pruning_passes_stored_far_anchors_and_keeps_a_parent_as_long_as_its_child() {
     let mut world = world(1, ms(5));
     posting(&mut world, &[0], 200, secs(22));
@@ -107,6 +108,7 @@ fn the_checker_reports_an_anchor_that_stops_the_floor() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_bodies_without_an_account_have_a_limit_and_end_after_an_hour() {
     let mut world = world(2, secs(5));
     let mut stranger = device(&world, 1);
@@ -141,6 +143,7 @@ fn slow_bodies_without_an_account_have_a_limit_and_end_after_an_hour() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_a_key_stays_while_the_ledger_or_a_stored_transaction_needs_it() {
     let mut world = world(3, ms(5));
     posting(&mut world, &[0], 200, secs(40));

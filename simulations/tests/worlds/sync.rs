@@ -118,6 +118,7 @@ fn archive_executes_every_commit() {
 /// History that all nodes except one archive have pruned is not accepted again: neither from the
 /// archive, nor from a new node that received it.
 #[test]
+#[ignore = "slow"]
 fn slow_pruned_history_is_not_accepted_again() {
     let (mut world, nodes) = busy(fast(75), secs(110));
     let archive = world.add_archive();
@@ -192,6 +193,7 @@ fn returning_node_keeps_its_history_unless_commits_or_space_are_missing() {
 
 /// Repeated power failures during a snapshot sync.
 #[test]
+#[ignore = "slow"]
 fn slow_interrupted_sync_continues_after_a_restart() {
     for wait in [40, 150, 300] {
         let (mut world, nodes) = busy(fast(74), secs(90));

@@ -3,6 +3,7 @@
 use weft_simulations::validate::{self, RowStatus};
 
 #[test]
+#[ignore = "slow"]
 fn slow_every_row_passes() {
     let rows = validate::run(true, 2).expect("two threads");
     let failed = rows.iter().filter(|row| row.status() == RowStatus::Failed).count();

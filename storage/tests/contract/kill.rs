@@ -29,8 +29,9 @@ fn nth(n: u64) -> std::sync::Arc<weft_core::admit::Verified> {
 /// Not a test: the process that is killed. Commits growing batches, every third one synced, and
 /// reports each sync. Each batch prunes all but the newest of the earlier entries.
 #[test]
+#[ignore = "another test runs it as a process"]
 fn child() {
-    let Some(dir) = env::var_os(DIR) else { return };
+    let dir = env::var_os(DIR).unwrap();
     let store = open(Path::new(&dir)).unwrap().store;
     for round in 0.. {
         let next = store.next_position().0;
@@ -51,7 +52,7 @@ fn child() {
 
 fn spawn(dir: &Path) -> (Child, BufReader<ChildStdout>) {
     let mut command = Command::new(env::current_exe().unwrap());
-    command.args(["--exact", "kill::child", "--nocapture"]).env(DIR, dir);
+    command.args(["--exact", "kill::child", "--ignored", "--nocapture"]).env(DIR, dir);
     opening::spawn(&mut command)
 }
 

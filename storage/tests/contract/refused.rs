@@ -70,8 +70,9 @@ mod full {
 
     /// Not a test: the process whose disk is full after its first batch.
     #[test]
+    #[ignore = "another test runs it as a process"]
     fn child() {
-        let Some(dir) = env::var_os(DIR) else { return };
+        let dir = env::var_os(DIR).unwrap();
         let store = open(Path::new(&dir)).unwrap().store;
         let mut model = Model::default();
         add(&store, &mut model, &small_world()[..10], true);
@@ -100,8 +101,9 @@ mod full {
         // The signal of the limit is ignored, so that the write fails instead.
         let mut command = Command::new("sh");
         command
-            .args(["-c", "trap '' XFSZ; exec \"$0\" --exact refused::full::child --nocapture"])
+            .args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""])
             .arg(env::current_exe().unwrap())
+            .args(["--exact", "refused::full::child", "--ignored", "--nocapture"])
             .env(DIR, dir.path());
         let (mut child, output) = spawn(&mut command);
         let lines = output.lines().map(Result::unwrap);

@@ -102,7 +102,7 @@ impl Rules {
         parties().find(|index| text == role(*index) || text.parse() == Ok(*index)).ok_or_else(
             || {
                 let known = parties().map(|index| format!("{index} ({})", role(index)));
-                Failure::usage(format!("{text:?} is no party of the agreement"))
+                Failure::usage(format!("{text:?} is not a party to the agreement"))
                     .next(format!("write one of {}", Vec::from_iter(known).join(", ")))
             },
         )

@@ -21,6 +21,7 @@ use crate::{
     devices::private::ensure_endpoint,
     failure::Failure,
     output::Output,
+    program,
     service::{
         gateway::{FileArgs, open, ready},
         logs,
@@ -80,6 +81,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut ended = pin!(shutdown_signal());
     let is_stopping = Arc::new(AtomicBool::new(false));
     let gateway = open(config, is_stopping.clone(), output).await?;
+    program::warn_if_unoptimised(output);
     let addresses = gateway.addresses();
     let mut value = ready(addresses);
     if let (Some(fields), Some(endpoint)) = (value.as_object_mut(), &fleet) {

@@ -15,6 +15,7 @@ use crate::{
     files::public_key_file,
     key_source,
     output::Output,
+    program,
     service::{
         chain_start, logs,
         node::{gone, not_started},
@@ -83,6 +84,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         node = Node::open(config) => node.map_err(|error| not_started(&error))?,
     };
     let mut stopped = pin!(node.stopped());
+    program::warn_if_unoptimised(output);
     let printed = ready(&node, output);
     let asked = match printed {
         Err(_) => Ok(()),

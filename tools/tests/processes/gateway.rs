@@ -1,5 +1,4 @@
-//! Tests of the gateway with Debian's mosquitto clients, curl and coap-client. Missing tools are
-//! reported and skipped; CI has all of them.
+//! Tests of the gateway with Debian's mosquitto clients, curl and coap-client.
 
 use std::{
     io::{BufRead as _, BufReader},
@@ -9,17 +8,11 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{Nodes, Process, base_port, ended, run};
+use crate::support::{Ended, Nodes, Process, base_port, ended, http, run};
 
-/// Runs a system tool to its end. `None` if it is not installed.
-fn tool(name: &str, args: &[&str]) -> Option<crate::support::Ended> {
-    let mut found = Command::new(name);
-    let found = found.arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    if found.is_err() {
-        eprintln!("left out, because it is not installed: {name} (see xtask/setup.sh)");
-        return None;
-    }
-    Some(ended(Command::new(name).args(args).stdin(Stdio::null())))
+/// Runs a system tool to its end.
+fn tool(name: &str, args: &[&str]) -> Ended {
+    ended(Command::new(name).args(args).stdin(Stdio::null()))
 }
 
 fn port(url: &Value) -> String {
@@ -43,6 +36,7 @@ impl Drop for Killed {
 }
 
 #[test]
+#[ignore = "needs the clients of mosquitto, curl and coap-client-notls"]
 fn standard_clients_post_and_receive_receipts() {
     let dir = tempfile::tempdir().unwrap();
     let api = base_port().to_string();
@@ -53,9 +47,6 @@ fn standard_clients_post_and_receive_receipts() {
     let last = ready["nodes"][3]["api"].as_str().unwrap();
     let login = ["-p", &mqtt, "-u", "thermo-1", "-P", token];
 
-    if tool("mosquitto_sub", &["--help"]).is_none() {
-        return;
-    }
     // Expects three receipts, one per stage. The subscription must be active before the first
     // reading; stdbuf makes mosquitto_sub print that line immediately.
     let mut child = Command::new("stdbuf")
@@ -70,7 +61,7 @@ fn standard_clients_post_and_receive_receipts() {
     lines.by_ref().map_while(Result::ok).find(|line| line.contains("SUBACK")).unwrap();
     let publish = |version: &str, more: &[&str]| {
         let args = [&login[..], &["-V", version, "-q", "1"], more].concat();
-        tool("mosquitto_pub", &args).unwrap()
+        tool("mosquitto_pub", &args)
     };
     publish("mqttv311", &["-t", "up/thermo-1/temp", "-m", "21.4"]).ok();
     assert_eq!(reading(dir.path(), "thermo-1/temp", last), "21.4");
@@ -84,7 +75,7 @@ fn standard_clients_post_and_receive_receipts() {
     assert!((foreign.out.clone() + &foreign.err).contains("135"), "0x87: {foreign:?}");
     let wrong = ["-p", &mqtt, "-u", "thermo-1", "-P", "no", "-t", "up/thermo-1/t", "-m", "1"];
     for version in ["mqttv311", "mqttv5"] {
-        let refused = tool("mosquitto_pub", &[&wrong[..], &["-V", version]].concat()).unwrap();
+        let refused = tool("mosquitto_pub", &[&wrong[..], &["-V", version]].concat());
         assert_ne!(refused.code, 0, "{refused:?}");
     }
     others(dir.path(), gateway, last);
@@ -96,21 +87,18 @@ fn others(dir: &Path, gateway: &Value, last: &str) {
     let token = gateway["token"].as_str().unwrap();
     let url = format!("{}/up/thermo-1/curl", gateway["http"].as_str().unwrap());
     let header = format!("Authorization: Bearer {token}");
-    if let Some(answer) = tool("curl", &["-sSf", "-H", &header, "-d", "21.5", &url]) {
-        assert!(answer.ok().contains("accepted"));
-        assert_eq!(reading(dir, "thermo-1/curl", last), "21.5");
-    }
+    assert!(tool("curl", &["-sSf", "-H", &header, "-d", "21.5", &url]).ok().contains("accepted"));
+    assert_eq!(reading(dir, "thermo-1/curl", last), "21.5");
     let senml = dir.join("senml.cbor");
     std::fs::write(&senml, b"\x81\xa2\x00\x61t\x02\x01").unwrap();
     let url = format!("{}/up/thermo-1/coap?token={token}", gateway["coap"].as_str().unwrap());
     let args = ["-m", "post", "-t", "112", "-f", senml.to_str().unwrap(), &url];
-    if let Some(answer) = tool("coap-client-notls", &args) {
-        answer.ok();
-        assert!(!reading(dir, "thermo-1/coap", last).is_empty());
-    }
+    tool("coap-client-notls", &args).ok();
+    assert!(!reading(dir, "thermo-1/coap", last).is_empty());
 }
 
 #[test]
+#[ignore = "needs mosquitto_pub"]
 fn killed_gateway_keeps_acknowledged_messages() {
     let dir = tempfile::tempdir().unwrap();
     let nodes = Nodes::start_all(1);
@@ -137,10 +125,7 @@ fn killed_gateway_keeps_acknowledged_messages() {
         for number in 0..5 {
             let text = format!("{round}.{number}");
             let login = ["-p", &mqtt, "-u", "k", "-P", token, "-q", "1", "-t", "up/k/n", "-m"];
-            let Some(published) = tool("mosquitto_pub", &[&login[..], &[&text]].concat()) else {
-                return;
-            };
-            published.ok();
+            tool("mosquitto_pub", &[&login[..], &[&text]].concat()).ok();
             sent.push(text);
         }
         gateway.kill();
@@ -165,6 +150,7 @@ fn killed_gateway_keeps_acknowledged_messages() {
 }
 
 #[test]
+#[ignore = "needs weft-bench"]
 fn killed_gateway_delivers_messages_of_many_devices_exactly_once() {
     let nodes = Nodes::start_all(1);
     let node = nodes.url(0);
@@ -184,6 +170,7 @@ fn killed_gateway_delivers_messages_of_many_devices_exactly_once() {
 }
 
 #[test]
+#[ignore = "needs weft-bench"]
 fn throughput_benchmark_finds_each_reading_in_a_verified_proof() {
     let dir = tempfile::tempdir().unwrap();
     let bench = ["bench", "gateway", "--json", "--throughput", "--devices", "4", "--seconds", "1"];
@@ -228,9 +215,10 @@ fn the_device_list_shows_the_last_messages_at_a_gateway() {
     args.extend(listeners.iter().map(String::as_str));
     let gateway = Process::start(dir.path(), "gateway", &args);
     let url = gateway.json()["http"].as_str().unwrap().to_owned();
-    let upload = format!("{url}/up/a/t?token={}&v=1", made["token"].as_str().unwrap());
-    let Some(sent) = tool("curl", &["-sSf", &upload]) else { return };
-    sent.ok();
+    let token = made["token"].as_str().unwrap();
+    let upload = format!("/up/a/t?token={token}&v=1");
+    let address = url.strip_prefix("http://").unwrap();
+    assert_eq!(http(address, "GET", &upload, token, "").unwrap().0 / 100, 2);
     for file in ["devices.toml", "on-another-machine.toml"] {
         let listed = weft(&["device", "list", "--gateway", &url, "--devices", file]).ok();
         assert!(listed.starts_with("a  on   last message 2"), "{listed}");

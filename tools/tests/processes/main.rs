@@ -12,6 +12,7 @@
 //! examples   the examples of `weft-client`
 //! expiry     warnings of certificates and tokens that expire
 //! firmware   a firmware release from its publication to its withdrawal
+//! first_run  the way of a new user through `weft dev`
 //! folders    the folder of `weft init`: validated and moved
 //! join       a further node of a running network
 //! keys       credentials, and agents that refuse or are killed
@@ -26,8 +27,8 @@
 //! units      the commands of the systemd units with their environment
 //! wallet     one account on all nodes: faucet, transfers, history, key rotation
 //! ```
-//! Tests wait for events, not for fixed times, and fail at a deadline. Tests of `weft bench` need
-//! the program `weft-bench`: run `cargo build -p weft-bench` first if you test this package alone.
+//! Tests wait for events, not for fixed times, and fail at a deadline. A test that needs another
+//! program is ignored; `cargo xtask test weft` builds `weft-bench` and runs those tests too.
 
 #![cfg(unix)]
 #![expect(
@@ -47,6 +48,7 @@ mod epochs;
 mod examples;
 mod expiry;
 mod firmware;
+mod first_run;
 mod folders;
 mod founders;
 mod gateway;

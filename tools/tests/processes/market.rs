@@ -243,6 +243,7 @@ async fn spending_limit_holds_over_repeated_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs weft-bench"]
 async fn many_buyers_share_one_ciphertext_per_chunk() {
     let market = Market::open();
     let mut seller = market.sell(&["--count", "2"]);

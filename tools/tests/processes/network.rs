@@ -42,6 +42,7 @@ async fn posters(nodes: &Nodes, count: u8) -> Vec<Poster> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn slow_all_nodes_store_the_same_thousand_transactions() {
     let nodes = Nodes::start_all(4);
     let posters = posters(&nodes, 4).await;
@@ -118,6 +119,7 @@ async fn node_killed_under_load_keeps_acknowledged_transactions_and_syncs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn slow_late_node_syncs_all_transactions() {
     const POSTS: usize = 2_000;
     let mut nodes = Nodes::init(5);

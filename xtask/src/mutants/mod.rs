@@ -215,7 +215,8 @@ impl Grounds<'_> {
         // Test programs share one build, and run whole networks. `--lib` would select all packages.
         let shared = format!("{} --config {OPTIMISED_CORE}", nextest::WORKSPACE);
         let build = if mutant.tests.starts_with("-p ") { "" } else { &shared };
-        let arguments = format!("--profile mutants --config {EDIT} {build} {}", mutant.tests);
+        let arguments =
+            format!("--profile mutants --run-ignored all --config {EDIT} {build} {}", mutant.tests);
         let ran = self.run(nextest::command(self.shell, &arguments)?)?;
         match ran.status.code() {
             Some(0) => Ok(false),

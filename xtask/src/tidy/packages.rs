@@ -1,4 +1,4 @@
-//! Dependencies between packages: adapters use `core`, not each other.
+//! Rules for manifests: adapters use `core`, not each other, and all packages have one version.
 
 use super::source::numbered;
 use super::{Finding, Repo};
@@ -75,6 +75,20 @@ pub(super) fn directions(repo: &Repo) -> Vec<Finding> {
     findings
 }
 
+/// Finds versions that differ from that of the workspace. A workspace of its own cannot inherit it.
+pub(super) fn versions(repo: &Repo) -> Vec<Finding> {
+    let is_version = |(_, text): &(usize, &str)| text.starts_with("version = ");
+    let root = repo.texts.get("Cargo.toml").and_then(|root| numbered(root).find(is_version));
+    let Some((_, expected)) = root else { return Vec::new() };
+    let manifests = repo.texts.iter().filter(|(path, _)| path.ends_with("/Cargo.toml"));
+    let differing = manifests.filter_map(|(path, manifest)| {
+        let (line, _) =
+            numbered(manifest).find(is_version).filter(|(_, text)| *text != expected)?;
+        Some(Finding { path: path.clone(), line, text: format!("write {expected}") })
+    });
+    differing.collect()
+}
+
 /// Line and name of all but the test dependencies.
 fn dependencies(manifest: &str) -> Vec<(usize, &str)> {
     let mut inside = false;
@@ -101,6 +115,13 @@ mod tests {
             repo.shown(directions),
             ["net/Cargo.toml:3: net must not depend on weft-storage"]
         );
+    }
+
+    #[test]
+    fn other_workspaces_repeat_the_version() {
+        let [new, old] = ["version = \"0.2.0\"\n", "version = \"0.1.0\"\n"];
+        let repo = Repo::of(&[("Cargo.toml", new), ("a/Cargo.toml", new), ("b/Cargo.toml", old)]);
+        assert_eq!(repo.shown(versions), ["b/Cargo.toml:1: write version = \"0.2.0\""]);
     }
 
     #[test]

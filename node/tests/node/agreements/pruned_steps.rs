@@ -30,6 +30,7 @@ fn age_store(world: &World, id: &BodyId, steps: &[Step], (pruned, old): (u64, u6
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn slow_an_agreement_stays_provable_without_its_first_steps() {
     let trade = Trade::start().await;
     let id = trade.propose().await;

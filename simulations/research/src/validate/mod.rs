@@ -86,6 +86,7 @@ mod tests {
     const SHORT: &[Check] = &[tips::more_parents, tips::rounds];
 
     #[test]
+    #[ignore = "slow"]
     fn slow_results_do_not_depend_on_the_number_of_threads() {
         let run = |threads| run_checks(SHORT, &Bench::brief(), threads).unwrap();
         let (one, two) = (run(1), run(2));
@@ -93,6 +94,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn slow_rows_fail_when_the_engine_uses_one_more_parent() {
         let tampered = Bench { tamper: Some(|model| model.parents += 1), ..Bench::brief() };
         let right = run_checks(SHORT, &Bench::brief(), 1).unwrap();

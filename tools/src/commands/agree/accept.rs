@@ -29,7 +29,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     let AgreementSession { session, rules, agreement, .. } = &open;
     let (own, now) = (session.account.address(), open.now());
     let member @ Member::Party(index) = agreement.spec.member(&own) else {
-        let cause = format!("{} is no party of the agreement", session.ledger.named(&own));
+        let cause = format!("{} is not a party to the agreement", session.ledger.named(&own));
         return Err(Failure::new(Exit::Refused, cause).next("check --key and `weft agree show`"));
     };
     let role = rules.role(member);

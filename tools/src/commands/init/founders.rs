@@ -131,9 +131,8 @@ impl FounderArgs {
                     .next("`weft key show` prints both addresses; weft1 belongs to --production")
             })?;
             if accounts.insert(address, Amount(*amount)).is_some() {
-                return Err(
-                    Failure::usage(format!("--fund names {text} twice")).next("name the sum once")
-                );
+                return Err(Failure::usage(format!("--fund names {text} twice"))
+                    .next("list each address once, with its total"));
             }
         }
         Ok(Vec::from_iter(accounts))

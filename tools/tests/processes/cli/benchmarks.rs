@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::support::{json, run};
 
 #[test]
+#[ignore = "needs weft-bench"]
 fn pipeline_benchmark_compares_a_node_with_bare_libraries() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "pipeline", "--count", "1000", "--rounds", "1"];
@@ -21,6 +22,7 @@ fn pipeline_benchmark_compares_a_node_with_bare_libraries() {
 }
 
 #[test]
+#[ignore = "slow, and needs weft-bench"]
 fn slow_committee_benchmark_keeps_all_readings_while_validators_are_killed() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "committee", "--changes", "2", "--kill", "--rate", "10"];
@@ -31,6 +33,7 @@ fn slow_committee_benchmark_keeps_all_readings_while_validators_are_killed() {
 }
 
 #[test]
+#[ignore = "needs weft-bench"]
 fn growth_benchmark_compares_two_numbers_of_devices() {
     let dir = tempfile::tempdir().unwrap();
     let out = run(dir.path(), &["--json", "bench", "growth", "--devices", "100"]).ok();
@@ -39,6 +42,7 @@ fn growth_benchmark_compares_two_numbers_of_devices() {
 }
 
 #[test]
+#[ignore = "slow, and needs weft-bench"]
 fn slow_growth_benchmark_measures_each_size() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "growth", "--sizes", "1000,2000", "--idle-seconds", "1"];
@@ -65,6 +69,7 @@ fn slow_growth_benchmark_measures_each_size() {
 }
 
 #[test]
+#[ignore = "slow, and needs weft-bench"]
 fn slow_report_benchmark_writes_text_json_and_chart() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["bench", "report", "--short", "--only", "pipeline", "--dir", "report"];
@@ -88,6 +93,7 @@ fn slow_report_benchmark_writes_text_json_and_chart() {
 }
 
 #[test]
+#[ignore = "needs weft-bench"]
 fn sync_benchmark_measures_snapshot_and_archive() {
     let dir = tempfile::tempdir().unwrap();
     let text =
@@ -105,6 +111,7 @@ fn sync_benchmark_measures_snapshot_and_archive() {
 }
 
 #[test]
+#[ignore = "slow, and needs weft-bench"]
 fn slow_network_benchmark_measures_saturation_and_lower_rates() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "network", "--nodes", "2", "--count", "1000", "--seconds", "1"];
@@ -130,6 +137,7 @@ fn slow_network_benchmark_measures_saturation_and_lower_rates() {
 }
 
 #[test]
+#[ignore = "slow, and needs weft-bench"]
 fn slow_overload_benchmark_measures_flood_and_attacks() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "overload", "--nodes", "2", "--count", "1000", "--seconds", "1"];
@@ -150,6 +158,7 @@ fn slow_overload_benchmark_measures_flood_and_attacks() {
 }
 
 #[test]
+#[ignore = "slow, and needs weft-bench"]
 fn slow_overload_benchmark_measures_an_attack_on_the_compute_budget() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "overload", "--compute", "--nodes", "2", "--seconds", "1"];
@@ -161,6 +170,7 @@ fn slow_overload_benchmark_measures_an_attack_on_the_compute_budget() {
 }
 
 #[test]
+#[ignore = "slow, and needs weft-bench"]
 fn slow_agree_benchmark_delivers_each_step_while_processes_are_killed() {
     let dir = tempfile::tempdir().unwrap();
     let args = ["--json", "bench", "agree", "--agreements", "12", "--rate", "10", "--seconds", "3"];

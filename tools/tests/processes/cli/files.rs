@@ -32,7 +32,11 @@ fn help_lists_commands_and_exit_codes() {
     ] {
         assert!(help.contains(word), "{word} is missing: {help}");
     }
-    assert!(run(dir().path(), &["--version"]).ok().starts_with("weft 0."));
+    let version = run(dir().path(), &["--version"]).ok();
+    assert!(
+        version.split_whitespace().take(2).eq(["weft", env!("CARGO_PKG_VERSION")]),
+        "{version}"
+    );
     run(dir().path(), &[]).fails(2, &["Usage: weft"]);
     run(dir().path(), &["pots"]).fails(2, &["pots", "post"]);
     run(dir().path(), &["post", "s"]).fails(2, &["--data"]);

@@ -83,6 +83,7 @@ fn faucet_pays_once_a_minute() {
 }
 
 #[test]
+#[ignore = "needs weft-bench"]
 fn load_benchmark_measures_every_stage() {
     let mut nodes = Nodes::start_all(2);
     let urls = [nodes.url(0), nodes.url(1)].join(",");
