@@ -168,10 +168,17 @@ impl Clock {
         if dated < SET_SINCE { Time::ZERO } else { dated }
     }
 
-    /// Converts a stamp of an earlier run, whose clock was ahead of this one at the start: the
-    /// stamp counts as it is, unless it lies after `start`, an instant of this clock.
-    pub(crate) fn date_earlier(&self, stamp: Time, start: Time) -> Time {
-        if stamp < SET_SINCE { Time::ZERO } else { stamp.min(self.date(start)) }
+    /// Dates a `stamp` of an earlier run that lies after `start`, the time of this clock at its
+    /// start. `latest` is the network's time at that start. The stamp counts only if it is nearer
+    /// to the network's time: otherwise the earlier clock was wrong too.
+    pub(crate) fn date_earlier(stamp: Time, start: Time, latest: Time) -> Time {
+        if stamp < SET_SINCE {
+            Time::ZERO
+        } else if latest.since(stamp) < stamp.since(start) {
+            stamp.min(latest)
+        } else {
+            latest
+        }
     }
 
     /// Whether a device that states `time` at the network's time `now` has a wrong clock. An old
@@ -216,14 +223,14 @@ mod tests {
 
     #[test]
     fn stamps_of_an_earlier_run_outlast_a_start_in_1970() {
-        let clock = Clock::default();
-        clock.state().set_offset(56 * YEAR_MS);
         let boot = Time::from_millis(300_000);
-        let now = clock.date(boot);
+        let now = Time::from_millis(1_760_000_000_000);
         let day = Span::from_secs(86_400);
-        assert_eq!(clock.date_earlier(now.before(day), boot), now.before(day));
-        assert_eq!(clock.date_earlier(now + day, boot), now, "the earlier clock was ahead");
-        assert_eq!(clock.date_earlier(boot + day, boot), Time::ZERO, "it was not set either");
+        assert_eq!(Clock::date_earlier(now.before(day), boot, now), now.before(day));
+        assert_eq!(Clock::date_earlier(now + day, boot, now), now, "the earlier clock was ahead");
+        assert_eq!(Clock::date_earlier(boot + day, boot, now), Time::ZERO, "it was not set");
+        let saved = now.before(day);
+        assert_eq!(Clock::date_earlier(saved + Span::from_secs(60), saved, now), now, "behind");
     }
 
     #[test]

@@ -100,9 +100,9 @@ pub(crate) const STEPS: &[Step] = &[
     release("mutants", "a test fails for each rule that is broken on purpose", mutants::step),
 ];
 
-/// Steps that run beside the earlier steps of their tier. The year mostly waits for timers, and the
-/// mutants have their own sources and build.
-pub(crate) const BACKGROUND: [&str; 2] = ["year", "mutants"];
+/// Steps that run beside the earlier steps of their tier. The year mostly waits for timers. The
+/// counts and the mutants have their own builds, and load changes neither result.
+pub(crate) const BACKGROUND: [&str; 3] = ["year", "counts", "mutants"];
 
 /// The step of that name.
 pub(crate) fn find(name: &str) -> Option<&'static Step> {

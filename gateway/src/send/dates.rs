@@ -79,10 +79,11 @@ impl Sender {
             if let Some((_, received)) = found.and_then(|at| taken.get(at)) {
                 entry.received = *received;
             }
+            let latest = self.clock.date(entry.received);
             let arrival = if stamp > loaded && entry.id.0 < self.store.first_new_id {
-                self.clock.date_earlier(stamp, entry.received)
+                Clock::date_earlier(stamp, loaded, latest)
             } else {
-                self.clock.date(entry.received)
+                latest
             };
             let time = match &mut entry.content {
                 Content::Reading { time, .. } => time,
@@ -90,7 +91,7 @@ impl Sender {
                 Content::Fleet(fleet) => &mut fleet.reading.time,
                 Content::Sealed(_) => continue,
             };
-            if *time != Time::ZERO && Clock::is_wrong(*time, arrival) {
+            if *time != Time::ZERO && Clock::is_wrong(*time, latest) {
                 self.report(&entry.device, *time);
                 *time = Time::ZERO;
             }

@@ -65,8 +65,11 @@ impl Api {
     }
 
     /// Passes on the result of a later step with a body, and refunds its charge after a refusal.
+    /// A timeout is no refusal: the node can still store the body.
     pub(super) fn refund_refused<T>(&self, charged: Charged, step: ApiResult<T>) -> ApiResult<T> {
-        if let (Some(charge), Err(_)) = (charged, &step) {
+        if let (Some(charge), Err(problem)) = (charged, &step)
+            && problem.code() != "timeout"
+        {
             self.disk.share().refund(charge);
         }
         step
