@@ -3,6 +3,7 @@
 //! Names are `weft_gateway_<subject>_<unit>`. Labels never contain values that a device chooses.
 
 mod expiries;
+mod in_flight;
 
 use std::sync::Mutex;
 
@@ -13,6 +14,7 @@ use prometheus_client::{
 };
 use weft_core::time::{Span, Time};
 
+pub(crate) use self::in_flight::{Flight, FlightTimes};
 use crate::{
     device::DeviceName,
     lock::lock,
@@ -36,6 +38,7 @@ struct DeviceLabel {
 pub(crate) struct Metrics {
     registry: Mutex<Registry>,
     pub(crate) resources: ResourceMetrics,
+    pub(crate) flights: FlightTimes,
     accepted: Counter,
     repeated: Counter,
     ignored: Counter,
@@ -103,7 +106,7 @@ impl Metrics {
         );
         registry.register(
             "oldest_age_ms",
-            "Age of the oldest message in the queue",
+            "Longest wait in the queue: of a message for its body, or of a body for its outcome",
             m.oldest_ms.clone(),
         );
         registry.register(
@@ -237,7 +240,7 @@ impl Metrics {
         now: Time,
     ) -> String {
         let signed = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
-        let oldest = stats.oldest.unwrap_or(now);
+        let oldest = stats.oldest.into_iter().chain(self.flights.oldest()).min().unwrap_or(now);
         self.waiting.set(signed(stats.count as u64));
         self.waiting_bytes.set(signed(stats.bytes));
         self.waiting_devices.set(signed(stats.devices as u64));

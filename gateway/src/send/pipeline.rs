@@ -43,6 +43,7 @@ use super::{
 use crate::{
     device::DeviceName,
     lock::lock,
+    metrics::Flight,
     queue::{Backlog, Outgoing, ScheduledBatch, StoreError},
     receipt::Stage,
 };
@@ -90,6 +91,7 @@ struct InFlightBody {
     outgoing: Arc<Outgoing>,
     /// Permit, held until the body is final.
     _permit: Option<OwnedSemaphorePermit>,
+    _flight: Flight,
 }
 
 /// Reason why a body is no longer in flight after its submission.
@@ -151,6 +153,7 @@ impl DeliveryPipeline {
                 sealed,
                 outgoing: Arc::new(outgoing),
                 _permit: permit,
+                _flight: self.begin_flight(),
             });
         }
         let mut resubmitted = JoinSet::new();
@@ -188,6 +191,10 @@ impl DeliveryPipeline {
             posted.extend(there.map(|there| (body, there)));
         }
         posted
+    }
+
+    fn begin_flight(&self) -> Flight {
+        self.sender.metrics.flights.begin(self.sender.clock.now())
     }
 
     /// Returns the outcome tracker.

@@ -49,8 +49,8 @@ async fn slow_after_an_outage_the_queue_drains_in_order_and_live_data_has_priori
     let last = drained.last().unwrap().cursor;
     assert!(live[0].cursor < last, "{:?} waited for all until {last:?}", live[0].cursor);
     let (_, metrics) = get(&gateway, "/metrics", "").await;
-    let levels = ["oldest_age_ms", "waiting_messages"].map(|name| metric(&metrics, name));
-    assert_eq!(levels, [0, 0]);
+    assert_eq!(metric(&metrics, "waiting_messages"), 0);
+    assert!(metric(&metrics, "oldest_age_ms") < age, "only the last bodies can be in flight");
     gateway.shutdown().await;
     node.shutdown().await;
 }

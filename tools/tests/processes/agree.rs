@@ -35,7 +35,7 @@ fn refund(dev: &Dev, id: &str) {
     let (short, before) = (&id[..8], dev.balance(ANN));
     dev.run(&format!("agree report {short} 4.1 {SENSOR}")).fails(4, &["has not started"]);
     dev.run(&format!("agree accept {short} {BOB}")).fails(2, &["2.0 to 8.0 °C", "not confirmed"]);
-    dev.run(&format!("agree accept {short} --yes {ACME}")).fails(4, &["no party"]);
+    dev.run(&format!("agree accept {short} --yes {ACME}")).fails(4, &["not a party"]);
     assert_eq!(dev.field(&format!("agree accept {short} --yes {BOB}"), "status"), "active");
     dev.run(&format!("agree report {short} 4.1 {BOB}")).fails(4, &["no source"]);
     dev.run(&format!("agree say {short} hello {ANN}")).fails(4, &["unknown statement"]);

@@ -175,7 +175,8 @@ impl DeliveryPipeline {
             let action = Action::of(&device, &sealed);
             let outgoing = Outgoing { sequence: None, sealed: bytes.clone(), entries: vec![entry] };
             let (id, outgoing) = (sealed.body.id(), Arc::new(outgoing));
-            let body = InFlightBody { id, sealed, outgoing, _permit: None };
+            let body =
+                InFlightBody { id, sealed, outgoing, _permit: None, _flight: self.begin_flight() };
             match action {
                 Action::Keep => break,
                 Action::Post => due.push((record, body)),

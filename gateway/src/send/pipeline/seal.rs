@@ -123,7 +123,13 @@ impl DeliveryPipeline {
             }
         };
         let outgoing = Arc::new(outgoing);
-        Ok(Some(InFlightBody { id: sealed.body.id(), sealed, outgoing, _permit: Some(permit) }))
+        Ok(Some(InFlightBody {
+            id: sealed.body.id(),
+            sealed,
+            outgoing,
+            _permit: Some(permit),
+            _flight: self.begin_flight(),
+        }))
     }
 
     /// Adds the proof of work of the bodies to the usage of their device.

@@ -36,7 +36,7 @@ fn backlog(metrics: &str) -> Option<Finding> {
     let age = metrics.lines().find_map(|line| line.strip_prefix("weft_gateway_oldest_age_ms "));
     let age_ms = age?.parse().ok().filter(|age_ms| *age_ms > WAIT_MAX_MS)?;
     let detail = format!("the oldest message has waited for {}", span(age_ms));
-    let next = "check the log of the gateway for the cause, such as a node that is down, an ended \
-                membership or a replaced key";
+    let next = "check the log of the gateway for the cause, such as a node that is down, a network \
+                without finality, an ended membership or a replaced key";
     Some(Finding::wrong("queue", detail, next))
 }

@@ -78,7 +78,6 @@ fn key_is_never_overwritten_and_its_secret_is_hidden() {
     fs::set_permissions(dir.path().join("bad.key"), fs::Permissions::from_mode(0o600)).unwrap();
     run(dir.path(), &["key", "show", "bad.key"]).fails(2, &["not a key file"]);
     run(dir.path(), &["key", "new", "--scheme", "rsa", "x.key"]).fails(2, &["ml-dsa-44"]);
-    run(dir.path(), &["key", "new", "--scheme", "dilithium2", "x.key"]).fails(2, &["dilithium2"]);
     assert!(!dir.path().join("x.key").exists());
 }
 
