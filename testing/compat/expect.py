@@ -82,7 +82,7 @@ def stable(first: Any, second: Any, name: str = "") -> Any:
 
 def breaks(recorded: Any, present: Any, path: str = "") -> Iterator[str]:
     """Names every difference that a user's program would notice."""
-    if recorded in ("<any>", None) or (present is None and path.endswith(FORECAST)):
+    if recorded in ("<any>", None) or (path.endswith(FORECAST) and kind(present) == "<any>"):
         return
     if isinstance(recorded, dict):
         if not isinstance(present, dict):
