@@ -6,8 +6,6 @@
 //!
 //! Invariant: the steps `test`, `workspace` and `slow` together run each test once.
 
-use std::thread::available_parallelism;
-
 use anyhow::{Result, ensure};
 
 use crate::report::tests_summary;
@@ -21,9 +19,7 @@ pub(crate) const WORKSPACE: &str = "--workspace --all-features";
 
 /// Runs the test command of the README.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    // Most of the long tests wait for timers of real nodes.
-    let threads = (2 * available_parallelism()?.get()).to_string();
-    shell.run(&Command::new("cargo test --no-fail-fast").env("RUST_TEST_THREADS", &threads))?;
+    shell.run(&Command::new("cargo test --no-fail-fast"))?;
     Ok(passed(shell))
 }
 
