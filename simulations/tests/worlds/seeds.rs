@@ -4,7 +4,7 @@
 //! assert them for the kept seeds, and efficiency also for the median.
 //!
 //! To run more seeds, from `WEFT_SEED` on: `WEFT_SEEDS=1000 cargo test -p weft-simulations --test
-//! worlds seeds::slow -- --nocapture`
+//! worlds seeds::slow -- --nocapture --include-ignored`
 
 use std::collections::BTreeSet;
 
