@@ -1,4 +1,4 @@
-//! Comparison of the compiled templates in `modules/compiled` with a new build.
+//! Comparison of the compiled templates in `modules/templates/compiled` with a new build.
 //!
 //! The digest of a module is its id on the ledger, so all machines must build the same bytes.
 //!
@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use crate::shell::{Command, Shell};
 use crate::wasm::{TARGET, read, remaps};
 
-const COMMITTED: &str = "modules/compiled";
+const COMMITTED: &str = "modules/templates/compiled";
 const ENTRIES: &str = "modules/templates/examples";
 const LOWERED: &str = "target/modules";
 

@@ -43,14 +43,14 @@ const MODULES: [(&str, &str, usize); 2] =
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if !has_target(shell, TARGET)? {
         let add = format!("rustup target add {TARGET}");
-        let line = format!("not checked: {SERVED} and modules/compiled; `{add}` first");
+        let line = format!("not checked: {SERVED} and the templates; `{add}` first");
         return Ok(Passed { note: "not built".to_owned(), unchecked: Some(line) });
     }
     let (_, compiler) = shell.output(&Command::new("rustc --version"))?;
     let mut passed = if compiler.trim() == COMPILER {
         Passed { note: compare(shell)?, unchecked: None }
     } else {
-        let line = format!("not compared: {SERVED} and modules/compiled, which {COMPILER} made");
+        let line = format!("not compared: {SERVED} and the templates, which {COMPILER} made");
         Passed { note: "NOT COMPARED".to_owned(), unchecked: Some(line) }
     };
     if shell.has("node") {

@@ -60,7 +60,7 @@ macro_rules! template {
             name: $name,
             summary: $summary,
             roles: &$roles,
-            code: include_bytes!(concat!("../../compiled/", $name, ".wasm")),
+            code: include_bytes!(concat!("../compiled/", $name, ".wasm")),
             needs: |bytes, start| {
                 let terms = $module::$terms::from_bytes(bytes).ok_or(WRONG_LENGTH)?;
                 terms.check(start).map(|()| terms.needs())
