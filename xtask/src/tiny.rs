@@ -24,7 +24,11 @@ const MCU: &str = "thumbv7em-none-eabihf";
 pub(crate) const BUILD: &str =
     "cargo build --release --locked --manifest-path client/c/Cargo.toml --target-dir target/tiny";
 const COMPILE: &str = "cc -std=c99 -Wall -Wextra -pedantic -Werror -Iclient/c/include";
-const LIBRARY: &str = "target/tiny/release/libweft_client.a -lpthread -Wl,--gc-sections";
+const LIBRARY: &str = if cfg!(target_os = "macos") {
+    "target/tiny/release/libweft_client.a -Wl,-dead_strip"
+} else {
+    "target/tiny/release/libweft_client.a -lpthread -Wl,--gc-sections"
+};
 /// Functions that a firmware calls to start, register and sign.
 const SEALS: &str = "-u weft_device_init -u weft_device_register -u weft_device_seal";
 /// Further functions if this library signs.

@@ -1,31 +1,18 @@
-//! C interface of the tiny client: a device that seals readings in memory of the caller.
+//! The tiny client as a static library for C: the functions of `weft-ffi`, and a panic handler.
 //!
-//! The header `include/weft_client.h` is written by hand. `cargo xtask tiny` compares its
-//! functions, structures and constants with these sources. The library has no allocator and no std.
-//! This package does not build if a dependency adds one of them. Only the feature `verify` adds an
-//! allocator, over memory of the caller, and the header `include/weft_verify.h`.
-//!
-//! Invariant: no function panics. No function keeps a pointer after it returned, except for the
-//! contexts of signer and platform in `weft_device_init`, and the manifest in `weft_update_init`.
-//!
-//! Left out on purpose: links and sockets. The output is bytes.
-//!
-//! The C interface uses raw pointers, so only this package may use `unsafe`. Each use relies on the
-//! requirements that the header states for the caller.
+//! The library has no allocator and no std. This package does not build if a dependency adds one of
+//! them. Only the feature `verify` adds an allocator, over memory of the caller.
 
 #![no_std]
 
 use core::panic::PanicInfo;
 
-mod address;
-mod device;
-mod error;
-mod platform;
-mod signer;
-mod sizes;
+// Links the functions.
+use weft_ffi as _;
+
 #[cfg(feature = "verify")]
-mod verify;
-mod work;
+#[global_allocator]
+static ALLOCATOR: weft_ffi::ArenaAllocator = weft_ffi::ArenaAllocator;
 
 #[panic_handler]
 fn stop(_: &PanicInfo<'_>) -> ! {

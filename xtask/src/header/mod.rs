@@ -22,8 +22,8 @@ mod tokens;
 
 /// Each header with the folder of its sources.
 const HEADERS: [(&str, &str); 2] = [
-    ("client/c/include/weft_client.h", "client/c/src"),
-    ("client/c/include/weft_verify.h", "client/c/src/verify"),
+    ("client/c/include/weft_client.h", "client/ffi/src"),
+    ("client/c/include/weft_verify.h", "client/ffi/src/verify"),
 ];
 /// Prefix of all names of the interface.
 const PREFIX: &str = "weft_";

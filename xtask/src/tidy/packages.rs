@@ -22,6 +22,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("client", &["weft-core", "weft-formats", "weft-market", "weft-net"]),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
     ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-trace"]),
+    ("client/ffi", &["weft-core", "weft-client"]),
     ("client/js/wasm", &["weft-core", "weft-client", "weft-formats"]),
     ("net/tls", &["weft-durable"]),
     (

@@ -18,6 +18,7 @@ use weft_core::{
     time::{Span, Time},
 };
 
+pub use self::arena::ArenaAllocator;
 pub(crate) use self::error::error_text;
 use self::error::{WEFT_ARGUMENT, of_offline};
 use crate::{

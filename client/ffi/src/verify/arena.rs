@@ -18,7 +18,9 @@ use super::error::WEFT_BUSY;
 /// Sizes are multiples of this, so that no padding separates a block from the one below.
 pub(super) const ALIGNMENT: usize = 8;
 
-#[global_allocator]
+/// The allocator that a program without a heap installs. Allocates only during a check.
+pub struct ArenaAllocator;
+
 static ARENA: Arena = Arena {
     base: AtomicPtr::new(ptr::null_mut()),
     capacity: AtomicUsize::new(0),
@@ -73,22 +75,22 @@ impl Arena {
 
 // SAFETY: each block lies within the memory, is aligned, and overlaps no other live block. Only the
 // thread that holds the lock allocates.
-unsafe impl GlobalAlloc for Arena {
+unsafe impl GlobalAlloc for ArenaAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let used = self.used.load(Ordering::Relaxed);
-        let top = self.base.load(Ordering::Relaxed).wrapping_add(used);
-        self.place(used.saturating_add(top.align_offset(layout.align())), layout.size())
+        let used = ARENA.used.load(Ordering::Relaxed);
+        let top = ARENA.base.load(Ordering::Relaxed).wrapping_add(used);
+        ARENA.place(used.saturating_add(top.align_offset(layout.align())), layout.size())
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        if let Some(start) = self.top_offset(block, layout) {
-            self.used.store(start, Ordering::Relaxed);
+        if let Some(start) = ARENA.top_offset(block, layout) {
+            ARENA.used.store(start, Ordering::Relaxed);
         }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        if let Some(start) = self.top_offset(block, layout) {
-            return self.place(start, size);
+        if let Some(start) = ARENA.top_offset(block, layout) {
+            return ARENA.place(start, size);
         }
         // SAFETY: the caller promises a valid size for this alignment.
         let moved = unsafe { self.alloc(Layout::from_size_align_unchecked(size, layout.align())) };
