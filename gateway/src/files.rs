@@ -248,10 +248,14 @@ impl GatewayFiles {
         shared.map(|(_, path)| self.line(path))
     }
 
-    /// A path in the folder of the registry is relative, so that the folder can move.
+    /// A path in the folder of the registry is relative, so that the folder can move. The separator
+    /// is `/` on each system, as in a role.
     fn line(&self, path: &Path) -> String {
         let (path, folder) = (absolute(path), absolute(&self.registry).with_file_name(""));
-        path.strip_prefix(folder).unwrap_or(&path).to_string_lossy().into_owned()
+        path.strip_prefix(folder)
+            .unwrap_or(&path)
+            .to_string_lossy()
+            .replace(path::MAIN_SEPARATOR, "/")
     }
 
     fn beside(&self, name: &str) -> PathBuf {

@@ -137,6 +137,7 @@ pub struct Account {
 pub(crate) fn default_key_file() -> Result<PathBuf, Failure> {
     let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let config = set("XDG_CONFIG_HOME").or_else(|| Some(set("HOME")?.join(".config")));
+    let config = config.or_else(|| set("APPDATA").filter(|_| cfg!(windows)));
     let config = config.ok_or_else(|| {
         Failure::usage("cannot find the default key file: HOME is not set")
             .next("select a key file with --key FILE")
@@ -296,6 +297,10 @@ impl Account {
 
     /// Locks the key if it is free, and skips the sequences that other commands have used.
     pub(crate) async fn try_lock(&mut self, poster: &Poster) -> Result<bool, Failure> {
+        if cfg!(windows) {
+            // A cancelled signature leaves the lock, and Windows refuses a second one to its owner.
+            let _ = self.unlock();
+        }
         match self.counts.iter().try_for_each(File::try_lock) {
             Err(TryLockError::WouldBlock) => return Ok(false),
             locked => locked.map_err(Failure::failed)?,

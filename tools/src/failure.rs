@@ -33,7 +33,10 @@ pub struct Failure {
     cause: String,
     next: Option<String>,
     /// Code of the API or of the outcome, for programs.
-    #[cfg_attr(not(feature = "embed"), expect(dead_code, reason = "commands have exit codes"))]
+    #[cfg_attr(
+        not(all(unix, feature = "embed")),
+        expect(dead_code, reason = "commands have exit codes")
+    )]
     code: Option<Box<str>>,
     /// The reader of standard output closed it. Not an error, and there is nobody to report to.
     is_closed: bool,
@@ -73,7 +76,7 @@ impl Failure {
         Self { code: Some(code.into()), ..self }
     }
 
-    #[cfg(feature = "embed")]
+    #[cfg(all(unix, feature = "embed"))]
     pub(crate) fn code(&self) -> Option<&str> {
         self.code.as_deref()
     }

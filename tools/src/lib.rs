@@ -20,7 +20,7 @@ mod cli;
 mod commands;
 mod data;
 mod devices;
-#[cfg(feature = "embed")]
+#[cfg(all(unix, feature = "embed"))]
 pub mod embed;
 pub mod failure;
 mod files;
@@ -46,7 +46,7 @@ mod variables;
 #[doc(hidden)]
 pub use import::fuzz::rows_are_json;
 
-use std::process::ExitCode;
+use std::{panic, process::ExitCode, thread};
 
 use self::{
     cli::{Cli, Command},
@@ -60,6 +60,9 @@ use self::{
     output::Output,
 };
 
+/// Stack of a command, in bytes: the size that the main thread has on Linux and macOS.
+const STACK_BYTES: usize = 8 << 20;
+
 /// Runs the program `weft` with the arguments of this process and returns its exit code.
 pub fn main() -> ExitCode {
     main_of_commit("")
@@ -67,6 +70,20 @@ pub fn main() -> ExitCode {
 
 /// Like [`main`]. `--version` also names `commit`, unless that is empty.
 pub fn main_of_commit(commit: &str) -> ExitCode {
+    if !cfg!(windows) {
+        return run_process(commit);
+    }
+    // The main thread of Windows has a stack of only 1 MiB.
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES);
+        match builder.spawn_scoped(scope, || run_process(commit)) {
+            Ok(running) => running.join().unwrap_or_else(|cause| panic::resume_unwind(cause)),
+            Err(error) => Failure::failed(format!("cannot start threads: {error}")).report(false),
+        }
+    })
+}
+
+fn run_process(commit: &str) -> ExitCode {
     weft_durable::forward_database_log();
     let command = async |cli: Cli, output| run(cli.command, output).await;
     program::run_on_threads(
@@ -80,7 +97,7 @@ pub fn main_of_commit(commit: &str) -> ExitCode {
 /// A node on at most two cores gets one worker thread: the checks and the machine need the other
 /// core, and a second worker only adds context switches.
 fn worker_threads(cli: &Cli) -> Option<usize> {
-    let has_few_cores = || std::thread::available_parallelism().is_ok_and(|cores| cores.get() <= 2);
+    let has_few_cores = || thread::available_parallelism().is_ok_and(|cores| cores.get() <= 2);
     (matches!(cli.command, Command::Node(_)) && has_few_cores()).then_some(1)
 }
 

@@ -35,7 +35,12 @@ use weft_node::{
     genesis_file,
 };
 
-use crate::{account::is_taken, failure::Failure, files::public_key_file, ports::Ports};
+use crate::{
+    account::is_taken,
+    failure::Failure,
+    files::{platform::canonical_path, public_key_file},
+    ports::Ports,
+};
 
 /// A network with its genesis and keys in a folder.
 pub struct Network {
@@ -256,7 +261,7 @@ impl Plan<'_> {
 
 /// Creates a folder if it is missing, and returns its absolute path.
 pub(crate) fn make_folder(dir: &Path) -> Result<PathBuf, Failure> {
-    let made = fs::create_dir_all(dir).and_then(|()| fs::canonicalize(dir));
+    let made = fs::create_dir_all(dir).and_then(|()| canonical_path(dir));
     made.map_err(|error| cannot_make(dir, &error))
 }
 

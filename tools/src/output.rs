@@ -26,7 +26,7 @@ impl Output {
     }
 
     /// Output of a library, which passes its notes to the program.
-    #[cfg(feature = "embed")]
+    #[cfg(all(unix, feature = "embed"))]
     pub(crate) const fn with_notes(notes: fn(&str)) -> Self {
         Self { json: true, notes: Some(notes) }
     }

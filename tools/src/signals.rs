@@ -1,4 +1,6 @@
 //! Shutdown signals: Ctrl-C, and SIGTERM from a service manager.
+//!
+//! Windows has Ctrl-Break, the closing of the console and the system shutdown in place of SIGTERM.
 
 use std::io;
 
@@ -20,9 +22,21 @@ pub async fn shutdown_signal() -> Result<(), Failure> {
 }
 
 /// Waits for a shutdown signal. Signals count from the first poll on.
-#[cfg(not(unix))]
+#[cfg(windows)]
 pub async fn shutdown_signal() -> Result<(), Failure> {
-    tokio::signal::ctrl_c().await.map_err(no_signals)
+    use tokio::signal::windows::{ctrl_break, ctrl_c, ctrl_close, ctrl_shutdown};
+
+    let mut interrupt = ctrl_c().map_err(no_signals)?;
+    let mut terminate = ctrl_break().map_err(no_signals)?;
+    let mut close = ctrl_close().map_err(no_signals)?;
+    let mut shutdown = ctrl_shutdown().map_err(no_signals)?;
+    tokio::select! {
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+        _ = close.recv() => {}
+        _ = shutdown.recv() => {}
+    }
+    Ok(())
 }
 
 fn no_signals(error: io::Error) -> Failure {

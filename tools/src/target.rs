@@ -1,6 +1,10 @@
 //! Node that a command connects to.
 
-use std::{fmt, net::Ipv4Addr, path::PathBuf};
+use std::{
+    fmt,
+    net::{Ipv4Addr, Ipv6Addr},
+    path::PathBuf,
+};
 
 use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
 use weft_node::Config;
@@ -65,7 +69,10 @@ impl Target {
 /// A client for the node that runs on this machine with `config`.
 pub(crate) fn local_client(config: &Config) -> Result<NodeClient, Failure> {
     let mut address = config.api.listen;
-    if address.ip().is_unspecified() {
+    if cfg!(windows) && address.ip() == Ipv6Addr::UNSPECIFIED {
+        // On Windows, a TCP listener on `[::]` accepts only IPv6.
+        address.set_ip(Ipv6Addr::LOCALHOST.into());
+    } else if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
     Ok(NodeClient::new(&format!("http://{address}"))?)

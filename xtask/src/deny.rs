@@ -4,10 +4,9 @@
 //! the step uses an older copy on this machine. Without a copy the step passes, and names the
 //! missing check. An advisory that concerns a dependency is always a failure.
 
-use std::os::unix::process::CommandExt as _;
-use std::process::{Child, Output, Stdio};
-use std::thread;
+use std::process::{self, Child, Output, Stdio};
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use anyhow::{Context as _, Result, bail};
 
@@ -58,14 +57,9 @@ fn advisories(shell: &Shell, command: &Command) -> Result<Verdict> {
         .env("GIT_HTTP_LOW_SPEED_LIMIT", "1000")
         .env("GIT_HTTP_LOW_SPEED_TIME", "20");
     shell.say(&format!("$ {command}"))?;
-    let child = command
-        .prepare(shell.root())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        // A group of its own, so that the git below it can be ended with it.
-        .process_group(0)
-        .spawn()
-        .with_context(|| format!("cannot run: {command}"))?;
+    let child =
+        spawn_group(command.prepare(shell.root()).stdout(Stdio::piped()).stderr(Stdio::piped()))
+            .with_context(|| format!("cannot run: {command}"))?;
     let Some(output) = wait(child, Duration::from_secs(ADVISORIES_SECONDS_MAX))? else {
         let cause = format!("no answer in {ADVISORIES_SECONDS_MAX} s");
         return Ok(Verdict::Failed { cause, is_unreachable: true });
@@ -73,6 +67,13 @@ fn advisories(shell: &Shell, command: &Command) -> Result<Verdict> {
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     shell.say(&said)?;
     classify(output.status.success(), &said).with_context(|| format!("this failed: {command}"))
+}
+
+/// Starts `command` so that [`wait`] can end the git below it too.
+fn spawn_group(command: &mut process::Command) -> io::Result<Child> {
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(command, 0);
+    command.spawn()
 }
 
 /// The output of `child`; `None` if it exceeded the time limit.
@@ -83,7 +84,10 @@ fn wait(child: Child, time: Duration) -> Result<Option<Output>> {
     let reader = thread::spawn(move || child.wait_with_output());
     while !reader.is_finished() {
         if start.elapsed() > time {
-            let kill = Command::new(&format!("kill -KILL -- -{group}"));
+            let kill = Command::new(&match cfg!(windows) {
+                true => format!("taskkill /F /T /PID {group}"),
+                false => format!("kill -KILL -- -{group}"),
+            });
             kill.prepare(".".as_ref()).status().context("cannot run kill")?;
             return Ok(None);
         }
@@ -141,9 +145,10 @@ fatal: unable to access 'https://host/db/': Could not resolve host: host
     }
 
     #[test]
+    #[cfg_attr(not(unix), ignore = "needs the program sleep")]
     fn a_program_that_hangs_is_ended() -> Result<()> {
         let mut sleep = Command::new("sleep 600").prepare(".".as_ref());
-        let child = sleep.process_group(0).spawn()?;
+        let child = spawn_group(&mut sleep)?;
         assert!(wait(child, Duration::from_millis(100))?.is_none());
         Ok(())
     }

@@ -160,7 +160,8 @@ impl Registrar {
 
 /// Waits for the lock that each writer of the registry at `path` and of its companions holds.
 pub(crate) fn lock_registry(path: &Path) -> Result<File, RegistryError> {
-    let lock = File::options().create(true).append(true).open(beside(path, ".lock"));
+    // Windows cannot lock a file that is open only for appending.
+    let lock = File::options().create(true).truncate(false).write(true).open(beside(path, ".lock"));
     lock.and_then(|lock| lock.lock().map(|()| lock))
         .map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })
 }

@@ -1,11 +1,12 @@
 //! A queue from an older copy: counters continue above the ledger, and no reading is posted twice.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use weft_client::host::{Cursor, NodeClient};
 use weft_core::{codec::Decode as _, market::batch::SealedBatch, tx::ContentType};
 use weft_gateway::{Gateway, config::SealMode};
 use weft_node::{Clock, config::Readers};
+use weft_testing::copy_folder;
 
 use crate::{
     private::{closed_store, private_device},
@@ -19,8 +20,7 @@ async fn copy(network: &TestNetwork, gateway: Gateway, from: &str, to: &str) {
     gateway.shutdown().await;
     drop(closed_store(network).await);
     let _ = fs::remove_dir_all(network.path(to));
-    let paths = [from, to].map(|name| network.path(name));
-    assert!(Command::new("cp").arg("-a").args(paths).status().unwrap().success());
+    copy_folder(&network.path(from), &network.path(to)).unwrap();
 }
 
 /// Queues a reading, and returns the location of its receipt.

@@ -1,6 +1,8 @@
 //! Starts with a lost or old store, or without the other nodes.
 
-use std::{fs, process::Command};
+use std::fs;
+
+use weft_testing::copy_folder;
 
 use crate::support::{World, account::Account, http::Api};
 
@@ -65,13 +67,10 @@ async fn the_only_validator_signs_nothing_on_an_old_copy_before_it_has_the_chain
     let world = World::of_one(&[1]);
     let account = Account::new(&world.genesis, 1);
     let (store, copy) = (world.data_dir("a").join("store"), world.data_dir("copy"));
-    let copy_folder = |from, to| {
-        assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
-    };
     let a = world.start("a", &[]).await;
     Api::of(&a).settle(&account.reading("hall", "1")).await.expect(201);
     a.shutdown().await;
-    copy_folder(&store, &copy);
+    copy_folder(&store, &copy).unwrap();
 
     let a = world.start("a", &[]).await;
     let b = world.start("b", &[&a]).await;
@@ -81,7 +80,7 @@ async fn the_only_validator_signs_nothing_on_an_old_copy_before_it_has_the_chain
     a.shutdown().await;
     b.shutdown().await;
     fs::remove_dir_all(&store).unwrap();
-    copy_folder(&copy, &store);
+    copy_folder(&copy, &store).unwrap();
 
     let a = world.start_with("a", config).await;
     let api = Api::of(&a);

@@ -24,7 +24,10 @@ impl DiskSpace {
                 let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
                 Some(Self { free: bytes(disk.f_bavail), total: bytes(disk.f_blocks) })
             }
-            _ => None,
+            windows => {
+                let disk = fs4::statvfs(path).ok().filter(|disk| disk.total_space() > 0)?;
+                Some(Self { free: disk.available_space(), total: disk.total_space() })
+            }
         }
     }
 }
@@ -43,7 +46,9 @@ pub fn directory_bytes(dir: &Path) -> u64 {
         // Journals are sparse files, so the allocated blocks count.
         #[cfg(unix)]
         Ok(file) => std::os::unix::fs::MetadataExt::blocks(&file) * 512,
-        _ => 0,
+        #[cfg(not(unix))]
+        Ok(file) => file.len(),
+        Err(_) => 0,
     });
     sizes.sum()
 }

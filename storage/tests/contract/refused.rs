@@ -1,6 +1,6 @@
 //! Stores that must not open, and writes that must fail.
 
-use std::{env, fs, path::Path};
+use std::{fs, path::Path};
 
 use weft_storage::{FjallStore, StoreError};
 
@@ -60,6 +60,7 @@ mod full {
     //! A full disk, simulated by the limit on file sizes of a process.
 
     use std::{
+        env,
         io::{BufRead as _, Write as _},
         process::Command,
     };

@@ -137,6 +137,9 @@ fn digest(mut bytes: impl Read) -> io::Result<[u8; 32]> {
 pub(super) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
     cfg_select! {
         unix => fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(mode)),
-        _ => Ok(()),
+        _ => {
+            let _ = (path, mode);
+            Ok(())
+        }
     }
 }

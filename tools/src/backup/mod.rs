@@ -80,5 +80,7 @@ impl<W: Write> Write for DigestWriter<W> {
 
 /// Whether `path` stays below the folder that it is joined to.
 fn is_below(path: &Path) -> bool {
-    path.components().all(|part| matches!(part, Component::Normal(_)))
+    // On Windows, a part such as `C:name` replaces the path to which it is appended.
+    let has_drive = cfg!(windows) && path.to_string_lossy().contains(':');
+    !has_drive && path.components().all(|part| matches!(part, Component::Normal(_)))
 }

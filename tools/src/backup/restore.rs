@@ -73,6 +73,10 @@ pub(crate) fn restore(
     if existing == Existing::Keep {
         refuse_mixture(&backup, &places)?;
     }
+    if cfg!(windows) {
+        // Windows renames no folder with an open file, which also protects a running service.
+        locks.clear();
+    }
     install(&backup, &places).map_err(|error| {
         Failure::failed(format!("cannot restore {}: {error}", file.display())).next(
             "check free space and permissions, and repeat the command with --missing; a place that \
@@ -130,6 +134,10 @@ fn install(backup: &CheckedBackup, places: &[RestoredPlace]) -> io::Result<()> {
         place.moved_to.iter().try_for_each(|aside| weft_durable::rename(&place.path, aside))?;
     }
     for (name, place) in &named {
+        if cfg!(windows) && place.path.is_dir() {
+            // Not each file system of Windows replaces an empty folder.
+            fs::remove_dir(&place.path)?;
+        }
         weft_durable::rename(drafts.get(name).expect("each place has a draft"), &place.path)?;
     }
     Ok(())

@@ -13,7 +13,7 @@ use weft_client::host::machine_time;
 use weft_durable::{OpenFiles, SnapshotEntry, snapshot_files};
 
 use super::{DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place};
-use crate::failure::Failure;
+use crate::{failure::Failure, files::platform::canonical_path};
 
 /// The files of a service at one instant.
 pub(crate) struct Backup {
@@ -75,9 +75,10 @@ impl Backup {
             let mut draft = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(&path))?;
             self.pack(draft.as_file_mut())?;
             draft.as_file().sync_all()?;
-            weft_durable::rename(draft.path(), &path)?;
-            draft.disable_cleanup(true);
-            Ok(draft.as_file().metadata()?.len())
+            // Also removes the attribute "temporary" on Windows.
+            let (written, draft) = draft.keep()?;
+            weft_durable::rename(&draft, &path).inspect_err(|_| drop(fs::remove_file(&draft)))?;
+            Ok(written.metadata()?.len())
         };
         write().map_err(unwritable)
     }
@@ -124,8 +125,8 @@ impl Backup {
 fn resolve(path: &Path) -> io::Result<PathBuf> {
     let path = path::absolute(path)?;
     match path.parent().zip(path.file_name()) {
-        Some((parent, name)) => Ok(fs::canonicalize(parent)?.join(name)),
-        None => fs::canonicalize(path),
+        Some((parent, name)) => Ok(canonical_path(parent)?.join(name)),
+        None => canonical_path(path),
     }
 }
 

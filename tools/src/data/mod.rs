@@ -5,6 +5,7 @@ mod arguments;
 use std::{
     io::{self, Read as _, Write as _},
     process::{Child, Command, Stdio},
+    thread,
 };
 
 use serde_json::Value;
@@ -30,8 +31,14 @@ pub(crate) fn run(task: Task, output: Output) -> Result<(), Failure> {
         return Err(Failure::usage(cause).next(format!("use at most {JOB_BYTES_MAX} bytes")));
     }
     let (reader, mut writer) = io::pipe().map_err(not_started)?;
-    writer.write_all(&line).map_err(not_started)?;
-    drop(writer);
+    let mut write = move || writer.write_all(&line);
+    if cfg!(windows) {
+        // A pipe of Windows holds only 4 KiB. `weft-data` reports an incomplete job.
+        thread::spawn(write);
+    } else {
+        write().map_err(not_started)?;
+        drop(write);
+    }
     Err(not_started(program::replace(Command::new(program::find(PROGRAM)).stdin(reader))))
 }
 

@@ -32,10 +32,7 @@ use self::{
     caller::Caller,
     client::{Client, Settings},
 };
-use crate::failure::Failure;
-
-/// Stack of a call, as large as that of a command.
-const STACK_BYTES: usize = 8 << 20;
+use crate::{STACK_BYTES, failure::Failure};
 
 #[derive(Deserialize)]
 struct Request {

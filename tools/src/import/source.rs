@@ -6,7 +6,6 @@
 use std::{
     fs::File,
     io::{self, BufRead, BufReader, Read},
-    os::fd::AsFd as _,
     path::Path,
     thread,
 };
@@ -27,7 +26,7 @@ use super::{
     options::FormatOptions,
     text::{self, Text},
 };
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, files::platform, output::Output};
 
 /// Maximum number of readings that wait to be posted.
 const AHEAD_MAX: usize = 64;
@@ -119,12 +118,11 @@ pub(crate) fn readings(
     output: Output,
 ) -> Result<Source, Failure> {
     let file = match path.as_os_str() == "-" {
-        true => io::stdin().as_fd().try_clone_to_owned().map(File::from),
+        true => platform::stdin_file(),
         false => File::open(path),
     };
     let file = file.map_err(|error| unreadable(path, &error))?;
-    let kind = file.metadata().map_err(|error| unreadable(path, &error))?.file_type();
-    if !kind.is_file() {
+    if !platform::is_regular(&file).map_err(|error| unreadable(path, &error))? {
         let items = file::live(file, form, options)?;
         return Ok(Source::Stream(read_ahead(items).boxed()));
     }

@@ -44,6 +44,7 @@ fn is_dated(dir: &Path, stream: &str, node: &str, time_s: u64) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn readings_get_the_network_time_if_the_clock_is_wrong() {
     let nodes = Nodes::start_all(1);
     let (dir, node) = (nodes.dir(), nodes.url(0));
@@ -59,6 +60,7 @@ fn readings_get_the_network_time_if_the_clock_is_wrong() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn gateway_corrects_times_from_before_its_clock_was_set() {
     let mut nodes = Nodes::init(1);
     let node = nodes.url(0);
@@ -82,6 +84,7 @@ fn gateway_corrects_times_from_before_its_clock_was_set() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 async fn the_wrong_clock_of_one_node_misdates_nothing() {
     let mut nodes = Nodes::init(4);
     (1..4).for_each(|index| nodes.start(index));
@@ -162,6 +165,7 @@ impl Site {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn node_and_gateway_follow_a_step_of_hours_in_both_directions() {
     let site = Site::new(8 * HOUR_S);
     let (_node, (_gateway, expect_reading)) = (site.start_node(), site.start_gateway());
@@ -174,6 +178,7 @@ fn node_and_gateway_follow_a_step_of_hours_in_both_directions() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn a_step_of_years_waits_for_the_operator_also_after_a_restart() {
     const STEP_S: u64 = 3 * 365 * 24 * HOUR_S;
     let site = Site::new(STEP_S);

@@ -147,6 +147,7 @@ fn restore(kept: &Path, name: &str, to: PathBuf, files: &mut Vec<PathBuf>) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn power_cut_loses_no_acknowledged_reading() {
     let gateway = Gateway::new();
     let (process, http) = gateway.start();
@@ -165,6 +166,7 @@ fn power_cut_loses_no_acknowledged_reading() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn failed_fsync_loses_no_acknowledged_reading_and_the_gateway_recovers() {
     let gateway = Gateway::new();
     let (process, http) = gateway.start();

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a token is printed once, when it is created. The file holds only its hash.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use clap::{ArgGroup, builder::Resettable};
 use weft_gateway::device::{Device, DeviceName, Quota, Registrar, Registry};
@@ -20,6 +20,7 @@ use crate::{
         private::{self, Credential},
     },
     failure::Failure,
+    files::platform::canonical_path,
     output::Output,
 };
 
@@ -143,9 +144,9 @@ pub(super) fn show_token(
     // A damaged file of names must not hide the token.
     let names = DeviceNames::load(file).unwrap_or_default();
     let (address, endpoint) = (names.address(name.as_str()), endpoint.as_deref());
-    let file = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    let file = canonical_path(file).unwrap_or_else(|_| file.to_owned());
     let (token, path) = (token.as_str(), file.display().to_string());
-    let is_dev = fs::canonicalize(DEV_REGISTRY).ok().map(|dev| dev == file);
+    let is_dev = canonical_path(DEV_REGISTRY).ok().map(|dev| dev == file);
     let mut fields = vec![("device", name.as_str()), ("token", token), ("file", &path)];
     fields.extend(endpoint.map(|endpoint| ("gateway", endpoint)));
     fields.extend(address.map(|address| ("address", address)));

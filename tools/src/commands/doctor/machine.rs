@@ -17,6 +17,7 @@ use super::{Finding, expiry, peers, ports, running};
 use crate::{
     args::{environment, prefix::short},
     failure::Failure,
+    files::platform::canonical_path,
     target::local_client,
 };
 
@@ -142,7 +143,7 @@ fn nearest(dir: &Path) -> PathBuf {
 
 fn space(dir: &Path) -> Finding {
     let there = nearest(dir);
-    let there = fs::canonicalize(&there).unwrap_or(there);
+    let there = canonical_path(&there).unwrap_or(there);
     let disks = Disks::new_with_refreshed_list();
     let disks = disks.iter().flat_map(|disks| disks.iter());
     let holds = |disk: &&sysinfo::Disk| there.starts_with(disk.mount_point());

@@ -3,18 +3,13 @@
 //! Invariant: a command that gets input, or that sold input before, sells a private stream only
 //! with `--from-stream`.
 
-use std::{
-    fs::File,
-    io,
-    os::{fd::AsFd as _, unix::fs::FileTypeExt as _},
-};
-
 use weft_core::tx::StreamName;
 
 use super::private_source::{PrivateSource, cursor_file};
 use crate::{
     devices::{Resolver, names::RegistryArgs},
     failure::Failure,
+    files::platform::has_input,
     market::context::ContextArgs,
     output::Output,
     private::{access::AccessSearch, share::Share},
@@ -75,10 +70,4 @@ impl StreamArgs {
              private device, and a final `-` sells standard input",
         ))
     }
-}
-
-/// Whether standard input is neither a terminal nor the null device.
-fn has_input() -> bool {
-    let input = io::stdin().as_fd().try_clone_to_owned().map(File::from);
-    input.and_then(|file| file.metadata()).is_ok_and(|data| !data.file_type().is_char_device())
 }

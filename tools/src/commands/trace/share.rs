@@ -93,7 +93,7 @@ pub(super) async fn run(registry: &Path, args: &Args, output: Output) -> Result<
 impl Args {
     /// The key with which a partner of the same gateway reads, relative to the registry.
     fn reader_key(&self) -> PathBuf {
-        Path::new(READER_KEYS).join(format!("{}+{}.key", self.partner, self.company))
+        format!("{READER_KEYS}/{}+{}.key", self.partner, self.company).into()
     }
 
     fn create_reader_key(&self, registry: &Path) -> Result<PathBuf, Failure> {

@@ -99,7 +99,7 @@ fn init_never_changes_an_existing_network() {
         ["init", "--nodes", "3", "--out", "net", "--base-port", "20000", "--label", "harbour"];
     let said = run(dir.path(), &args).ok();
     for index in 0..3 {
-        let config = dir.path().join(format!("net/node{index}.toml"));
+        let config = fs::canonicalize(dir.path().join(format!("net/node{index}.toml"))).unwrap();
         let text = fs::read_to_string(&config).unwrap();
         assert!(text.contains(&format!("127.0.0.1:{}", 20_000 + index)), "{text}");
         assert_eq!(text.matches('@').count(), 2, "the two others: {text}");

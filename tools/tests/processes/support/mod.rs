@@ -22,6 +22,10 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
 /// The command `weft` in `dir`, with a clean environment.
 pub(crate) fn weft(dir: &Path, args: &[&str]) -> Command {
+    if cfg!(target_os = "macos") {
+        // Raises the default limit of 256 open files, which the tests together exceed.
+        weft_durable::OpenFiles::of_process();
+    }
     let mut command = Command::new(env!("CARGO_BIN_EXE_weft"));
     command.current_dir(dir).args(args).env_clear().env("HOME", dir);
     command
