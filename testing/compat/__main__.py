@@ -144,7 +144,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python3 testing/compat", description=__doc__)
     verbs = parser.add_subparsers(dest="verb", required=True)
     one = verbs.add_parser("check", help="check a program against all samples")
-    one.add_argument("--program", type=Path, required=True, help="the program `weft`")
+    one.add_argument("--program", type=Path, required=True, help="`weft`, in its target folder")
     one.add_argument("--library", type=Path, required=True, help="libweft_client.a")
     one.add_argument("--rust", type=Path, required=True, help="the program weft-compat-client")
     one.add_argument("--root", type=Path, default=HERE.parent.parent, help="top folder to check")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -70,17 +69,16 @@ def c(weft: Weft, url: str, built: Built) -> None:
 
 def python(weft: Weft, url: str, built: Built) -> None:
     """Installs the Python package as its wheel has it, and posts with it to a gateway."""
-    package = weft.folder / "python/weft_client"
-    shutil.copytree(built.root / "client/python/weft_client", package)
-    archive = ["-Wl,--whole-archive", str(built.library), "-Wl,--no-whole-archive"]
-    run(["cc", "-shared", "-o", "libweft_client.so", *archive, "-Wl,--gc-sections"], package)
+    site = weft.folder / "python"
+    assemble = built.root / "testing/python/assemble.sh"
+    run(["sh", str(assemble), str(weft.program.parent), str(site)], weft.folder)
     token = weft.value("device", "new", "python")["token"]
     network = json.loads(ask(url, "GET", "/v1/tips").body)["network"]
     own = ("--node", url, "--data-dir", "python-queue")
     with weft.serve("ready", *sample.GATEWAY, *own) as server:
         program = [sys.executable, str(CLIENTS / "python/device.py")]
         arguments = [server.ready["http"], "python", token, network]
-        run([*program, *arguments], weft.folder, PYTHONPATH=str(package.parent))
+        run([*program, *arguments], weft.folder, PYTHONPATH=str(site))
 
 
 def rust(weft: Weft, url: str, built: Built) -> None:

@@ -5,13 +5,14 @@
 #     sh testing/python/run.sh test_client    the quick tests; any name that unittest accepts
 #     sh testing/python/run.sh rates          the rates of Python and of the command line
 #
-# WEFT names the program and WEFT_WHEEL a finished wheel. The defaults follow WEFT_PYTHON_BUILD.
+# WEFT names the program and WEFT_WHEEL a finished wheel. With WEFT_PYTHON_BUILD=debug, the tests
+# use the program and the library of `cargo build --workspace`, and no wheel.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 python=$root/target/tools/wheel/bin/python
 install="-m pip install --quiet --disable-pip-version-check --no-compile"
-WEFT=$(realpath -e "${WEFT:-$root/target/${WEFT_PYTHON_BUILD:-release}/weft}")
+WEFT=$(realpath "${WEFT:-$root/target/${WEFT_PYTHON_BUILD:-release}/weft}")
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 
@@ -20,8 +21,12 @@ trap 'rm -rf "$folder"' EXIT
 if [ $# -eq 0 ] || [ "$1" = test_examples ]; then
     "$python" $install --requirement "$root/xtask/lint/requirements.txt" matplotlib
 fi
-wheel=${WEFT_WHEEL:-$(python3 "$root/client/python/backend.py" "$folder")}
-"$python" $install --no-index --target "$folder/site" "$wheel"
+if [ -z "${WEFT_WHEEL:-}" ] && [ "${WEFT_PYTHON_BUILD:-}" = debug ]; then
+    sh "$here/assemble.sh" "$root/target/debug" "$folder/site"
+else
+    [ -n "${WEFT_WHEEL:-}" ] || sh "$root/client/python/maturin.sh" build --release --out "$folder"
+    "$python" $install --no-index --target "$folder/site" "${WEFT_WHEEL:-$(ls "$folder"/*.whl)}"
+fi
 
 cd "$folder"
 export WEFT PYTHONDONTWRITEBYTECODE=1

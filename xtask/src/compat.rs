@@ -10,7 +10,7 @@ use crate::steps::Passed;
 use crate::tiny;
 
 /// The build of step `test`: with an example, dependencies have the same features.
-pub(crate) const BUILD: &str = "cargo build --workspace --all-features --bin weft \
+pub(crate) const BUILD: &str = "cargo build --workspace --all-features --lib --bin weft \
                                 --bin weft-bench --example weft-compat-client";
 const TEST: &str = "python3 -m unittest discover --start-directory testing/compat";
 const CHECK: &str = "python3 testing/compat check --program target/debug/weft \

@@ -1,4 +1,4 @@
-//! Tests of the Python package, which `testing/python` installs from its wheel.
+//! Tests of the Python package with real nodes: `testing/python`.
 
 use anyhow::Result;
 
@@ -7,11 +7,11 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 /// Builds the wheel that users get, at the place that the guide names.
-pub(crate) const WHEEL: &str = "python3 client/python/backend.py target/package";
+pub(crate) const WHEEL: &str = "sh client/python/maturin.sh build --release --out target/package";
 
 /// Downloads the other packages of the guide, whose test has no network.
-pub(crate) const DOWNLOAD: &str =
-    "python3 -m pip download --quiet --dest target/tools/wheels pyarrow matplotlib";
+pub(crate) const DOWNLOAD: &str = "python3 -m pip download --quiet --dest target/tools/wheels \
+                                   pyarrow matplotlib maturin~=1.17.1 cffi";
 
 /// Runs the quick tests with the build of step `test`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {

@@ -17,9 +17,9 @@ import socket
 import time
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import closing, suppress
-from pathlib import Path
 from typing import Any
 
+from ._library import LIBRARY
 from ._values import plain
 from .errors import NotFoundError, ProofError, RefusedError, UnreachableError, UsageError, WeftError
 
@@ -128,12 +128,10 @@ class _Call:
 @functools.cache
 def _load() -> tuple[ctypes.CDLL, int]:
     """Returns the library, and the process that has its threads."""
-    path = Path(__file__).with_name("libweft_python.so")
-    if not path.exists():
+    if not hasattr(LIBRARY, "weft_serve"):
         raise UsageError("this build has only Device; install it again without WEFT_PYTHON_BUILD")
-    library = ctypes.CDLL(str(path))
-    library.weft_serve.restype = ctypes.c_bool
-    return library, os.getpid()
+    LIBRARY.weft_serve.restype = ctypes.c_bool
+    return LIBRARY, os.getpid()
 
 
 def _with_arguments(message: str) -> str:

@@ -24,6 +24,7 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
+from ._library import LIBRARY as _LIBRARY
 from ._values import device_content
 from .errors import WeftError
 
@@ -56,7 +57,6 @@ class _Sealed(ctypes.Structure):
     ]
 
 
-_LIBRARY = ctypes.CDLL(str(pathlib.Path(__file__).with_name("libweft_client.so")))
 _LIBRARY.weft_error_text.restype = ctypes.c_char_p
 _LIBRARY.weft_device_size.restype = ctypes.c_size_t
 _SIZE = ctypes.c_size_t

@@ -68,8 +68,10 @@ async fn readings_sealed_in_c_and_python_reach_the_node() {
     assert_eq!(texts(&readings(&client, "own/c", 3).await), ["21.4", "21.5", "21.6"]);
 
     run("python3", &["-m", "venv", &at("venv")]);
-    let install = ["install", "--quiet", "--no-index", "client/python"];
-    run("env", &[&["WEFT_PYTHON_BUILD=device", &at("venv/bin/pip")], &install[..]].concat());
+    let target = format!("CARGO_TARGET_DIR={}", root().join("target/tiny").display());
+    let build = ["WEFT_PYTHON_BUILD=device", "CARGO_PROFILE_RELEASE_OPT_LEVEL=0", &target];
+    let install = [&at("venv/bin/pip"), "install", "--quiet", "./client/python"];
+    run("env", &[&build[..], &install].concat());
     let url = format!("http://{address}");
     let seed = at("python.seed");
     // Proxies are for other machines. This one does not speak HTTP, and would receive the token.
