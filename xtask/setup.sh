@@ -4,6 +4,8 @@
 #     sh xtask/setup.sh          what ./dev and ./package need
 #     sh xtask/setup.sh check    what ./check needs besides
 #     sh xtask/setup.sh release  what ./check --release needs besides
+#     sh xtask/setup.sh cross TRIPLE PREFIX
+#                                what ./package needs besides for a target and its PREFIX-gcc
 #
 # A script and not part of xtask: xtask is Rust, and even that does not link without a C compiler.
 set -eu
@@ -18,11 +20,12 @@ has() {
 
 # A compiler without the headers of the C library passes `has`, but cannot build a thing.
 compiles() {
-    has cc && printf '#include <stdlib.h>\n' | cc -E - >/dev/null 2>&1
+    has "$1" && printf '#include <stdlib.h>\n' | "$1" -E - >/dev/null 2>&1
 }
 
 packages=
-compiles || packages="gcc libc6-dev"
+# On Windows, Cargo finds the compiler of Visual Studio by itself.
+[ "${OS:-}" = Windows_NT ] || compiles cc || packages="gcc libc6-dev"
 has git || packages="$packages git ca-certificates"
 
 if [ -n "$packages" ]; then
@@ -77,6 +80,31 @@ unpack() {
     fi
 }
 
+# add_target TRIPLE: adds Rust's libraries for a target if it can. macOS lacks `timeout`.
+add_target() {
+    if has rustup && ! rustup target list --installed | grep -q "^$1\$"; then
+        say "rustup target add $1"
+        $(! has timeout || echo timeout 60) rustup target add "$1" >/dev/null 2>&1 ||
+            say "went on without: $1"
+    fi
+}
+
+if [ "$1" = cross ]; then
+    add_target "$2"
+    case $3 in
+    aarch64-*) libc=libc6-dev-arm64-cross ;;
+    *) libc=libc6-dev-armhf-cross ;;
+    esac
+    compiles "$3-gcc" || want "build for $2" "gcc-$3" "$libc"
+    if [ ! -d "$(rustc --print target-libdir --target "$2")" ]; then
+        say "Rust's libraries for $2 are missing; please type"
+        say "    rustup target add $2"
+        exit 1
+    fi
+    compiles "$3-gcc"
+    exit
+fi
+
 { has mosquitto_pub && has coap-client-notls && has curl && has jq; } ||
     want "test gateway and guides" mosquitto-clients libcoap3-bin curl jq
 python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || want "test the Python package" python3-venv
@@ -97,12 +125,8 @@ if [ -n "$components" ]; then
 fi
 
 # For the verifier in browsers and the client on microcontrollers.
-for target in wasm32-unknown-unknown thumbv7em-none-eabihf; do
-    if has rustup && ! rustup target list --installed | grep -q "^$target\$"; then
-        say "rustup target add $target"
-        timeout 60 rustup target add "$target" >/dev/null 2>&1 || say "went on without: $target"
-    fi
-done
+add_target wasm32-unknown-unknown
+add_target thumbv7em-none-eabihf
 
 [ "$1" = release ] || exit 0
 
@@ -112,6 +136,7 @@ has chromium || want "test the explorer" chromium
 has ip || want "test multicast DNS" iproute2
 has java || want "test Spark" default-jre-headless
 has mosquitto || want "test the delivery over MQTT" mosquitto
+has qemu-arm-static || want "run the programs for ARM" qemu-user-static
 has openssl || want "test the guides" openssl
 unpack nats-server usr/sbin/nats-server
 unpack prometheus usr/bin/prometheus

@@ -9,6 +9,21 @@ root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
 
+# Debian's name for the processor in the ELF header of a file. The program may be for another one.
+architecture_of() {
+    case $(od -A n -j 18 -N 1 -t u1 "$1" | tr -d ' ') in
+    40) echo armhf ;;
+    62) echo amd64 ;;
+    183) echo arm64 ;;
+    *) dpkg --print-architecture ;;
+    esac
+}
+
+architecture=$(architecture_of "$program")
+if [ -n "$data" ] && [ "$(architecture_of "$data")" != "$architecture" ]; then
+    echo "$data is not for $architecture; build it for the same target as $program" >&2
+    exit 1
+fi
 install -D -m 755 "$program" "$root/usr/bin/weft"
 units=$root/usr/lib/systemd/system
 completions=$root/usr/share/bash-completion/completions
@@ -19,15 +34,14 @@ done
 users=$root/usr/lib/sysusers.d/weft.conf
 echo 'u weft-gateway - "Weft gateway" /var/lib/weft-gateway' >"$users"
 if [ -n "$data" ]; then
-    install -s -m 755 "$data" "$root/usr/bin/weft-data"
+    install -m 755 "$data" "$root/usr/bin/weft-data"
     echo 'u weft-data - "Weft exporter" /var/lib/weft-data' >>"$users"
 fi
-"$program" completions bash >"$completions/weft"
+echo 'source <(/usr/bin/weft completions bash)' >"$completions/weft"
 install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/weft/copyright"
 install -m 755 "$here/postinst" "$here/prerm" "$root/DEBIAN"
 
-version=$("$program" --version | cut -d ' ' -f 2)
-architecture=$(dpkg --print-architecture)
+version=$(sed -n 's/^version = "\(.*\)"$/\1/p' "$here/../../Cargo.toml")
 cat >"$root/DEBIAN/control" <<END
 Package: weft
 Version: $version

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs Weft in both ways that users have, and runs each program outside of the repository.
+# Installs each package of Weft, and runs it outside of the repository; those for ARM under qemu.
 #
 #     sh testing/package/run.sh
 #     WEFT_DATA=FILE sh testing/package/run.sh    with this build of weft-data in the package
@@ -12,10 +12,23 @@ trap 'rm -rf "$work"' EXIT
 export PYTHONPATH=testing/compat
 
 ./package
-ls target/package/weft_client-*.whl target/package/weft-client-*.tgz
+ls target/package/weft-client-*.tgz
 dpkg-deb --extract target/package/weft_*.deb "$work/debian"
 [ -z "${WEFT_DATA:-}" ] || [ -x "$work/debian/usr/bin/weft-data" ]
 python3 -B testing/package/installed.py "$work/debian/usr"
+sh testing/package/python.sh target/package
+
+# emulate TARGET TRIPLE EMULATOR..
+emulate() {
+    WEFT_DATA='' ./package --target "$1"
+    folder=$work/$1
+    dpkg-deb --extract target/"$2"/package/weft_*_"$1".deb "$folder"
+    shift 2
+    python3 -B testing/package/emulated.py target/package/weft "$@" "$folder/usr/bin/weft"
+}
+# The processors of the Raspberry Pi 3 and 2. The Pi 5 has pages of 16 KiB.
+emulate arm64 aarch64-unknown-linux-gnu qemu-aarch64-static -cpu cortex-a53 -p 16384
+emulate armhf armv7-unknown-linux-gnueabihf qemu-arm-static -cpu cortex-a7
 
 # With the built libraries, but without Weft's packages: cargo would keep those of other sources.
 mkdir "$work/build"
