@@ -19,9 +19,7 @@ const REFUSAL: &str = "duplicate lang item `panic_impl`";
 /// Builds all sets, then the one that must fail.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     lock::take_over(shell, "core/bare")?;
-    for set in SETS {
-        shell.run(&build(set))?;
-    }
+    builds().iter().try_for_each(|build| shell.run(build))?;
     let (built, said) = shell.output(&build(SLIP))?;
     if built {
         bail!("std was added on purpose and the bare build still passed: {}", build(SLIP));
@@ -36,8 +34,12 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     })
 }
 
+/// The builds that must pass.
+pub(crate) fn builds() -> Vec<Command> {
+    SETS.iter().copied().map(build).collect()
+}
+
 fn build(features: &str) -> Command {
-    Command::new(&format!(
-        "cargo build --manifest-path core/bare/Cargo.toml --target-dir target/bare {features}"
-    ))
+    let package = "--manifest-path core/bare/Cargo.toml --target-dir target/bare";
+    Command::new(&format!("cargo build --locked {package} {features}"))
 }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::io::{Write as _, stdout};
-use std::mem::discriminant;
 use std::panic::resume_unwind;
+use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
+use crate::ahead;
 use crate::inputs::Changes;
 use crate::report::tail;
 use crate::shell::Shell;
@@ -37,20 +38,21 @@ pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
     let mut summary = Summary::default();
     thread::scope(|threads| {
         let steps = || STEPS.iter().zip(omissions.iter().copied());
-        let in_background = |(step, omission): (&'static Step, Option<_>)| {
-            (omission.is_none() && BACKGROUND.contains(&step.name)).then_some(step)
-        };
-        let mut waiting: Vec<_> = steps().filter_map(in_background).collect();
+        let selected = || steps().filter(|(_, omission)| omission.is_none()).map(|(step, _)| step);
+        let builds: Vec<_> = selected().flat_map(|step| ahead::builds_of(step.name)).collect();
+        let root = Shell::streaming()?.root().to_owned();
+        let (_until_the_last_step, end) = sync_channel(0);
+        threads.spawn(move || ahead::run(&root, &builds, &end));
         let mut running = BTreeMap::new();
         for (step, omission) in steps() {
             let has_stopped = !summary.failed.is_empty() && scope != Scope::Release;
+            let starts_now = |early: &&Step| BACKGROUND.contains(&(early.name, step.name));
+            for early in selected().filter(starts_now).filter(|_| !has_stopped) {
+                running.insert(early.name, threads.spawn(|| StepRun::of(early)));
+            }
             if let Some(reason) = omission.or(has_stopped.then_some("an earlier step failed")) {
                 summary.omit(step, reason);
                 continue;
-            }
-            let tier = discriminant(&step.tier);
-            for early in waiting.extract_if(.., |early| discriminant(&early.tier) == tier) {
-                running.insert(early.name, threads.spawn(|| StepRun::of(early)));
             }
             print!("{:<10} ", step.name);
             // Standard output is buffered by line, and the name must appear before the step ends.

@@ -17,12 +17,22 @@ pub(crate) const BUILD_SQL: &str =
 
 /// Checks the program without SQL.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    lints::lint(shell, &format!("--locked {MANIFEST} --all-targets"))?;
-    shell.run(&Command::new(&format!("cargo test --locked {MANIFEST} --all-targets")))?;
-    shell.run(&Command::new(&format!("cargo build --locked {MANIFEST}")))?;
+    builds().iter().try_for_each(|build| shell.run(build))?;
+    shell.run(&with_lints("test"))?;
     process_tests(shell, "test_tables test_fleet test_webhook")?;
     shell.run(&setup::DENY.command(shell, &format!("{MANIFEST} {}", deny::CHECKS))?)?;
     Ok(Passed::default())
+}
+
+/// Builds the program and its tests.
+pub(crate) fn builds() -> Vec<Command> {
+    vec![with_lints("build")]
+}
+
+/// Clippy compiles the package itself. `cargo clippy` would check all libraries before their build.
+fn with_lints(verb: &str) -> Command {
+    let cargo = Command::new(&format!("cargo {verb} --locked {MANIFEST} --all-targets"));
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings")
 }
 
 /// Checks the feature `sql`.

@@ -17,6 +17,7 @@ const SHARED: Inputs =
     &["Cargo.toml", "Cargo.lock", ".cargo", "xtask/setup.sh", ":(glob)xtask/src/*.rs"];
 
 pub(crate) const DEPLOY: Inputs = &["deploy"];
+pub(crate) const HOSTED: Inputs = &[".github"];
 pub(crate) const DEPENDENCIES: Inputs = &["deny.toml", "*/Cargo.toml"];
 pub(crate) const RUST: Inputs = &["*.rs", "*/Cargo.toml", "modules/README.md"];
 pub(crate) const GUIDES: Inputs = &["*.rs", "*/Cargo.toml", "docs/guide", "testing/guides"];

@@ -13,6 +13,7 @@ use anyhow::{Context as _, Result};
 use crate::check::Scope;
 use crate::shell::Shell;
 
+mod ahead;
 mod alerts;
 mod bare;
 mod check;
@@ -42,6 +43,7 @@ mod tidy;
 mod tiny;
 mod unit;
 mod wasm;
+mod workflows;
 mod year;
 
 const HELP: &str = "\

@@ -1,4 +1,4 @@
-//! Installation of the Rust programs that the checks need.
+//! Installation of the programs that the checks need.
 //!
 //! Invariant: a program is installed below `target/`, and only if the machine has no suitable one.
 
@@ -16,7 +16,7 @@ pub(crate) struct Tool {
     version: &'static str,
 }
 
-pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.20.2" };
+pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.19.0" };
 pub(crate) const NEXTEST: Tool = Tool { name: "cargo-nextest", version: "0.9.143" };
 pub(crate) const SEMVER: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
 
@@ -30,6 +30,17 @@ pub(crate) fn all() -> Result<()> {
         println!("setup: ok, {} is {}", tool.name, tool.path(&shell)?.display());
     }
     Ok(())
+}
+
+/// Installs a finished program from conda-forge. `None` without micromamba or that version.
+pub(crate) fn from_conda(shell: &Shell, name: &str, version: &str) -> Option<PathBuf> {
+    let prefix = format!("target/tools/conda/{name}-{version}");
+    let program = shell.root().join(&prefix).join("bin").join(name);
+    if !program.exists() {
+        let create = "micromamba create --yes --quiet --override-channels --channel conda-forge";
+        shell.output(&Command::new(&format!("{create} --prefix ./{prefix} {name}={version}"))).ok();
+    }
+    program.exists().then_some(program)
 }
 
 impl Tool {
@@ -47,6 +58,9 @@ impl Tool {
             {
                 return Ok(program);
             }
+        }
+        if let Some(program) = from_conda(shell, name, version) {
+            return Ok(program);
         }
         // The dev profile: a release build would take longer than all runs of the program.
         let install = Command::new(&format!(

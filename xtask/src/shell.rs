@@ -38,6 +38,13 @@ impl Command {
         self
     }
 
+    /// The same command, started by the program and the arguments of `line`.
+    pub(crate) fn through(self, line: &str) -> Self {
+        let mut outer = Self::new(line);
+        outer.args.extend([self.program].into_iter().chain(self.args));
+        Self { env: self.env, ..outer }
+    }
+
     /// Puts `folders`, and the programs that `setup.sh` unpacks, at the start of `PATH`.
     pub(crate) fn find_in(self, shell: &Shell, folders: &[PathBuf]) -> Result<Self> {
         let unpacked = UNPACKED.map(|folder| shell.root.join(folder));

@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::shell::Shell;
 use crate::{
     alerts, bare, compat, counts, data, deny, guides, js, lints, mutants, nextest, reference,
-    scripts, semver, suites, tidy, tiny, unit, wasm, year,
+    scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
 };
 use crate::{
     inputs::{self, Inputs},
@@ -66,12 +66,13 @@ pub(crate) const STEPS: &[Step] = &[
     commit("reference", "the generated pages of docs/reference are up to date", reference::step),
     submission("unit", "systemd accepts the units", inputs::DEPLOY, unit::step),
     submission("alerts", "each alert rule can fire", inputs::DEPLOY, alerts::step),
+    submission("workflows", "the hosted workflows are valid", inputs::HOSTED, workflows::step),
     submission("guides", "the commands of the short guides work", inputs::GUIDES, guides::step),
     submission("python", "the Python package works with a node", inputs::PYTHON, python::step),
+    submission("js", "the TypeScript package works with a node", inputs::JS, js::step),
     submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
     submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
     submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step),
-    submission("js", "the TypeScript package works with a node", inputs::JS, js::step),
     submission("features", "no warning with fewer features", inputs::CLIENT, lints::features),
     submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc),
     submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
@@ -95,14 +96,14 @@ pub(crate) const STEPS: &[Step] = &[
     release("operators", "four operators start a network on four hosts", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
     release("full-year", "four validators and their users run for a year", year::full_step),
-    release("package", "the Debian package and `cargo install` work", suites::package),
+    release("package", "all packages work, also those for ARM", suites::package),
     release("semver", "the released Rust API is unchanged", semver::step),
     release("mutants", "a test fails for each rule that is broken on purpose", mutants::step),
 ];
 
-/// Steps that run beside the earlier steps of their tier. The year mostly waits for timers. The
-/// counts and the mutants have their own builds, and load changes neither result.
-pub(crate) const BACKGROUND: [&str; 3] = ["year", "counts", "mutants"];
+/// Steps that run beside others, each with the step at which it starts. The year mostly waits for
+/// timers, and starts after the steps that time a network. The mutants have their own build.
+pub(crate) const BACKGROUND: [(&str, &str); 2] = [("year", "bare"), ("mutants", "sql")];
 
 /// The step of that name.
 pub(crate) fn find(name: &str) -> Option<&'static Step> {
@@ -135,6 +136,12 @@ mod tests {
             assert!(name == "support" || find(&name).is_some(), "add testing/{name} to STEPS");
         }
         Ok(())
+    }
+
+    #[test]
+    fn a_step_in_the_background_starts_before_its_turn() {
+        let place = |name| STEPS.iter().position(|step| step.name == name).unwrap();
+        assert!(BACKGROUND.iter().all(|(step, start)| place(*start) < place(*step)));
     }
 
     #[test]

@@ -1,0 +1,59 @@
+name: package
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        # The oldest Ubuntu, because a wheel needs the glibc of its build machine or a later one.
+        include:
+          - { name: linux-x86_64, system: ubuntu-22.04 }
+          - { name: linux-aarch64, system: ubuntu-22.04, target: aarch64, gcc: aarch64-linux-gnu }
+          - { name: linux-armv7, system: ubuntu-22.04, target: armv7, gcc: arm-linux-gnueabihf }
+          - { name: macos-aarch64, system: macos-15 }
+          - { name: windows-x86_64, system: windows-2025 }
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - if: matrix.gcc
+        run: sudo apt-get update && sudo apt-get install --yes gcc-${{ matrix.gcc }}
+      - if: matrix.name == 'linux-x86_64'
+        run: rustup target add wasm32-unknown-unknown
+      - run: ./package ${{ matrix.target && format('--target {0}', matrix.target) || '' }}
+      - name: Name the program after its platform
+        run: |
+          mkdir packages
+          find target -maxdepth 3 -path '*/package/*' -type f -exec cp {} packages \;
+          cd packages
+          for program in weft weft.exe; do
+              [ ! -f ./$program ] || mv $program "weft-${{ matrix.name }}${program#weft}"
+          done
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.name }}
+          path: packages
+
+  release:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          merge-multiple: true
+      # A draft, which a maintainer reads and publishes.
+      - run: gh release create "$GITHUB_REF_NAME" --draft --repo "$GITHUB_REPOSITORY" ./*
+        env:
+          GH_TOKEN: ${{ github.token }}

@@ -1,0 +1,21 @@
+//! Check of the hosted workflows in `.github/workflows`.
+
+use anyhow::Result;
+
+use crate::setup;
+use crate::shell::{Command, Shell};
+use crate::steps::Passed;
+
+const LINTER: &str = "actionlint";
+const VERSION: &str = "1.7.12";
+
+/// Runs actionlint, if the machine has it or can install it.
+pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    let installed = shell.has(LINTER).then(|| LINTER.into());
+    let Some(program) = installed.or_else(|| setup::from_conda(shell, LINTER, VERSION)) else {
+        let line = format!("not checked: .github/workflows; install {LINTER} first");
+        return Ok(Passed { note: "not read".to_owned(), unchecked: Some(line) });
+    };
+    shell.run(&Command::new(LINTER).at(&program))?;
+    Ok(Passed::default())
+}
