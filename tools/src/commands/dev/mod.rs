@@ -127,7 +127,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let configs = configure(&network, args.protocol.filter(|_| is_new), &args.set)?;
     let nodes = tokio::select! {
         asked = &mut asked => return asked,
-        nodes = start::run(configs) => nodes?,
+        nodes = start::run(configs, output) => nodes?,
     };
     let shown = run_sensor(&args, &network, &nodes, started, asked, output).await;
     join_all(nodes.into_iter().map(Node::shutdown)).await;

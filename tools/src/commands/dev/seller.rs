@@ -63,7 +63,7 @@ impl DemoSeller {
         events: mpsc::Sender<DemoEvent>,
     ) {
         if let Err(error) = self.sell(&mut stop, &events).await {
-            let hint = "start a new network with --reset if an older version created the folder";
+            let hint = "restart `weft dev`, with --reset if an older version created the folder";
             let cause = format!("cannot sell the sensor's readings: {error}; {hint}");
             // The receiver may have ended already.
             let _ = events.send(DemoEvent::Failed(cause)).await;

@@ -103,7 +103,8 @@ impl Banner<'_> {
         let sensor = self.sensor.address();
         text.push_str(&format!(
             "\n  sensor    {sensor}\n            posts this machine's telemetry to node 0 \
-             once a second, in the stream {STREAM:?}\n  folder    {dir}\n"
+             once a second, in the stream {STREAM:?};\n            use another key than \
+             {SENSOR_KEY} meanwhile\n  folder    {dir}\n"
         ));
         if let Some(gateway) = gateway_account(&self.network.dir().join("devices.toml")) {
             let address = gateway.text(self.network.genesis.kind);
@@ -111,7 +112,7 @@ impl Banner<'_> {
         }
         text.push_str("\n  account                     balance       address\n");
         for (key, address, balance) in &self.accounts {
-            let name = key.rsplit('/').next().unwrap_or(key);
+            let name = key.rsplit(std::path::is_separator).next().unwrap_or(key);
             text.push_str(&format!("  {name:<26}  {balance:<12}  {address}\n"));
         }
         text.push_str(&self.tries());
