@@ -27,7 +27,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - if: matrix.gcc
-        run: sudo apt-get update && sudo apt-get install --yes gcc-${{ matrix.gcc }}
+        run: sudo apt-get update && sudo apt-get install --yes gcc-${{ matrix.gcc }} qemu-user-static
       - if: matrix.name == 'linux-x86_64'
         run: rustup target add wasm32-unknown-unknown
       - run: ./package ${{ matrix.target && format('--target {0}', matrix.target) || '' }}

@@ -62,6 +62,7 @@ if [ -n "$data" ]; then
     glibc=$(getconf GNU_LIBC_VERSION | cut -d ' ' -f 2)
     echo "Depends: libc6 (>= $glibc), libgcc-s1" >>"$root/DEBIAN/control"
 fi
+(cd "$root" && find usr -type f -exec md5sum {} + >DEBIAN/md5sums)
 file=$2/weft_${version}_$architecture.deb
 dpkg-deb --root-owner-group --build "$root" "$file" >/dev/null
 echo "$file: $(wc -c <"$file") bytes"

@@ -16,6 +16,7 @@ ls target/package/weft-client-*.tgz
 dpkg-deb --extract target/package/weft_*.deb "$work/debian"
 [ -z "${WEFT_DATA:-}" ] || [ -x "$work/debian/usr/bin/weft-data" ]
 python3 -B testing/package/installed.py "$work/debian/usr"
+sh testing/package/names.sh target/package/weft
 sh testing/package/python.sh target/package
 
 # emulate TARGET TRIPLE EMULATOR..
