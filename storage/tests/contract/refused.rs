@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use weft_storage::{FjallStore, StoreError};
+use weft_storage::StoreError;
 
 use super::{
     Disk, Subject, add,
@@ -64,6 +64,8 @@ mod full {
         io::{BufRead as _, Write as _},
         process::Command,
     };
+
+    use weft_storage::FjallStore;
 
     use super::{super::opening::spawn, *};
 
