@@ -33,12 +33,10 @@ jobs:
       - run: ./package ${{ matrix.target && format('--target {0}', matrix.target) || '' }}
       - name: Name the program after its platform
         run: |
-          mkdir packages
-          find target -maxdepth 3 -path '*/package/*' -type f -exec cp {} packages \;
+          mv target/${{ matrix.target && '*-linux-*/' || '' }}package packages
           cd packages
-          for program in weft weft.exe; do
-              [ ! -f ./$program ] || mv $program "weft-${{ matrix.name }}${program#weft}"
-          done
+          if [ -f weft.exe ]; then ending=.exe; else ending=; fi
+          mv "weft$ending" "weft-${{ matrix.name }}$ending"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.name }}
