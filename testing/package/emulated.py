@@ -4,11 +4,12 @@ import sys
 import tempfile
 from pathlib import Path
 
-from program import StepError, Weft, poll, wait
+from program import StepError, Weft, ask, poll, wait
 
 STREAM, VALUE = "hall/temp", "21.4"
 # Emulation is ten to twenty times slower.
 PATIENCE = 300
+PORTS = ("--set=api.listen=127.0.0.1:0", "--set=p2p.listen=127.0.0.1:0")
 
 
 def main(native: Path, emulated: list[str]) -> None:
@@ -19,17 +20,16 @@ def main(native: Path, emulated: list[str]) -> None:
         script.write_text(f'#!/bin/sh\nexec {" ".join(emulated)} "$@"\n')
         script.chmod(0o755)
         host, guest = Weft(native, folder), Weft(script, folder, PATIENCE)
-        with host.serve("ready", "dev", "--quiet") as dev:
-            first = dev.ready["nodes"][0]
-            host.use(first["api"])
-            peer = f"{first['node']}@{first['p2p']}"
-            ports = ("--set=api.listen=127.0.0.1:0", "--set=p2p.listen=127.0.0.1:0")
-            join = ("--join", "weft-dev/genesis.toml", "--peer", peer, "--out", "arm")
-            guest.run("init", *join, *ports).ok()
+        # An idle network with little work, which an emulated node can follow.
+        host.run("init", "--nodes", "1", "--work-bits", "2", "--out", "net").ok()
+        with host.serve("ready", "node", "--config", "net/node0.toml", *PORTS) as validator:
+            host.use(validator.ready["api"])
+            join = ("--join", "net/genesis.toml", "--peer", validator.ready["peer"])
+            guest.run("init", *join, "--out", "arm", *PORTS).ok()
             with guest.serve("ready", "node", "--config", "arm/node.toml") as node:
-                guest.use(node.ready["api"])
-                poll("the node", lambda: guest.run("doctor").code == 0, PATIENCE)
-                _prove(host, guest, node.ready["api"])
+                guest.use(api := node.ready["api"])
+                poll("the node", lambda: ask(api, "GET", "/readyz").status == 200, PATIENCE)
+                _prove(host, guest, api)
     print(f"{emulated[0]}: joined, took {VALUE}, and both programs verify its proof")
 
 
@@ -38,7 +38,7 @@ def _prove(host: Weft, guest: Weft, api: str) -> None:
     wait(api, f"/v1/transactions/{posted}", {}, "certified")
     guest.run("proof", posted, "--out", "reading.proof").ok()
     for weft in (guest, host):
-        for line in (f"read {STREAM}", "verify reading.proof --committee weft-dev/genesis.toml"):
+        for line in (f"read {STREAM}", "verify reading.proof --committee net/genesis.toml"):
             printed = weft.run(*line.split()).ok().out.decode()
             if VALUE not in printed:
                 raise StepError(f"{weft.program} {line}: expected {VALUE} in {printed!r}")
