@@ -32,12 +32,11 @@ pub use node::{Node, StartError};
 pub use ops::{
     chain_marker::ChainMarker,
     config::{self, Config, ConfigError, Setting},
-    genesis_file,
     health::StopCause,
     logging, tokens,
 };
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
-pub use weft_keys::{self as keys, Seed, key_file};
+pub use weft_keys::{self as keys, Seed, genesis_file, key_file};
 
 /// The version of this node.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -15,9 +15,9 @@ use crate::{
         node_key::{derive_key, open_key},
     },
     clock::Clock,
+    genesis_file::{self, GenesisFileError},
     ops::{
         config::{Config, ConfigError},
-        genesis_file::{self, GenesisFileError},
         health::StopCause,
     },
     pipeline::submit::Submitter,

@@ -15,6 +15,7 @@
 
 pub mod agent;
 mod error;
+pub mod genesis_file;
 pub mod key_file;
 mod location;
 #[cfg(feature = "pkcs11")]

@@ -1,8 +1,7 @@
-//! Operations: settings, genesis file, log, metrics and health checks of a node.
+//! Operations: settings, log, metrics and health checks of a node.
 
 pub(crate) mod chain_marker;
 pub mod config;
-pub mod genesis_file;
 pub(crate) mod health;
 pub mod logging;
 pub(crate) mod metrics;

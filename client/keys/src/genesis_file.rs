@@ -44,7 +44,8 @@ use weft_core::{
     time::Time,
     units::Amount,
 };
-use weft_keys::key_file::create_new;
+
+use crate::key_file::create_new;
 
 /// Maximum size of a genesis file, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
