@@ -45,6 +45,7 @@ mod error;
 mod events;
 pub mod expiry;
 mod final_answers;
+mod fixed_peer;
 mod http;
 pub mod locks;
 #[cfg(feature = "market")]
@@ -77,6 +78,7 @@ pub use final_answers::{
     Commit, CommitLeaf, Committed, Finality, HistoryEntry, IncomingTransfer, LedgerAccount,
     SequenceGap, TxOutcome, TxState, TxStatus,
 };
+pub use fixed_peer::{FixedPeer, ParsePeerError};
 pub use http::{
     Access, CaptureJob, DEFAULT_NODES, EpcisClient, EpcisCompany, GatewayClient, GatewayLogin,
     LoginError, NodeClient, Readers,

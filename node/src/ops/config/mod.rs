@@ -14,7 +14,6 @@ mod history_url;
 mod layers;
 mod market;
 mod origin;
-mod peer;
 mod period;
 mod ranges;
 mod retention;
@@ -30,12 +29,12 @@ pub use history_url::{HistoryUrl, ParseHistoryUrlError};
 pub use layers::{ConfigError, Effective, InForce, Setting, explain, load};
 pub use market::MarketConfig;
 pub use origin::{ParseOriginError, WebOrigin};
-pub use peer::{FixedPeer, ParsePeerError};
 pub use period::{ParsePeriodError, Period};
 pub use retention::{ParseRetentionError, Retention};
 pub use tls::TlsConfig;
 pub(crate) use tls::unusable;
 pub use weft_client::host::Readers;
+pub use weft_client::host::{FixedPeer, ParsePeerError};
 
 /// All settings of a node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

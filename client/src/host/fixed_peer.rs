@@ -1,11 +1,11 @@
-//! Fixed peers in the configuration, written `id@host:port`.
+//! Fixed peers: a node, a gateway or a seller with a known key, written `id@host:port`.
 
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use weft_core::digest::NodeId;
 
-/// A peer of the configuration. A host name is resolved at each start.
+/// A peer with a known id. A host name is resolved when the peer is needed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FixedPeer {
     /// The id that the peer must prove.
