@@ -43,7 +43,6 @@ mod send;
 mod supervise;
 mod upload;
 
-pub use agreements::derived;
 pub use clock::Clock;
 pub use config::Config;
 pub use decode::detect_content_type;
@@ -51,3 +50,4 @@ pub use device::private::PrivateDevices;
 pub use files::{FilesError, GatewayFiles};
 pub use run::{Addresses, Gateway, StartError};
 pub use upload::MessageId;
+pub use weft_client::host::derived;

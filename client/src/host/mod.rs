@@ -40,6 +40,7 @@ mod body_view;
 mod certificate;
 mod clock;
 pub mod codes;
+pub mod derived;
 pub mod devices;
 mod error;
 mod events;

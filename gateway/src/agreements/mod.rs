@@ -12,7 +12,6 @@
 //! Left out on purpose: the execution of modules. The fuel of a body is an upper estimate.
 
 mod consent;
-pub mod derived;
 mod follower;
 mod reported;
 

@@ -22,12 +22,10 @@ use weft_core::{
     tx::{AgreementCall, CallInput, ContentType, Data, Payload},
 };
 
-use super::{
-    consent::{device_name, is_sold_since},
-    derived::{DerivedStream, Field},
-};
+use super::consent::{device_name, is_sold_since};
 use crate::{
     config::GatewayConfig,
+    derived::{DerivedStream, Field},
     device::{DeviceName, FileWatch, RegistryError, Reports, parse_address},
     lock::lock,
     queue::{Content, Entry},
