@@ -22,6 +22,7 @@ pub mod check;
 mod clock;
 mod decimal;
 mod decoded;
+mod detect;
 pub mod foreign;
 pub mod form;
 pub mod history;
@@ -45,6 +46,7 @@ pub use self::{
     c_string::without_final_nul,
     clock::{CLOCK_AHEAD_MAX, CommitClock},
     decoded::Decoded,
+    detect::{detect_content_type, is_json_structure},
     rows::RowKey,
     rules::Rules,
     value::{NamedValue, plain_number},

@@ -4,9 +4,8 @@
 //! different escapes.
 
 use encoding_rs::Encoding;
-use serde::de::IgnoredAny;
 use weft_core::tx::ContentType;
-use weft_formats::check::check_json;
+use weft_formats::{check::check_json, is_json_structure};
 
 use super::{Decoded, FormatError, charset::to_utf8, text::trim_nul};
 
@@ -22,13 +21,7 @@ pub(super) fn decode(
 
 /// Decodes an object or array. `None` for any other text.
 pub(super) fn decode_structure(text: &str) -> Option<Decoded> {
-    is_structure(text).then(|| reading(text))
-}
-
-/// Whether `text` is an object or array. A single number or word counts as text.
-pub(super) fn is_structure(text: &str) -> bool {
-    text.trim_ascii_start().starts_with(['{', '['])
-        && serde_json::from_str::<IgnoredAny>(text).is_ok()
+    is_json_structure(text).then(|| reading(text))
 }
 
 /// Creates a reading from valid JSON.

@@ -19,7 +19,6 @@
 
 mod charset;
 mod declared;
-mod detect;
 mod json;
 mod sealed;
 mod senml;
@@ -39,7 +38,7 @@ use weft_formats::{
 };
 
 pub(crate) use declared::Declared;
-pub use detect::detect_content_type;
+pub use weft_formats::detect_content_type;
 
 /// Maximum payload, in bytes.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 16 * 1024;
