@@ -67,9 +67,9 @@ impl GatewayFiles {
     /// Name of the list beside a registry.
     pub const LIST: &str = used::LIST;
     /// File beside a registry with the id of the account of the gateway that started last.
-    pub const ACCOUNT: &str = "gateway.id";
+    pub const ACCOUNT: &str = weft_registry::ACCOUNT_FILE;
     /// Folder beside a registry with the keys with which its companies follow each other.
-    pub const READER_KEYS: &str = "trace-keys";
+    pub const READER_KEYS: &str = weft_registry::READER_KEYS_FOLDER;
 
     /// Selects the files that `config` names.
     pub fn of(config: &Config) -> Self {

@@ -18,9 +18,9 @@ use weft_core::{
 };
 
 use super::{
-    Claim, Claims, Device, DeviceName, FileWatch, InputSettings, Inputs, Login, Logins, Registry,
-    RegistryError, TokenHash, TraceSettings, parse_address,
-    private::{EndpointSeed, PrivateDevices, TOKEN_PREFIX},
+    Claim, Claims, Device, DeviceName, EndpointSeed, FileWatch, InputSettings, Inputs, Login,
+    Logins, PrivateDevices, Registry, RegistryError, TOKEN_PREFIX, TokenHash, TraceSettings,
+    parse_address,
 };
 use crate::{clock::Clock, lock::lock};
 
@@ -157,7 +157,9 @@ impl DeviceDirectory {
     }
 
     fn load_private(&self) -> Result<(), RegistryError> {
-        if let Some(PrivateDevices { listen, seed, devices }) = PrivateDevices::load(&self.path)? {
+        if let Some(PrivateDevices { listen, seed, devices, .. }) =
+            PrivateDevices::load(&self.path)?
+        {
             lock(&self.private_names).extend(devices.into_iter().map(String::from));
             *lock(&self.endpoint) = Some((listen, seed));
         }

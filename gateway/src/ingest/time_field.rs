@@ -92,8 +92,9 @@ mod tests {
     const THEN: Time = Time::from_millis(1_760_000_000_000);
 
     fn time(field: &str, zone: &str, payload: &str, now: Time) -> Result<Option<Time>, String> {
-        let (time_field, zone) = (Some(field.to_owned()), TimeZone::get(zone).ok());
-        let input = InputSettings { time_field, zone, ..InputSettings::default() };
+        let mut input = InputSettings::default();
+        input.time_field = Some(field.to_owned());
+        input.zone = TimeZone::get(zone).ok();
         let bytes = payload.as_bytes();
         read(&input, "a/b", detect_content_type(bytes), bytes, now).map_err(|it| it.to_string())
     }

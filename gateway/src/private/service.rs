@@ -28,7 +28,7 @@ use weft_tls::wait_until_set;
 use super::{ChunkConsumer, ChunkStore, upkeep::Upkeep};
 use crate::{
     clock::Clock,
-    device::{REGISTRY_POLL_PERIOD, private::EndpointSeed},
+    device::{EndpointSeed, REGISTRY_POLL_PERIOD},
     ingest::Ingest,
     metrics::Metrics,
 };

@@ -50,10 +50,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-formats",
             "weft-keys",
             "weft-market",
+            "weft-registry",
             "weft-tls",
             "weft-trace",
         ],
     ),
+    ("gateway/registry", &["weft-core", "weft-client", "weft-durable"]),
     ("simulations/kernel", &["weft-core"]),
     ("simulations/research", &["weft-sim-kernel"]),
 ];

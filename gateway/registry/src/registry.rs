@@ -13,7 +13,7 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use weft_durable::{replace_file, replace_private_file};
 
-use super::{
+use crate::{
     Claims, Device, DeviceName, Inputs, Reports, TraceSettings, private::PrivateDevices, used,
 };
 
@@ -21,7 +21,7 @@ use super::{
 const DEVICES_MAX: usize = 100_000;
 
 /// The files beside a registry. [`Registrar`] writes no other file, so no backup can omit one.
-pub(crate) const COMPANIONS: [&str; 5] =
+pub const COMPANIONS: [&str; 5] =
     ["claimed.toml", "inputs.toml", "private.toml", "reports.toml", "trace.toml"];
 
 const HEADER: &str = "\
@@ -100,7 +100,7 @@ impl Registrar {
     }
 
     /// Stores the registry with the names of its companion files, apart from the `forgotten` ones.
-    pub(crate) fn store_without(self, forgotten: &[String]) -> Result<(), RegistryError> {
+    pub fn store_without(self, forgotten: &[String]) -> Result<(), RegistryError> {
         let actual = self.registry.devices.len();
         if actual > DEVICES_MAX {
             return Err(RegistryError::TooMany { actual });
@@ -159,7 +159,7 @@ impl Registrar {
 }
 
 /// Waits for the lock that each writer of the registry at `path` and of its companions holds.
-pub(crate) fn lock_registry(path: &Path) -> Result<File, RegistryError> {
+pub fn lock_registry(path: &Path) -> Result<File, RegistryError> {
     // Windows cannot lock a file that is open only for appending.
     let lock = File::options().create(true).truncate(false).write(true).open(beside(path, ".lock"));
     lock.and_then(|lock| lock.lock().map(|()| lock))
@@ -167,7 +167,7 @@ pub(crate) fn lock_registry(path: &Path) -> Result<File, RegistryError> {
 }
 
 /// Reads a TOML file of `registry`. A file that never existed has the default content.
-pub(super) fn load_or_default<T: DeserializeOwned + Default>(
+pub(crate) fn load_or_default<T: DeserializeOwned + Default>(
     registry: &Path,
     path: &Path,
 ) -> Result<T, RegistryError> {
@@ -177,7 +177,7 @@ pub(super) fn load_or_default<T: DeserializeOwned + Default>(
 }
 
 /// Reads a TOML file with a secret, so an error quotes no line. `None` if the file never existed.
-pub(super) fn load_secret<T: DeserializeOwned>(
+pub(crate) fn load_secret<T: DeserializeOwned>(
     registry: &Path,
     path: PathBuf,
 ) -> Result<Option<T>, RegistryError> {
@@ -248,7 +248,7 @@ pub enum RegistryError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::device::{Quota, Token};
+    use crate::{Quota, Token};
 
     #[test]
     fn changes_are_stored_and_invalid_files_are_refused() {

@@ -18,7 +18,7 @@ use weft_core::{
     tx::StreamName,
 };
 
-use super::{Claim, DeviceName, RegistryError, parse_address, registry::load_secret};
+use crate::{Claim, DeviceName, RegistryError, parse_address, registry::load_secret};
 
 /// Maximum partners of a company, and maximum sources. A file with more is invalid.
 const ENTRIES_MAX: usize = 1_000;
@@ -81,20 +81,26 @@ pub struct Source {
 
 /// The parsed fields of a [`Source`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SourceTarget {
-    pub(crate) endpoint: NodeId,
+pub struct SourceTarget {
+    /// Node id of the gateway.
+    pub endpoint: NodeId,
     /// `HOST:PORT`.
-    pub(crate) host: String,
-    pub(crate) device: Address,
-    pub(crate) stream: StreamName,
-    pub(crate) grant: Option<BodyId>,
-    pub(crate) account: Address,
-    pub(crate) key: PathBuf,
+    pub host: String,
+    /// Device of the other company.
+    pub device: Address,
+    /// Name of the stream.
+    pub stream: StreamName,
+    /// Id of the Grant.
+    pub grant: Option<BodyId>,
+    /// The account that reads.
+    pub account: Address,
+    /// File or URI of its key.
+    pub key: PathBuf,
 }
 
 /// Kind of a stream with EPCIS events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum EventStream {
+pub enum EventStream {
     /// `DEVICE/epcis`: all events of a company.
     Company,
     /// `DEVICE/epcis/HEX`: the copies for one partner.
@@ -128,7 +134,7 @@ impl TraceSettings {
         })
     }
 
-    pub(super) fn check(&self, registry: &Path) -> Result<(), RegistryError> {
+    pub(crate) fn check(&self, registry: &Path) -> Result<(), RegistryError> {
         self.companies.iter().try_for_each(|(name, company)| {
             company.check(name).map_err(|cause| RegistryError::Syntax {
                 path: Self::path(registry),
@@ -198,7 +204,8 @@ impl Source {
         Self { gateway, device, stream, grant, account, key }
     }
 
-    pub(crate) fn target(&self) -> Result<SourceTarget, String> {
+    /// Parses the fields. The error names the invalid one.
+    pub fn target(&self) -> Result<SourceTarget, String> {
         let invalid = |field, text: &str, form| format!("invalid {field} {text:?}; write {form}");
         let address =
             |field, text| parse_address(text).map_err(|_| invalid(field, text, "an address"));
@@ -224,7 +231,7 @@ impl Source {
 
 impl EventStream {
     /// Returns the name of the device and the kind of `stream`; `None` for other streams.
-    pub(crate) fn parse(stream: &str) -> Option<(&str, Self)> {
+    pub fn parse(stream: &str) -> Option<(&str, Self)> {
         let (device, rest) = stream.split_once('/')?;
         if rest == "epcis" {
             return Some((device, Self::Company));
@@ -239,7 +246,7 @@ mod tests {
     use weft_core::{address::NetworkKind, digest::KeyId};
 
     use super::*;
-    use crate::device::Registrar;
+    use crate::Registrar;
 
     fn address(byte: u8) -> String {
         Address::of(KeyId([byte; 32])).text(NetworkKind::Test)

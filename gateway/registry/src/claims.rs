@@ -10,7 +10,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use weft_core::address::{Address, AddressError, NetworkKind};
 
-use super::{DeviceName, RegistryError, registry::load_or_default};
+use crate::{DeviceName, RegistryError, registry::load_or_default};
 
 /// Content of `claimed.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +52,6 @@ impl Claims {
 }
 
 /// Parses an address of either kind of network, because a gateway may not have met a node yet.
-pub(crate) fn parse_address(text: &str) -> Result<Address, AddressError> {
+pub fn parse_address(text: &str) -> Result<Address, AddressError> {
     Address::parse(text, NetworkKind::Test).or_else(|_| Address::parse(text, NetworkKind::Public))
 }

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{Registrar, RegistryError, Token, TokenHash};
+use crate::{Registrar, RegistryError, Token, TokenHash};
 
 /// The token file beside a registry.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ impl OperatorToken {
     }
 
     /// Whether `token` is the token of the file.
-    pub(crate) fn matches(&self, token: &[u8]) -> bool {
+    pub fn matches(&self, token: &[u8]) -> bool {
         let stored = self.load().inspect_err(|error| tracing::warn!(%error, "request refused"));
         stored.ok().flatten().is_some_and(|stored| TokenHash::of(stored.as_bytes()).matches(token))
     }

@@ -12,9 +12,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::RegistryError;
+use crate::RegistryError;
 
-pub(crate) const LIST: &str = "gateway.used";
+/// Name of the list.
+pub const LIST: &str = "gateway.used";
 
 /// Start of the comment in the registry.
 const MARK: &str = "# Used with: ";
@@ -23,12 +24,12 @@ const MARK: &str = "# Used with: ";
 const MARK_BYTES_MAX: u64 = 4_096;
 
 /// Returns the path of the list beside `registry`.
-pub(crate) fn list_path(registry: &Path) -> PathBuf {
+pub fn list_path(registry: &Path) -> PathBuf {
     registry.with_file_name(LIST)
 }
 
 /// Reads a list; `None` if the file is missing.
-pub(crate) fn read_list(path: &Path) -> Result<Option<BTreeSet<String>>, RegistryError> {
+pub fn read_list(path: &Path) -> Result<Option<BTreeSet<String>>, RegistryError> {
     match weft_durable::read_text(path) {
         Ok(text) => {
             Ok(Some(text.lines().filter(|line| !line.is_empty()).map(Into::into).collect()))
@@ -39,7 +40,7 @@ pub(crate) fn read_list(path: &Path) -> Result<Option<BTreeSet<String>>, Registr
 }
 
 /// Changes or creates a list. Writes only a change.
-pub(crate) fn change_list(
+pub fn change_list(
     path: &Path,
     change: impl FnOnce(&mut BTreeSet<String>),
 ) -> Result<(), RegistryError> {
@@ -55,14 +56,14 @@ pub(crate) fn change_list(
 }
 
 /// Returns the entries of the list beside `registry`, and those of its comment.
-pub(crate) fn listed(registry: &Path) -> Result<BTreeSet<String>, RegistryError> {
+pub fn listed(registry: &Path) -> Result<BTreeSet<String>, RegistryError> {
     let mut names = read_list(&list_path(registry))?.unwrap_or_default();
     names.extend(marked(registry));
     Ok(names)
 }
 
 /// Returns the names in the comment of `registry`.
-pub(crate) fn marked(registry: &Path) -> Vec<String> {
+pub fn marked(registry: &Path) -> Vec<String> {
     let Ok(file) = File::open(registry) else { return Vec::new() };
     let mut lines = BufReader::new(file.take(MARK_BYTES_MAX)).lines().map_while(Result::ok);
     let names = lines.find_map(|line| Some(line.strip_prefix(MARK)?.to_owned()));
@@ -70,12 +71,12 @@ pub(crate) fn marked(registry: &Path) -> Vec<String> {
 }
 
 /// Returns the comment that lists `names`.
-pub(super) fn mark(names: &[String]) -> String {
+pub(crate) fn mark(names: &[String]) -> String {
     if names.is_empty() { String::new() } else { format!("{MARK}{}\n", names.join(" ")) }
 }
 
 /// Fails if `path`, a missing file in the folder of `registry`, is listed.
-pub(super) fn check_unused(registry: &Path, path: &Path) -> Result<(), RegistryError> {
+pub(crate) fn check_unused(registry: &Path, path: &Path) -> Result<(), RegistryError> {
     if !listed(registry)?.contains(&file_name(path)) {
         return Ok(());
     }
@@ -84,12 +85,13 @@ pub(super) fn check_unused(registry: &Path, path: &Path) -> Result<(), RegistryE
     Err(RegistryError::Unreadable { path: path.into(), cause })
 }
 
-pub(crate) fn file_name(path: &Path) -> String {
+/// Returns the last part of `path`, as a list has it.
+pub fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 /// Returns the next step for missing files.
-pub(crate) fn remedy(paths: &[impl AsRef<Path>]) -> String {
+pub fn remedy(paths: &[impl AsRef<Path>]) -> String {
     let flags = paths.iter().map(|path| format!(" --forget {}", path.as_ref().display()));
     format!(
         "restore from a backup (`weft restore FILE --missing`); after a removal on purpose, run \

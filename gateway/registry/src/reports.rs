@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{RegistryError, registry::load_or_default};
+use crate::{RegistryError, registry::load_or_default};
 
 /// Content of `reports.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

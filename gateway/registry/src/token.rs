@@ -52,13 +52,14 @@ impl fmt::Debug for Token {
 /// SHA-256 of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct TokenHash(pub(crate) [u8; 32]);
+pub struct TokenHash(pub [u8; 32]);
 
 impl TokenHash {
     /// Placeholder hash of unknown devices. No known token has this hash.
-    pub(crate) const UNKNOWN: Self = Self([0; 32]);
+    pub const UNKNOWN: Self = Self([0; 32]);
 
-    pub(crate) fn of(token: &[u8]) -> Self {
+    /// Computes the hash of a submitted token.
+    pub fn of(token: &[u8]) -> Self {
         let (mut hash, token) = ([0; 32], token.get(..TOKEN_TEXT_MAX).unwrap_or(token));
         hash.copy_from_slice(digest(&SHA256, token).as_ref());
         Self(hash)
@@ -70,7 +71,7 @@ impl TokenHash {
     }
 
     /// Compares in constant time.
-    pub(crate) fn equals(&self, other: &Self) -> bool {
+    pub fn equals(&self, other: &Self) -> bool {
         verify_slices_are_equal(&self.0, &other.0).is_ok()
     }
 }

@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use weft_client::host::market::{MarketError, SellerEndpoint};
 use weft_core::message::PeerAddress;
 
-use super::{DeviceName, RegistryError, Token, TokenHash, registry::load_secret};
+use crate::{DeviceName, RegistryError, Token, TokenHash, registry::load_secret};
 
 /// Text before the token of a private device.
-pub(super) const TOKEN_PREFIX: &[u8] = b"private:";
+pub const TOKEN_PREFIX: &[u8] = b"private:";
 
 /// Content of `private.toml`. The file contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,8 @@ pub(super) const TOKEN_PREFIX: &[u8] = b"private:";
 pub struct PrivateDevices {
     /// UDP address on which the gateway serves readers.
     pub listen: SocketAddr,
-    pub(super) seed: EndpointSeed,
+    /// Seed of the key of that endpoint.
+    pub seed: EndpointSeed,
     /// Names of the private devices.
     pub devices: BTreeSet<DeviceName>,
 }
@@ -37,7 +38,7 @@ pub struct PrivateDevices {
 /// Seed of the key by which readers recognise the gateway.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(crate) struct EndpointSeed(pub(crate) [u8; 32]);
+pub struct EndpointSeed(pub [u8; 32]);
 
 impl PrivateDevices {
     /// Creates settings without devices, with a new key and the address `127.0.0.1:4884`. `None` if

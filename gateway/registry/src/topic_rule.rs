@@ -24,7 +24,7 @@ pub struct TopicRule {
 pub struct TopicRuleError(&'static str);
 
 impl TopicPattern {
-    pub(super) fn matches(&self, topic: &str) -> bool {
+    pub(crate) fn matches(&self, topic: &str) -> bool {
         self.capture(topic).is_some()
     }
 
@@ -51,7 +51,7 @@ impl TopicPattern {
 
 impl TopicRule {
     /// Returns the stream of `topic`, if the rule matches and leaves a name.
-    pub(super) fn apply(&self, topic: &str) -> Option<String> {
+    pub(crate) fn apply(&self, topic: &str) -> Option<String> {
         let stream = expand(&self.stream, &self.pattern.capture(topic)?)?;
         Some(stream.trim_end_matches('/').to_owned()).filter(|stream| !stream.is_empty())
     }

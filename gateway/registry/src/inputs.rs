@@ -14,7 +14,7 @@ use jiff::{
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
-use super::{DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_or_default};
+use crate::{DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_or_default};
 
 /// Maximum topic rules and ignored topics of a device, which each message is compared with.
 const RULES_MAX: usize = 64;
@@ -61,7 +61,7 @@ impl Inputs {
         inputs.check(registry).map(|()| inputs)
     }
 
-    pub(super) fn check(&self, registry: &Path) -> Result<(), RegistryError> {
+    pub(crate) fn check(&self, registry: &Path) -> Result<(), RegistryError> {
         for (name, InputSettings { reply, topics, ignore, .. }) in &self.devices {
             let cause = if topics.len() + ignore.len() > RULES_MAX {
                 format!("{name} has more than {RULES_MAX} rules for topics; use + and #")
@@ -78,7 +78,7 @@ impl Inputs {
 
 impl InputSettings {
     /// Returns the stream of `topic`, without the device name; `None` if the topic is ignored.
-    pub(crate) fn stream<'a>(&self, topic: &'a str) -> Option<Cow<'a, str>> {
+    pub fn stream<'a>(&self, topic: &'a str) -> Option<Cow<'a, str>> {
         if self.ignore.iter().any(|pattern| pattern.matches(topic)) {
             return None;
         }
