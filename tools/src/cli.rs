@@ -3,6 +3,7 @@
 //! Invariant: the arguments of a command are defined in the module of that command.
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use weft_sdk::files::contexts;
 
 use crate::{
     commands::{
@@ -13,7 +14,6 @@ use crate::{
     },
     devices::names::nearby_registry,
     failure::EXIT_CODES,
-    files::contexts,
     help,
 };
 

@@ -5,15 +5,13 @@
 
 use std::{fmt::Display, process::ExitCode};
 
-use weft_client::{
-    DraftError,
-    host::{ClientError, PostError, codes, network::TrustError},
-};
+use weft_client::host::{ClientError, PostError, network::TrustError};
 use weft_gateway::device::RegistryError;
-use weft_keys::{BackendError, Fault, OpenError, key_file::KeyFileError};
-use weft_node::{config::ConfigError, genesis_file::GenesisFileError};
+use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
+use weft_node::config::ConfigError;
+use weft_sdk::Error;
 
-pub(crate) use weft_job::Exit;
+pub(crate) use weft_sdk::ErrorKind as Exit;
 
 /// Exit codes as `--help` lists them.
 pub const EXIT_CODES: &str = "\
@@ -26,133 +24,77 @@ Exit codes:
   5  not found
   6  invalid proof";
 
-/// An error that ends a command.
+/// Code of the failure to write to a standard output that its reader has closed.
+const CLOSED: &str = "closed_output";
+
+/// An error that ends a command: one of the library, of a node or of a gateway.
 #[derive(Clone, Debug)]
-pub struct Failure {
-    exit: Exit,
-    cause: String,
-    next: Option<String>,
-    /// Code of the API or of the outcome, for programs.
-    #[cfg_attr(
-        not(all(unix, feature = "embed")),
-        expect(dead_code, reason = "commands have exit codes")
-    )]
-    code: Option<Box<str>>,
-    /// The reader of standard output closed it. Not an error, and there is nobody to report to.
-    is_closed: bool,
-}
+pub struct Failure(pub(crate) Error);
 
 impl Failure {
     pub(crate) fn new(exit: Exit, cause: impl Display) -> Self {
-        Self { exit, cause: cause.to_string(), next: None, code: None, is_closed: false }
+        Self(Error::new(exit, cause))
     }
 
     /// A failure of this machine.
     pub fn failed(cause: impl Display) -> Self {
-        Self::new(Exit::Failed, cause)
+        Self(Error::failed(cause))
     }
 
     /// Invalid input: arguments, files or settings.
     pub fn usage(cause: impl Display) -> Self {
-        Self::new(Exit::Usage, cause)
+        Self(Error::usage(cause))
     }
 
-    /// The reader of standard output closed it.
+    /// The reader of standard output closed it. Not an error, and there is nobody to report to.
     pub(crate) fn closed() -> Self {
-        Self { is_closed: true, ..Self::failed("standard output is closed") }
+        Self(Error::failed("standard output is closed").with_code(CLOSED))
     }
 
     /// Adds the next step for the user.
     pub fn next(self, step: impl Display) -> Self {
-        Self { next: Some(step.to_string()), ..self }
+        Self(self.0.next(step))
     }
 
     /// Puts the failed step in front of the cause.
     pub(crate) fn during(self, what: impl Display) -> Self {
-        Self { cause: format!("{what}: {}", self.cause), ..self }
+        Self(self.0.during(what))
     }
 
     pub(crate) fn with_code(self, code: &str) -> Self {
-        Self { code: Some(code.into()), ..self }
+        Self(self.0.with_code(code))
     }
 
-    #[cfg(all(unix, feature = "embed"))]
     pub(crate) fn code(&self) -> Option<&str> {
-        self.code.as_deref()
+        self.0.code()
     }
 
     pub(crate) const fn exit(&self) -> Exit {
-        self.exit
+        self.0.kind()
     }
 
     /// The cause, without the next step.
     pub fn cause(&self) -> &str {
-        &self.cause
+        self.0.cause()
     }
 
     pub(crate) fn next_step(&self) -> Option<&str> {
-        self.next.as_deref()
+        self.0.next_step()
     }
 
     /// Prints the error to standard error and returns the exit code.
     pub(crate) fn report(&self, json: bool) -> ExitCode {
-        if self.is_closed {
-            return ExitCode::SUCCESS;
-        }
-        self.exit.report(&self.cause, self.next_step(), json)
-    }
-}
-
-impl From<ClientError> for Failure {
-    fn from(error: ClientError) -> Self {
-        let exit = match &error {
-            ClientError::Url { .. } | ClientError::Scheme { .. } => Exit::Usage,
-            ClientError::Draft(DraftError::Key(_)) => Exit::Failed,
-            ClientError::Draft(_) => Exit::Usage,
-            ClientError::Unreachable { .. } | ClientError::NotANode { .. } => Exit::Unreachable,
-            ClientError::Refused(problem) if problem.status == 404 => Exit::NotFound,
-            ClientError::Refused(_) | ClientError::Late { .. } => Exit::Refused,
+        let exit = match self.exit() {
+            // A node can send any code, and its refusals are of other kinds.
+            Exit::Failed if self.code() == Some(CLOSED) => return ExitCode::SUCCESS,
+            Exit::Usage => weft_job::Exit::Usage,
+            Exit::Unreachable => weft_job::Exit::Unreachable,
+            Exit::Refused => weft_job::Exit::Refused,
+            Exit::NotFound => weft_job::Exit::NotFound,
+            Exit::NotProven => weft_job::Exit::NotProven,
+            _ => weft_job::Exit::Failed,
         };
-        let code = match &error {
-            ClientError::Late { .. } => Some("late".into()),
-            _ => error.problem().map(|problem| problem.code.as_str().into()),
-        };
-        let failure = Self { code, ..Self::new(exit, &error) };
-        match (&error, error.next_step()) {
-            // A TLS error has a next step of its own, and no local node has an https address.
-            (ClientError::Unreachable { url, .. }, Some(next)) if url.starts_with("https") => {
-                failure.next(next)
-            }
-            (ClientError::Unreachable { .. }, _) => {
-                failure.next("run `weft dev` for a local network, or select a node with --node URL")
-            }
-            (ClientError::Refused(problem), _) if problem.code == codes::UNAUTHORIZED => {
-                failure.next("set WEFT_TOKEN or --token; `weft token new` creates a token")
-            }
-            (ClientError::Scheme { .. }, _) => {
-                failure.next("create a key with `weft key new --scheme SCHEME FILE`")
-            }
-            (ClientError::Late { body, .. }, _) => {
-                failure.next(format!("check with `weft get {body}` before you repeat the command"))
-            }
-            (_, Some(next)) => failure.next(next),
-            (_, None) => failure,
-        }
-    }
-}
-
-impl From<PostError> for Failure {
-    fn from(error: PostError) -> Self {
-        error.error.into()
-    }
-}
-
-impl From<TrustError> for Failure {
-    fn from(error: TrustError) -> Self {
-        match error {
-            TrustError::Client(error) => error.into(),
-            other => Self::new(Exit::NotProven, other),
-        }
+        exit.report(self.cause(), self.next_step(), json)
     }
 }
 
@@ -162,55 +104,22 @@ impl From<ConfigError> for Failure {
     }
 }
 
-impl From<KeyFileError> for Failure {
-    fn from(error: KeyFileError) -> Self {
-        match error {
-            KeyFileError::Unwritable { .. } | KeyFileError::NoRandomness { .. } => {
-                Self::failed(error)
+/// Converts errors as the library does.
+macro_rules! from_library {
+    ($($source:ty),*) => {$(
+        impl From<$source> for Failure {
+            fn from(error: $source) -> Self {
+                Self(error.into())
             }
-            KeyFileError::Unreadable { .. } => {
-                Self::usage(error).next("select a key file, or create one with `weft key new FILE`")
-            }
-            _ => Self::usage(error),
         }
-    }
+    )*};
 }
 
-impl From<BackendError> for Failure {
-    fn from(error: BackendError) -> Self {
-        let exit = match error.fault {
-            Fault::Setup => Exit::Usage,
-            Fault::Unavailable => Exit::Failed,
-            Fault::Refused => Exit::Refused,
-        };
-        Self::new(exit, error.cause).next(error.next)
-    }
-}
+from_library!(ClientError, PostError, TrustError, KeyFileError, BackendError, OpenError);
+from_library!(GenesisFileError, RegistryError);
 
-impl From<OpenError> for Failure {
-    fn from(error: OpenError) -> Self {
-        match error {
-            OpenError::File(error) => error.into(),
-            OpenError::Backend(error) => error.into(),
-            other => Self::usage(other),
-        }
-    }
-}
-
-impl From<GenesisFileError> for Failure {
-    fn from(error: GenesisFileError) -> Self {
-        match error {
-            GenesisFileError::Unwritable { .. } => Self::failed(error),
-            _ => Self::usage(error),
-        }
-    }
-}
-
-impl From<RegistryError> for Failure {
-    fn from(error: RegistryError) -> Self {
-        match error {
-            RegistryError::Unwritable { .. } => Self::failed(error),
-            _ => Self::usage(error),
-        }
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self(error)
     }
 }

@@ -27,7 +27,6 @@ mod files;
 mod governance;
 mod help;
 mod import;
-mod key_source;
 mod market;
 pub mod network;
 pub mod output;
@@ -108,7 +107,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         variables::warn_about_unknown(output);
     }
     if command.uses_context() {
-        files::contexts::active()?;
+        weft_sdk::files::contexts::active()?;
     }
     match command {
         Command::Dev(args) => dev::run(args, output).await,

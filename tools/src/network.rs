@@ -34,9 +34,9 @@ use weft_node::{
     config::{Config, FixedPeer, Setting},
     genesis_file,
 };
+use weft_sdk::account::is_taken;
 
 use crate::{
-    account::is_taken,
     failure::Failure,
     files::{platform::canonical_path, public_key_file},
     ports::Ports,

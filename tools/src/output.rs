@@ -8,6 +8,7 @@ use std::io::{self, Write as _};
 use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::content::foreign;
+use weft_sdk::{Note, Notes, text::hex};
 
 use crate::failure::Failure;
 
@@ -16,7 +17,7 @@ use crate::failure::Failure;
 pub struct Output {
     json: bool,
     /// Receiver of notes in place of standard error.
-    notes: Option<fn(&str)>,
+    notes: Option<Notes>,
 }
 
 impl Output {
@@ -27,7 +28,7 @@ impl Output {
 
     /// Output of a library, which passes its notes to the program.
     #[cfg(all(unix, feature = "embed"))]
-    pub(crate) const fn with_notes(notes: fn(&str)) -> Self {
+    pub(crate) const fn with_notes(notes: Notes) -> Self {
         Self { json: true, notes: Some(notes) }
     }
 
@@ -66,17 +67,33 @@ impl Output {
     /// Prints a note to standard error. Errors are ignored: a closed standard error must not stop
     /// the command.
     pub fn note(self, text: &str) {
-        self.note_with(text, []);
+        self.note_with(text, &[]);
     }
 
     /// Prints a note whose JSON form has further `fields`.
-    pub(crate) fn note_with<const N: usize>(self, text: &str, fields: [(&str, Value); N]) {
+    pub(crate) fn note_with(self, text: &str, fields: &[(&str, Value)]) {
         if let Some(notes) = self.notes {
-            return notes(&foreign::lines(text));
+            return notes.note(text);
         }
-        let fields = [("note", Value::from(text))].into_iter().chain(fields);
+        let fields = [("note", Value::from(text))].into_iter().chain(fields.iter().cloned());
         let line = if self.json { &Value::from_iter(fields).to_string() } else { text };
         let _ = writeln!(io::stderr(), "{}", foreign::lines(line));
+    }
+
+    /// The receiver that prints the notes of the library.
+    pub(crate) const fn notes(self) -> Notes {
+        fn as_text(note: Note<'_>) {
+            Output::new(false).note(note.text);
+        }
+        fn as_json(note: Note<'_>) {
+            if !note.is_progress {
+                Output::new(true).note_with(note.text, note.fields);
+            }
+        }
+        if let Some(notes) = self.notes {
+            return notes;
+        }
+        if self.json { Notes::to(&as_json) } else { Notes::to(&as_text) }
     }
 
     /// Asks a question. The end of standard input counts as "no".
@@ -94,9 +111,4 @@ pub(crate) fn text_or_hex(bytes: &[u8]) -> (Option<String>, Option<String>) {
         Ok(text) => (Some(text.to_owned()), None),
         Err(_) => (None, Some(hex(bytes))),
     }
-}
-
-/// Lower-case hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    data_encoding::HEXLOWER.encode(bytes)
 }

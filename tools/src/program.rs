@@ -12,8 +12,9 @@ use std::{
 };
 
 use clap::Parser;
+use weft_sdk::{argument::Argument, key_source};
 
-use crate::{failure::Failure, key_source, output::Output};
+use crate::{failure::Failure, output::Output};
 
 /// Warns if the program was built without `--release`, as `./dev` and the tests build it.
 pub fn warn_if_unoptimised(output: Output) {
@@ -50,10 +51,11 @@ pub(crate) fn run_on_threads<A>(
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
+    Argument::use_flags();
     let is_json = is_json(&args);
     match block_on(threads(&args), command(args, Output::new(is_json))) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => key_source::explain(failure).report(is_json),
+        Err(failure) => Failure(key_source::explain(failure.0)).report(is_json),
     }
 }
 

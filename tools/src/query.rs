@@ -14,16 +14,17 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, tx::StreamName};
+use weft_sdk::files::labels::labelled;
 
-pub(crate) use self::merge::{MergedQuery, STREAMS_MAX, note_exact_name, wildcard_filter};
 use crate::{
     devices::resolver,
     failure::{Exit, Failure},
-    files::labels::labelled,
     output::Output,
     private::page::PrivateArgs,
     target::Target,
 };
+
+pub(crate) use self::merge::{MergedQuery, STREAMS_MAX, note_exact_name, wildcard_filter};
 
 /// Maximum number of readings in a page of a node.
 pub(crate) const PAGE_READINGS: u16 = 1_000;

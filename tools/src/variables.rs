@@ -1,8 +1,9 @@
 //! Warning about environment variables that look like settings of Weft but have no effect.
 
 use clap::{Command, CommandFactory as _};
+use weft_sdk::files::contexts;
 
-use crate::{args::environment, cli::Cli, files::contexts, output::Output};
+use crate::{args::environment, cli::Cli, output::Output};
 
 /// Variable with the secret of webhooks. It has no flag, because other users can see flags.
 pub(crate) const WEBHOOK_SECRET: &str = "WEFT_WEBHOOK_SECRET";

@@ -12,6 +12,7 @@ use weft_core::{
     epoch::Trust,
     keys::HostVerifier,
 };
+use weft_sdk::text::minute;
 use weft_vm::Entry;
 
 use super::{
@@ -20,7 +21,6 @@ use super::{
     view::Overview,
 };
 use crate::{
-    devices::view::minute,
     failure::{Exit, Failure},
     output::Output,
 };

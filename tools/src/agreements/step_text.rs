@@ -10,10 +10,9 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
+use weft_sdk::text::{date, grouped, minute, values};
 
 use super::rules::{Rules, clean};
-pub(crate) use crate::print::money::grouped;
-use crate::{devices::view::minute, print::describe::values, time::date};
 
 /// Maximum length of a statement or a reading in a line, in characters.
 const QUOTE_CHARS_MAX: usize = 80;

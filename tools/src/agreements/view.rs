@@ -9,18 +9,17 @@ use weft_core::{
     time::Time,
 };
 use weft_gateway::derived::DerivedStream;
+use weft_sdk::{
+    files::labels::labelled,
+    text::{grouped, minute},
+};
 use weft_templates::{Needs, Template};
 
 use super::{
     rules::{Rules, clean},
     source::GatewaySensor,
-    step_text::grouped,
 };
-use crate::{
-    devices::{Ledger, view::minute},
-    failure::Failure,
-    files::labels::labelled,
-};
+use crate::{devices::Ledger, failure::Failure};
 
 /// An agreement with the texts of its module.
 pub(crate) struct Overview<'a> {

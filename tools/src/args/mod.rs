@@ -1,8 +1,5 @@
 //! Parsers of arguments that several commands share.
 
-pub(crate) mod id;
-pub(crate) mod prefix;
-
 use std::env;
 
 use tokio::net::lookup_host;

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_core::address::NetworkKind;
+use weft_sdk::account::address_of;
 
-use crate::{account::address_of, failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

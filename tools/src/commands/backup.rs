@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use weft_gateway::GatewayFiles;
 use weft_keys::Location;
+use weft_sdk::account::beside;
 
-use crate::{
-    account::beside, backup::Backup, failure::Failure, output::Output, service::gateway::FileArgs,
-};
+use crate::{backup::Backup, failure::Failure, output::Output, service::gateway::FileArgs};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

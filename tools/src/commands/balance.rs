@@ -6,16 +6,12 @@ use weft_client::host::{
     locks::{AccountLocks, Lock, LockKind},
 };
 use weft_core::{time::Time, units::Amount};
-
-use crate::{
-    account::AccountArgs,
-    devices::view::minute,
-    failure::Failure,
+use weft_sdk::{
     files::labels::labelled,
-    output::Output,
-    print::money::{grouped, lock_text},
-    target::Target,
+    text::{grouped, lock_text, minute},
 };
+
+use crate::{account::AccountArgs, failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

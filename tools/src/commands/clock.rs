@@ -8,6 +8,7 @@ use serde_json::json;
 use weft_client::host::network::{AcceptClock, NodeClocks};
 use weft_core::time::Time;
 use weft_node::Config;
+use weft_sdk::text::date;
 
 use crate::{
     args::environment,
@@ -15,7 +16,7 @@ use crate::{
     governance::operator::node_key,
     output::Output,
     target::{Target, local_client},
-    time::{date, span},
+    time::span,
 };
 
 #[derive(Debug, clap::Args)]

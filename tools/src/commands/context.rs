@@ -1,18 +1,19 @@
 //! `weft context`: saves, selects and lists contexts. Needs no node.
 
+use std::path::PathBuf;
+
 use serde_json::json;
 use weft_client::host::{Authorities, NodeClient};
 use weft_gateway::device::Registry;
-
-use crate::{
-    failure::Failure,
+use weft_sdk::{
     files::{
         contexts::{Context, Contexts, VARIABLE},
         labels,
     },
     key_source,
-    output::Output,
 };
+
+use crate::{failure::Failure, output::Output};
 
 const AFTER_HELP: &str = "\
 A flag or its variable wins over the context. WEFT_CONTEXT=NAME selects a context in one terminal.
@@ -34,7 +35,7 @@ enum Action {
         #[arg(value_parser = labels::parse_name)]
         name: String,
         #[command(flatten)]
-        values: Context,
+        values: Values,
     },
     /// Use another context from now on
     Use {
@@ -52,6 +53,30 @@ enum Action {
         /// Name of the context
         name: String,
     },
+}
+
+/// The values of `weft context save`.
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = true)]
+struct Values {
+    /// API address of the node; several addresses, separated by commas, are tried in order
+    #[arg(long, value_name = "URL")]
+    node: Option<String>,
+    /// Key file or key URI of your account
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// Registry file of your gateway
+    #[arg(long, value_name = "FILE")]
+    devices: Option<PathBuf>,
+    /// PEM file with additional trusted certificate authorities
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// EPCIS address of your company, such as `http://127.0.0.1:4880/epcis/packer`
+    #[arg(long, value_name = "URL", requires = "company_token")]
+    company: Option<String>,
+    /// Device token of your company
+    #[arg(long, value_name = "TOKEN")]
+    company_token: Option<String>,
 }
 
 pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -94,14 +119,14 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Validates the values, and makes them independent of the current folder.
-fn check(values: Context) -> Result<Context, Failure> {
-    let Context { node, key, devices, ca, company, .. } = &values;
+fn check(values: Values) -> Result<Context, Failure> {
+    let Values { node, key, devices, ca, company, company_token } = values;
     company.as_deref().map(NodeClient::new).transpose()?;
     node.as_deref().map(NodeClient::new).transpose()?;
     key.as_deref().map(key_source::open).transpose()?;
     devices.as_deref().map(Registry::load).transpose()?;
     ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
-    values.absolute()
+    Ok(Context { node, key, devices, ca, company, company_token }.absolute()?)
 }
 
 fn select(name: Option<&str>, output: Output) -> Result<(), Failure> {

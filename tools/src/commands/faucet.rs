@@ -9,8 +9,10 @@ use std::{
     time::Duration,
 };
 
+use weft_sdk::account::Account;
+
 use crate::{
-    account::{Account, AccountArgs},
+    account::AccountArgs,
     args::parse_amount,
     failure::{Exit, Failure},
     output::Output,
@@ -60,7 +62,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     args.account.create_default_key(output)?;
     let address = args.account.address(&node).await?;
     // The lock of the account also protects the file of payments.
-    let mut account = Account::open(Some(&args.faucet_key), output)?;
+    let mut account = Account::open(Some(&args.faucet_key), output.notes())?;
     if args.wait
         && let Some(seconds) = Payments::open(account.stem()).pause(&address, now_ms())
     {
@@ -68,7 +70,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         // Other addresses get value meanwhile.
         drop(account);
         tokio::time::sleep(Duration::from_secs(seconds)).await;
-        account = Account::open(Some(&args.faucet_key), output)?;
+        account = Account::open(Some(&args.faucet_key), output.notes())?;
     }
     let mut payments = Payments::open(account.stem());
     let now = now_ms();

@@ -11,15 +11,17 @@ use weft_core::{
     digest::{BodyId, TxId},
     tx::ContentType,
 };
+use weft_sdk::{
+    files::labels::labelled,
+    ids::{IdKind, ShortId},
+    text::{date, values},
+};
 
 use crate::{
-    args::id::{IdKind, ShortId},
     failure::{Exit, Failure},
-    files::labels::labelled,
     output::Output,
-    print::describe::{self, OtherPayload, market_operation},
+    print::describe::{OtherPayload, market_operation},
     target::Target,
-    time::date,
 };
 
 #[derive(Debug, clap::Args)]
@@ -148,7 +150,7 @@ fn describe_payload(content: &BodyView, decoded: &[Decoded]) -> (String, String)
         BodyView::Data(ReadingView { stream, content_type, content_type_name, text, data }) => {
             let name = content_type_name.as_deref().unwrap_or("unnamed");
             let about = format!("stream       {stream}\ntype         {content_type} ({name})\n");
-            let line = |row: &Decoded| format!("{}  {}", date(row.time), describe::values(row));
+            let line = |row: &Decoded| format!("{}  {}", date(row.time), values(row));
             let content = match ContentType(*content_type) {
                 ContentType::BATCH | ContentType::SENML_CBOR | ContentType::SENML_JSON => {
                     Some(decoded.iter().map(line).collect::<Vec<_>>().join("\n"))

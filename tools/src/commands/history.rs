@@ -8,16 +8,15 @@ use serde::Serialize;
 use weft_client::host::{
     BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page,
 };
+use weft_sdk::{files::labels::labelled, text::date};
 
 use self::newest::{newest, scan};
 use crate::{
     account::AccountArgs,
     failure::Failure,
-    files::labels::labelled,
     output::Output,
     print::describe::{OtherPayload, market_operation, summary},
     target::Target,
-    time::date,
 };
 
 #[derive(Debug, clap::Args)]

@@ -19,14 +19,12 @@ use weft_core::{
     keys::{Scheme, Sign as _},
 };
 use weft_keys::{Key, Location};
-
-use crate::{
+use weft_sdk::{
     account::{address_for, default_key_file, is_taken},
-    failure::Failure,
-    files::public_key_file,
     key_source,
-    output::Output,
 };
+
+use crate::{failure::Failure, files::public_key_file, output::Output};
 
 const AFTER_HELP: &str = "\
 Commands and settings accept these URIs in place of a key file:

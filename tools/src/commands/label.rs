@@ -2,10 +2,13 @@
 
 use serde_json::json;
 use weft_core::address::{Address, NetworkKind};
+use weft_sdk::{
+    Error,
+    files::labels::{self, Labels},
+};
 
 use crate::{
     failure::{Exit, Failure},
-    files::labels::{self, Labels},
     output::Output,
 };
 
@@ -53,7 +56,7 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
             show("added ", &name, &address)
         }
         Action::Remove { name } => {
-            let unknown = Failure::new(Exit::NotFound, format!("no label is called {name:?}"))
+            let unknown = Error::new(Exit::NotFound, format!("no label is called {name:?}"))
                 .next("list the labels with `weft label list`");
             let address = labels::update(|labels| labels.remove(&name).ok_or(unknown))?;
             show("removed ", &name, &address)
@@ -69,11 +72,11 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Refuses to change the address of a label: later payments would go to another account.
-fn add(labels: &mut Labels, name: &str, address: &str) -> Result<(), Failure> {
+fn add(labels: &mut Labels, name: &str, address: &str) -> Result<(), Error> {
     let known = labels.entry(name.to_owned()).or_insert_with(|| address.to_owned());
     if known == address {
         return Ok(());
     }
-    Err(Failure::usage(format!("the label {name} already names {known}"))
+    Err(Error::usage(format!("the label {name} already names {known}"))
         .next(format!("select another name, or run `weft label remove {name}` first")))
 }

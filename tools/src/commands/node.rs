@@ -8,12 +8,12 @@ use std::{path::PathBuf, pin::pin};
 use serde_json::json;
 use weft_core::keys::Sign as _;
 use weft_node::{Config, Node, Setting, StopCause};
+use weft_sdk::key_source;
 
 use crate::{
     args::{environment, parse_setting},
     failure::Failure,
     files::public_key_file,
-    key_source,
     output::Output,
     program,
     service::{

@@ -5,12 +5,11 @@ use std::{fs, path::PathBuf, time::Duration};
 use serde_json::json;
 use weft_client::host::content::history::HistoryPosition;
 use weft_job::{ProofQuery, Task};
+use weft_sdk::{files::committee_file, ids::ShortId};
 
 use crate::{
-    args::id::ShortId,
     data::{self, RemoteArgs},
     failure::Failure,
-    files::committee_file,
     output::Output,
     query::proof,
     target::Target,

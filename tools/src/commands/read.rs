@@ -4,12 +4,11 @@ use std::path::PathBuf;
 
 use weft_client::host::{TimeQuery, content::foreign};
 use weft_core::tx::StreamName;
+use weft_sdk::{files::labels::labelled, text::values};
 
 use crate::{
     failure::{Exit, Failure},
-    files::labels::labelled,
     output::Output,
-    print::describe,
     query::{MergedQuery, Query, QueryArgs},
 };
 
@@ -44,7 +43,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let mut cells = vec![query.format(reading.decoded.time)];
             cells.extend(merged.is_pattern.then(|| foreign::line(&reading.stream).into()));
             cells.extend(has_all_issuers.then(|| labelled(&reading.issuer)));
-            cells.push(describe::values(&reading.decoded));
+            cells.push(values(&reading.decoded));
             cells.join("  ")
         })?;
         oldest.get_or_insert(reading.decoded.time);

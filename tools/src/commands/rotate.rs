@@ -8,9 +8,9 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_client::host::Attach;
 use weft_core::{keys::Sign as _, time::Time};
+use weft_sdk::account::Account;
 
 use crate::{
-    account::Account,
     failure::Failure,
     output::Output,
     session::{Pending, key_check::must_be_unused, last_commit},
@@ -39,8 +39,8 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
-    let mut account = Account::open(args.key.as_deref(), output)?;
-    let mut next = account.successor(&args.to, output)?;
+    let mut account = Account::open(args.key.as_deref(), output.notes())?;
+    let mut next = account.successor(&args.to, output.notes())?;
     let kind = node.tips().await?.kind;
     must_be_unused(&next, &node, kind).await?;
     let beacon = last_commit(&node).await;

@@ -5,8 +5,10 @@
 
 use std::path::PathBuf;
 
+use weft_sdk::account::Account;
+
 use crate::{
-    account::Account, args::parse_amount, devices::resolver, failure::Failure, output::Output,
+    args::parse_amount, devices::resolver, failure::Failure, output::Output,
     session::payment::Payment, target::Target,
 };
 
@@ -40,7 +42,7 @@ enum Wait {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let to = resolver::account(&node, &args.address, args.key.as_deref()).await?;
-    let mut account = Account::open(args.key.as_deref(), output)?;
+    let mut account = Account::open(args.key.as_deref(), output.notes())?;
     let payment = Payment { to: &to, amount: args.amount, reference: &args.reference };
     let waits = args.wait == Wait::Committed;
     let (value, text) = payment.pay(&mut account, node, waits).await?;

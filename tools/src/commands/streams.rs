@@ -1,15 +1,13 @@
 //! `weft streams`: lists streams with their newest reading, rate and issuers.
 
 use weft_client::host::{StreamFilter, StreamSummary};
+use weft_sdk::{
+    files::labels::labelled,
+    text::{date, values},
+};
 
 use crate::{
-    failure::Failure,
-    files::labels::labelled,
-    output::Output,
-    print::describe,
-    query::streams::matching_page,
-    target::Target,
-    time::{date, now_ms},
+    failure::Failure, output::Output, query::streams::matching_page, target::Target, time::now_ms,
 };
 
 /// Maximum length of the newest reading in the table, in characters.
@@ -70,7 +68,7 @@ fn table(streams: &[StreamSummary], with_header: bool) -> String {
 
 fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {
     let last = stream.last.as_ref().map(|last| &last.decoded);
-    let mut value = last.map(describe::values).unwrap_or_default();
+    let mut value = last.map(values).unwrap_or_default();
     if value.chars().count() > VALUE_CHARACTERS_MAX {
         value = value.chars().take(VALUE_CHARACTERS_MAX - 1).chain(['…']).collect();
     }

@@ -17,10 +17,10 @@ use weft_client::host::{
     content::{Decoded, senml},
 };
 use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
+use weft_sdk::{files::labels, text::date};
 
 use crate::{
     failure::{Exit, Failure},
-    files::labels,
     output::{Output, text_or_hex},
     query::{
         issuers::{self, StreamIssuers},
@@ -28,7 +28,6 @@ use crate::{
         streams::select_pattern,
     },
     target::Target,
-    time::date,
 };
 
 #[derive(Debug, clap::Args)]

@@ -24,16 +24,19 @@ use weft_core::{
     tx::{Data, Payload},
 };
 use weft_market::access::FLEET_STREAM;
+use weft_sdk::{
+    files::{committee_file, labels::labelled},
+    text::{date, hex},
+};
 use weft_trace::TraceFile;
 
 use self::batch_reading::BatchReading;
 use crate::{
     agreements::saved,
     failure::{Exit, Failure},
-    files::{committee_file, labels::labelled},
-    output::{Output, hex, text_or_hex},
+    output::{Output, text_or_hex},
     print::describe::OtherPayload,
-    time::{date, now_ms, span},
+    time::{now_ms, span},
 };
 
 #[derive(Debug, clap::Args)]

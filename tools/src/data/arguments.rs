@@ -6,18 +6,13 @@ use weft_core::{digest::BodyId, tx::StreamName};
 use weft_job::{CREDENTIALS_FILE, Remote, SealedStream, Source, parse_credentials};
 use weft_market::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_node::config::FixedPeer;
-
-use crate::{
+use weft_sdk::{
     account::{address_of, default_key_file},
-    args::{
-        id::{IdKind, ShortId},
-        resolve_endpoint,
-    },
-    devices::Resolver,
-    failure::Failure,
     files::{contexts, text_file},
-    target::Target,
+    ids::{IdKind, ShortId},
 };
+
+use crate::{args::resolve_endpoint, devices::Resolver, failure::Failure, target::Target};
 
 /// Arguments for a store or a target.
 #[derive(Debug, clap::Args)]

@@ -13,9 +13,10 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
+use weft_sdk::{files::text_file, text::hex};
 
 use super::Session;
-use crate::{failure::Failure, files::text_file, import::text::lines, output::hex};
+use crate::{failure::Failure, import::text::lines};
 
 /// A Grant to all addresses of a file.
 pub(crate) struct AddressList<'a> {

@@ -10,14 +10,13 @@ use weft_gateway::{
     GatewayFiles,
     device::{Claim, Claims, DeviceName, Registrar},
 };
-
-use super::private::Credential;
-use crate::{
-    failure::Failure,
+use weft_sdk::{
     files::{contexts, labels},
     key_source,
-    output::Output,
 };
+
+use super::private::Credential;
+use crate::{failure::Failure, output::Output};
 
 /// Registry in the current folder.
 const REGISTRY: &str = "devices.toml";
@@ -50,7 +49,7 @@ pub(crate) fn resolve_offline(text: &str) -> Result<String, Failure> {
     if let Some(address) = labels::find(text)? {
         return Ok(address);
     }
-    labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))
+    Ok(labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))?)
 }
 
 /// The account of the gateway that reads `registry`; `None` before its first start.

@@ -12,13 +12,13 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_gateway::device::{DeviceName, Registry};
-
-use super::names::{DeviceNames, default_registry, gateway_account};
-use crate::{
+use weft_sdk::{
     account::address_of,
-    failure::Failure,
     files::{contexts, labels},
 };
+
+use super::names::{DeviceNames, default_registry, gateway_account};
+use crate::failure::Failure;
 
 /// Resolves names for one user at one node.
 #[derive(Clone)]
@@ -97,7 +97,7 @@ pub(crate) async fn account(
         Err(_) => text.contains('/'),
     };
     if !is_device {
-        return labels::resolve(text);
+        return Ok(labels::resolve(text)?);
     }
     Ok(resolver.account(text).await?.text(resolver.kind))
 }

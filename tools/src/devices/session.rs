@@ -17,16 +17,18 @@ use weft_core::{
     tx::{Payload, SealedBody, Transfer},
     units::{Amount, Sequence},
 };
+use weft_sdk::{
+    account::{Account, address_of},
+    files::labels,
+    network::{UPGRADE_STEP, fetch_started},
+};
 
 use super::{
     Resolver,
     names::{DeviceNames, resolve_offline},
 };
 use crate::{
-    account::{Account, address_of},
     failure::{Exit, Failure},
-    files::labels,
-    governance::progress::{UPGRADE_STEP, fetch_started},
     output::Output,
     session::{LIFETIME, Pending, funds::Funds},
     target::Target,
@@ -76,7 +78,7 @@ pub(crate) struct Applied {
 impl SignerArgs {
     /// The address of the account.
     pub(crate) fn address(&self) -> Result<Address, Failure> {
-        address_of(self.key.as_deref())
+        Ok(address_of(self.key.as_deref())?)
     }
 
     /// The same node, with the account of `key`.
@@ -126,7 +128,7 @@ impl SignerArgs {
 
     /// Opens the account at a connected node.
     pub(crate) async fn sign_at(&self, ledger: Ledger) -> Result<Session, Failure> {
-        let mut account = Account::open(self.key.as_deref(), ledger.output)?;
+        let mut account = Account::open(self.key.as_deref(), ledger.output.notes())?;
         let poster = account.poster(ledger.node.clone(), Attach::Here).await?;
         let funds = Funds::new(&ledger.node, account.address(), ledger.output);
         Ok(Session { ledger, account, poster, funds })

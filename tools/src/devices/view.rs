@@ -9,15 +9,10 @@ use weft_core::{
     device::{Device, DeviceState, Grant, GrantState, Receiver},
     time::Time,
 };
+use weft_sdk::text::minute;
 
 use super::Ledger;
-use crate::{failure::Failure, time::date};
-
-/// A date with hour and minute, in UTC.
-pub(crate) fn minute(time: Time) -> String {
-    let date = date(time.as_millis());
-    format!("{} UTC", date.rsplit_once(':').map_or("", |(minute, _)| minute))
-}
+use crate::failure::Failure;
 
 /// The end of a Grant.
 pub(crate) fn until(expiry: Option<Time>) -> String {

@@ -10,8 +10,9 @@ use tokio::{
     sync::{Notify, mpsc},
 };
 use weft_client::host::content::foreign;
+use weft_sdk::{Note, Notes, key_source};
 
-use crate::{failure::Failure, key_source, output::Output};
+use crate::{failure::Failure, output::Output};
 
 /// Size of a request: a group of the longest readings, with a margin. A longer one is refused.
 const REQUEST_BYTES_MAX: u64 = 64 << 20;
@@ -20,7 +21,7 @@ const REQUEST_BYTES_MAX: u64 = 64 << 20;
 const QUEUE_MAX: usize = 1_024;
 
 /// Output whose notes go to the program of the current call.
-pub(super) const NOTES: Output = Output::with_notes(note);
+pub(super) const NOTES: Output = Output::with_notes(Notes::to(&note));
 
 tokio::task_local! {
     static REPLIES: mpsc::Sender<Vec<u8>>;
@@ -66,7 +67,7 @@ pub(super) async fn answer<R: DeserializeOwned>(
     let result = tokio::select! {
         biased;
         () = closed => return,
-        result = call => result.map_err(key_source::explain),
+        result = call => result.map_err(|failure| Failure(key_source::explain(failure.0))),
     };
     let last = result.as_ref().map_or_else(Reply::error, |()| Reply::End(()));
     // The program may have left.
@@ -129,8 +130,11 @@ impl TryFrom<String> for HexBytes {
 }
 
 /// Drops the note if the queue is full: its sender cannot wait.
-fn note(text: &str) {
-    let _ = REPLIES.try_with(|replies| replies.try_send(<Reply<'_>>::Note(text).line()));
+fn note(note: Note<'_>) {
+    if !note.is_progress {
+        let line = <Reply<'_>>::Note(&foreign::lines(note.text)).line();
+        let _ = REPLIES.try_with(|replies| replies.try_send(line));
+    }
 }
 
 async fn read_request<R: DeserializeOwned>(input: impl AsyncBufRead + Unpin) -> Result<R, Failure> {

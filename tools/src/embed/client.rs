@@ -9,9 +9,10 @@ use std::{
 
 use serde::Deserialize;
 use weft_client::host::{DEFAULT_NODES, NodeClient};
+use weft_sdk::files::contexts;
 
 use super::post::PostState;
-use crate::{failure::Failure, files::contexts, target::Target};
+use crate::{failure::Failure, target::Target};
 
 /// Clients that stay open between calls. The least recently used one is closed.
 const CLIENTS_MAX: usize = 256;

@@ -9,20 +9,23 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::{keys::Sign as _, tx::StreamName};
+use weft_sdk::{
+    account::Account,
+    clock::{CorrectedClock, clock_correction},
+};
 
 use super::{
     caller::{Caller, HexBytes, NOTES},
     client::Client,
 };
 use crate::{
-    account::Account,
     failure::Failure,
     import::{destination::Destination, entry::Item, parse_content_type},
     session::{
         key_check::require_in_force,
         sender::{Link, Member, Sender},
     },
-    time::{CorrectedClock, clock_correction, now_ms},
+    time::now_ms,
 };
 
 /// Advance or step of this machine's clock after which it is compared with the network again.
@@ -67,11 +70,11 @@ impl Client {
         StreamName::parse(&args.stream).map_err(Failure::usage)?;
         let mut state = self.posts.lock().await;
         if now_ms().abs_diff(state.corrected_at_ms) > CLOCK_CHECK_MS {
-            state.clock = clock_correction(&self.node, NOTES).await;
+            state.clock = clock_correction(&self.node, NOTES.notes()).await;
             state.corrected_at_ms = now_ms();
         }
         let members = args.check(state.clock)?;
-        let mut account = Account::open(self.key.as_deref(), NOTES)?;
+        let mut account = Account::open(self.key.as_deref(), NOTES.notes())?;
         let poster = account.poster(self.node.clone(), Attach::Here).await?;
         require_in_force(&self.node, &poster.address(), account.key().public_key().id()).await?;
         let mut report = |posted: &Posted| {
@@ -82,7 +85,7 @@ impl Client {
         sender.link = state.link.take();
         let posted = sender.post_next(&mut account, &members).await;
         state.link = sender.link;
-        posted.and(account.remember(&poster).await)
+        posted.and(Ok(account.remember(&poster).await?))
     }
 }
 

@@ -8,12 +8,11 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     genesis::Genesis,
 };
+use weft_sdk::{files::committee_file, text::hex};
 
 use super::{caller::HexBytes, client::Client};
 use crate::{
     failure::{Exit, Failure},
-    files::committee_file,
-    output::hex,
     query::proof,
 };
 

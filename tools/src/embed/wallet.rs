@@ -5,15 +5,10 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::Value;
 use weft_core::keys::{Scheme, Sign as _};
+use weft_sdk::account::{Account, open_unlocked};
 
 use super::{caller::NOTES, client::Client};
-use crate::{
-    account::{Account, open_unlocked},
-    args::parse_amount,
-    devices::resolver,
-    failure::Failure,
-    session::payment::Payment,
-};
+use crate::{args::parse_amount, devices::resolver, failure::Failure, session::payment::Payment};
 
 #[derive(Deserialize)]
 pub(super) struct Transfer {
@@ -32,7 +27,7 @@ impl Client {
         let kind = self.node.tips().await?.kind;
         // Two calls must not both create the default key.
         let _turn = self.posts.lock().await;
-        Ok(open_unlocked(self.key.as_deref(), NOTES)?.0.text(kind))
+        Ok(open_unlocked(self.key.as_deref(), NOTES.notes())?.0.text(kind))
     }
 
     pub(super) async fn balance(&self, account: Option<String>) -> Result<String, Failure> {
@@ -50,7 +45,7 @@ impl Client {
             .map_err(|error| Failure::usage(error).during(format!("amount {amount}")))?;
         let to = &resolver::account(&self.node, to, self.key.as_deref()).await?;
         let _turn = self.posts.lock().await;
-        let mut account = Account::open(self.key.as_deref(), NOTES)?;
+        let mut account = Account::open(self.key.as_deref(), NOTES.notes())?;
         Ok(Payment { to, amount, reference }.pay(&mut account, self.node.clone(), true).await?.0)
     }
 }

@@ -13,9 +13,9 @@ use std::{error::Error, path::Path};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use serde::Deserialize;
 use weft_core::keys::{PublicKey, Scheme};
+use weft_sdk::{files::text_file, text::hex};
 
-use super::text_file;
-use crate::{failure::Failure, output::hex};
+use crate::failure::Failure;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -29,14 +29,14 @@ struct Fields {
 pub(crate) fn store(key: &PublicKey, file: &Path) -> Result<(), Failure> {
     let (node, scheme, key) = (key.id(), key.scheme().name(), hex(key.as_bytes()));
     let text = format!("node = \"{node}\"\nscheme = \"{scheme}\"\nkey = \"{key}\"\n");
-    text_file::create(file, &text)
+    Ok(text_file::create(file, &text)?)
 }
 
 /// Reads a public key file.
 pub(crate) fn load(file: &Path) -> Result<PublicKey, Failure> {
-    text_file::load(file, "a public key file of a node", parse).map_err(|failure| {
+    Ok(text_file::load(file, "a public key file of a node", parse).map_err(|failure| {
         failure.next("name the node.pub of the node; `weft key public node.key` creates the file")
-    })
+    })?)
 }
 
 fn parse(text: &str) -> Result<PublicKey, Box<dyn Error>> {

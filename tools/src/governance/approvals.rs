@@ -12,15 +12,17 @@ use weft_core::{
     epoch::NetworkConfig,
     tx::Payload,
 };
+use weft_sdk::{
+    account::{Account, address_of},
+    key_source,
+    text::date,
+};
 
 use super::effect::{governor, list};
 use crate::{
-    account::{Account, address_of},
     failure::{Exit, Failure},
-    key_source,
     output::Output,
     session::Pending,
-    time::date,
 };
 
 /// The key file of a governor.
@@ -56,7 +58,7 @@ impl GovernorKey {
         node: &NodeClient,
         output: Output,
     ) -> Result<(BodyId, u64), Failure> {
-        let mut account = Account::open(Some(&self.file), output)?;
+        let mut account = Account::open(Some(&self.file), output.notes())?;
         let poster = account.poster(node.clone(), Attach::Here).await?;
         let posted = poster.post_draft(|builder, sequence| {
             Ok(builder.payload(sequence, payload.clone())?.time(machine_time()))

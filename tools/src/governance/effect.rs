@@ -8,8 +8,7 @@ use weft_core::{
     digest::NodeId,
     epoch::{Governors, NetworkConfig, NodePolicy},
 };
-
-use crate::{args::prefix::short, files::labels::labelled};
+use weft_sdk::{files::labels::labelled, ids::prefix::short};
 
 /// One line per difference between two configs.
 pub(crate) fn differences(

@@ -5,9 +5,10 @@ use weft_client::host::{
     network::{NetworkInfo, ValidatorInfo},
 };
 use weft_core::{digest::NodeId, epoch::NetworkConfig};
+use weft_sdk::{ids::prefix::short, text::date};
 
 use super::effect::list;
-use crate::{args::prefix::short, failure::Failure, time::date};
+use crate::failure::Failure;
 
 /// Obstacles for the config `next`.
 pub(super) async fn of_config(

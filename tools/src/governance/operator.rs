@@ -5,13 +5,9 @@ use std::{path::PathBuf, sync::Arc};
 use weft_client::host::NodeClient;
 use weft_core::keys::Sign as _;
 use weft_keys::Key;
+use weft_sdk::{ids::prefix::short, key_source, network::fetch};
 
-use super::progress::fetch;
-use crate::{
-    args::prefix::short,
-    failure::{Exit, Failure},
-    key_source,
-};
+use crate::failure::{Exit, Failure};
 
 /// Loads the key, which must be that of `node`.
 pub(crate) async fn node_key(
@@ -23,10 +19,11 @@ pub(crate) async fn node_key(
         file.ok_or_else(|| Failure::usage("the command needs the key of the node").next(next))?;
     let key = key_source::open(&file)
         .map_err(|failure| key_source::next_for_file(failure, &file, next))?;
-    let info = fetch(node).await.map_err(|failure| match failure.exit() {
-        Exit::Unreachable => failure.next("start the node; the command needs a running node"),
-        _ => failure,
-    })?;
+    let info =
+        fetch(node).await.map_err(Failure::from).map_err(|failure| match failure.exit() {
+            Exit::Unreachable => failure.next("start the node; the command needs a running node"),
+            _ => failure,
+        })?;
     if info.node != key.public_key().id().into() {
         let (file, id, url) = (file.display(), short(info.node), node.url());
         return Err(

@@ -2,14 +2,15 @@
 
 use weft_client::host::{NodeClient, network::NetworkInfo};
 use weft_core::address::NetworkKind;
+use weft_sdk::{ids::prefix::short, network::fetch};
 
 use super::{
     approvals::describe_approvals,
     effect::{differences, governors, rows, settings, tolerance},
     obstacles,
-    progress::{describe_epoch, fetch},
+    progress::describe_epoch,
 };
-use crate::{args::prefix::short, failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output};
 
 /// Prints the epoch, a change in progress, and the part of the config that `details` describes.
 pub(crate) async fn show(

@@ -17,20 +17,24 @@ use weft_core::{
     time::Time,
     tx::{GovernanceApproval, GovernanceProposal, Payload},
 };
+use weft_sdk::{
+    account::default_key_file,
+    ids::prefix::{find, short},
+    network::{fetch_started, watch},
+    text::date,
+};
 
 use super::{
     DialogArgs, GovernorArgs,
     approvals::{GovernorKey, describe_approvals},
     effect::{differences, rows},
     obstacles,
-    progress::{describe_epoch, fetch_started, wait_for_epoch, watch},
+    progress::{describe_epoch, wait_for_epoch},
 };
 use crate::{
-    account::default_key_file,
-    args::prefix::{find, short},
     failure::{Exit, Failure},
     output::Output,
-    time::{date, ms},
+    time::ms,
 };
 
 /// Time in which the status of a node shows its last commit, and the signals of started validators.

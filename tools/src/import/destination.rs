@@ -18,12 +18,10 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Reading},
 };
+use weft_sdk::{clock::CorrectedClock, text::date};
 
 use super::{entry::Item, guess};
-use crate::{
-    failure::Failure,
-    time::{CorrectedClock, date},
-};
+use crate::failure::Failure;
 
 /// Stream and content type of all readings of a command.
 #[derive(Clone, Copy)]

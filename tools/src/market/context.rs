@@ -12,10 +12,12 @@ use weft_client::host::{
 use weft_core::{digest::BodyId, keys::Scheme, tx::StreamName};
 use weft_keys::{Key, Seed};
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
+use weft_sdk::{
+    account::{Account, is_taken},
+    ids::{IdKind, ShortId},
+};
 
 use crate::{
-    account::{Account, is_taken},
-    args::id::{IdKind, ShortId},
     failure::Failure,
     output::Output,
     session::{funds::Funds, shared_key::SharedKey},
@@ -48,7 +50,7 @@ impl ContextArgs {
     /// Opens the account, and connects it to the node.
     pub(crate) async fn open(&self, output: Output) -> Result<AccountContext, Failure> {
         let node = self.target.client()?;
-        let mut account = Account::open(self.key.as_deref(), output)?;
+        let mut account = Account::open(self.key.as_deref(), output.notes())?;
         let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
         let (key, funds) = (account.signer(), Funds::new(&node, account.address(), output));
         let lock = Arc::new(SharedKey::new(account, poster.clone(), funds, output));
@@ -58,7 +60,7 @@ impl ContextArgs {
 
     /// Completes the id of an offer or a channel.
     pub(crate) async fn resolve(&self, id: &ShortId, kind: IdKind) -> Result<BodyId, Failure> {
-        id.resolve(&self.node()?, kind).await
+        Ok(id.resolve(&self.node()?, kind).await?)
     }
 
     /// Connects to the node without an account.

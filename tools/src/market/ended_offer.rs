@@ -28,7 +28,7 @@ pub(super) fn describe_ended_offer(
             "the offer has ended or expired before chunk {next}; `weft balance` shows when the \
              deposit returns"
         ),
-        [("next_chunk", next.into())],
+        &[("next_chunk", next.into())],
     );
     failure.next(format!(
         "find the seller's new offer with `weft market list`, and buy it with --from {next}"

@@ -25,5 +25,5 @@ pub(crate) const OFFER_EXPIRED: &str = "offer_expired";
 pub(crate) fn report_gap(output: Output, chunks: &Range<u64>, cause: &str) {
     let (first, last) = (chunks.start, chunks.end.saturating_sub(1));
     let text = format!("gap: chunks {first} to {last} are missing: {cause}");
-    output.note_with(&text, [("gap", json!({ "first": first, "last": last }))]);
+    output.note_with(&text, &[("gap", json!({ "first": first, "last": last }))]);
 }

@@ -16,17 +16,16 @@ use weft_market::{
     drive::{GroupCommitWriter, LedgerError, OpenError},
     store::{BuyerRecords, FjallStore, Store},
 };
+use weft_sdk::{
+    ids::{IdKind, ShortId},
+    network::params_in_force,
+};
 
 use super::{
     context::ContextArgs, ended_offer::describe_ended_offer, errors::from_end, report_gap,
     trust::TrustArgs,
 };
-use crate::{
-    args::id::{IdKind, ShortId},
-    failure::Failure,
-    governance::progress::params_in_force,
-    output::Output,
-};
+use crate::{failure::Failure, output::Output};
 
 /// Possible causes of a gap.
 const GAP_CAUSES: &str = "the seller lacks them, the node has pruned their proofs, or another copy \

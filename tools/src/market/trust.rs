@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use weft_client::host::NodeClient;
 use weft_core::epoch::Trust;
 use weft_node::genesis_file;
+use weft_sdk::files::committee_file;
 
-use crate::{failure::Failure, files::committee_file};
+use crate::failure::Failure;
 
 /// Arguments for the trusted committee.
 #[derive(Debug, clap::Args)]

@@ -1,18 +1,14 @@
 //! One-line descriptions of readings, market operations and other payloads, for people.
 
 use serde::Serialize;
-use weft_client::host::{
-    BodyView, NodeClient, ReadingView,
-    content::{Decoded, NamedValue, foreign},
-};
+use weft_client::host::{BodyView, NodeClient, ReadingView, content::foreign};
 use weft_core::{
     address::NetworkKind,
     codec::Decode as _,
     digest::TxId,
-    tx::{ContentType, Payload, Transaction},
+    tx::{Payload, Transaction},
 };
-
-use crate::files::labels::labelled;
+use weft_sdk::{files::labels::labelled, text::values};
 
 /// Maximum length of a summary, in characters.
 const SUMMARY_CHARS_MAX: usize = 160;
@@ -24,25 +20,6 @@ pub(crate) fn summary(content: &ReadingView, time_ms: u64) -> String {
         text.replace_range(end.., "..");
     }
     text
-}
-
-/// Describes the content of a reading, such as `hum=48  temp=21.4 Cel`.
-pub(crate) fn values(decoded: &Decoded) -> String {
-    let named = |value: &NamedValue| match decoded.separate_unit(value) {
-        Some(unit) => format!("{}={value} {unit}", value.name),
-        None => format!("{}={value}", value.name),
-    };
-    let text = decoded.text.as_deref().unwrap_or_default().trim();
-    foreign::line(&match (&decoded.data, decoded.values.as_slice()) {
-        _ if decoded.content_type == ContentType::SEALED_BATCH.0 => {
-            "sealed; see `weft market list` or `weft grant read`".to_owned()
-        }
-        (Some(data), _) => format!("0x{data}"),
-        (None, []) => text.to_owned(),
-        (None, [bare]) if bare.to_string().trim() == text => text.to_owned(),
-        (None, _) => decoded.leaves().map(named).collect::<Vec<_>>().join("  "),
-    })
-    .into()
 }
 
 /// Describes a market operation. Other payloads are unknown to this version.

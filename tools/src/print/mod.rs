@@ -1,6 +1,5 @@
 //! Texts that several commands print.
 
 pub(crate) mod describe;
-pub(crate) mod money;
 pub(crate) mod retention;
 pub(crate) mod trace;

@@ -3,8 +3,7 @@
 use serde::Deserialize;
 use weft_client::host::Status;
 use weft_node::config::{ByteSize, Retention};
-
-use crate::time::date;
+use weft_sdk::text::date;
 
 /// The field `retention` of `/v1/status`.
 #[derive(Debug, Default, Deserialize)]

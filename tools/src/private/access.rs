@@ -18,6 +18,10 @@ use weft_core::{
 use weft_gateway::{PrivateDevices, device::DeviceName};
 use weft_market::access::{AccessClientError, ChunkQuery, Query, Request};
 use weft_node::config::FixedPeer;
+use weft_sdk::{
+    account::{address_of, open_unlocked},
+    ids::{IdKind, ShortId},
+};
 
 use super::{
     chunks::ChunkReader,
@@ -25,8 +29,6 @@ use super::{
     share::{SavedShare, Share},
 };
 use crate::{
-    account::{address_of, open_unlocked},
-    args::id::{IdKind, ShortId},
     devices::{PAGE, Resolver, for_each, names::DeviceNames},
     failure::{Exit, Failure},
     output::Output,
@@ -98,7 +100,7 @@ impl AccessSearch<'_> {
                 return if is_shared { Err(refusal) } else { Ok(None) };
             }
         }
-        let (reader, output) = (open_unlocked(self.key, self.output)?, self.output);
+        let (reader, output) = (open_unlocked(self.key, self.output.notes())?, self.output);
         let gateway = RemoteGateway::open(self.node, &share.gateway, reader, None).await?;
         if self.share.is_some()
             && let Err(failure) = share.save(first)

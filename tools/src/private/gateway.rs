@@ -18,13 +18,12 @@ use weft_market::{
     drive::LedgerError,
 };
 use weft_node::config::FixedPeer;
+use weft_sdk::{account::open_unlocked, files::committee_file};
 
 use crate::{
-    account::open_unlocked,
     args::resolve_endpoint,
     devices::{Ledger, SignerArgs},
     failure::{Exit, Failure},
-    files::committee_file,
 };
 
 /// Arguments that select a gateway, an account, a node and the trusted committee.
@@ -60,7 +59,7 @@ impl GatewayArgs {
     ) -> Result<RemoteGateway, Failure> {
         let peer = self.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
         let trust = self.committee.as_deref().map(committee_file::load).transpose()?;
-        let reader = open_unlocked(self.signer.key.as_deref(), ledger.output)?;
+        let reader = open_unlocked(self.signer.key.as_deref(), ledger.output.notes())?;
         RemoteGateway::open(&ledger.node, &peer, reader, trust).await
     }
 }

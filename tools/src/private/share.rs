@@ -7,8 +7,9 @@ use std::{collections::BTreeMap, fmt, fs, path::PathBuf, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 use weft_node::config::FixedPeer;
+use weft_sdk::{account::default_key_file, files::private_file, ids::ShortId};
 
-use crate::{account::default_key_file, args::id::ShortId, failure::Failure, files::private_file};
+use crate::failure::Failure;
 
 /// The value of `--share`: `[GRANT@]ID@HOST:PORT`.
 #[derive(Clone, Debug)]
@@ -57,7 +58,7 @@ impl SavedShare {
         let (mut shares, file) = (load()?, file()?);
         shares.insert(name.to_owned(), self);
         file.parent().map(fs::create_dir_all).transpose().map_err(Failure::failed)?;
-        private_file::replace(&file, &toml::to_string(&shares).map_err(Failure::failed)?)
+        Ok(private_file::replace(&file, &toml::to_string(&shares).map_err(Failure::failed)?)?)
     }
 }
 

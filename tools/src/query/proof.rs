@@ -5,11 +5,9 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use weft_client::host::{NodeClient, codes};
 use weft_core::codec::Encode as _;
+use weft_sdk::ids::{IdKind, ShortId};
 
-use crate::{
-    args::id::{IdKind, ShortId},
-    failure::Failure,
-};
+use crate::failure::Failure;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 

@@ -5,18 +5,19 @@ use std::path::{Path, PathBuf};
 use weft_client::host::machine_time;
 use weft_core::time::Span;
 use weft_node::{ChainMarker, Config, genesis_file};
+use weft_sdk::files::text_file;
 
-use crate::{failure::Failure, files::text_file};
+use crate::failure::Failure;
 
 /// Time between `weft init` and the first start in a data directory that it has not made.
 const GENESIS_YOUNG: Span = Span::from_secs(3_600);
 
 /// Notes beside a data directory that the directory has a marker.
 pub(crate) fn note_marker(data_dir: &Path) -> Result<(), Failure> {
-    text_file::replace(
+    Ok(text_file::replace(
         &note_file(data_dir),
         "The folder of this name is lost if it lacks the file `chain`.\n",
-    )
+    )?)
 }
 
 fn note_file(data_dir: &Path) -> PathBuf {

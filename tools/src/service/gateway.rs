@@ -18,12 +18,12 @@ use weft_node::{
     Setting,
     config::{ConfigError, InForce, explain},
 };
+use weft_sdk::key_source;
 
 use crate::{
     args::{environment, parse_setting},
     devices::names::{GATEWAY_FILE, nearby_registry},
     failure::Failure,
-    key_source,
     output::Output,
 };
 

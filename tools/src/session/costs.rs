@@ -14,12 +14,12 @@ use weft_core::{
     tx::{CallInput, GrantIssuance, ModulePublication, Payload, RecoveryPolicyUpdate},
     units::Amount,
 };
-
-use crate::{
-    failure::Failure,
-    governance::progress::params_in_force,
-    print::money::{grouped, lock_text},
+use weft_sdk::{
+    network::params_in_force,
+    text::{grouped, lock_text},
 };
+
+use crate::failure::Failure;
 
 /// An amount that leaves the balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,12 +11,12 @@ use weft_core::{
     tx::Payload,
     units::Amount,
 };
+use weft_sdk::text::grouped;
 
 use super::costs::{Cost, Payer};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    print::money::grouped,
 };
 
 /// Time in which a node executes a payment that another node has reported.

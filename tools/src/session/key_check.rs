@@ -9,11 +9,9 @@ use weft_core::{
     digest::KeyId,
     keys::Sign as _,
 };
+use weft_sdk::account::Account;
 
-use crate::{
-    account::Account,
-    failure::{Exit, Failure},
-};
+use crate::failure::{Exit, Failure};
 
 /// Time in which a node executes a change of the key that another node has reported.
 const PATIENCE: Duration = Duration::from_secs(1);

@@ -14,11 +14,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use weft_client::host::{FinalOutcome, NodeClient, Posted, Poster};
 use weft_core::{time::Span, tx::CommitRef};
+use weft_sdk::account::Account;
 
-use crate::{
-    account::Account,
-    failure::{Exit, Failure},
-};
+use crate::failure::{Exit, Failure};
 
 /// How long to wait for the outcome.
 const FINAL_TIME: Duration = Duration::from_secs(60);

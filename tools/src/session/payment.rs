@@ -3,12 +3,11 @@
 use serde_json::{Value, json};
 use weft_client::host::{Attach, NodeClient, Poster};
 use weft_core::{address::Address, keys::Sign as _, time::Time, tx::Output as Paid, units::Amount};
+use weft_sdk::{account::Account, files::labels::labelled};
 
 use super::{LIFETIME, Pending, key_check::require_in_force, last_commit};
 use crate::{
-    account::Account,
     failure::{Exit, Failure},
-    files::labels::labelled,
     time::now_ms,
 };
 

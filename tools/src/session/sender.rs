@@ -14,8 +14,9 @@ use weft_client::{
     host::{Chain, ClientError, NewReading, NodeClient, Posted, Poster},
 };
 use weft_core::{digest::TxId, keys::Sign, tx::SealedBody, units::Sequence};
+use weft_sdk::account::Account;
 
-use crate::{account::Account, failure::Failure};
+use crate::failure::Failure;
 
 /// Pause after which a new chain begins. The last reading is long ordered, and may be pruned.
 const LINK_AGE_MAX: Duration = Duration::from_secs(30);

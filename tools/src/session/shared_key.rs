@@ -8,10 +8,10 @@ use tokio::{sync::Mutex, time::sleep};
 use weft_client::host::{Poster, market::SealGuard};
 use weft_core::tx::{Payload, SealedBody};
 use weft_market::drive::{LedgerError, LedgerFuture};
+use weft_sdk::account::Account;
 
 use super::funds::Funds;
 use crate::{
-    account::Account,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -47,7 +47,7 @@ impl SharedKey {
         let mut state = self.state.lock().await;
         state.is_shared = true;
         state.account.remember(&self.poster).await?;
-        state.account.unlock()
+        Ok(state.account.unlock()?)
     }
 
     async fn lock(&self, account: &mut Account) -> Result<(), Failure> {
@@ -78,9 +78,9 @@ impl SealGuard for SharedKey {
             let sealed = seal.await;
             let stored = account.remember(&self.poster).await;
             if *is_shared {
-                account.unlock()?;
+                account.unlock().map_err(Failure::from)?;
             }
-            stored?;
+            stored.map_err(Failure::from)?;
             sealed
         })
     }

@@ -22,6 +22,20 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("client", &["weft-core", "weft-formats", "weft-market", "weft-net"]),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
     ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-trace"]),
+    // No server: an application links neither node nor gateway.
+    (
+        "client/sdk",
+        &[
+            "weft-core",
+            "weft-client",
+            "weft-durable",
+            "weft-keys",
+            "weft-market",
+            "weft-registry",
+            "weft-templates",
+            "weft-vm",
+        ],
+    ),
     ("client/ffi", &["weft-core", "weft-client"]),
     ("client/js/wasm", &["weft-core", "weft-client", "weft-formats"]),
     ("net/tls", &["weft-durable"]),

@@ -5,9 +5,10 @@
 use std::path::PathBuf;
 
 use clap::{FromArgMatches as _, Subcommand as _};
+use weft_sdk::ids::prefix::short;
 
 use super::{Action, execute, propose, session::connect};
-use crate::{args::prefix::short, devices::SignerArgs, failure::Failure, output::Output};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 /// Temperatures of the trip in °C. The last one is above the limit.
 const TEMPERATURES: [&str; 5] = ["4.1", "4.4", "5.9", "7.6", "8.3"];

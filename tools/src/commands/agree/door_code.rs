@@ -18,6 +18,11 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_market::seal::{self, StreamSecret};
+use weft_sdk::{
+    account::{beside, is_taken},
+    files::{private_file, text_file},
+    text::hex,
+};
 
 use super::{
     AgreementId,
@@ -25,12 +30,10 @@ use super::{
     stored_steps::{self, Stored},
 };
 use crate::{
-    account::{beside, is_taken},
     agreements::{rules::clean, step_text::missing_text},
     devices::SignerArgs,
     failure::{Exit, Failure},
-    files::{private_file, text_file},
-    output::{Output, hex},
+    output::Output,
 };
 
 /// Maximum length of a door code, in bytes.

@@ -7,6 +7,7 @@ use weft_core::{
     time::{Span, Time},
     units::Amount,
 };
+use weft_sdk::text::minute;
 use weft_templates::Needs;
 
 use super::{
@@ -17,7 +18,7 @@ use super::{
 };
 use crate::{
     agreements::rules::{LocalStep, Rules, proposed},
-    devices::{SignerArgs, view::minute},
+    devices::SignerArgs,
     failure::Failure,
     output::Output,
 };

@@ -24,11 +24,11 @@ use weft_core::{
     time::Time,
     tx::{Body, CallInput, ContentType, Data, StreamName},
 };
+use weft_sdk::ids::{IdKind, ShortId};
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
     agreements::source::carries,
-    args::id::{IdKind, ShortId},
     devices::{PAGE, SignerArgs},
     failure::{Exit, Failure},
     import::{parse_content_type, text::lines},

@@ -35,7 +35,9 @@ mod top_up;
 mod trial;
 mod watch;
 
-use crate::{args::prefix::parse_prefix, devices::SignerArgs, failure::Failure, output::Output};
+use weft_sdk::ids::prefix::parse_prefix;
+
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("key", |key| key.global(true)))]

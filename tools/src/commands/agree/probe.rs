@@ -13,6 +13,7 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_gateway::derived::DerivedStream;
+use weft_sdk::ids::prefix::short;
 
 use super::field::Selection;
 use crate::{
@@ -20,7 +21,6 @@ use crate::{
         rules::{Rules, clean},
         source::{GatewaySensor, sent_readings},
     },
-    args::prefix::short,
     devices::Ledger,
     failure::{Exit, Failure},
     private::page::PrivateArgs,

@@ -12,11 +12,12 @@ use weft_core::{
     tx::{ModulePublication, Payload},
     units::Amount,
 };
+use weft_sdk::text::{grouped, minute};
 
 use super::session::connect;
 use crate::{
-    agreements::{rules::Rules, step_text::grouped},
-    devices::{Applied, Session, SignerArgs, parse_expiry, view::minute},
+    agreements::rules::Rules,
+    devices::{Applied, Session, SignerArgs, parse_expiry},
     failure::Failure,
     output::Output,
 };

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_client::host::codes;
 use weft_core::codec::Encode as _;
+use weft_sdk::files::text_file;
 
 use super::{
     AgreementId,
     session::{connect, find},
 };
 use crate::{
-    agreements::step_text::missing_text, devices::SignerArgs, failure::Failure, files::text_file,
-    output::Output,
+    agreements::step_text::missing_text, devices::SignerArgs, failure::Failure, output::Output,
 };
 
 #[derive(Debug, clap::Args)]

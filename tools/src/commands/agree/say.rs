@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use weft_core::{agreement::STATEMENT_BYTES_MAX, commit::merkle, tx::CallInput};
+use weft_sdk::text::hex;
 use weft_templates::{Record as _, ballot};
 
 use super::{AgreementId, session::AgreementSession, terms::read_voters};
 use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
-    output::{Output, hex},
+    output::Output,
 };
 
 #[derive(Debug, clap::Args)]

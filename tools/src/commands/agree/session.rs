@@ -14,6 +14,10 @@ use weft_core::{
     time::Time,
     tx::{AgreementCall, CallInput, Payload},
 };
+use weft_sdk::{
+    clock::{CorrectedClock, clock_correction},
+    ids::{IdKind, ShortId, prefix},
+};
 
 use crate::{
     agreements::{
@@ -21,14 +25,9 @@ use crate::{
         step_text::StepLine,
         view::status_name,
     },
-    args::{
-        id::{IdKind, ShortId},
-        prefix,
-    },
     devices::{Applied, Ledger, Session, SignerArgs},
     failure::{Exit, Failure},
     output::Output,
-    time::{CorrectedClock, clock_correction},
 };
 
 /// Longest wait for the certificate of a committed step.
@@ -52,7 +51,7 @@ pub(super) struct NetworkClock(CorrectedClock);
 
 impl NetworkClock {
     pub(super) async fn of(ledger: &Ledger) -> Self {
-        Self(clock_correction(&ledger.node, ledger.output).await)
+        Self(clock_correction(&ledger.node, ledger.output.notes()).await)
     }
 
     pub(super) fn now(self) -> Time {

@@ -15,6 +15,7 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_gateway::derived::Field;
+use weft_sdk::ids::prefix::parse_prefix;
 
 use super::{
     draft::{Accounts, Draft},
@@ -29,7 +30,6 @@ use crate::{
         step_text::StepLine,
         view::table,
     },
-    args::prefix::parse_prefix,
     devices::SignerArgs,
     failure::Failure,
     output::Output,

@@ -10,9 +10,9 @@ use std::path::PathBuf;
 use clap::value_parser;
 use weft_client::host::NodeClient;
 use weft_core::{committee::Validator, digest::NodeId, epoch::ConfigChange};
+use weft_sdk::ids::prefix::{find_validator, parse_prefix};
 
 use crate::{
-    args::prefix::{find_validator, parse_prefix},
     failure::Failure,
     files::public_key_file,
     governance::{GovernorArgs, GovernorSession, ProposalArgs, overview},
@@ -117,7 +117,7 @@ impl ValidatorArgs {
         change: impl FnOnce(NodeId) -> ConfigChange,
     ) -> Result<(), Failure> {
         let change = |session: &GovernorSession| {
-            find_validator(&self.validator, &session.base().committee).map(change)
+            Ok(change(find_validator(&self.validator, &session.base().committee)?))
         };
         self.proposal.run(node, output, change).await
     }

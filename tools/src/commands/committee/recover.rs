@@ -20,13 +20,14 @@ use weft_core::{
     units::CommitIndex,
 };
 use weft_node::Config;
+use weft_sdk::{
+    ids::prefix::{find_validator, parse_prefix, short},
+    network::{fetch, watch},
+};
 
 use super::{recovery_file, standstill};
 use crate::{
-    args::{
-        environment,
-        prefix::{find_validator, parse_prefix, short},
-    },
+    args::environment,
     failure::{Exit, Failure},
     files::public_key_file,
     governance::{
@@ -34,7 +35,7 @@ use crate::{
         effect::{differences, rows},
         obstacles,
         operator::node_key,
-        progress::{describe_epoch, fetch, wait_for_epoch, watch},
+        progress::{describe_epoch, wait_for_epoch},
     },
     output::Output,
     target::local_client,

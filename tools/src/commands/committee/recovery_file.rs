@@ -12,8 +12,9 @@ use weft_core::{
     epoch::Handover,
     tx::NetworkId,
 };
+use weft_sdk::{files::text_file, text::hex};
 
-use crate::{failure::Failure, files::text_file, output::hex};
+use crate::failure::Failure;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -35,13 +36,14 @@ pub(super) fn store(handover: &Handover, file: &Path) -> Result<(), Failure> {
         id(handover),
         hex(&handover.to_bytes()),
     );
-    text_file::create(file, &text)
+    Ok(text_file::create(file, &text)?)
 }
 
 /// Reads a recovery file of `network`.
 pub(super) fn load(file: &Path, network: NetworkId) -> Result<Handover, Failure> {
     let loaded = text_file::load(file, "a valid recovery file", |text| parse(text, network));
-    loaded.map_err(|failure| failure.next("use the file of `weft committee recover --out FILE`"))
+    Ok(loaded
+        .map_err(|failure| failure.next("use the file of `weft committee recover --out FILE`"))?)
 }
 
 fn parse(text: &str, network: NetworkId) -> Result<Handover, Box<dyn Error>> {

@@ -8,13 +8,15 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_client::host::{NodeClient, network::TrustError};
 use weft_core::epoch::Trust;
+use weft_sdk::{
+    account::is_taken,
+    files::{committee_file, text_file},
+    network::fetch,
+};
 
 use super::recovery_file;
 use crate::{
-    account::is_taken,
     failure::{Exit, Failure},
-    files::{committee_file, text_file},
-    governance::progress::fetch,
     output::Output,
 };
 

@@ -7,15 +7,14 @@ use std::time::Duration;
 
 use weft_client::host::{NodeClient, network::NetworkInfo};
 use weft_core::digest::NodeId;
+use weft_sdk::{
+    ids::prefix::short,
+    network::{fetch, watch},
+};
 
 use crate::{
-    args::prefix::short,
     failure::{Exit, Failure},
-    governance::{
-        effect::rows,
-        obstacles::state,
-        progress::{fetch, watch},
-    },
+    governance::{effect::rows, obstacles::state},
     output::Output,
     time::{now_ms, span},
 };

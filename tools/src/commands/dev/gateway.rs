@@ -13,11 +13,11 @@ use weft_gateway::{
     Addresses, Config, Gateway,
     device::{Device, Registrar, Token},
 };
+use weft_sdk::files::private_file;
 
 use crate::{
     devices::names::{GATEWAY_FILE, READER_KEYS},
     failure::Failure,
-    files::private_file,
     network::Network,
     output::Output,
     ports::{is_tcp_free, is_udp_free, loopback},

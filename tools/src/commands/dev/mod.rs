@@ -29,6 +29,7 @@ use tokio::{
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{epoch::PROTOCOL_NEWEST, keys::Scheme};
 use weft_node::{Config, Node, Setting, StopCause, config::LogConfig, genesis_file};
+use weft_sdk::account::{address_of, is_taken};
 
 use self::{
     folder::Folder,
@@ -37,7 +38,6 @@ use self::{
     show::{Arrivals, Banner, FINAL_TIME, is_sealed, offered},
 };
 use crate::{
-    account::{address_of, is_taken},
     args::parse_setting,
     failure::Failure,
     network::{ACCOUNTS, Network, Plan, key_file},

@@ -12,8 +12,9 @@ use tokio::{
 use weft_client::host::{Attach, NewReading, NodeClient, Poster};
 use weft_core::{digest::BodyId, keys::Scheme, tx::ContentType};
 use weft_keys::Seed;
+use weft_sdk::account::is_taken;
 
-use crate::{account::is_taken, failure::Failure, import::telemetry::Gauges, network::SENSOR_KEY};
+use crate::{failure::Failure, import::telemetry::Gauges, network::SENSOR_KEY};
 
 /// The stream of the sensor.
 pub(super) const STREAM: &str = "telemetry";

@@ -12,6 +12,7 @@ use serde_json::json;
 use weft_client::host::{Committed, NodeClient, Reading};
 use weft_core::{digest::BodyId, tx::ContentType};
 use weft_node::Node;
+use weft_sdk::{files::private_file, text::clock};
 
 use super::{
     folder::BANNER,
@@ -21,11 +22,10 @@ use super::{
 use crate::{
     devices::names::gateway_account,
     failure::Failure,
-    files::private_file,
     network::{Network, SENSOR_KEY},
     output::Output,
     print::describe::summary,
-    time::{clock, ms, now_ms},
+    time::{ms, now_ms},
 };
 
 /// Maximum number of latencies for the summary: some hours of a long run.

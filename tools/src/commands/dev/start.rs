@@ -6,10 +6,10 @@ use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep, timeout};
 use weft_client::host::NodeClient;
 use weft_node::{Config, Node};
+use weft_sdk::network::START_TIME_MAX;
 
 use crate::{
     failure::Failure,
-    governance::progress::START_TIME_MAX,
     output::Output,
     service::node::{gone, not_started},
 };

@@ -6,10 +6,11 @@ use weft_core::{
     digest::KeyId,
     epoch::{ConfigChange, PROTOCOL_NEWEST},
 };
+use weft_sdk::network::fetch;
 
 use crate::{
     failure::Failure,
-    governance::{DialogArgs, GovernorArgs, GovernorSession, progress::fetch},
+    governance::{DialogArgs, GovernorArgs, GovernorSession},
     network::Network,
     output::Output,
 };

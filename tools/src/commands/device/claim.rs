@@ -13,6 +13,7 @@ use weft_core::{
     tx::{DeviceClaim, Payload},
 };
 use weft_gateway::device::{Claim, DeviceName, Registry};
+use weft_sdk::{account::address_of, key_source};
 
 use super::{
     entry::not_listed,
@@ -21,10 +22,8 @@ use super::{
     plain,
 };
 use crate::{
-    account::address_of,
     devices::{Ledger, Session, SignerArgs, address_list::find_proof, names::DeviceNames},
     failure::Failure,
-    key_source,
     output::Output,
 };
 

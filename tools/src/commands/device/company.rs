@@ -4,14 +4,10 @@ use std::path::Path;
 
 use weft_client::host::NodeClient;
 use weft_gateway::device::{DeviceName, Token};
+use weft_sdk::files::contexts::{Context, Contexts, VARIABLE};
 
 use super::pairing::{DEFAULT_GATEWAY, gateway_failure};
-use crate::{
-    devices::SignerArgs,
-    failure::Failure,
-    files::contexts::{Context, Contexts, VARIABLE},
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CompanyArgs {
@@ -52,7 +48,7 @@ impl CompanyArgs {
             company,
             company_token: None,
         };
-        context.absolute().map(Some)
+        Ok(context.absolute().map(Some)?)
     }
 }
 

@@ -9,13 +9,15 @@ use weft_core::{
     time::Time,
     tx::{DeviceOperation, Payload, Transaction},
 };
+use weft_sdk::{
+    files::labels::labelled,
+    text::{date, minute},
+};
 
 use crate::{
-    devices::{Ledger, PAGE, SignerArgs, view},
+    devices::{Ledger, PAGE, SignerArgs},
     failure::Failure,
-    files::labels::labelled,
     output::Output,
-    time::date,
 };
 
 #[derive(Debug, clap::Args)]
@@ -49,7 +51,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     for event in &events {
         output.show(event, || {
             let what = event.content.summary.replace(&format!(" {address}"), "");
-            let (time, by) = (view::minute(Time::from_millis(event.time)), labelled(&event.issuer));
+            let (time, by) = (minute(Time::from_millis(event.time)), labelled(&event.issuer));
             format!("{time}  commit {:<7} {what}, by {by}", event.commit)
         })?;
     }

@@ -14,13 +14,13 @@ use weft_gateway::{
     PrivateDevices,
     device::{Device, DeviceName, NAME_BYTES_MAX, Quota, Registry},
 };
+use weft_sdk::text::date;
 
 use super::ownership::{Ownership, UNKNOWN, fetch_all};
 use crate::{
     devices::{SignerArgs, names::DeviceNames},
     failure::{Exit, Failure},
     output::Output,
-    time::date,
 };
 
 /// Metric with the Unix time of the last message of each enabled device.

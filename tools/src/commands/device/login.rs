@@ -5,13 +5,15 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_client::{host::LoginError, peer::PeerError};
 use weft_core::address::Address;
+use weft_sdk::{
+    account::address_of,
+    files::{committee_file, labels},
+    key_source,
+};
 
 use super::pairing::{GatewayArgs, gateway_failure};
 use crate::{
-    account::address_of,
     failure::{Exit, Failure},
-    files::{committee_file, labels},
-    key_source,
     output::Output,
 };
 

@@ -14,16 +14,18 @@ use weft_core::{
 };
 use weft_gateway::device::{Claim, DeviceName};
 use weft_keys::Seed;
+use weft_sdk::{
+    account::{Account, is_taken},
+    ids::{IdKind, ShortId},
+    key_source,
+};
 
 use crate::{
-    account::{Account, is_taken},
-    args::id::{IdKind, ShortId},
     devices::{
         Applied, Ledger, PAGE, Session, SignerArgs, for_each, names::DeviceNames, parse_expiry,
         view,
     },
     failure::{Exit, Failure},
-    key_source,
     output::Output,
     session::key_check::must_be_unused,
 };
@@ -144,7 +146,7 @@ pub(super) async fn next_key(
         Seed::create_raw(file)?;
     }
     key_source::create_missing_file(file)?;
-    let next = Account::with_next_key(device.id, file, ledger.output)?;
+    let next = Account::with_next_key(device.id, file, ledger.output.notes())?;
     let id = next.key().public_key().id();
     if id == account.key().public_key().id() || Some(id) == device.key {
         let cause =

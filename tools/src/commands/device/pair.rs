@@ -9,12 +9,11 @@ use weft_client::{
     pairing::{PAIRING_TIME, PairingResponder, PairingTopic},
 };
 use weft_gateway::device::DeviceName;
+use weft_sdk::{account::address_of, key_source};
 
 use super::pairing::{GatewayArgs, POLL_PAUSE, gateway_failure};
 use crate::{
-    account::address_of,
     failure::{Exit, Failure},
-    key_source,
     output::Output,
 };
 

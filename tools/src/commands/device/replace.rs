@@ -10,6 +10,7 @@ use weft_core::{
     tx::DeviceOperation,
 };
 use weft_gateway::device::{Claim, DeviceName, Registry};
+use weft_sdk::account::Account;
 
 use super::{
     entry::{change, not_listed, replace_token, show_token},
@@ -18,7 +19,6 @@ use super::{
     plain::single_use_key,
 };
 use crate::{
-    account::Account,
     devices::{Applied, Ledger, Session, SignerArgs, names::DeviceNames},
     failure::Failure,
     output::Output,

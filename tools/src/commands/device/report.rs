@@ -19,17 +19,19 @@ use weft_gateway::{
     PrivateDevices,
     device::{DeviceName, Registrar, Report, Reports},
 };
+use weft_sdk::{
+    ids::{IdKind, ShortId},
+    key_source,
+    network::fetch,
+    text::date,
+};
 
 use crate::{
     agreements::source::carries,
-    args::id::{IdKind, ShortId},
     devices::names,
     failure::{Exit, Failure},
-    governance::progress::fetch,
-    key_source,
     output::Output,
     target::Target,
-    time::date,
 };
 
 #[derive(Debug, clap::Args)]

@@ -11,17 +11,16 @@ use weft_core::{
     tx::DeviceOperation,
     units::Amount,
 };
+use weft_sdk::{ids::prefix::short, text::grouped};
 
 use super::{
     name::withdraw,
     owner::{Holdings, update},
 };
 use crate::{
-    args::prefix::short,
     devices::{Ledger, SignerArgs},
     failure::{Exit, Failure},
     output::Output,
-    print::money::grouped,
 };
 
 #[derive(Debug, clap::Args)]

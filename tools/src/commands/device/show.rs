@@ -10,11 +10,11 @@ use weft_core::{
     keys::HostVerifier,
     object::{Object, ObjectKey},
 };
+use weft_sdk::files::committee_file;
 
 use crate::{
     devices::{Ledger, PAGE, SignerArgs, await_proof, for_each, view},
     failure::{Exit, Failure},
-    files::committee_file,
     output::Output,
     time::span,
 };

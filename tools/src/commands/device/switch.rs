@@ -10,13 +10,15 @@ use weft_core::{
     tx::DeviceOperation,
 };
 use weft_gateway::device::{DeviceName, Registry};
+use weft_sdk::{
+    files::labels,
+    ids::{IdKind, ShortId},
+};
 
 use super::{entry::change, owner::update};
 use crate::{
-    args::id::{IdKind, ShortId},
     devices::{Session, SignerArgs, names::DeviceNames},
     failure::{Exit, Failure},
-    files::labels,
     output::Output,
 };
 

@@ -12,13 +12,11 @@ use tokio::time::timeout;
 use weft_client::host::NodeClient;
 use weft_core::{genesis::Genesis, keys::Sign as _};
 use weft_node::{Config, genesis_file};
+use weft_sdk::ids::prefix::short;
 
 use super::{Finding, expiry, peers, ports, running};
 use crate::{
-    args::{environment, prefix::short},
-    failure::Failure,
-    files::platform::canonical_path,
-    target::local_client,
+    args::environment, failure::Failure, files::platform::canonical_path, target::local_client,
 };
 
 /// Minimum free disk space for a node, in bytes.

@@ -5,9 +5,10 @@ use std::net::ToSocketAddrs as _;
 use tokio::task::spawn_blocking;
 use weft_client::host::NodeClient;
 use weft_node::config::FixedPeer;
+use weft_sdk::ids::prefix::short;
 
 use super::Finding;
-use crate::{args::prefix::short, failure::Failure};
+use crate::failure::Failure;
 
 /// Checks the configured peers of a stopped node.
 pub(super) async fn named(peers: &[FixedPeer], own: Option<&str>) -> Vec<Finding> {

@@ -3,10 +3,10 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use weft_client::host::{Finality, NodeClient};
+use weft_sdk::ids::prefix::short;
 
 use super::{Finding, expiry};
 use crate::{
-    args::prefix::short,
     failure::Failure,
     governance::{effect::tolerance, obstacles},
     print::retention::RetentionStatus,

@@ -22,6 +22,7 @@ use weft_client::host::{
 };
 use weft_core::tx::{ContentType, StreamName};
 use weft_job::ExportedReading;
+use weft_sdk::files::contexts;
 
 use self::{
     parquet::Parquet,
@@ -32,7 +33,7 @@ use self::{
 use crate::{
     data::{self, RemoteArgs, SourceArgs},
     failure::{Exit, Failure},
-    files::{contexts, destination::Destination},
+    files::destination::Destination,
     output::Output,
     query::{MergedQuery, Query, QueryArgs},
 };

@@ -8,11 +8,11 @@ use weft_client::{
     offline::{FirmwarePolicy, Freshness, Manifest, OfflineError, ReleaseName},
 };
 use weft_core::{address::Address, time::Span};
+use weft_sdk::files::{committee_file, labels};
 
 use super::{image::read_parts, manifest};
 use crate::{
     failure::{Exit, Failure},
-    files::{committee_file, labels},
     output::Output,
     time::span,
 };

@@ -11,13 +11,16 @@ use std::{
 use serde_json::json;
 use weft_client::offline::{Manifest, ReleaseName};
 use weft_core::{codec::Encode as _, keys::HostVerifier};
+use weft_sdk::{
+    account::is_taken,
+    files::{committee_file, text_file},
+    text::minute,
+};
 
 use super::{ManufacturerArgs, image::Image};
 use crate::{
-    account::is_taken,
-    devices::{await_proof, view},
+    devices::await_proof,
     failure::{Exit, Failure},
-    files::{committee_file, text_file},
     output::Output,
 };
 
@@ -86,7 +89,7 @@ pub(super) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         "commit": commit, "time": time.as_millis(),
     });
     output.show(&value, || {
-        let time = view::minute(time);
+        let time = minute(time);
         format!("saved      manifest of {release} in {file}, {length} bytes, state of {time}")
     })
 }

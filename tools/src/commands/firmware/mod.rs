@@ -15,12 +15,13 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
+use weft_sdk::text::{hex, minute};
 
 use self::image::Image;
 use crate::{
     devices::{Ledger, PAGE, SignerArgs, for_each, parse_expiry, revoke, view},
     failure::{Exit, Failure},
-    output::{Output, hex},
+    output::Output,
 };
 
 #[derive(Debug, clap::Args)]
@@ -120,8 +121,7 @@ async fn list(args: &ManufacturerArgs, output: Output) -> Result<(), Failure> {
             "release": release.to_string(), "grant": id.to_string(), "root": hex(&rights.terms),
             "created": created.as_millis(), "expiry": expiry.map(Time::as_millis),
         });
-        let line =
-            || format!("{release}  published {}, {}", view::minute(*created), until(*expiry));
+        let line = || format!("{release}  published {}, {}", minute(*created), until(*expiry));
         output.show(&value, line)?;
     }
     if releases.is_empty() {

@@ -10,10 +10,10 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, GrantRequest, Payload},
 };
+use weft_sdk::ids::{IdKind, ShortId};
 
 use super::advice;
 use crate::{
-    args::id::{IdKind, ShortId},
     devices::{Applied, SignerArgs, parse_expiry, parse_pattern, view},
     failure::Failure,
     output::Output,

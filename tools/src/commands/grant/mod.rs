@@ -9,10 +9,12 @@ use std::{collections::BTreeSet, path::Path};
 
 use weft_client::host::names::PublishedName;
 use weft_core::{address::Address, time::Time};
+use weft_sdk::{
+    account::open_unlocked,
+    ids::{IdKind, ShortId},
+};
 
 use crate::{
-    account::open_unlocked,
-    args::id::{IdKind, ShortId},
     devices::{Ledger, PAGE, SignerArgs, for_each, names::RegistryArgs, revoke, view},
     failure::Failure,
     output::Output,
@@ -133,7 +135,7 @@ async fn token(
     let device = device.ok_or_else(|| {
         Failure::usage("the grant names no single device").next("select one with --device")
     })?;
-    let (account, key) = open_unlocked(signer.key.as_deref(), output)?;
+    let (account, key) = open_unlocked(signer.key.as_deref(), output.notes())?;
     let issued = ledger.node.grant_token(account, &*key, grant, device).await?;
     output.show(&issued, || {
         let until = view::until(issued.until.map(Time::from_millis));

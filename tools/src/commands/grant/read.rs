@@ -9,14 +9,16 @@ use weft_client::host::{
 };
 use weft_core::{address::Address, codec::Encode as _, digest::BodyId, time::Time, tx::StreamName};
 use weft_market::access::{ChunkQuery, FLEET_DEVICE, FLEET_STREAM};
+use weft_sdk::{
+    ids::{IdKind, ShortId},
+    text::{hex, values},
+};
 
 use super::known_device;
 use crate::{
-    args::id::{IdKind, ShortId},
     devices::Ledger,
     failure::Failure,
-    output::{Output, hex},
-    print::describe,
+    output::Output,
     private::{
         chunks::{ChunkReader, OpenedReading, PostedBatch},
         gateway::GatewayArgs,
@@ -131,7 +133,7 @@ fn show(
         };
         output.show(&row, || {
             let time = time_text::format(Time::from_millis(row.decoded.time), &TimeZone::UTC);
-            format!("{time}  {label}{}", describe::values(&row.decoded))
+            format!("{time}  {label}{}", values(&row.decoded))
         })?;
     }
     Ok(())

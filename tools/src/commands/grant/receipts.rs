@@ -19,14 +19,14 @@ use weft_market::access::{
     FLEET_DEVICE, FLEET_STREAM, Query, ROOT_STREAM, Receipt, ReceiptAudit, ReceiptEvent,
     ReceiptLog, ReceiptRoot,
 };
+use weft_sdk::text::{date, hex};
 
 use super::known_device;
 use crate::{
     devices::{Ledger, PAGE},
     failure::{Exit, Failure},
-    output::{Output, hex},
+    output::Output,
     private::gateway::{GatewayArgs, RemoteGateway},
-    time::date,
 };
 
 #[derive(Debug, clap::Args)]

@@ -16,12 +16,13 @@ use weft_core::{
     units::Amount,
 };
 use weft_node::{Config, config::FixedPeer};
+use weft_sdk::files::labels;
 
 use super::host::Host;
 use crate::{
     args::parse_amount,
     failure::Failure,
-    files::{labels, public_key_file},
+    files::public_key_file,
     network::{Plan, config_in, make_folder, store_config, store_genesis},
     output::Output,
     service::chain_start,

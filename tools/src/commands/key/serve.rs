@@ -20,20 +20,17 @@ use tokio::{
 };
 use weft_core::{codec::Encode as _, keys::Sign as _};
 use weft_keys::agent::MESSAGE_BYTES_MAX;
+use weft_sdk::{
+    account::{address_for, beside, default_key_file},
+    key_source,
+};
 
 use super::{
     agent::Agent,
     limits::{Kind, Limits},
     spending::Spending,
 };
-use crate::{
-    account::{address_for, beside, default_key_file},
-    args::parse_amount,
-    failure::Failure,
-    key_source,
-    output::Output,
-    signals::shutdown_signal,
-};
+use crate::{args::parse_amount, failure::Failure, output::Output, signals::shutdown_signal};
 
 /// Connections that are served at once. Further ones wait in the backlog.
 const CONNECTIONS_MAX: usize = 64;

@@ -6,8 +6,9 @@
 use std::{collections::BTreeMap, fs::File, io::ErrorKind, path::PathBuf};
 
 use weft_keys::agent::Reason;
+use weft_sdk::{account::beside, files::private_file};
 
-use crate::{account::beside, failure::Failure, files::private_file};
+use crate::failure::Failure;
 
 const HOUR_MS: u64 = 3_600_000;
 

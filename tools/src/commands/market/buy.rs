@@ -18,10 +18,10 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::buyer::Exposure;
+use weft_sdk::ids::ShortId;
 
 use super::ReadingRow;
 use crate::{
-    args::id::ShortId,
     failure::Failure,
     market::{
         context::ContextArgs,

@@ -14,15 +14,18 @@ use weft_core::{
     tx::{ChannelTopUp, ChannelWithdraw, Payload, StreamName},
     units::Amount,
 };
+use weft_sdk::{
+    files::labels::labelled,
+    ids::{IdKind, ShortId},
+    text::date,
+};
 
 use super::sell::DAYS_MAX;
 use crate::{
-    args::id::{IdKind, ShortId},
     failure::{Exit, Failure},
-    files::labels::labelled,
     market::context::ContextArgs,
     output::Output,
-    time::{date, now_ms},
+    time::now_ms,
 };
 
 #[derive(Debug, clap::Args)]

@@ -1,10 +1,9 @@
 //! `weft market channels`: lists the payment channels of an account with deposit and claims.
 
 use weft_client::host::{ChannelState, LedgerChannel, NodeClient};
+use weft_sdk::{files::labels::labelled, text::date};
 
-use crate::{
-    account::AccountArgs, failure::Failure, files::labels::labelled, output::Output, time::date,
-};
+use crate::{account::AccountArgs, failure::Failure, output::Output};
 
 /// Number of channels per request.
 const PAGE: u16 = 200;

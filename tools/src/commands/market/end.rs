@@ -15,14 +15,16 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::drive::Ledger as _;
+use weft_sdk::{
+    ids::{IdKind, ShortId},
+    text::grouped,
+};
 
 use crate::{
-    args::id::{IdKind, ShortId},
     devices::{PAGE, for_each},
     failure::{Exit, Failure},
     market::context::ContextArgs,
     output::Output,
-    print::money::grouped,
 };
 
 /// Pause between two requests of a running seller for its offer.

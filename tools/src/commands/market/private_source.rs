@@ -16,11 +16,10 @@ use serde::{Deserialize, Serialize};
 use weft_client::host::market::{MarketError, SaleStart, StreamSale};
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
+use weft_sdk::{account::beside, files::private_file};
 
 use crate::{
-    account::beside,
     failure::{Exit, Failure},
-    files::private_file,
     private::{access::StreamAccess, chunks::ChunkReader},
 };
 
@@ -180,7 +179,10 @@ impl PrivateSource {
     }
 
     fn save(&self, cursor: &Cursor) -> Result<(), Failure> {
-        private_file::replace(&self.file, &serde_json::to_string(cursor).map_err(Failure::failed)?)
+        Ok(private_file::replace(
+            &self.file,
+            &serde_json::to_string(cursor).map_err(Failure::failed)?,
+        )?)
     }
 }
 

@@ -3,8 +3,9 @@
 use serde::Serialize;
 use weft_client::host::content::foreign;
 use weft_core::{market::batch::Reading, tx::ContentType};
+use weft_sdk::text::hex;
 
-use crate::output::{hex, text_or_hex};
+use crate::output::text_or_hex;
 
 /// Reading with its position in the stream. The names of the fields are part of the interface.
 #[derive(Debug, Serialize)]

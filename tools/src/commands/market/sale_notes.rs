@@ -2,12 +2,12 @@
 
 use weft_client::host::market::SaleStart;
 use weft_core::market::objects::Listing;
+use weft_sdk::text::date;
 
 use crate::{
     failure::{Exit, Failure},
     market::{OFFER_EXPIRED, report_gap},
     output::Output,
-    time::date,
 };
 
 pub(super) fn report_start(start: &SaleStart, output: Output) {

@@ -1,14 +1,10 @@
 //! `weft market sample`: shows free sample readings of an offer. Needs no payment channel.
 
 use weft_client::host::market::sample;
+use weft_sdk::ids::{IdKind, ShortId};
 
 use super::ReadingRow;
-use crate::{
-    args::id::{IdKind, ShortId},
-    failure::Failure,
-    market::context::ContextArgs,
-    output::Output,
-};
+use crate::{failure::Failure, market::context::ContextArgs, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

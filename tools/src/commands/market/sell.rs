@@ -23,6 +23,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
+use weft_sdk::clock::clock_correction;
 
 use super::{
     end::wait_for_end,
@@ -36,7 +37,6 @@ use crate::{
     market::context::ContextArgs,
     output::Output,
     signals::shutdown_signal,
-    time::clock_correction,
 };
 
 /// Interval between two telemetry readings.
@@ -284,13 +284,13 @@ async fn publish(
     node: &NodeClient,
     output: Output,
 ) -> Result<(), Failure> {
-    let mut clock = clock_correction(node, output).await;
+    let mut clock = clock_correction(node, output.notes()).await;
     if args.telemetry {
         let (mut ticks, mut gauges) = (interval(TELEMETRY_INTERVAL), Gauges::new());
         loop {
             ticks.tick().await;
             let text = serde_json::to_vec(&gauges.read()).map_err(Failure::failed)?;
-            clock.follow_step(node, output).await;
+            clock.follow_step(node, output.notes()).await;
             sale.publish(args.reading(text, clock.now())).await?;
         }
     }
@@ -299,7 +299,7 @@ async fn publish(
         None => source::standard_input(),
     };
     while let Some(item) = items.next().await {
-        clock.follow_step(node, output).await;
+        clock.follow_step(node, output.notes()).await;
         sale.publish(args.reading(item?.bytes, clock.now())).await?;
     }
     Ok(())

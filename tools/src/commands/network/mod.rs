@@ -7,14 +7,12 @@ use weft_core::{
     epoch::{ConfigChange, PROTOCOL_NEWEST},
     time::Span,
 };
+use weft_sdk::network::fetch_started;
 
 use self::setting::NetworkSetting;
 use crate::{
     failure::{Exit, Failure},
-    governance::{
-        GovernorSession, ProposalArgs, ProposalResult, obstacles::too_old, overview,
-        progress::fetch_started,
-    },
+    governance::{GovernorSession, ProposalArgs, ProposalResult, obstacles::too_old, overview},
     output::Output,
     target::Target,
 };

@@ -10,12 +10,9 @@ use weft_core::{
     params::{Params, RoundTime, WORK_BITS_MAX},
     units::Amount,
 };
+use weft_sdk::{files::labels, network::UPGRADE_STEP};
 
-use crate::{
-    failure::{Exit, Failure},
-    files::labels,
-    governance::progress::UPGRADE_STEP,
-};
+use crate::failure::{Exit, Failure};
 
 #[derive(Debug, clap::Subcommand)]
 #[command(rename_all = "snake_case")]

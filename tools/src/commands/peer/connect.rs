@@ -13,6 +13,7 @@ use weft_core::{
     address::Address,
     device::{Actions, Grant, Scope},
 };
+use weft_sdk::files::labels::labelled;
 
 use super::{
     HandshakeArgs,
@@ -21,7 +22,6 @@ use super::{
 };
 use crate::{
     failure::{Exit, Failure},
-    files::labels::labelled,
     output::{Output, text_or_hex},
     target::Target,
     time::span,

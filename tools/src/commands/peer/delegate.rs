@@ -12,13 +12,15 @@ use weft_core::{
     device::{AccountRef, Actions, Receiver, Rights, Scope},
     time::Span,
 };
+use weft_sdk::{
+    files::{labels::labelled, text_file},
+    ids::prefix::{self, parse_prefix},
+};
 
 use super::{DeviceArgs, files::TokenFile, parse_positive_span, uri};
 use crate::{
-    args::prefix::{self, parse_prefix},
     devices::{parse_pattern, view},
     failure::{Exit, Failure},
-    files::{labels::labelled, text_file},
     output::Output,
     target::Target,
 };

@@ -18,11 +18,11 @@ use weft_core::{
     address::{Address, NetworkKind},
     device::Actions,
 };
+use weft_sdk::files::labels::labelled;
 
 use super::{HandshakeArgs, files::CredentialsFile, handler, mdns::Daemon, uri};
 use crate::{
     failure::Failure,
-    files::labels::labelled,
     output::{Output, text_or_hex},
     signals::shutdown_signal,
 };

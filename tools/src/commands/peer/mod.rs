@@ -19,12 +19,14 @@ use weft_client::{
     peer::{PeerError, Refusal},
 };
 use weft_core::{address::Address, keys::Sign, time::Span};
+use weft_sdk::{
+    account::{address_of, default_key_file},
+    key_source,
+};
 
 use self::files::CredentialsFile;
 use crate::{
-    account::{address_of, default_key_file},
     failure::{Exit, Failure},
-    key_source,
     output::Output,
 };
 
@@ -78,7 +80,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 impl DeviceArgs {
     fn address(&self) -> Result<Address, Failure> {
-        address_of(self.key.as_deref())
+        Ok(address_of(self.key.as_deref())?)
     }
 
     /// The key, without the lock of its sequence numbers: the device can post at the same time.

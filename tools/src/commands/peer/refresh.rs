@@ -19,17 +19,19 @@ use weft_core::{
     state_proof::StateProof,
     time::{Span, Time},
 };
+use weft_sdk::{
+    account::is_taken,
+    files::{committee_file, text_file},
+    ids::{IdKind, ShortId},
+};
 
 use super::{
     DeviceArgs,
     files::{CredentialsFile, GRANTS_MAX},
 };
 use crate::{
-    account::is_taken,
-    args::id::{IdKind, ShortId},
     devices::{PAGE, await_proof, for_each, view},
     failure::{Exit, Failure},
-    files::{committee_file, text_file},
     output::Output,
     target::Target,
     time::span,

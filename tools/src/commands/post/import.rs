@@ -6,6 +6,7 @@
 use std::{io, ops::Range};
 
 use weft_core::{time::Time, units::Sequence};
+use weft_sdk::account::Account;
 
 use super::{
     journal::{Digest, Import, Journal, Progress},
@@ -13,7 +14,6 @@ use super::{
     overlap::Overlap,
 };
 use crate::{
-    account::Account,
     failure::Failure,
     import::{destination::Destination, entry::Item, file::ReadingFile},
     output::Output,

@@ -20,10 +20,10 @@ use weft_core::{
     keys::Sign as _,
     tx::{ContentType, StreamName},
 };
+use weft_sdk::{account::Account, clock::clock_correction};
 
 use self::{import::Importer, journal::Import, overlap::Overlap};
 use crate::{
-    account::Account,
     failure::{Exit, Failure},
     import::{
         destination::Destination,
@@ -38,7 +38,6 @@ use crate::{
         sender::{Member, Sender},
     },
     target::Target,
-    time::clock_correction,
 };
 
 /// Readings of a pipe that are sent together: the node syncs them to disk at once.
@@ -96,13 +95,13 @@ enum AttachAt {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
-    let clock = clock_correction(&node, output).await;
+    let clock = clock_correction(&node, output.notes()).await;
     let destination = Destination { stream: &args.stream, content_type: args.content_type, clock };
     let source = open_source(&args, destination, output)?;
     if matches!(&source, Source::File(file) if file.count == 0) {
         return Ok(());
     }
-    let mut account = Account::open(args.key.as_deref(), output)?;
+    let mut account = Account::open(args.key.as_deref(), output.notes())?;
     let attach = match args.attach {
         AttachAt::Here => Attach::Here,
         AttachAt::Node => Attach::AtNode,
@@ -176,7 +175,7 @@ async fn post_all(
 ) -> Result<(), Failure> {
     let (mut chunks, mut skipped) = (items.ready_chunks(CHUNK_MAX), 0);
     while let Some(chunk) = chunks.next().await {
-        destination.clock.follow_step(sender.node, output).await;
+        destination.clock.follow_step(sender.node, output.notes()).await;
         let mut members = Vec::new();
         let collect = async {
             for item in chunk {

@@ -8,13 +8,13 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use weft_client::host::{NodeClient, Poster, TimePage, TimeQuery};
 use weft_core::time::Time;
+use weft_sdk::text::date;
 
 use crate::{
     failure::Failure,
     import::{destination::Destination, entry::Item, known_rows::KnownRows},
     output::Output,
     query::retry,
-    time::date,
 };
 
 /// Maximum number of stored readings without a match, about 250 MB. Beyond it, the import fails.

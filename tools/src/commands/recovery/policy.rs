@@ -10,12 +10,10 @@ use weft_core::{
     time::{Span, Time},
     tx::{Payload, RecoveryPolicyUpdate},
 };
+use weft_sdk::text::minute;
 
 use crate::{
-    devices::{
-        Ledger, Session, SignerArgs,
-        view::{minute, until},
-    },
+    devices::{Ledger, Session, SignerArgs, view::until},
     failure::{Exit, Failure},
     time,
 };

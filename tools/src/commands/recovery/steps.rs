@@ -11,10 +11,10 @@ use weft_core::{
     keys::Sign as _,
     tx::{KeyRotate, Payload, RecoveryApproval, RecoveryStep},
 };
+use weft_sdk::{account::Account, text::minute};
 
 use crate::{
-    account::Account,
-    devices::{Session, view::minute},
+    devices::Session,
     failure::{Exit, Failure},
     session::key_check::must_be_unused,
 };
@@ -61,7 +61,7 @@ pub(super) async fn activate(
 ) -> Result<(), Failure> {
     let ledger = &session.ledger;
     let account = ledger.address(account)?;
-    let next = Account::with_next_key(account, file, ledger.output)?;
+    let next = Account::with_next_key(account, file, ledger.output.notes())?;
     let (key, issuer) = (next.key().public_key().id(), session.account.address());
     let refused = |cause: String, next: &str| Err(Failure::new(Exit::Refused, cause).next(next));
     let policy = ledger.recovery_policy(&account).await?;

@@ -6,12 +6,12 @@ use std::fmt;
 
 use tokio::time::{Duration, Instant, sleep};
 use weft_client::host::{CaptureJob, ClientError, EpcisClient};
+use weft_sdk::files::contexts::{self, Contexts};
 use weft_trace::Record;
 
 use crate::{
     devices::names::RegistryArgs,
     failure::{Exit, Failure},
-    files::contexts::{self, Contexts},
     target::Target,
     time::now_ms,
 };

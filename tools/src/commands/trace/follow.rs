@@ -13,10 +13,12 @@ use weft_gateway::{
 use weft_keys::Location;
 use weft_market::access::{AccessClientError, ChunkQuery, Denial, Query};
 use weft_node::config::FixedPeer;
+use weft_sdk::{
+    account::open_unlocked,
+    ids::{IdKind, ShortId},
+};
 
 use crate::{
-    account::open_unlocked,
-    args::id::{IdKind, ShortId},
     devices::names::DeviceNames,
     failure::{Exit, Failure},
     output::Output,
@@ -59,7 +61,7 @@ pub(super) async fn run(
             .next("ask the other company for the line that `weft trace share` prints")
     })?;
     let endpoint = args.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
-    let reader = open_unlocked(Some(&args.key), output)?;
+    let reader = open_unlocked(Some(&args.key), output.notes())?;
     let gateway = RemoteGateway::open(&node, &endpoint, reader, None).await?;
     // A query beyond the end tests the access, and releases nothing.
     let query = ChunkQuery { grant: Some(grant), stream, next: u64::MAX, follow: false };

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use weft_client::host::{NodeClient, TimeQuery, content::Decoded};
 use weft_core::{time::Time, tx::ContentType};
+use weft_sdk::text::date;
 use weft_trace::{LoggerSpan, Trace};
 
 use crate::{
@@ -15,7 +16,7 @@ use crate::{
     output::Output,
     print::trace::{TraceText, counted},
     query::{PAGE_READINGS, retry},
-    time::{date, now_ms, span},
+    time::{now_ms, span},
 };
 
 /// Fields of one logger in a summary. Further fields are left out.

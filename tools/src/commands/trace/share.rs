@@ -16,13 +16,12 @@ use weft_core::{
     tx::{GrantIssuance, Payload},
 };
 use weft_gateway::device::{DeviceName, Partner, Source, TraceSettings};
+use weft_sdk::{account::address_of, key_source};
 
 use super::follow::{self, change, claim_of};
 use crate::{
-    account::address_of,
     devices::{Session, SignerArgs, names::READER_KEYS, parse_expiry, view},
     failure::Failure,
-    key_source,
     output::Output,
     private::gateway::local_endpoint,
 };
@@ -105,7 +104,7 @@ impl Args {
             Failure::failed(format!("cannot create {}: {error}", folder.display()))
         })?;
         let file = registry.with_file_name(self.reader_key());
-        key_source::create_missing_file(&file).map(|_| file)
+        Ok(key_source::create_missing_file(&file).map(|_| file)?)
     }
 
     /// Returns the Grant of `partner` if its terms are unchanged, and else issues one.

@@ -10,11 +10,11 @@ use weft_core::{
     tx::{Data, Payload},
 };
 use weft_market::access::{FleetReading, ProvenReading};
+use weft_sdk::text::date;
 
 use crate::{
     failure::{Exit, Failure},
     output::text_or_hex,
-    time::date,
 };
 
 /// A reading with its index in the batch.

@@ -20,6 +20,7 @@ use weft_client::host::{
     codes,
 };
 use weft_core::digest::BodyId;
+use weft_sdk::ids::prefix::{parse_prefix, short};
 
 use self::{
     cursor::{Cursor, Position},
@@ -29,7 +30,6 @@ use self::{
 use super::session::{connect, find};
 use crate::{
     agreements::step_text::missing_text,
-    args::prefix::{parse_prefix, short},
     devices::{Ledger, SignerArgs},
     failure::{Exit, Failure},
     output::Output,

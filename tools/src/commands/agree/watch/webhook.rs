@@ -12,10 +12,10 @@ use weft_client::host::{
     webhook::{WebhookEndpoint, WebhookRetry, WebhookSecret},
 };
 use weft_core::time::Backoff;
+use weft_sdk::files::text_file;
 
 use crate::{
     failure::{Exit, Failure},
-    files::text_file,
     output::Output,
     variables::WEBHOOK_SECRET,
 };

@@ -1,4 +1,4 @@
-//! Keys of commands: opens a key by path or URI, and locates the files that belong to the key.
+//! Key sources: opens a key by path or URI, and locates the files that belong to the key.
 //!
 //! The files of a key file lie beside it. Those of a URI are named by the key id, so all URIs of
 //! one key share them.
@@ -13,8 +13,8 @@ use weft_core::keys::{KeyError, Scheme, Sign as _};
 use weft_keys::{Key, Location};
 
 use crate::{
+    Error,
     account::{default_key_file, is_taken},
-    failure::Failure,
 };
 
 /// The keys that this command opened by URI: at most one per argument. A token then gets one
@@ -22,7 +22,7 @@ use crate::{
 static OPENED: Mutex<Vec<(PathBuf, Arc<Key>)>> = Mutex::new(Vec::new());
 
 /// Opens the key at `uri`.
-pub(crate) fn open(uri: &Path) -> Result<Arc<Key>, Failure> {
+pub fn open(uri: &Path) -> Result<Arc<Key>, Error> {
     if Location::of(uri).is_file() {
         return Ok(Arc::new(weft_keys::open(uri)?));
     }
@@ -36,12 +36,12 @@ pub(crate) fn open(uri: &Path) -> Result<Arc<Key>, Failure> {
 }
 
 /// Whether `uri` is the path of a missing file.
-pub(crate) fn is_missing_file(uri: &Path) -> bool {
+pub fn is_missing_file(uri: &Path) -> bool {
     Location::of(uri).is_file() && !is_taken(uri)
 }
 
 /// Creates a key if `uri` is the path of a missing file. Returns whether it created one.
-pub(crate) fn create_missing_file(uri: &Path) -> Result<bool, Failure> {
+pub fn create_missing_file(uri: &Path) -> Result<bool, Error> {
     let is_missing = is_missing_file(uri);
     if is_missing {
         weft_keys::create(uri, Scheme::MlDsa44)?;
@@ -50,7 +50,7 @@ pub(crate) fn create_missing_file(uri: &Path) -> Result<bool, Failure> {
 }
 
 /// The path to which the files of `key` append their endings, such as `.next`.
-pub(crate) fn stem(uri: &Path, key: &Key) -> Result<PathBuf, Failure> {
+pub fn stem(uri: &Path, key: &Key) -> Result<PathBuf, Error> {
     if Location::of(uri).is_file() {
         return Ok(uri.to_owned());
     }
@@ -58,7 +58,7 @@ pub(crate) fn stem(uri: &Path, key: &Key) -> Result<PathBuf, Failure> {
     let of_user = || Some(default_key_file().ok()?.parent()?.to_owned());
     let folder =
         of_service.filter(|path| path.is_absolute()).or_else(of_user).ok_or_else(|| {
-            Failure::usage("cannot find the folder for the files of the key: HOME is not set")
+            Error::usage("cannot find the folder for the files of the key: HOME is not set")
                 .next("set HOME or XDG_CONFIG_HOME, or StateDirectory= in a systemd unit")
         })?;
     let folder = folder.join("keys");
@@ -68,17 +68,17 @@ pub(crate) fn stem(uri: &Path, key: &Key) -> Result<PathBuf, Failure> {
 }
 
 /// Sets the next step after a key file failed to open. The failure of a URI has its own.
-pub(crate) fn next_for_file(failure: Failure, uri: &Path, step: &str) -> Failure {
+pub fn next_for_file(failure: Error, uri: &Path, step: &str) -> Error {
     if Location::of(uri).is_file() { failure.next(step) } else { failure }
 }
 
 /// Replaces the error of a failed signature by the cause that the agent or the token gave.
 /// [`KeyError`] is part of the released interface and has no room for that cause.
-pub(crate) fn explain(failure: Failure) -> Failure {
+pub fn explain(failure: Error) -> Error {
     let explained = opened().iter().find_map(|(_, key)| {
         let generic = KeyError::Signing { scheme: key.public_key().scheme() }.to_string();
         let (step, _) = failure.cause().split_once(&generic)?;
-        let actual = Failure::from(key.last_failure()?);
+        let actual = Error::from(key.last_failure()?);
         Some(match step.trim_end_matches([':', ' ']) {
             "" => actual,
             step => actual.during(step),

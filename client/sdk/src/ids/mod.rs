@@ -2,20 +2,22 @@
 //!
 //! Invariant: a short id that matches two ids selects neither.
 
+pub mod prefix;
+
 use std::{fmt, str::FromStr};
 
 use weft_client::host::{NodeClient, codes};
 
-use super::prefix::{find, parse_prefix};
-use crate::failure::{Exit, Failure};
+use self::prefix::{find, parse_prefix};
+use crate::{Error, ErrorKind};
 
 /// An id, or its first digits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ShortId(String);
+pub struct ShortId(String);
 
 /// The kind of object that an id names.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum IdKind {
+pub enum IdKind {
     Agreement,
     Grant,
     Offer,
@@ -38,11 +40,7 @@ impl IdKind {
 
 impl ShortId {
     /// The whole id. An id with all digits needs no request.
-    pub(crate) async fn resolve<T: FromStr>(
-        &self,
-        node: &NodeClient,
-        kind: IdKind,
-    ) -> Result<T, Failure> {
+    pub async fn resolve<T: FromStr>(&self, node: &NodeClient, kind: IdKind) -> Result<T, Error> {
         if let Ok(id) = self.0.parse() {
             return Ok(id);
         }
@@ -50,22 +48,22 @@ impl ShortId {
         let ids = match node.ids(kind, &self.0).await {
             Err(error) if error.has_code(codes::NOT_FOUND) => {
                 let cause = format!("the node at {} cannot complete the id {self}", node.url());
-                return Err(Failure::usage(cause).next("write all 64 digits, or upgrade the node"));
+                return Err(Error::usage(cause).next("write all 64 digits, or upgrade the node"));
             }
             ids => ids?,
         };
         find(&self.0, ids)?.and_then(|id| id.parse().ok()).ok_or_else(|| {
-            Failure::new(Exit::NotFound, format!("found no {kind} whose id begins with {self}"))
+            Error::new(ErrorKind::NotFound, format!("found no {kind} whose id begins with {self}"))
                 .next(format!("check the id with `{list}`, or write all 64 digits"))
         })
     }
 
     /// Resolves an optional argument.
-    pub(crate) async fn resolve_some<T: FromStr>(
+    pub async fn resolve_some<T: FromStr>(
         id: Option<&Self>,
         node: &NodeClient,
         kind: IdKind,
-    ) -> Result<Option<T>, Failure> {
+    ) -> Result<Option<T>, Error> {
         let Some(id) = id else { return Ok(None) };
         id.resolve(node, kind).await.map(Some)
     }

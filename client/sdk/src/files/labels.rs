@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 use weft_core::address::NetworkKind;
 
 use super::settings_file::SettingsFile;
-use crate::failure::Failure;
+use crate::Error;
 
 const FILE: SettingsFile = SettingsFile {
     name: "labels",
@@ -22,16 +22,16 @@ const NAME_BYTES_MAX: usize = 32;
 const RESERVED: &str = "all";
 
 /// Addresses by label.
-pub(crate) type Labels = BTreeMap<String, String>;
+pub type Labels = BTreeMap<String, String>;
 
 /// Replaces a label by its address. Other text stays unchanged, and the caller validates it.
-pub(crate) fn resolve(text: &str) -> Result<String, Failure> {
+pub fn resolve(text: &str) -> Result<String, Error> {
     let mut labels = if parse_name(text).is_ok() { load()? } else { Labels::new() };
     if labels.is_empty() {
         return Ok(text.to_owned());
     }
     labels.remove(text).ok_or_else(|| {
-        Failure::usage(format!("{text:?} is neither an address nor a label"))
+        Error::usage(format!("{text:?} is neither an address nor a label"))
             .next("list the labels with `weft label list`")
     })
 }
@@ -44,7 +44,7 @@ fn is_like_address(text: &str) -> bool {
 }
 
 /// The address that `text` is, or that it stands for as a label. The caller validates the address.
-pub(crate) fn find(text: &str) -> Result<Option<String>, Failure> {
+pub fn find(text: &str) -> Result<Option<String>, Error> {
     if is_like_address(text) && text.len() > NAME_BYTES_MAX && !text.contains('/') {
         return Ok(Some(text.to_owned()));
     }
@@ -52,7 +52,7 @@ pub(crate) fn find(text: &str) -> Result<Option<String>, Failure> {
 }
 
 /// An address for people: `ann (tweft1..)` if the address has a label.
-pub(crate) fn labelled(address: &str) -> String {
+pub fn labelled(address: &str) -> String {
     // A damaged address book must not hide the result of a command.
     static LABELS: LazyLock<Labels> = LazyLock::new(|| load().unwrap_or_default());
     let found = LABELS.iter().find(|(_, known)| *known == address);
@@ -60,7 +60,7 @@ pub(crate) fn labelled(address: &str) -> String {
 }
 
 /// Validates the name of a label.
-pub(crate) fn parse_name(text: &str) -> Result<String, String> {
+pub fn parse_name(text: &str) -> Result<String, String> {
     let is_plain = text.starts_with(|first: char| first.is_ascii_alphabetic())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     if !is_plain || text.len() > NAME_BYTES_MAX {
@@ -75,14 +75,12 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
 }
 
 /// Reads the address book. A user without a home folder has no labels.
-pub(crate) fn load() -> Result<Labels, Failure> {
+pub fn load() -> Result<Labels, Error> {
     FILE.load()
 }
 
 /// Applies `change` to the address book atomically. Concurrent changes wait for each other.
-pub(crate) fn update<T>(
-    change: impl FnOnce(&mut Labels) -> Result<T, Failure>,
-) -> Result<T, Failure> {
+pub fn update<T>(change: impl FnOnce(&mut Labels) -> Result<T, Error>) -> Result<T, Error> {
     FILE.update(change)
 }
 

@@ -3,18 +3,18 @@
 use std::path::Path;
 
 use weft_core::epoch::{Trust, TrustFileError};
-use weft_node::genesis_file;
+use weft_keys::genesis_file;
 
 use super::text_file;
-use crate::failure::Failure;
+use crate::Error;
 
 /// Reads a committee file or a genesis file.
-pub(crate) fn load(file: &Path) -> Result<Trust, Failure> {
+pub fn load(file: &Path) -> Result<Trust, Error> {
     load_saved(file)?.map_or_else(|| Ok(Trust::from(&genesis_file::load(file)?)), Ok)
 }
 
 /// Reads a committee file. `None` for a file of another kind.
-pub(crate) fn load_saved(file: &Path) -> Result<Option<Trust>, Failure> {
+pub fn load_saved(file: &Path) -> Result<Option<Trust>, Error> {
     text_file::load(file, "valid", |text| match text.parse() {
         Err(TrustFileError::OtherFormat) => Ok(None),
         parsed => parsed.map(Some),

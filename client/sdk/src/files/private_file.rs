@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use crate::failure::Failure;
+use crate::Error;
 
 /// Creates or replaces `file`. The caller holds a lock that excludes other writers.
-pub(crate) fn replace(file: &Path, text: &str) -> Result<(), Failure> {
+pub fn replace(file: &Path, text: &str) -> Result<(), Error> {
     let written = weft_durable::replace_private_file(file, text.as_bytes());
-    written.map_err(|error| Failure::failed(format!("cannot write {}: {error}", file.display())))
+    written.map_err(|error| Error::failed(format!("cannot write {}: {error}", file.display())))
 }

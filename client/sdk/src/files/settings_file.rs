@@ -11,8 +11,8 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::private_file;
 use crate::{
+    Error,
     account::{beside, default_key_file},
-    failure::Failure,
 };
 
 /// The file `NAME.toml`.
@@ -25,10 +25,10 @@ pub(super) struct SettingsFile {
 
 impl SettingsFile {
     /// Reads the file. Without the file or a home folder, the content is the default.
-    pub(super) fn load<T: DeserializeOwned + Default>(&self) -> Result<T, Failure> {
+    pub(super) fn load<T: DeserializeOwned + Default>(&self) -> Result<T, Error> {
         let Ok(file) = self.path() else { return Ok(T::default()) };
         let unusable = |error: &dyn Display| {
-            Failure::usage(format!("cannot read the {} in {}: {error}", self.name, file.display()))
+            Error::usage(format!("cannot read the {} in {}: {error}", self.name, file.display()))
                 .next(self.remedy)
         };
         match weft_durable::read_text(&file) {
@@ -42,20 +42,20 @@ impl SettingsFile {
     /// Applies `change` atomically. Concurrent changes wait for each other.
     pub(super) fn update<T: Serialize + DeserializeOwned + Default, R>(
         &self,
-        change: impl FnOnce(&mut T) -> Result<R, Failure>,
-    ) -> Result<R, Failure> {
+        change: impl FnOnce(&mut T) -> Result<R, Error>,
+    ) -> Result<R, Error> {
         let file = self.path()?;
-        let failed = |error| Failure::failed(format!("cannot lock {}: {error}", file.display()));
+        let failed = |error| Error::failed(format!("cannot lock {}: {error}", file.display()));
         let _lock = lock(&file).map_err(failed)?;
         let mut content = self.load()?;
         let result = change(&mut content)?;
-        private_file::replace(&file, &toml::to_string(&content).map_err(Failure::failed)?)?;
+        private_file::replace(&file, &toml::to_string(&content).map_err(Error::failed)?)?;
         Ok(result)
     }
 
-    fn path(&self) -> Result<PathBuf, Failure> {
+    fn path(&self) -> Result<PathBuf, Error> {
         let key = default_key_file().map_err(|_| {
-            Failure::usage(format!("cannot find the {}: HOME is not set", self.name))
+            Error::usage(format!("cannot find the {}: HOME is not set", self.name))
                 .next("set HOME or XDG_CONFIG_HOME")
         })?;
         Ok(key.with_file_name(format!("{}.toml", self.name)))

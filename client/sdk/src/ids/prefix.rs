@@ -4,18 +4,18 @@ use std::fmt::Display;
 
 use weft_core::{committee::Committee, digest::NodeId};
 
-use crate::failure::{Exit, Failure};
+use crate::{Error, ErrorKind};
 
 /// Minimum length of a prefix, in digits. A shorter number is more likely a place than an id.
 const DIGITS_MIN: usize = 4;
 
 /// The first digits of an id, enough to tell nodes or proposals apart.
-pub(crate) fn short(id: impl Display) -> String {
+pub fn short(id: impl Display) -> String {
     id.to_string().chars().take(8).collect()
 }
 
 /// Validates an argument that is an id or the beginning of an id.
-pub(crate) fn parse_prefix(text: &str) -> Result<String, String> {
+pub fn parse_prefix(text: &str) -> Result<String, String> {
     if (DIGITS_MIN..=64).contains(&text.len()) && text.bytes().all(|one| one.is_ascii_hexdigit()) {
         return Ok(text.to_lowercase());
     }
@@ -23,24 +23,24 @@ pub(crate) fn parse_prefix(text: &str) -> Result<String, String> {
 }
 
 /// The id that begins with `prefix`. Fails if several ids do.
-pub(crate) fn find<T: Display>(
+pub fn find<T: Display>(
     prefix: &str,
     ids: impl IntoIterator<Item = T>,
-) -> Result<Option<T>, Failure> {
+) -> Result<Option<T>, Error> {
     let mut found = ids.into_iter().filter(|id| id.to_string().starts_with(prefix));
     match (found.next(), found.next()) {
         (Some(first), Some(second)) => {
             let cause = format!("{prefix} is ambiguous: it matches {first} and {second}");
-            Err(Failure::usage(cause).next("write more digits"))
+            Err(Error::usage(cause).next("write more digits"))
         }
         (only, _) => Ok(only),
     }
 }
 
 /// The validator whose id begins with `prefix`.
-pub(crate) fn find_validator(prefix: &str, committee: &Committee) -> Result<NodeId, Failure> {
+pub fn find_validator(prefix: &str, committee: &Committee) -> Result<NodeId, Error> {
     find(prefix, committee.nodes())?.copied().ok_or_else(|| {
-        Failure::new(Exit::NotFound, format!("node {prefix} is not a validator"))
+        Error::new(ErrorKind::NotFound, format!("node {prefix} is not a validator"))
             .next("`weft committee` lists the validators and a pending change")
     })
 }

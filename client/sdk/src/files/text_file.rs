@@ -7,19 +7,19 @@ use std::{
     path::Path,
 };
 
-use crate::failure::Failure;
+use crate::Error;
 
 /// Bytes of a file that are read. The keys of 100 validators take 400 kB in hexadecimal digits.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Creates a file. Never overwrites a file.
-pub(crate) fn create(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Failure> {
+pub fn create(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Error> {
     let name = file.display();
     let failure = |error: io::Error| match error.kind() {
         ErrorKind::AlreadyExists => {
-            Failure::usage(format!("{name} already exists")).next("select a new file")
+            Error::usage(format!("{name} already exists")).next("select a new file")
         }
-        _ => Failure::failed(format!("cannot write {name}: {error}")),
+        _ => Error::failed(format!("cannot write {name}: {error}")),
     };
     let mut created = File::create_new(file).map_err(failure)?;
     let written = created
@@ -30,19 +30,19 @@ pub(crate) fn create(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Resu
 }
 
 /// Replaces a file atomically and durably.
-pub(crate) fn replace(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Failure> {
+pub fn replace(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Error> {
     weft_durable::replace_file(file, content.as_ref())
-        .map_err(|error| Failure::failed(format!("cannot write {}: {error}", file.display())))
+        .map_err(|error| Error::failed(format!("cannot write {}: {error}", file.display())))
 }
 
 /// Reads and parses a file. `kind` names the expected content, such as "a recovery file".
-pub(crate) fn load<T, E: Display>(
+pub fn load<T, E: Display>(
     file: &Path,
     kind: &str,
     parse: impl FnOnce(&str) -> Result<T, E>,
-) -> Result<T, Failure> {
+) -> Result<T, Error> {
     let name = file.display();
     let text = File::open(file).and_then(|file| io::read_to_string(file.take(FILE_BYTES_MAX)));
-    let text = text.map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-    parse(&text).map_err(|error| Failure::usage(format!("{name} is not {kind}: {error}")))
+    let text = text.map_err(|error| Error::usage(format!("cannot read {name}: {error}")))?;
+    parse(&text).map_err(|error| Error::usage(format!("{name} is not {kind}: {error}")))
 }

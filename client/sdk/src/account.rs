@@ -1,0 +1,353 @@
+//! Accounts of key files: which account a key signs for, and the next sequence number.
+//!
+//! `KEYFILE.next` beside a key file holds the next sequence number for each network. A node knows
+//! that number too, but may not have received yet what was posted through another node. The same
+//! file is locked while a command posts, so commands with the same key run one after the other.
+//!
+//! An address is the id of an account's first key and stays when the key rotates. `KEYFILE.account`
+//! beside the file of a later key holds the id of that key and the address of the account.
+//!
+//! For a key URI, `key_source` selects the place of these files.
+//!
+//! Invariant: commands on this machine never use a sequence number of an account twice. A number
+//! is on disk before its body is sent. The packages for Python and TypeScript keep the same rules.
+
+use std::{
+    collections::BTreeMap,
+    env,
+    fmt::Display,
+    fs::{self, File, OpenOptions, TryLockError},
+    io::{self, Read as _, Seek as _, Write as _},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+use weft_client::host::{Attach, NodeClient, Poster};
+use weft_core::{
+    address::{Address, NetworkKind},
+    digest::KeyId,
+    keys::{Scheme, Sign as _},
+    units::Sequence,
+};
+use weft_keys::{Key, Location, Seed};
+
+use crate::{Error, Notes, argument::Argument, key_source};
+
+/// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
+const NETWORKS_MAX: usize = 64;
+
+/// The address of the account that the key `named` signs for, or the default key file.
+pub fn address_of(named: Option<&Path>) -> Result<Address, Error> {
+    let uri = named.map_or_else(default_key_file, |path| Ok(path.to_owned()))?;
+    address_for(&uri, &*key_source::open(&uri)?)
+}
+
+/// The address of the account that `key`, opened from `uri`, signs for.
+pub fn address_for(uri: &Path, key: &Key) -> Result<Address, Error> {
+    let id = key.public_key().id();
+    // Without a folder for its files, no command has rotated an account to the key.
+    let stems = [key_source::stem(uri, key).ok(), Location::of(uri).credential_file()];
+    for stem in stems.iter().flatten() {
+        if let Some(address) = address_beside(stem, id)? {
+            return Ok(address);
+        }
+    }
+    Ok(key.account().unwrap_or(Address::of(id)))
+}
+
+/// Content of `KEYFILE.account`, for a key that is not the first of its account.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Rotated {
+    /// Id of the key: another key may get the same file name later.
+    key: String,
+    /// Address of the account.
+    account: String,
+}
+
+/// The account that has rotated to the key `id`, according to the file beside `path`.
+fn address_beside(path: &Path, id: KeyId) -> Result<Option<Address>, Error> {
+    let file = beside(path, ".account");
+    let unusable = |error: &dyn Display| {
+        Error::usage(format!("{} does not name an account: {error}", file.display()))
+            .next("restore the file from a backup")
+    };
+    let text = match weft_durable::read_text(&file) {
+        Ok(text) => text,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(unusable(&error)),
+    };
+    let Rotated { key, account } = serde_json::from_str(&text).map_err(|error| unusable(&error))?;
+    if key != id.to_string() {
+        return Ok(None);
+    }
+    let read = |kind| Address::parse(&account, kind);
+    let address = read(NetworkKind::Test).or_else(|_| read(NetworkKind::Public));
+    address.map(Some).map_err(|error| unusable(&error))
+}
+
+/// The path of the key file with `ending` appended.
+pub fn beside(key: &Path, ending: &str) -> PathBuf {
+    let mut path = key.as_os_str().to_owned();
+    path.push(ending);
+    path.into()
+}
+
+/// An account with its key, ready to post.
+pub struct Account {
+    key: Arc<Key>,
+    address: Address,
+    /// The path to which the files of the key append their endings.
+    stem: PathBuf,
+    /// `KEYFILE.next`, locked until `unlock` or the drop. `None` if the folder is not writable.
+    counts: Option<File>,
+    notes: Notes,
+}
+
+/// The key file for commands without `--key`.
+pub fn default_key_file() -> Result<PathBuf, Error> {
+    let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let config = set("XDG_CONFIG_HOME").or_else(|| Some(set("HOME")?.join(".config")));
+    let config = config.or_else(|| set("APPDATA").filter(|_| cfg!(windows)));
+    let config = config.ok_or_else(|| {
+        Error::usage("cannot find the default key file: HOME is not set")
+            .next(format!("select a key file with {}", Argument::KEY.with("FILE")))
+    })?;
+    Ok(config.join("weft").join("key"))
+}
+
+/// The key file or URI `named`, or the default key file, which is created if it is missing.
+pub fn named_or_default_key(named: Option<&Path>, notes: Notes) -> Result<PathBuf, Error> {
+    let path = match named {
+        Some(path) => path.to_owned(),
+        None => default_key_file()?,
+    };
+    if named.is_none() && !path.exists() {
+        let seed = Seed::generate(Scheme::MlDsa44)?;
+        seed.store(&path)?;
+        let address = Address::of(seed.key()?.public_key().id()).text(NetworkKind::Test);
+        let path = path.display();
+        notes.note(&format!(
+            "created a key in {path} for your new account {address}; keep the file: a lost \
+             key cannot be restored"
+        ));
+    }
+    Ok(path)
+}
+
+/// The address and the key that [`Account::open`] selects, for a command that posts nothing. It
+/// takes no lock, so another command can post with the key at the same time.
+pub fn open_unlocked(named: Option<&Path>, notes: Notes) -> Result<(Address, Arc<Key>), Error> {
+    let uri = named_or_default_key(named, notes)?;
+    let key = key_source::open(&uri)?;
+    Ok((address_for(&uri, &key)?, key))
+}
+
+impl Account {
+    /// Opens the account of the key file or URI `named`, or of the default key file, which is
+    /// created if it is missing.
+    pub fn open(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
+        let path = named_or_default_key(named, notes)?;
+        let key = key_source::open(&path)?;
+        let (address, stem) = (address_for(&path, &key)?, key_source::stem(&path, &key)?);
+        Ok(Self { key, address, counts: lock_counts(&stem, notes)?, stem, notes })
+    }
+
+    /// The same account with the key in the file `path`, to which the account is to rotate.
+    pub fn successor(&self, path: &Path, notes: Notes) -> Result<Self, Error> {
+        let next = Self::with_next_key(self.address, path, notes)?;
+        if next.key.public_key() == self.key.public_key() {
+            return Err(unfit_key(path, "holds the current key of the account"));
+        }
+        Ok(Self { counts: lock_counts(&next.stem, notes)?, ..next })
+    }
+
+    /// The account at `address` with the key in the file `path`, which is to become its key. The
+    /// result stores no sequence numbers.
+    pub fn with_next_key(address: Address, path: &Path, notes: Notes) -> Result<Self, Error> {
+        let key = key_source::open(path)?;
+        let id = key.public_key().id();
+        if ![Address::of(id), address].contains(&address_for(path, &key)?) {
+            return Err(unfit_key(path, "is the key of another account"));
+        }
+        Ok(Self { stem: key_source::stem(path, &key)?, key, address, counts: None, notes })
+    }
+
+    /// Writes `KEYFILE.account` for the key file `path`, which must hold the key of this account.
+    pub fn keep_address(&self, path: &Path, kind: NetworkKind) -> Result<(), Error> {
+        let id = self.key.public_key().id();
+        if id == self.address.first_key() {
+            return Ok(());
+        }
+        let rotated = Rotated { key: id.to_string(), account: self.address.text(kind) };
+        let text = serde_json::to_string_pretty(&rotated).map_err(Error::failed)?;
+        let file = beside(&key_source::stem(path, &self.key)?, ".account");
+        let written = weft_durable::replace_file(&file, text.as_bytes());
+        let file = file.display();
+        written.map_err(|error| Error::failed(format!("cannot write {file}: {error}")))
+    }
+
+    pub fn key(&self) -> &Key {
+        &self.key
+    }
+
+    /// The key, for tasks that sign later.
+    pub fn signer(&self) -> Arc<Key> {
+        Arc::clone(&self.key)
+    }
+
+    /// The path to which the files of the key append their endings.
+    pub fn stem(&self) -> &Path {
+        &self.stem
+    }
+
+    pub const fn address(&self) -> Address {
+        self.address
+    }
+
+    /// Returns a poster for this account at `node`.
+    pub async fn poster(&mut self, node: NodeClient, attach: Attach) -> Result<Poster, Error> {
+        let key = Arc::clone(&self.key);
+        let poster = Poster::open_for(self.address, node.clone(), key, attach).await?;
+        let counted = self.read_counts().remove(&poster.genesis().to_string());
+        // Older nodes reported such a sequence after a foreign body.
+        let counted = counted.filter(|next| *next < Sequence::LIMIT);
+        // A node that has the key and expects sequence 0 has seen the refusal of the registration.
+        let is_refused = counted.is_some()
+            && poster.next_sequence().await.registers()
+            && node.account(&poster.address()).await?.registered;
+        poster.count_from(Sequence(counted.filter(|_| !is_refused).unwrap_or(0))).await;
+        if poster.next_sequence().await.registers() {
+            self.notes
+                .progress("the first transaction registers the account (once, a few seconds)");
+        }
+        Ok(poster)
+    }
+
+    /// Stores the next sequence number of `poster`, durably.
+    pub async fn remember(&mut self, poster: &Poster) -> Result<(), Error> {
+        self.reserve(poster, 0).await
+    }
+
+    /// Stores the number after the next `count` bodies of `poster`, before any of them is sent. A
+    /// registration keeps its number free until a node accepts it.
+    pub async fn reserve(&mut self, poster: &Poster, count: u64) -> Result<(), Error> {
+        let first = poster.next_sequence().await;
+        let next = if first.registers() { first.0 } else { first.0.saturating_add(count) };
+        let mut counts = self.read_counts();
+        if counts.len() >= NETWORKS_MAX {
+            counts.clear();
+        }
+        let is_new = counts.insert(poster.genesis().to_string(), next) != Some(next);
+        let Some(file) = self.counts.as_mut().filter(|_| is_new) else { return Ok(()) };
+        let text = serde_json::to_string_pretty(&counts).map_err(Error::failed)?;
+        overwrite(file, text).map_err(|error| {
+            Error::failed(format!("cannot store the next sequence number: {error}"))
+        })
+    }
+
+    /// Lets other commands use the key. No body may be signed until [`Self::try_lock`] succeeds.
+    pub fn unlock(&self) -> Result<(), Error> {
+        self.counts.iter().try_for_each(File::unlock).map_err(Error::failed)
+    }
+
+    /// Locks the key if it is free, and skips the sequences that other commands have used.
+    pub async fn try_lock(&mut self, poster: &Poster) -> Result<bool, Error> {
+        if cfg!(windows) {
+            // A cancelled signature leaves the lock, and Windows refuses a second one to its owner.
+            let _ = self.unlock();
+        }
+        match self.counts.iter().try_for_each(File::try_lock) {
+            Err(TryLockError::WouldBlock) => return Ok(false),
+            locked => locked.map_err(Error::failed)?,
+        }
+        let counted = self.read_counts().remove(&poster.genesis().to_string());
+        poster.count_from(Sequence(counted.unwrap_or(0))).await;
+        Ok(true)
+    }
+
+    /// The stored sequence numbers. Empty if the file is unreadable: the node knows most of them.
+    fn read_counts(&mut self) -> BTreeMap<String, u64> {
+        let Some(file) = &mut self.counts else { return BTreeMap::new() };
+        let mut text = String::new();
+        let read = file.rewind().and_then(|()| file.read_to_string(&mut text));
+        read.ok().and_then(|_| serde_json::from_str(&text).ok()).unwrap_or_default()
+    }
+}
+
+/// Replaces JSON by one write. A truncation would lose the numbers in a crash, and a new file would
+/// lose the lock.
+fn overwrite(file: &mut File, text: String) -> io::Result<()> {
+    let old_length = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
+    let mut bytes = text.into_bytes();
+    bytes.resize(bytes.len().max(old_length), b' ');
+    file.rewind()?;
+    file.write_all(&bytes)?;
+    file.sync_data()
+}
+
+fn unfit_key(path: &Path, cause: &str) -> Error {
+    Error::usage(format!("{} {cause}", path.display()))
+        .next("create a key with `weft key new FILE`")
+}
+
+fn lock_counts(key: &Path, notes: Notes) -> Result<Option<File>, Error> {
+    let path = beside(key, ".next");
+    let mut options = OpenOptions::new();
+    let opened = options.read(true).write(true).create(true).truncate(false).open(&path);
+    let Ok(file) = opened else {
+        let key = key.display();
+        notes.note(&format!(
+            "cannot write to the folder of {key}: run one command at a time with this key"
+        ));
+        return Ok(None);
+    };
+    let locked = match file.try_lock() {
+        Ok(()) => Ok(()),
+        Err(TryLockError::WouldBlock) => {
+            notes.note(&format!(
+                "waiting for another command that uses this key. `weft post -` locks its key while \
+                 it runs: select another one with {}",
+                Argument::KEY.with("FILE")
+            ));
+            file.lock()
+        }
+        Err(TryLockError::Error(error)) => Err(error),
+    };
+    let path = path.display();
+    locked.map_err(|error| Error::failed(format!("cannot lock {path}: {error}")))?;
+    Ok(Some(file))
+}
+
+/// Whether a file, a folder or a broken link exists at `path`.
+pub fn is_taken(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn account_file_counts_only_for_its_own_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = |name| dir.path().join(name);
+        let made = |name| {
+            Seed::generate(Scheme::MlDsa44).unwrap().store(&file(name)).unwrap();
+            address_of(Some(&file(name))).unwrap()
+        };
+        let (address, _) = (made("old.key"), made("new.key"));
+        let notes = Notes::NONE;
+        let account = Account::open(Some(&file("old.key")), notes).unwrap();
+        let next = account.successor(&file("new.key"), notes).unwrap();
+        for kind in [NetworkKind::Test, NetworkKind::Public] {
+            next.keep_address(&file("new.key"), kind).unwrap();
+            assert_eq!(address_of(Some(&file("new.key"))).unwrap(), address);
+        }
+        fs::remove_file(file("new.key")).unwrap();
+        let another = made("new.key");
+        let key = Seed::load(&file("new.key")).unwrap().key().unwrap();
+        assert_eq!(another, Address::of(key.public_key().id()));
+    }
+}

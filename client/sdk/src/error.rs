@@ -1,0 +1,220 @@
+//! Errors: a kind, a code for programs, the cause and the next step.
+//!
+//! Invariant: every error that a user can fix states the next step.
+
+use std::fmt::{self, Display};
+
+use weft_client::{
+    DraftError,
+    host::{ClientError, PostError, codes, content::foreign, network::TrustError},
+};
+use weft_keys::{
+    BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
+};
+use weft_registry::RegistryError;
+
+use crate::argument::Argument;
+
+/// The kind of an error. Its number is the exit code of the program `weft`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// A failure on this machine.
+    Failed = 1,
+    /// An argument, a file or a setting is invalid.
+    Usage = 2,
+    /// No node, gateway or seller answered.
+    Unreachable = 3,
+    /// The node or the ledger refused, or the outcome is still open.
+    Refused = 4,
+    /// The stream, transaction, device or offer does not exist.
+    NotFound = 5,
+    /// A proof is invalid.
+    NotProven = 6,
+}
+
+/// The error of each call of this library.
+#[derive(Clone, Debug)]
+pub struct Error {
+    kind: ErrorKind,
+    cause: String,
+    next: Option<String>,
+    code: Option<Box<str>>,
+}
+
+impl Error {
+    /// Creates an error without a next step.
+    pub fn new(kind: ErrorKind, cause: impl Display) -> Self {
+        Self { kind, cause: cause.to_string(), next: None, code: None }
+    }
+
+    /// Creates an error of the kind [`ErrorKind::Failed`].
+    pub fn failed(cause: impl Display) -> Self {
+        Self::new(ErrorKind::Failed, cause)
+    }
+
+    /// Creates an error of the kind [`ErrorKind::Usage`].
+    pub fn usage(cause: impl Display) -> Self {
+        Self::new(ErrorKind::Usage, cause)
+    }
+
+    /// Sets the next step for the user.
+    #[must_use]
+    pub fn next(self, step: impl Display) -> Self {
+        Self { next: Some(step.to_string()), ..self }
+    }
+
+    /// Puts the failed step in front of the cause.
+    #[must_use]
+    pub fn during(self, what: impl Display) -> Self {
+        Self { cause: format!("{what}: {}", self.cause), ..self }
+    }
+
+    /// Sets the code.
+    #[must_use]
+    pub fn with_code(self, code: &str) -> Self {
+        Self { code: Some(code.into()), ..self }
+    }
+
+    /// The kind.
+    pub const fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+
+    /// The code of the node's API or of the ledger's outcome, such as `insufficient`.
+    pub fn code(&self) -> Option<&str> {
+        self.code.as_deref()
+    }
+
+    /// The cause, without the next step.
+    pub fn cause(&self) -> &str {
+        &self.cause
+    }
+
+    /// The next step for the user.
+    pub fn next_step(&self) -> Option<&str> {
+        self.next.as_deref()
+    }
+}
+
+/// Writes the cause and the next step, without control characters.
+impl Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&foreign::lines(&self.cause))?;
+        self.next.iter().try_for_each(|next| write!(f, "; {}", foreign::lines(next)))
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<ClientError> for Error {
+    fn from(error: ClientError) -> Self {
+        let kind = match &error {
+            ClientError::Url { .. } | ClientError::Scheme { .. } => ErrorKind::Usage,
+            ClientError::Draft(DraftError::Key(_)) => ErrorKind::Failed,
+            ClientError::Draft(_) => ErrorKind::Usage,
+            ClientError::Unreachable { .. } | ClientError::NotANode { .. } => {
+                ErrorKind::Unreachable
+            }
+            ClientError::Refused(problem) if problem.status == 404 => ErrorKind::NotFound,
+            ClientError::Refused(_) | ClientError::Late { .. } => ErrorKind::Refused,
+        };
+        let code = match &error {
+            ClientError::Late { .. } => Some("late".into()),
+            _ => error.problem().map(|problem| problem.code.as_str().into()),
+        };
+        let failure = Self { code, ..Self::new(kind, &error) };
+        match (&error, error.next_step()) {
+            // A TLS error has a next step of its own, and no local node has an https address.
+            (ClientError::Unreachable { url, .. }, Some(next)) if url.starts_with("https") => {
+                failure.next(next)
+            }
+            (ClientError::Unreachable { .. }, _) => {
+                let node = Argument::NODES.with("URL");
+                failure.next(format!(
+                    "run `weft dev` for a local network, or select a node with {node}"
+                ))
+            }
+            (ClientError::Refused(problem), _) if problem.code == codes::UNAUTHORIZED => {
+                let token = Argument::TOKEN;
+                failure.next(format!("set WEFT_TOKEN or {token}; `weft token new` creates a token"))
+            }
+            (ClientError::Scheme { .. }, _) => {
+                failure.next("create a key with `weft key new --scheme SCHEME FILE`")
+            }
+            (ClientError::Late { body, .. }, _) => {
+                failure.next(format!("check with `weft get {body}` before you repeat the command"))
+            }
+            (_, Some(next)) => failure.next(next),
+            (_, None) => failure,
+        }
+    }
+}
+
+impl From<PostError> for Error {
+    fn from(error: PostError) -> Self {
+        error.error.into()
+    }
+}
+
+impl From<TrustError> for Error {
+    fn from(error: TrustError) -> Self {
+        match error {
+            TrustError::Client(error) => error.into(),
+            other => Self::new(ErrorKind::NotProven, other),
+        }
+    }
+}
+
+impl From<KeyFileError> for Error {
+    fn from(error: KeyFileError) -> Self {
+        match error {
+            KeyFileError::Unwritable { .. } | KeyFileError::NoRandomness { .. } => {
+                Self::failed(error)
+            }
+            KeyFileError::Unreadable { .. } => {
+                Self::usage(error).next("select a key file, or create one with `weft key new FILE`")
+            }
+            _ => Self::usage(error),
+        }
+    }
+}
+
+impl From<BackendError> for Error {
+    fn from(error: BackendError) -> Self {
+        let kind = match error.fault {
+            Fault::Setup => ErrorKind::Usage,
+            Fault::Unavailable => ErrorKind::Failed,
+            Fault::Refused => ErrorKind::Refused,
+        };
+        Self::new(kind, error.cause).next(error.next)
+    }
+}
+
+impl From<OpenError> for Error {
+    fn from(error: OpenError) -> Self {
+        match error {
+            OpenError::File(error) => error.into(),
+            OpenError::Backend(error) => error.into(),
+            other => Self::usage(other),
+        }
+    }
+}
+
+impl From<GenesisFileError> for Error {
+    fn from(error: GenesisFileError) -> Self {
+        match error {
+            GenesisFileError::Unwritable { .. } => Self::failed(error),
+            _ => Self::usage(error),
+        }
+    }
+}
+
+impl From<RegistryError> for Error {
+    fn from(error: RegistryError) -> Self {
+        match error {
+            RegistryError::Unwritable { .. } => Self::failed(error),
+            _ => Self::usage(error),
+        }
+    }
+}

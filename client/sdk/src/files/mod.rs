@@ -1,0 +1,8 @@
+//! Small files of the user: contexts, labels and trusted committees.
+
+pub mod committee_file;
+pub mod contexts;
+pub mod labels;
+pub mod private_file;
+mod settings_file;
+pub mod text_file;

@@ -1,0 +1,27 @@
+//! Library for applications.
+
+mod error;
+mod notes;
+
+// Parts that the program `weft` shares with this library. They are no released interface.
+#[doc(hidden)]
+pub mod account;
+#[doc(hidden)]
+pub mod argument;
+#[doc(hidden)]
+pub mod clock;
+#[doc(hidden)]
+pub mod files;
+#[doc(hidden)]
+pub mod ids;
+#[doc(hidden)]
+pub mod key_source;
+#[doc(hidden)]
+pub mod network;
+#[doc(hidden)]
+pub mod text;
+
+pub use self::{
+    error::{Error, ErrorKind},
+    notes::{Note, Notes},
+};

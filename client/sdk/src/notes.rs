@@ -1,0 +1,56 @@
+//! Notes: warnings and explanations that arise while a call runs. The library prints nothing.
+
+use std::fmt;
+
+use serde_json::Value;
+
+/// A warning or an explanation that does not end a call.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Note<'a> {
+    /// The text for people. It can contain text of other accounts, with control characters.
+    pub text: &'a str,
+    /// Facts for programs, such as the chunks of a `gap`.
+    pub fields: &'a [(&'a str, Value)],
+    /// Whether the note only explains a usual wait to a person.
+    pub is_progress: bool,
+}
+
+/// The receiver of notes.
+#[derive(Clone, Copy)]
+pub struct Notes(&'static (dyn Fn(Note<'_>) + Sync));
+
+impl Notes {
+    /// Drops all notes. This is the default.
+    pub const NONE: Self = Self(&|_| {});
+
+    /// Passes each note to `receiver`, such as `&|note| eprintln!("{}", note.text)`.
+    pub const fn to(receiver: &'static (dyn Fn(Note<'_>) + Sync)) -> Self {
+        Self(receiver)
+    }
+
+    /// Reports a note.
+    pub fn note(self, text: &str) {
+        self.note_with(text, &[]);
+    }
+
+    pub(crate) fn note_with(self, text: &str, fields: &[(&str, Value)]) {
+        self.0(Note { text, fields, is_progress: false });
+    }
+
+    pub(crate) fn progress(self, text: &str) {
+        self.0(Note { text, fields: &[], is_progress: true });
+    }
+}
+
+impl Default for Notes {
+    fn default() -> Self {
+        Self::NONE
+    }
+}
+
+impl fmt::Debug for Notes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Notes").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,100 @@
+//! Texts for people: amounts, locks, times in UTC, and readings.
+
+use weft_client::host::{
+    content::{Decoded, NamedValue, foreign},
+    locks::LockKind,
+};
+use weft_core::{time::Time, tx::ContentType, units::Amount};
+
+/// An amount with commas between the thousands.
+pub fn grouped(amount: Amount) -> String {
+    match amount.0 {
+        small @ ..1_000 => small.to_string(),
+        large => format!("{},{:03}", grouped(Amount(large / 1_000)), large % 1_000),
+    }
+}
+
+/// The purpose of a lock, and the event that ends the lock.
+pub const fn lock_text(kind: LockKind) -> (&'static str, &'static str) {
+    match kind {
+        LockKind::Device => ("bond of the device", "it is retired"),
+        LockKind::Name => ("bond of the name", "it is revoked"),
+        LockKind::Grant => ("bond of the grant", "it ends"),
+        LockKind::Recovery => ("bond of the recovery policy", "it ends"),
+        LockKind::Offer => ("bond of the offer", "it ends"),
+        LockKind::Channel => ("deposit of the channel", "it is spent or the channel ends"),
+        LockKind::Module => ("bond of the module", "it expires or another account needs it longer"),
+        LockKind::AgreementBond => ("bond of the agreement", "30 days after its end"),
+        LockKind::AgreementDeposit => ("deposit of the agreement", "it is paid or returned"),
+        _ => ("lock", "it ends"),
+    }
+}
+
+/// Lower-case hexadecimal digits.
+pub fn hex(bytes: &[u8]) -> String {
+    data_encoding::HEXLOWER.encode(bytes)
+}
+/// A date with hour and minute, in UTC.
+pub fn minute(time: Time) -> String {
+    let date = date(time.as_millis());
+    format!("{} UTC", date.rsplit_once(':').map_or("", |(minute, _)| minute))
+}
+
+/// Describes the content of a reading, such as `hum=48  temp=21.4 Cel`.
+pub fn values(decoded: &Decoded) -> String {
+    let named = |value: &NamedValue| match decoded.separate_unit(value) {
+        Some(unit) => format!("{}={value} {unit}", value.name),
+        None => format!("{}={value}", value.name),
+    };
+    let text = decoded.text.as_deref().unwrap_or_default().trim();
+    foreign::line(&match (&decoded.data, decoded.values.as_slice()) {
+        _ if decoded.content_type == ContentType::SEALED_BATCH.0 => {
+            "sealed; see `weft market list` or `weft grant read`".to_owned()
+        }
+        (Some(data), _) => format!("0x{data}"),
+        (None, []) => text.to_owned(),
+        (None, [bare]) if bare.to_string().trim() == text => text.to_owned(),
+        (None, _) => decoded.leaves().map(named).collect::<Vec<_>>().join("  "),
+    })
+    .into()
+}
+
+/// Time of day, such as `09:02:03.045`.
+pub fn clock(time_ms: u64) -> String {
+    let day = time_ms % 86_400_000;
+    let (seconds, millis) = (day / 1_000, day % 1_000);
+    let (hour, minute, second) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
+    format!("{hour:02}:{minute:02}:{second:02}.{millis:03}")
+}
+
+/// Date and time of day, such as `2026-11-26 09:02:03.045 UTC`.
+pub fn date(time_ms: u64) -> String {
+    // Howard Hinnant's `civil_from_days`: years begin in March, so the leap day comes last.
+    let days = time_ms / 86_400_000 + 719_468;
+    let (era, day_of_era) = (days / 146_097, days % 146_097);
+    let year = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
+    let from_march = (5 * day_of_year + 2) / 153;
+    let day = day_of_year - (153 * from_march + 2) / 5 + 1;
+    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
+    let year = year + era * 400 + u64::from(month <= 2);
+    format!("{year:04}-{month:02}-{day:02} {} UTC", clock(time_ms))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clock_formats_utc_time_of_day() {
+        assert_eq!(clock(0), "00:00:00.000");
+        assert_eq!(clock(1_794_819_723_045), "09:02:03.045");
+    }
+
+    #[test]
+    fn date_matches_the_gregorian_calendar() {
+        assert_eq!(date(0), "1970-01-01 00:00:00.000 UTC");
+        assert_eq!(date(951_782_400_000), "2000-02-29 00:00:00.000 UTC");
+        assert_eq!(date(1_794_819_723_045), "2026-11-16 09:02:03.045 UTC");
+    }
+}
