@@ -8,9 +8,12 @@ use std::{
 use weft_client::host::{Attach, NodeClient, Poster};
 use weft_core::keys::HostKey;
 use weft_keys::Key;
-use weft_sdk::account::{self, address_of, named_or_default_key};
+use weft_sdk::{
+    account::{self, address_of, named_or_default_key},
+    devices::resolver,
+};
 
-use crate::{devices::resolver, failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output};
 
 /// Arguments that select an account.
 #[derive(Clone, Debug, clap::Args)]
@@ -34,7 +37,7 @@ impl AccountArgs {
     /// The address in the form of the network of `node`.
     pub(crate) async fn address(&self, node: &NodeClient) -> Result<String, Failure> {
         match &self.address {
-            Some(address) => resolver::account(node, address, self.key.as_deref()).await,
+            Some(address) => Ok(resolver::account(node, address, self.key.as_deref()).await?),
             None => Ok(address_of(self.key.as_deref())?.text(node.tips().await?.kind)),
         }
     }

@@ -3,7 +3,7 @@
 //! Invariant: the arguments of a command are defined in the module of that command.
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use weft_sdk::files::contexts;
+use weft_sdk::{devices::names::nearby_registry, files::contexts};
 
 use crate::{
     commands::{
@@ -12,7 +12,6 @@ use crate::{
         key, label, market, network, node, org, peer, post, proof, read, recovery, restore, rotate,
         send, sql, status, streams, tail, token, trace, verify,
     },
-    devices::names::nearby_registry,
     failure::EXIT_CODES,
     help,
 };

@@ -36,7 +36,6 @@ mod private;
 pub mod program;
 mod query;
 mod service;
-mod session;
 pub mod signals;
 pub mod target;
 pub mod time;

@@ -12,7 +12,7 @@ use std::{
 };
 
 use clap::Parser;
-use weft_sdk::{argument::Argument, key_source};
+use weft_sdk::{argument, key_source};
 
 use crate::{failure::Failure, output::Output};
 
@@ -51,7 +51,7 @@ pub(crate) fn run_on_threads<A>(
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
-    Argument::use_flags();
+    argument::use_flags();
     let is_json = is_json(&args);
     match block_on(threads(&args), command(args, Output::new(is_json))) {
         Ok(()) => ExitCode::SUCCESS,

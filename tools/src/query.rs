@@ -14,10 +14,9 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, tx::StreamName};
-use weft_sdk::files::labels::labelled;
+use weft_sdk::{devices::resolver, files::labels::labelled};
 
 use crate::{
-    devices::resolver,
     failure::{Exit, Failure},
     output::Output,
     private::page::PrivateArgs,

@@ -32,7 +32,7 @@ use weft_core::{
 };
 use weft_keys::{Key, Location, Seed};
 
-use crate::{Error, Notes, argument::Argument, key_source};
+use crate::{Error, Notes, argument::KEY, key_source};
 
 /// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
 const NETWORKS_MAX: usize = 64;
@@ -112,7 +112,7 @@ pub fn default_key_file() -> Result<PathBuf, Error> {
     let config = config.or_else(|| set("APPDATA").filter(|_| cfg!(windows)));
     let config = config.ok_or_else(|| {
         Error::usage("cannot find the default key file: HOME is not set")
-            .next(format!("select a key file with {}", Argument::KEY.with("FILE")))
+            .next(format!("select a key file with {KEY:#}"))
     })?;
     Ok(config.join("weft").join("key"))
 }
@@ -308,8 +308,7 @@ fn lock_counts(key: &Path, notes: Notes) -> Result<Option<File>, Error> {
         Err(TryLockError::WouldBlock) => {
             notes.note(&format!(
                 "waiting for another command that uses this key. `weft post -` locks its key while \
-                 it runs: select another one with {}",
-                Argument::KEY.with("FILE")
+                 it runs: select another one with {KEY:#}"
             ));
             file.lock()
         }

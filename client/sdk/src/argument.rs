@@ -8,49 +8,52 @@ use std::{
 static ARE_FLAGS: AtomicBool = AtomicBool::new(false);
 
 /// An argument that the user can change. Rust and Python have the same names for their parameters.
+///
+/// The format `{:#}` adds the value to a flag, as in `--key FILE`.
 #[derive(Clone, Copy, Debug)]
 pub struct Argument {
     parameter: &'static str,
+    /// The flag, and after a space its value.
     flag: &'static str,
 }
 
+pub const ALL_ISSUERS: Argument = Argument::new("issuer=\"all\"", "--all-issuers");
+pub const AT: Argument = Argument::new("at", "--at TIME");
+pub const CONTENT_TYPE: Argument = Argument::new("content_type", "--content-type raw");
+pub const DIRECTORY: Argument = Argument::new("directory", "--dir DIR");
+pub const EXPOSURE: Argument = Argument::new("exposure", "--exposure AMOUNT");
+pub const FIRST_CHUNK: Argument = Argument::new("first_chunk", "--from CHUNK");
+pub const GATEWAY: Argument = Argument::new("gateway", "--gateway ID@HOST:PORT");
+pub const GRANT: Argument = Argument::new("grant", "--grant ID");
+pub const ISSUER: Argument = Argument::new("issuer", "--issuer ADDRESS");
+pub const KEY: Argument = Argument::new("key", "--key FILE");
+pub const LISTEN: Argument = Argument::new("listen", "--listen HOST:PORT");
+pub const MAX_SPEND: Argument = Argument::new("max_spend", "--max AMOUNT");
+pub const NODES: Argument = Argument::new("nodes", "--node URL");
+pub const PATTERN: Argument = Argument::new("pattern", "--pattern");
+pub const SHARE: Argument = Argument::new("share", "--share SHARE");
+pub const SINCE: Argument = Argument::new("since", "--since TIME");
+pub const TIME: Argument = Argument::new("time", "--time TIME");
+pub const TOKEN: Argument = Argument::new("token", "--token TOKEN");
+pub const UNTIL: Argument = Argument::new("until", "--until TIME");
+
+/// Lets all texts of this process name flags. A command line calls this at its start.
+pub fn use_flags() {
+    ARE_FLAGS.store(true, Ordering::Relaxed);
+}
+
 impl Argument {
-    pub const ALL_ISSUERS: Self = Self::new("issuer=\"all\"", "--all-issuers");
-    pub const AT: Self = Self::new("at", "--at");
-    pub const CONTENT_TYPE: Self = Self::new("content_type", "--content-type");
-    pub const DIRECTORY: Self = Self::new("directory", "--dir");
-    pub const FIRST_CHUNK: Self = Self::new("first_chunk", "--from");
-    pub const ISSUER: Self = Self::new("issuer", "--issuer");
-    pub const KEY: Self = Self::new("key", "--key");
-    pub const MAX_SPEND: Self = Self::new("max_spend", "--max");
-    pub const NODES: Self = Self::new("nodes", "--node");
-    pub const SHARE: Self = Self::new("share", "--share");
-    pub const SINCE: Self = Self::new("since", "--since");
-    pub const TIME: Self = Self::new("time", "--time");
-    pub const TOKEN: Self = Self::new("token", "--token");
-    pub const UNTIL: Self = Self::new("until", "--until");
-
-    pub const fn new(parameter: &'static str, flag: &'static str) -> Self {
+    const fn new(parameter: &'static str, flag: &'static str) -> Self {
         Self { parameter, flag }
-    }
-
-    /// Lets all texts of this process name flags. A command line calls this at its start.
-    pub fn use_flags() {
-        ARE_FLAGS.store(true, Ordering::Relaxed);
-    }
-
-    /// The argument with a value: `--key FILE`. A parameter has its type in place of `value`.
-    pub fn with(self, value: impl fmt::Display) -> String {
-        if ARE_FLAGS.load(Ordering::Relaxed) { format!("{self} {value}") } else { self.to_string() }
     }
 }
 
 impl fmt::Display for Argument {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if ARE_FLAGS.load(Ordering::Relaxed) {
-            f.write_str(self.flag)
-        } else {
-            write!(f, "`{}`", self.parameter)
+        match (ARE_FLAGS.load(Ordering::Relaxed), self.flag.split_once(' ')) {
+            (false, _) => write!(f, "`{}`", self.parameter),
+            (true, Some((flag, _))) if !f.alternate() => f.write_str(flag),
+            (true, _) => f.write_str(self.flag),
         }
     }
 }

@@ -13,7 +13,7 @@ use weft_keys::{
 };
 use weft_registry::RegistryError;
 
-use crate::argument::Argument;
+use crate::argument::{NODES, TOKEN};
 
 /// The kind of an error. Its number is the exit code of the program `weft`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,15 +129,11 @@ impl From<ClientError> for Error {
             (ClientError::Unreachable { url, .. }, Some(next)) if url.starts_with("https") => {
                 failure.next(next)
             }
-            (ClientError::Unreachable { .. }, _) => {
-                let node = Argument::NODES.with("URL");
-                failure.next(format!(
-                    "run `weft dev` for a local network, or select a node with {node}"
-                ))
-            }
+            (ClientError::Unreachable { .. }, _) => failure.next(format!(
+                "run `weft dev` for a local network, or select a node with {NODES:#}"
+            )),
             (ClientError::Refused(problem), _) if problem.code == codes::UNAUTHORIZED => {
-                let token = Argument::TOKEN;
-                failure.next(format!("set WEFT_TOKEN or {token}; `weft token new` creates a token"))
+                failure.next(format!("set WEFT_TOKEN or {TOKEN}; `weft token new` creates a token"))
             }
             (ClientError::Scheme { .. }, _) => {
                 failure.next("create a key with `weft key new --scheme SCHEME FILE`")

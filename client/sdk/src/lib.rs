@@ -11,6 +11,8 @@ pub mod argument;
 #[doc(hidden)]
 pub mod clock;
 #[doc(hidden)]
+pub mod devices;
+#[doc(hidden)]
 pub mod files;
 #[doc(hidden)]
 pub mod ids;
@@ -18,6 +20,8 @@ pub mod ids;
 pub mod key_source;
 #[doc(hidden)]
 pub mod network;
+#[doc(hidden)]
+pub mod session;
 #[doc(hidden)]
 pub mod text;
 

@@ -6,8 +6,9 @@ use weft_core::{
     device::Device,
 };
 use weft_gateway::{derived::DerivedStream, device::DeviceName};
+use weft_sdk::devices::Ledger;
 
-use crate::{devices::Ledger, failure::Failure};
+use crate::failure::Failure;
 
 /// A device whose readings a gateway signs.
 pub(crate) struct GatewaySensor {

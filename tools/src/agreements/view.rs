@@ -10,6 +10,7 @@ use weft_core::{
 };
 use weft_gateway::derived::DerivedStream;
 use weft_sdk::{
+    devices::Ledger,
     files::labels::labelled,
     text::{grouped, minute},
 };
@@ -19,7 +20,7 @@ use super::{
     rules::{Rules, clean},
     source::GatewaySensor,
 };
-use crate::{devices::Ledger, failure::Failure};
+use crate::failure::Failure;
 
 /// An agreement with the texts of its module.
 pub(crate) struct Overview<'a> {

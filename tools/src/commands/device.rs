@@ -27,7 +27,7 @@ use clap::Subcommand;
 use weft_gateway::device::DeviceName;
 
 use crate::{
-    devices::{input, names::RegistryArgs},
+    devices::{RegistryArgs, input},
     failure::Failure,
     output::Output,
 };

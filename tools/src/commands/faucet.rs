@@ -9,14 +9,13 @@ use std::{
     time::Duration,
 };
 
-use weft_sdk::account::Account;
+use weft_sdk::{account::Account, session::payment::Payment};
 
 use crate::{
     account::AccountArgs,
     args::parse_amount,
     failure::{Exit, Failure},
     output::Output,
-    session::payment::Payment,
     target::Target,
     time::now_ms,
 };
@@ -80,9 +79,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             .next(format!("retry in {seconds} s, or use `weft send` with another account")));
     }
     let payment = Payment { to: &address, amount: args.amount, reference: "faucet" };
-    let (value, text) = payment.pay(&mut account, node, true).await?;
+    let paid = payment.pay(&mut account, node, true).await?;
     payments.record(&address, now)?;
-    output.show(&value, || text)
+    output.paid(&payment, &paid)
 }
 
 /// Payments of the last minute: time by address.

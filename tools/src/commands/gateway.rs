@@ -16,9 +16,9 @@ use std::{
 use serde_json::json;
 use weft_gateway::{Addresses, Config, GatewayFiles, config::SealMode};
 use weft_node::config::LogConfig;
+use weft_sdk::devices::private::ensure_endpoint;
 
 use crate::{
-    devices::private::ensure_endpoint,
     failure::Failure,
     output::Output,
     program,

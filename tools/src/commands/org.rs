@@ -14,12 +14,13 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
+use weft_sdk::devices::{Ledger, PAGE, parse_expiry, parse_scope, try_for_each};
 
 use crate::{
     devices::{
-        Ledger, PAGE, SignerArgs,
+        SignerArgs,
         address_list::{AddressList, find_proof},
-        for_each, parse_expiry, parse_scope, revoke, view,
+        revoke, view,
     },
     failure::{Exit, Failure},
     output::Output,
@@ -99,20 +100,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let applied = session.apply(Payload::GrantIssuance(Box::new(issuance))).await?;
             let member = member.address.text(session.ledger.kind);
             let fields = [("member", member), ("grant", applied.body.to_string())];
-            applied.show("added", &text, &fields)
+            output.applied(&applied, "added", &text, &fields)
         }
         Action::AddSet { file, out, terms, signer } => {
             let mut session = signer.open(None, output).await?;
             session.ledger.require("privacy sets", PROTOCOL_RECOVERY)?;
             let (file, out, actions) = (&file, &out, Actions::MEMBER);
             let set = AddressList { file, out, actions, scope: terms.role, expiry: terms.until };
-            set.publish("privacy set", &mut session).await
+            set.publish("privacy set", &mut session, output).await
         }
         Action::Join { proof, signer } => join(&proof, &signer, output).await,
         Action::List { organisation, signer } => {
             let ledger = signer.read(None, output).await?;
             let named = organisation.map(|text| ledger.address(&text));
-            list(&ledger, named.unwrap_or_else(|| signer.address())?).await
+            list(&ledger, named.transpose()?.map_or_else(|| signer.address(), Ok)?, output).await
         }
         Action::Remove { address, signer } => remove(&address, &signer, output).await,
     }
@@ -140,13 +141,13 @@ async fn join(file: &Path, signer: &SignerArgs, output: Output) -> Result<(), Fa
     let applied = session.apply(Payload::GrantIssuance(Box::new(GrantIssuance::Join(proof))));
     let applied = applied.await?;
     let fields = [("organisation", organisation), ("grant", applied.body.to_string())];
-    applied.show("joined", &text, &fields)
+    output.applied(&applied, "joined", &text, &fields)
 }
 
-async fn list(ledger: &Ledger, organisation: Address) -> Result<(), Failure> {
+async fn list(ledger: &Ledger, organisation: Address, output: Output) -> Result<(), Failure> {
     let (address, mut count) = (&organisation.text(ledger.kind), 0);
     let fetch = async |after: Option<&str>| ledger.node.grants_by(address, after, PAGE).await;
-    for_each(fetch, |info| {
+    try_for_each::<_, Failure>(fetch, |info| {
         let grant @ Grant { id, rights, expiry, .. } = info.decoded();
         let Some(member) = grant.member().filter(|_| !info.void) else { return Ok(()) };
         let member = member.address;
@@ -157,11 +158,11 @@ async fn list(ledger: &Ledger, organisation: Address) -> Result<(), Failure> {
         });
         let line =
             || format!("{}  {}  {}", ledger.named(&member), rights.scope, view::until(*expiry));
-        ledger.output.show(&value, line)
+        output.show(&value, line)
     })
     .await?;
     if count == 0 {
-        ledger.output.note(&format!("{address} has no members; add one with `weft org add`"));
+        ledger.notes.note(&format!("{address} has no members; add one with `weft org add`"));
     }
     Ok(())
 }
@@ -172,7 +173,7 @@ async fn remove(address: &str, signer: &SignerArgs, output: Output) -> Result<()
     let (leaving, mut grants) = (ledger.account(address).await?, BTreeSet::new());
     let address = &leaving.text(ledger.kind);
     let fetch = async |after: Option<&str>| ledger.node.grants_to(address, after, PAGE).await;
-    for_each(fetch, |info| {
+    try_for_each::<_, Failure>(fetch, |info| {
         let grant = info.decoded();
         grants.extend(grant.member().filter(|_| grant.giver == organisation).map(|_| grant.id));
         Ok(())
@@ -182,5 +183,5 @@ async fn remove(address: &str, signer: &SignerArgs, output: Output) -> Result<()
         let cause = format!("{address} is not a member of {}", ledger.named(&organisation));
         return Err(Failure::new(Exit::NotFound, cause).next("check --key and `weft org list`"));
     }
-    revoke(&mut session, grants).await
+    revoke(&mut session, grants, output).await
 }

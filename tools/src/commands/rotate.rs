@@ -8,15 +8,12 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_client::host::Attach;
 use weft_core::{keys::Sign as _, time::Time};
-use weft_sdk::account::Account;
-
-use crate::{
-    failure::Failure,
-    output::Output,
+use weft_sdk::{
+    account::Account,
     session::{Pending, key_check::must_be_unused, last_commit},
-    target::Target,
-    time::now_ms,
 };
+
+use crate::{failure::Failure, output::Output, target::Target, time::now_ms};
 
 /// Last paragraph of `weft rotate --help`.
 const AFTER_HELP: &str = "\

@@ -5,12 +5,9 @@
 
 use std::path::PathBuf;
 
-use weft_sdk::account::Account;
+use weft_sdk::{account::Account, devices::resolver, session::payment::Payment};
 
-use crate::{
-    args::parse_amount, devices::resolver, failure::Failure, output::Output,
-    session::payment::Payment, target::Target,
-};
+use crate::{args::parse_amount, failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -45,6 +42,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut account = Account::open(args.key.as_deref(), output.notes())?;
     let payment = Payment { to: &to, amount: args.amount, reference: &args.reference };
     let waits = args.wait == Wait::Committed;
-    let (value, text) = payment.pay(&mut account, node, waits).await?;
-    output.show(&value, || text)
+    let paid = payment.pay(&mut account, node, waits).await?;
+    if waits {
+        output.paid(&payment, &paid)
+    } else {
+        output.show(&paid.value, || paid.id.to_string())
+    }
 }

@@ -8,11 +8,12 @@ use weft_market::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_node::config::FixedPeer;
 use weft_sdk::{
     account::{address_of, default_key_file},
+    devices::Resolver,
     files::{contexts, text_file},
     ids::{IdKind, ShortId},
 };
 
-use crate::{args::resolve_endpoint, devices::Resolver, failure::Failure, target::Target};
+use crate::{args::resolve_endpoint, failure::Failure, target::Target};
 
 /// Arguments for a store or a target.
 #[derive(Debug, clap::Args)]

@@ -13,10 +13,9 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
-use weft_sdk::{files::text_file, text::hex};
+use weft_sdk::{devices::Session, files::text_file, text::hex};
 
-use super::Session;
-use crate::{failure::Failure, import::text::lines};
+use crate::{failure::Failure, import::text::lines, output::Output};
 
 /// A Grant to all addresses of a file.
 pub(crate) struct AddressList<'a> {
@@ -31,7 +30,12 @@ pub(crate) struct AddressList<'a> {
 
 impl AddressList<'_> {
     /// Writes the proofs, posts the Grant and prints the result. `name` says what the list is.
-    pub(crate) async fn publish(self, name: &str, session: &mut Session) -> Result<(), Failure> {
+    pub(crate) async fn publish(
+        self,
+        name: &str,
+        session: &mut Session,
+        output: Output,
+    ) -> Result<(), Failure> {
         let Self { file, out, actions, scope, expiry } = self;
         let kind = session.ledger.kind;
         let entries = read_entries(file, kind)?;
@@ -53,7 +57,7 @@ impl AddressList<'_> {
         let applied = applied
             .map_err(|failure| failure.during(format!("{name} with the proofs in {out}")))?;
         let text = format!("{grant}, a {name} of {count} {scope}, proofs in {out}");
-        applied.show("published", &text, &[("grant", grant.to_string()), ("file", out)])
+        output.applied(&applied, "published", &text, &[("grant", grant.to_string()), ("file", out)])
     }
 }
 

@@ -1,13 +1,12 @@
-//! Private devices: changes `private.toml` beside the registry.
-//!
-//! Invariant: the file names a device before the registry has its token.
+//! Arguments that make a device private.
 
 use std::{net::SocketAddr, path::Path};
 
 use weft_gateway::{
     PrivateDevices,
-    device::{DeviceName, Registrar, Token, TokenHash},
+    device::{DeviceName, Registrar},
 };
+use weft_sdk::devices::private::no_randomness;
 
 use crate::failure::Failure;
 
@@ -21,14 +20,6 @@ pub(crate) struct Args {
     /// unchanged, at first 127.0.0.1:4884]
     #[arg(long, value_name = "ADDRESS:PORT", requires = "private", value_parser = parse_listen)]
     listen: Option<SocketAddr>,
-}
-
-/// A new token, with the values that depend on whether its device is private.
-pub(crate) struct Credential {
-    pub(crate) token: Token,
-    pub(crate) hash: TokenHash,
-    /// For a private device: the endpoint for readers, as `ID@ADDRESS:PORT`.
-    pub(crate) endpoint: Option<String>,
 }
 
 fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
@@ -53,37 +44,4 @@ impl Args {
         private.devices.insert(name.clone());
         registrar.store_private(&private).map_err(Failure::failed)
     }
-}
-
-/// Returns the endpoint for readers as `ID@ADDRESS:PORT`, and creates the file if it is missing.
-pub(crate) fn ensure_endpoint(registry: &Path) -> Result<String, Failure> {
-    if let Some(private) = PrivateDevices::load(registry)? {
-        return endpoint_text(&private);
-    }
-    let registrar = Registrar::open(registry)?;
-    let private = PrivateDevices::load(registry)?.or_else(PrivateDevices::generate);
-    let private = private.ok_or_else(no_randomness)?;
-    registrar.store_private(&private).map_err(Failure::failed)?;
-    endpoint_text(&private)
-}
-
-fn endpoint_text(private: &PrivateDevices) -> Result<String, Failure> {
-    let endpoint = private.endpoint()?;
-    Ok(format!("{}@{}", endpoint.id, endpoint.address))
-}
-
-impl Credential {
-    pub(crate) fn generate(registry: &Path, name: &DeviceName) -> Result<Self, Failure> {
-        let token = Token::generate().ok_or_else(no_randomness)?;
-        let private = PrivateDevices::load(registry)?.filter(|file| file.devices.contains(name));
-        let Some(private) = private else {
-            return Ok(Self { hash: token.hash(), token, endpoint: None });
-        };
-        let endpoint = Some(endpoint_text(&private)?);
-        Ok(Self { hash: PrivateDevices::token_hash(&token), token, endpoint })
-    }
-}
-
-fn no_randomness() -> Failure {
-    Failure::failed("cannot get random bytes from the system")
 }

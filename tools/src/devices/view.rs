@@ -9,10 +9,9 @@ use weft_core::{
     device::{Device, DeviceState, Grant, GrantState, Receiver},
     time::Time,
 };
-use weft_sdk::text::minute;
+use weft_sdk::{devices::Ledger, text::minute};
 
-use super::Ledger;
-use crate::failure::Failure;
+use crate::{failure::Failure, output::Output};
 
 /// The end of a Grant.
 pub(crate) fn until(expiry: Option<Time>) -> String {
@@ -27,70 +26,68 @@ pub(crate) fn state(device: &Device) -> String {
     }
 }
 
-impl Ledger {
-    /// The fields of a device at the ledger time `now`, with the names of the node API.
-    pub(crate) fn device_value(&self, device: &Device, now: Time) -> Value {
-        let mut fields = DeviceView::brief(device, self.kind, now);
-        fields.insert("name".to_owned(), json!(self.names.name(&device.id.text(self.kind))));
-        fields.into()
-    }
+/// The fields of a device at the ledger time `now`, with the names of the node API.
+pub(crate) fn device_value(ledger: &Ledger, device: &Device, now: Time) -> Value {
+    let mut fields = DeviceView::brief(device, ledger.kind, now);
+    fields.insert("name".to_owned(), json!(ledger.names.name(&device.id.text(ledger.kind))));
+    fields.into()
+}
 
-    /// One line per field of a device at the ledger time `now`.
-    pub(crate) fn device_text(&self, device: &Device, now: Time) -> String {
-        let made = device.origin.as_ref().map_or("not proved".to_owned(), |origin| {
-            let (manufacturer, made) = (self.named(&origin.manufacturer), minute(origin.made));
-            format!("{}, batch of {made} by {manufacturer}", origin.model)
-        });
-        let sale = device.open_sale(now).map_or("not for sale".to_owned(), |sale| {
-            let buyer = sale.buyer.map_or("anyone".to_owned(), |buyer| self.named(&buyer));
-            format!("for {} to {buyer}, {}", sale.price, until(Some(sale.expiry)))
-        });
-        format!(
-            "device     {}\nstate      {}\nowner      {}\ngeneration {}, since {}\nkey        {}\n\
+/// One line per field of a device at the ledger time `now`.
+pub(crate) fn device_text(ledger: &Ledger, device: &Device, now: Time) -> String {
+    let made = device.origin.as_ref().map_or("not proved".to_owned(), |origin| {
+        let (manufacturer, made) = (ledger.named(&origin.manufacturer), minute(origin.made));
+        format!("{}, batch of {made} by {manufacturer}", origin.model)
+    });
+    let sale = device.open_sale(now).map_or("not for sale".to_owned(), |sale| {
+        let buyer = sale.buyer.map_or("anyone".to_owned(), |buyer| ledger.named(&buyer));
+        format!("for {} to {buyer}, {}", sale.price, until(Some(sale.expiry)))
+    });
+    format!(
+        "device     {}\nstate      {}\nowner      {}\ngeneration {}, since {}\nkey        {}\n\
              model      {made}\nsale       {sale}\nbond       {}, returned at retirement",
-            self.named(&device.id),
-            state(device),
-            self.named(&device.owner),
-            device.generation,
-            minute(device.since),
-            device.key.map_or("none".to_owned(), |key| key.to_string()),
-            device.bond,
-        )
-    }
+        ledger.named(&device.id),
+        state(device),
+        ledger.named(&device.owner),
+        device.generation,
+        minute(device.since),
+        device.key.map_or("none".to_owned(), |key| key.to_string()),
+        device.bond,
+    )
+}
 
-    /// Prints a Grant or request.
-    pub(crate) fn show_grant(&self, info: &GrantInfo) -> Result<(), Failure> {
-        let grant @ Grant { id, giver, rights, expiry, .. } = info.decoded();
-        let state = match grant.state {
-            GrantState::Given => "given",
-            GrantState::Requested => "requested",
-            GrantState::Approved => "approved",
+/// Prints a Grant or request.
+pub(crate) fn show_grant(ledger: &Ledger, info: &GrantInfo, output: Output) -> Result<(), Failure> {
+    let grant @ Grant { id, giver, rights, expiry, .. } = info.decoded();
+    let state = match grant.state {
+        GrantState::Given => "given",
+        GrantState::Requested => "requested",
+        GrantState::Approved => "approved",
+    };
+    let value = GrantView::brief(grant, ledger.kind, info.void);
+    output.show(&value, || {
+        let receiver = match rights.receiver {
+            Receiver::Account(account) => ledger.named(&account.address),
+            Receiver::Batch { count, .. } if rights.is_privacy_set() => {
+                format!("a privacy set of {count}")
+            }
+            Receiver::Batch { count, .. } => format!("a batch of {count}"),
+            _ => "anyone".to_owned(),
         };
-        let value = GrantView::brief(grant, self.kind, info.void);
-        self.output.show(&value, || {
-            let receiver = match rights.receiver {
-                Receiver::Account(account) => self.named(&account.address),
-                Receiver::Batch { count, .. } if rights.is_privacy_set() => {
-                    format!("a privacy set of {count}")
-                }
-                Receiver::Batch { count, .. } => format!("a batch of {count}"),
-                _ => "anyone".to_owned(),
-            };
-            let device = match (rights.device, rights.actions) {
-                (Some(device), _) => format!("\n  on       {}", self.named(&device.address)),
-                (None, actions) if !actions.are_on_devices() => String::new(),
-                (None, _) => "\n  on       all devices of the owner".to_owned(),
-            };
-            let allowed = format!("{} {}", rights.actions, rights.scope);
-            format!(
-                "{:<10} {id}\n  allows   {}, for {}, {}{device}\n  from     {}\n  \
+        let device = match (rights.device, rights.actions) {
+            (Some(device), _) => format!("\n  on       {}", ledger.named(&device.address)),
+            (None, actions) if !actions.are_on_devices() => String::new(),
+            (None, _) => "\n  on       all devices of the owner".to_owned(),
+        };
+        let allowed = format!("{} {}", rights.actions, rights.scope);
+        format!(
+            "{:<10} {id}\n  allows   {}, for {}, {}{device}\n  from     {}\n  \
                  to       {receiver}",
-                if info.void { "void" } else { state },
-                allowed.trim_end(),
-                rights.purpose,
-                until(*expiry),
-                self.named(giver),
-            )
-        })
-    }
+            if info.void { "void" } else { state },
+            allowed.trim_end(),
+            rights.purpose,
+            until(*expiry),
+            ledger.named(giver),
+        )
+    })
 }

@@ -15,6 +15,7 @@ use weft_client::host::{
     content::{Decoded, decode},
     market::{Budget, PurchasedReading},
 };
+use weft_sdk::devices::{PAGE, for_each};
 
 use super::{
     caller::{Caller, NOTES},
@@ -22,7 +23,6 @@ use super::{
 };
 use crate::{
     args::parse_amount,
-    devices::{PAGE, for_each},
     failure::Failure,
     market::{
         DIRECTORY_LOCKED, SPENDING_LIMIT,

@@ -12,6 +12,10 @@ use weft_core::{keys::Sign as _, tx::StreamName};
 use weft_sdk::{
     account::Account,
     clock::{CorrectedClock, clock_correction},
+    session::{
+        key_check::require_in_force,
+        sender::{Link, Member, Sender},
+    },
 };
 
 use super::{
@@ -21,10 +25,6 @@ use super::{
 use crate::{
     failure::Failure,
     import::{destination::Destination, entry::Item, parse_content_type},
-    session::{
-        key_check::require_in_force,
-        sender::{Link, Member, Sender},
-    },
     time::now_ms,
 };
 
@@ -85,7 +85,7 @@ impl Client {
         sender.link = state.link.take();
         let posted = sender.post_next(&mut account, &members).await;
         state.link = sender.link;
-        posted.and(Ok(account.remember(&poster).await?))
+        Ok(posted.and(Ok(account.remember(&poster).await?))?)
     }
 }
 

@@ -5,10 +5,14 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::Value;
 use weft_core::keys::{Scheme, Sign as _};
-use weft_sdk::account::{Account, open_unlocked};
+use weft_sdk::{
+    account::{Account, open_unlocked},
+    devices::resolver,
+    session::payment::Payment,
+};
 
 use super::{caller::NOTES, client::Client};
-use crate::{args::parse_amount, devices::resolver, failure::Failure, session::payment::Payment};
+use crate::{args::parse_amount, failure::Failure};
 
 #[derive(Deserialize)]
 pub(super) struct Transfer {
@@ -46,6 +50,9 @@ impl Client {
         let to = &resolver::account(&self.node, to, self.key.as_deref()).await?;
         let _turn = self.posts.lock().await;
         let mut account = Account::open(self.key.as_deref(), NOTES.notes())?;
-        Ok(Payment { to, amount, reference }.pay(&mut account, self.node.clone(), true).await?.0)
+        Ok(Payment { to, amount, reference }
+            .pay(&mut account, self.node.clone(), true)
+            .await?
+            .value)
     }
 }

@@ -15,6 +15,7 @@ use weft_core::{
 use weft_sdk::{
     account::{Account, address_of},
     key_source,
+    session::Pending,
     text::date,
 };
 
@@ -22,7 +23,6 @@ use super::effect::{governor, list};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    session::Pending,
 };
 
 /// The key file of a governor.

@@ -15,14 +15,10 @@ use weft_market::store::{FjallStore, SellerRecords, StoreError};
 use weft_sdk::{
     account::{Account, is_taken},
     ids::{IdKind, ShortId},
+    session::{funds::Funds, shared_key::SharedKey},
 };
 
-use crate::{
-    failure::Failure,
-    output::Output,
-    session::{funds::Funds, shared_key::SharedKey},
-    target::Target,
-};
+use crate::{failure::Failure, output::Output, target::Target};
 
 /// Arguments for node, account and directory.
 #[derive(Clone, Debug, clap::Args)]
@@ -52,8 +48,8 @@ impl ContextArgs {
         let node = self.target.client()?;
         let mut account = Account::open(self.key.as_deref(), output.notes())?;
         let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
-        let (key, funds) = (account.signer(), Funds::new(&node, account.address(), output));
-        let lock = Arc::new(SharedKey::new(account, poster.clone(), funds, output));
+        let (key, funds) = (account.signer(), Funds::new(&node, account.address(), output.notes()));
+        let lock = Arc::new(SharedKey::new(account, poster.clone(), funds, output.notes()));
         let ledger = Arc::new(HttpLedger::open(node.clone(), poster).await?.guarded(lock.clone()));
         Ok(AccountContext { key, lock, node, ledger })
     }

@@ -1,5 +1,6 @@
 //! Texts that several commands print.
 
+mod applied;
 pub(crate) mod describe;
 pub(crate) mod retention;
 pub(crate) mod trace;

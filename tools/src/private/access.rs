@@ -20,6 +20,7 @@ use weft_market::access::{AccessClientError, ChunkQuery, Query, Request};
 use weft_node::config::FixedPeer;
 use weft_sdk::{
     account::{address_of, open_unlocked},
+    devices::{PAGE, Resolver, for_each, names::DeviceNames},
     ids::{IdKind, ShortId},
 };
 
@@ -29,7 +30,6 @@ use super::{
     share::{SavedShare, Share},
 };
 use crate::{
-    devices::{PAGE, Resolver, for_each, names::DeviceNames},
     failure::{Exit, Failure},
     output::Output,
 };

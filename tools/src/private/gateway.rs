@@ -18,11 +18,11 @@ use weft_market::{
     drive::LedgerError,
 };
 use weft_node::config::FixedPeer;
-use weft_sdk::{account::open_unlocked, files::committee_file};
+use weft_sdk::{account::open_unlocked, devices::Ledger, files::committee_file};
 
 use crate::{
     args::resolve_endpoint,
-    devices::{Ledger, SignerArgs},
+    devices::SignerArgs,
     failure::{Exit, Failure},
 };
 
@@ -59,7 +59,7 @@ impl GatewayArgs {
     ) -> Result<RemoteGateway, Failure> {
         let peer = self.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
         let trust = self.committee.as_deref().map(committee_file::load).transpose()?;
-        let reader = open_unlocked(self.signer.key.as_deref(), ledger.output.notes())?;
+        let reader = open_unlocked(self.signer.key.as_deref(), ledger.notes)?;
         RemoteGateway::open(&ledger.node, &peer, reader, trust).await
     }
 }

@@ -15,13 +15,14 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::access::{AccessClientError, Denial};
+use weft_sdk::devices::names::default_registry;
 
 use super::{
     access::{AccessSearch, StreamAccess},
     chunks::{ChunkReader, PostedBatch},
     share::Share,
 };
-use crate::{devices::names::default_registry, failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output};
 
 /// Readings of one query. A query with more fails, and asks for a shorter range.
 const READINGS_MAX: usize = 500_000;

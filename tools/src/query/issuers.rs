@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weft_client::host::{ClientError, NodeClient, TimePage, TimeQuery};
 use weft_core::time::Time;
-use weft_sdk::files::labels::labelled;
+use weft_sdk::{devices::resolver, files::labels::labelled};
 
 use super::RETRY_PAUSE;
-use crate::{devices::resolver, output::Output, query::STREAMS_MAX};
+use crate::{output::Output, query::STREAMS_MAX};
 
 /// Maximum number of further issuers that get a note.
 const NOTES_MAX: usize = 16;

@@ -18,11 +18,13 @@ use weft_node::{
     Setting,
     config::{ConfigError, InForce, explain},
 };
-use weft_sdk::key_source;
+use weft_sdk::{
+    devices::names::{GATEWAY_FILE, nearby_registry},
+    key_source,
+};
 
 use crate::{
     args::{environment, parse_setting},
-    devices::names::{GATEWAY_FILE, nearby_registry},
     failure::Failure,
     output::Output,
 };

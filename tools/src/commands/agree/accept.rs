@@ -51,5 +51,5 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     if !args.yes && !output.confirm(&format!("Accept as {role}?")) {
         return Err(Failure::usage("not confirmed").next("answer y, or add --yes"));
     }
-    open.post(payload).await
+    open.post(payload, output).await
 }

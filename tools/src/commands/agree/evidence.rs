@@ -24,12 +24,15 @@ use weft_core::{
     time::Time,
     tx::{Body, CallInput, ContentType, Data, StreamName},
 };
-use weft_sdk::ids::{IdKind, ShortId};
+use weft_sdk::{
+    devices::PAGE,
+    ids::{IdKind, ShortId},
+};
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
     agreements::source::carries,
-    devices::{PAGE, SignerArgs},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     import::{parse_content_type, text::lines},
     output::Output,
@@ -85,7 +88,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     let chunks = args.chunks.as_deref().map(read_chunks).transpose()?.unwrap_or_default();
     let mut open = AgreementSession::open(&args.agreement.id, signer, output).await?;
     let transactions = match args.transactions.as_slice() {
-        [] => find_transactions(args, &open).await?,
+        [] => find_transactions(args, &open, output).await?,
         named => {
             let node = &open.session.ledger.node;
             try_join_all(named.iter().map(|id| id.resolve(node, IdKind::Transaction))).await?
@@ -108,7 +111,11 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
 }
 
 /// The transactions with readings in the range, by the time of their first reading.
-async fn find_transactions(args: &Args, open: &AgreementSession) -> Result<Vec<TxId>, Failure> {
+async fn find_transactions(
+    args: &Args,
+    open: &AgreementSession,
+    output: Output,
+) -> Result<Vec<TxId>, Failure> {
     let parse = |text: &Option<String>| {
         let parse = |text| time_text::parse_past(text, open.now(), &TimeZone::UTC);
         text.as_deref().map(parse).transpose().map_err(Failure::usage)
@@ -124,7 +131,7 @@ async fn find_transactions(args: &Args, open: &AgreementSession) -> Result<Vec<T
         loop {
             let request =
                 async || ledger.node.readings_by_time(source.stream.as_str(), &query).await;
-            let page = retry(query.after.is_some(), ledger.output, request).await?;
+            let page = retry(query.after.is_some(), output, request).await?;
             if page.pruned_before.is_some_and(|ms| since < Some(Time::from_millis(ms))) {
                 let next = "select an archive with --node, or a later --since";
                 let cause = "the node has deleted readings of the range";
@@ -167,7 +174,9 @@ async fn present(id: &TxId, chunks: &Chunks, open: &mut AgreementSession) -> Res
     if is_same && step.effects.is_empty() {
         return Ok(false);
     }
-    open.call(CallInput::Evidence(evidence.into()), step.declared_fuel()).await.map(|()| true)
+    open.call(CallInput::Evidence(evidence.into()), step.declared_fuel(), output)
+        .await
+        .map(|()| true)
 }
 
 /// The chunk that the evidence needs, if its reading is a sealed batch.

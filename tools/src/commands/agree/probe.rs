@@ -13,7 +13,7 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_gateway::derived::DerivedStream;
-use weft_sdk::ids::prefix::short;
+use weft_sdk::{devices::Ledger, ids::prefix::short};
 
 use super::field::Selection;
 use crate::{
@@ -21,8 +21,8 @@ use crate::{
         rules::{Rules, clean},
         source::{GatewaySensor, sent_readings},
     },
-    devices::Ledger,
     failure::{Exit, Failure},
+    output::Output,
     private::page::PrivateArgs,
 };
 
@@ -117,7 +117,7 @@ impl Probe<'_> {
         let is_sealed = |reading: &Decoded| reading.content_type == ContentType::SEALED_BATCH.0;
         match readings.last().map(is_sealed) {
             None => return self.check_silent(&stream).await,
-            Some(true) if is_derived => return self.check_private(&stream).await,
+            Some(true) if is_derived => return self.check_private(&stream, output).await,
             Some(true) => self.warn(&format!("{stream} is private, and counts only as evidence")),
             Some(false) if is_derived || self.rules.template.is_some() => {
                 return self.check_values(&stream, &readings);
@@ -127,8 +127,8 @@ impl Probe<'_> {
         Ok(())
     }
 
-    async fn check_private(&self, stream: &str) -> Result<(), Failure> {
-        let Some(readings) = self.open_private(stream).await else {
+    async fn check_private(&self, stream: &str, output: Output) -> Result<(), Failure> {
+        let Some(readings) = self.open_private(stream, output).await else {
             self.warn(&format!(
                 "{stream} is private, so the field is not tested; its values become public"
             ));
@@ -139,12 +139,12 @@ impl Probe<'_> {
     }
 
     /// The newest readings of a private stream, if its gateway releases them to the user.
-    async fn open_private(&self, stream: &str) -> Option<Vec<Decoded>> {
+    async fn open_private(&self, stream: &str, output: Output) -> Option<Vec<Decoded>> {
         let (ledger, stream) = (self.ledger, StreamName::parse(stream).ok()?);
         let issuer = Some(self.source.account.text(ledger.kind));
         let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
         let private = PrivateArgs::of_key(ledger.resolver().into_key());
-        let page = Box::pin(private.page(&ledger.node, &stream, &query, ledger.output));
+        let page = Box::pin(private.page(&ledger.node, &stream, &query, output));
         let readings = timeout(OPENING_TIME, page).await.ok()?.ok()??.readings;
         (!readings.is_empty()).then(|| readings.into_iter().map(|one| one.decoded).collect())
     }
@@ -202,7 +202,7 @@ impl Probe<'_> {
         }
         let unit = self.selection.field.unit.as_deref().unwrap_or_default();
         let text = format!("tested     the newest reading of {stream} counts as {number} {unit}");
-        self.ledger.output.note(clean(&text).trim_end());
+        self.ledger.notes.note(clean(&text).trim_end());
         if self.selection.origin.is_none()
             && reading.text.as_ref().is_some_and(|it| it.contains('{'))
         {
@@ -243,7 +243,7 @@ impl Probe<'_> {
     }
 
     fn warn(&self, text: &str) {
-        self.ledger.output.note(&format!("warning    {}", clean(text)));
+        self.ledger.notes.note(&format!("warning    {}", clean(text)));
     }
 
     fn refuse(&self, cause: &str, next: &str) -> Failure {

@@ -9,6 +9,10 @@ use weft_core::{
     tx::{AgreementProposal, ModulePublication, Payload},
 };
 use weft_gateway::derived::{DerivedStream, Field};
+use weft_sdk::{
+    devices::{Ledger, Resolver, Session},
+    session::Applied,
+};
 
 use super::{
     draft::{Accounts, Draft},
@@ -20,7 +24,7 @@ use super::{
 };
 use crate::{
     agreements::{rules::Rules, view::Overview},
-    devices::{Applied, Ledger, Resolver, Session, SignerArgs},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -90,7 +94,7 @@ pub(super) async fn run(
         code.store(output)?;
     }
     let applied = session.apply(payload).await?;
-    let shown = show(&applied, &draft.rules, &proposal, &session.ledger).await;
+    let shown = show(&applied, &draft.rules, &proposal, &session.ledger, output).await;
     shown.map(|()| applied.body).map_err(|failure| {
         let next = "do not repeat this command; run `weft agree show`";
         failure.during(format!("agreement {} is proposed", applied.body)).next(next)
@@ -101,7 +105,7 @@ impl Args {
     async fn accounts(&self, session: &Session) -> Result<Accounts, Failure> {
         let ledger = &session.ledger;
         let addresses = |texts: &[String]| -> Result<Vec<_>, Failure> {
-            texts.iter().map(|text| ledger.address(text)).collect()
+            texts.iter().map(|text| Ok(ledger.address(text)?)).collect()
         };
         let others = addresses(&self.to)?;
         let (resolver, mut devices) = (ledger.resolver().with_owners(&others), Vec::new());
@@ -176,6 +180,7 @@ async fn show(
     rules: &Rules,
     proposal: &Agreement,
     ledger: &Ledger,
+    output: Output,
 ) -> Result<(), Failure> {
     let (id, agreement) = (applied.body, fetch(&ledger.node, &applied.body).await?);
     let mut overview = Overview::fetch(rules, &agreement, ledger).await?;
@@ -184,5 +189,5 @@ async fn show(
     if agreement.status == Status::Proposed {
         text += &format!("next       each other party runs `weft agree accept {id}`");
     }
-    show_applied(applied, overview.value(), &text, ledger.output)
+    show_applied(applied, overview.value(), &text, output)
 }

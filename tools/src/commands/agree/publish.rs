@@ -12,15 +12,14 @@ use weft_core::{
     tx::{ModulePublication, Payload},
     units::Amount,
 };
-use weft_sdk::text::{grouped, minute};
+use weft_sdk::{
+    devices::{Session, parse_expiry},
+    session::Applied,
+    text::{grouped, minute},
+};
 
 use super::session::connect;
-use crate::{
-    agreements::rules::Rules,
-    devices::{Applied, Session, SignerArgs, parse_expiry},
-    failure::Failure,
-    output::Output,
-};
+use crate::{agreements::rules::Rules, devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -44,7 +43,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         text += &format!(" until {}, your bond {}", minute(stored.expiry), grouped(bond));
         fields.push(("bond", bond.to_string()));
     }
-    applied.show("published", &text, &fields)
+    output.applied(&applied, "published", &text, &fields)
 }
 
 pub(super) async fn publish(
@@ -57,7 +56,7 @@ pub(super) async fn publish(
     session.announce(std::slice::from_ref(&publication)).await?;
     session.register().await?;
     let applied = session.apply(publication).await;
-    applied.map_err(|failure| failure.during("publication of the module"))
+    Ok(applied.map_err(|failure| failure.during("publication of the module"))?)
 }
 
 /// Reads a compiled module.

@@ -76,7 +76,9 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
             break;
         }
         let (count, sent) = match next_batch(rest, &stream, &open) {
-            Ok((count, data, fuel)) => (count, open.call(CallInput::Reading(data), fuel).await),
+            Ok((count, data, fuel)) => {
+                (count, open.call(CallInput::Reading(data), fuel, output).await)
+            }
             Err(failure) => (0, Err(failure)),
         };
         sent.map_err(|failure| interrupted(failure, readings.len() - rest.len(), next.time))?;

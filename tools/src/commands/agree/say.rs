@@ -43,7 +43,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     }
     let event = open.agreement.statement(&open.session.account.address(), text.clone().into());
     let fuel = open.try_event(event)?.declared_fuel();
-    open.call(CallInput::Statement(text.into()), fuel).await
+    open.call(CallInput::Statement(text.into()), fuel, output).await
 }
 
 /// Index and Merkle path of the own account in the list of voters.

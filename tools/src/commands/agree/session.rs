@@ -16,7 +16,9 @@ use weft_core::{
 };
 use weft_sdk::{
     clock::{CorrectedClock, clock_correction},
+    devices::{Ledger, Session},
     ids::{IdKind, ShortId, prefix},
+    session::Applied,
 };
 
 use crate::{
@@ -25,7 +27,7 @@ use crate::{
         step_text::StepLine,
         view::status_name,
     },
-    devices::{Applied, Ledger, Session, SignerArgs},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -51,7 +53,7 @@ pub(super) struct NetworkClock(CorrectedClock);
 
 impl NetworkClock {
     pub(super) async fn of(ledger: &Ledger) -> Self {
-        Self(clock_correction(&ledger.node, ledger.output.notes()).await)
+        Self(clock_correction(&ledger.node, ledger.notes).await)
     }
 
     pub(super) fn now(self) -> Time {
@@ -176,14 +178,19 @@ impl AgreementSession {
     }
 
     /// Posts a call like [`Self::post`].
-    pub(super) async fn call(&mut self, input: CallInput, fuel: u32) -> Result<(), Failure> {
+    pub(super) async fn call(
+        &mut self,
+        input: CallInput,
+        fuel: u32,
+        output: Output,
+    ) -> Result<(), Failure> {
         let call = AgreementCall { agreement: self.agreement.id, fuel, input };
-        self.post(Payload::AgreementCall(call.into())).await
+        self.post(Payload::AgreementCall(call.into()), output).await
     }
 
     /// Posts a payload, waits until it took effect, and prints its steps.
-    pub(super) async fn post(&mut self, payload: Payload) -> Result<(), Failure> {
-        let (applied, output) = (self.session.apply(payload).await?, self.session.ledger.output);
+    pub(super) async fn post(&mut self, payload: Payload, output: Output) -> Result<(), Failure> {
+        let (applied, output) = (self.session.apply(payload).await?, output);
         let lines = match self.read_steps(applied.body).await {
             // The ledger applies a reading even if the reading causes no event.
             Ok(lines) if lines.is_empty() => {

@@ -9,12 +9,13 @@ use weft_core::{
     tx::{AgreementSettlement, AgreementVote, Payload},
     units::Amount,
 };
+use weft_sdk::devices::parse_expiry;
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
     agreements::rules::LocalStep,
     args::parse_amount,
-    devices::{SignerArgs, parse_expiry},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -62,7 +63,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         Failure::new(Exit::Refused, cause).next("check --key and `weft agree show`")
     })?;
     let settlement = AgreementSettlement { agreement: open.agreement.id, effects };
-    open.post(vote_payload(args, settlement, &open)?).await?;
+    open.post(vote_payload(args, settlement, &open)?, output).await?;
     if !args.withdraw && !open.agreement.has_ended() && !output.is_json() {
         output.note("the settlement needs further votes with the same effects");
     }
@@ -76,7 +77,9 @@ fn vote_payload(
 ) -> Result<Payload, Failure> {
     if let Err(too_old) = open.session.ledger.require("votes that end", PROTOCOL_CORRECTIONS) {
         let is_plain = !args.withdraw && args.until.is_none();
-        return is_plain.then(|| Payload::AgreementSettlement(settlement.into())).ok_or(too_old);
+        return is_plain
+            .then(|| Payload::AgreementSettlement(settlement.into()))
+            .ok_or(too_old.into());
     }
     let (expiry, deposits) = if args.withdraw {
         (Time::ZERO, Vec::new())

@@ -53,7 +53,7 @@ pub(super) async fn list(
     output: Output,
 ) -> Result<(), Failure> {
     let ledger = connect(signer, output).await?;
-    let account = account.map_or_else(|| signer.address(), |text| ledger.address(text))?;
+    let account = account.map_or_else(|| signer.address(), |text| Ok(ledger.address(text)?))?;
     let agreements = ledger.node.agreements_of(&account).await?;
     if agreements.is_empty() {
         output.note(&format!("no agreement names {}", ledger.named(&account)));

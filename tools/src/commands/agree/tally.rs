@@ -12,6 +12,7 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
+use weft_sdk::devices::Ledger;
 use weft_templates::SourceRules;
 
 use super::{
@@ -25,7 +26,6 @@ use crate::{
         step_text::measured,
         view::table,
     },
-    devices::Ledger,
     failure::Failure,
 };
 

@@ -33,5 +33,5 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
             .next("check --key and `weft agree show`"));
     }
     let more = AgreementTopUp { agreement: open.agreement.id, amount: Amount(args.amount) };
-    open.post(Payload::AgreementTopUp(more)).await
+    open.post(Payload::AgreementTopUp(more), output).await
 }

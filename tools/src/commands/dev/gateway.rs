@@ -13,10 +13,12 @@ use weft_gateway::{
     Addresses, Config, Gateway,
     device::{Device, Registrar, Token},
 };
-use weft_sdk::files::private_file;
+use weft_sdk::{
+    devices::names::{GATEWAY_FILE, READER_KEYS},
+    files::private_file,
+};
 
 use crate::{
-    devices::names::{GATEWAY_FILE, READER_KEYS},
     failure::Failure,
     network::Network,
     output::Output,

@@ -12,7 +12,7 @@ use serde_json::json;
 use weft_client::host::{Committed, NodeClient, Reading};
 use weft_core::{digest::BodyId, tx::ContentType};
 use weft_node::Node;
-use weft_sdk::{files::private_file, text::clock};
+use weft_sdk::{devices::names::gateway_account, files::private_file, text::clock};
 
 use super::{
     folder::BANNER,
@@ -20,7 +20,6 @@ use super::{
     sensor::{STREAM, Sensor},
 };
 use crate::{
-    devices::names::gateway_account,
     failure::Failure,
     network::{Network, SENSOR_KEY},
     output::Output,

@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 
 use weft_core::device::{Actions, Scope};
+use weft_sdk::devices::parse_scope;
 
 use crate::{
-    devices::{SignerArgs, address_list::AddressList, parse_scope},
+    devices::{SignerArgs, address_list::AddressList},
     failure::Failure,
     output::Output,
 };
@@ -29,5 +30,5 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut session = args.signer.open(None, output).await?;
     let (file, out, actions) = (&args.file, &args.out, Actions::MANUFACTURED);
     let batch = AddressList { file, out, actions, scope: args.model, expiry: None };
-    batch.publish("batch", &mut session).await
+    batch.publish("batch", &mut session, output).await
 }

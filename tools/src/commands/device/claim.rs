@@ -13,7 +13,11 @@ use weft_core::{
     tx::{DeviceClaim, Payload},
 };
 use weft_gateway::device::{Claim, DeviceName, Registry};
-use weft_sdk::{account::address_of, key_source};
+use weft_sdk::{
+    account::address_of,
+    devices::{Ledger, Session, names::DeviceNames},
+    key_source,
+};
 
 use super::{
     entry::not_listed,
@@ -22,7 +26,7 @@ use super::{
     plain,
 };
 use crate::{
-    devices::{Ledger, Session, SignerArgs, address_list::find_proof, names::DeviceNames},
+    devices::{SignerArgs, address_list::find_proof},
     failure::Failure,
     output::Output,
 };
@@ -58,7 +62,7 @@ pub(super) struct Args {
 pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
     let mut session = args.signer.open(Some(registry), output).await?;
     if args.plain {
-        return args.claim_plain(registry, &mut session).await;
+        return args.claim_plain(registry, &mut session, output).await;
     }
     let (genesis, owner) = (session.poster.genesis(), session.account.address());
     // The session locks the account, so the next body has this sequence.
@@ -71,7 +75,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         }
         None => {
             let request = ClaimRequest { genesis, owner, sequence };
-            let (claim, name) = args.pair(registry, &session.ledger, request).await?;
+            let (claim, name) = args.pair(registry, &session.ledger, request, output).await?;
             (claim, Some(name))
         }
     };
@@ -85,29 +89,31 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     }
     name.iter().try_for_each(|name| session.ledger.names.check_free(name, &address))?;
     let applied = session.apply(Payload::DeviceClaim(Box::new(claim))).await?;
-    applied.show("claimed", &address, &[("device", address.clone())])?;
+    output.applied(&applied, "claimed", &address, &[("device", address.clone())])?;
     let Some(name) = name else { return Ok(()) };
     let generation = session.ledger.node.device(&address).await.map_or(1, |one| one.generation);
-    DeviceNames::add(registry, name.clone(), Claim::new(address, generation), output)?;
+    DeviceNames::add(registry, name.clone(), Claim::new(address, generation), output.notes())?;
     output.note(&format!("`weft device name {name}` publishes the name for other machines"));
     Ok(())
 }
 
 impl Args {
-    async fn claim_plain(&self, registry: &Path, session: &mut Session) -> Result<(), Failure> {
+    async fn claim_plain(
+        &self,
+        registry: &Path,
+        session: &mut Session,
+        output: Output,
+    ) -> Result<(), Failure> {
         let (name, _) = self.name_and_label(&session.ledger)?;
         if !Registry::load(registry)?.devices.contains_key(&name) {
             let next = format!("add and claim it with `weft device new {name} --claim`");
             return Err(not_listed(registry, &name).next(next));
         }
         let gateway = self.signed_by.account(registry, &session.ledger).await?;
-        let address = plain::claim(registry, &name, gateway, session).await?;
+        let address = plain::claim(registry, &name, gateway, session, output).await?;
         let signer = gateway.text(session.ledger.kind);
         let value = json!({ "device": address, "name": name, "signer": signer });
-        session
-            .ledger
-            .output
-            .show(&value, || format!("claimed    {name} ({address})\nsigned by  {signer}"))
+        output.show(&value, || format!("claimed    {name} ({address})\nsigned by  {signer}"))
     }
 
     /// Returns the verified consent of a device of the gateway, and the name of the device.
@@ -116,14 +122,15 @@ impl Args {
         registry: &Path,
         ledger: &Ledger,
         request: ClaimRequest,
+        output: Output,
     ) -> Result<(DeviceClaim, DeviceName), Failure> {
         let (name, label) = self.name_and_label(ledger)?;
-        ledger.output.note(&format!(
+        ledger.notes.note(&format!(
             "a plain MQTT sensor cannot pair: end this, and run `weft device claim {name} --plain`"
         ));
         let asked = (PairingTopic::Claim, &request.to_bytes()[..]);
         let claim: DeviceClaim =
-            self.pairing.ask((registry, &name), asked, &self.signer, ledger.output).await?;
+            self.pairing.ask((registry, &name), asked, &self.signer, output).await?;
         let ClaimRequest { genesis, owner, sequence } = request;
         let message = DeviceClaim::message(&genesis, &owner, sequence, &claim.device);
         HostVerifier.verify(&claim.key, &message, &claim.signature).map_err(invalid_answer)?;

@@ -6,6 +6,10 @@ use std::path::Path;
 
 use clap::{ArgGroup, builder::Resettable};
 use weft_gateway::device::{Device, DeviceName, Quota, Registrar, Registry};
+use weft_sdk::devices::{
+    names::{DEV_REGISTRY, DeviceNames},
+    private::Credential,
+};
 
 use super::{
     company::{self, CompanyArgs},
@@ -13,12 +17,7 @@ use super::{
     plain,
 };
 use crate::{
-    devices::{
-        SignerArgs,
-        input::InputArgs,
-        names::{DEV_REGISTRY, DeviceNames},
-        private::{self, Credential},
-    },
+    devices::{SignerArgs, input::InputArgs, private},
     failure::Failure,
     files::platform::canonical_path,
     output::Output,
@@ -72,7 +71,7 @@ pub(super) async fn add(file: &Path, mut args: NewArgs, output: Output) -> Resul
         args.check_new(&Registry::load(file)?)?;
         let mut session = args.signer.open(Some(file), output).await?;
         let gateway = args.signed_by.account(file, &session.ledger).await?;
-        plain::claim(file, name, gateway, &mut session).await?;
+        plain::claim(file, name, gateway, &mut session, output).await?;
     }
     let quota = Quota {
         messages_per_day: args.messages.unwrap_or(usual.messages_per_day),

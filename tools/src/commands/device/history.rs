@@ -10,15 +10,12 @@ use weft_core::{
     tx::{DeviceOperation, Payload, Transaction},
 };
 use weft_sdk::{
+    devices::{Ledger, PAGE},
     files::labels::labelled,
     text::{date, minute},
 };
 
-use crate::{
-    devices::{Ledger, PAGE, SignerArgs},
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -46,7 +43,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         output.note("no changes found: the device was never claimed, or the node has pruned them");
     }
     if args.keys {
-        return show_keys(&address, &events, &ledger).await;
+        return show_keys(&address, &events, &ledger, output).await;
     }
     for event in &events {
         output.show(event, || {
@@ -61,8 +58,13 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     Ok(())
 }
 
-async fn show_keys(address: &str, events: &[DeviceEvent], ledger: &Ledger) -> Result<(), Failure> {
-    let Ledger { node, output, .. } = ledger;
+async fn show_keys(
+    address: &str,
+    events: &[DeviceEvent],
+    ledger: &Ledger,
+    output: Output,
+) -> Result<(), Failure> {
+    let node = &ledger.node;
     let mut changes = rotations(address, node).await?;
     for event in events {
         changes

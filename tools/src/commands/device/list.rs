@@ -14,11 +14,11 @@ use weft_gateway::{
     PrivateDevices,
     device::{Device, DeviceName, NAME_BYTES_MAX, Quota, Registry},
 };
-use weft_sdk::text::date;
+use weft_sdk::{devices::names::DeviceNames, text::date};
 
 use super::ownership::{Ownership, UNKNOWN, fetch_all};
 use crate::{
-    devices::{SignerArgs, names::DeviceNames},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
 };

@@ -13,12 +13,13 @@ use weft_core::{
     tx::{GrantIssuance, GrantUpdate, Payload},
 };
 use weft_gateway::device::{Claim, DeviceName, Registry};
+use weft_sdk::devices::{
+    Ledger, Session,
+    names::{DeviceNames, gateway_account},
+};
 
 use crate::{
-    devices::{
-        Ledger, Session, SignerArgs,
-        names::{DeviceNames, gateway_account},
-    },
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -73,7 +74,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     };
     let naming = Naming { name: &name, device: device.reference(), signer };
     naming.check(&session).await?;
-    naming.publish(registry, &mut session).await?;
+    naming.publish(registry, &mut session, output).await?;
     let ledger = &session.ledger;
     let value = json!({ "device": address, "name": name, "signer": signer.text(ledger.kind) });
     output.show(&value, || {
@@ -93,7 +94,7 @@ pub(super) fn require_owner(session: &Session, device: &Device) -> Result<(), Fa
 
 /// Ends a published name, which returns its bond.
 pub(super) async fn withdraw(session: &mut Session, grant: BodyId) -> Result<(), Failure> {
-    session.apply(Payload::GrantUpdate(GrantUpdate::Revoke([grant].into()))).await.map(drop)
+    Ok(session.apply(Payload::GrantUpdate(GrantUpdate::Revoke([grant].into()))).await.map(drop)?)
 }
 
 impl SignedBy {
@@ -104,7 +105,7 @@ impl SignedBy {
         ledger: &Ledger,
     ) -> Result<Address, Failure> {
         if let Some(text) = &self.signed_by {
-            return ledger.account(text).await;
+            return Ok(ledger.account(text).await?);
         }
         gateway_account(registry).ok_or_else(|| {
             Failure::usage(format!("the gateway of {} is unknown", registry.display())).next(
@@ -142,10 +143,11 @@ impl Naming<'_> {
         &self,
         registry: &Path,
         session: &mut Session,
+        output: Output,
     ) -> Result<(), Failure> {
         let address = self.device.address.text(session.ledger.kind);
         let claim = Claim::new(address.clone(), self.device.generation);
-        DeviceNames::add(registry, self.name.clone(), claim, session.ledger.output)?;
+        DeviceNames::add(registry, self.name.clone(), claim, output.notes())?;
         match session.ledger.node.name_of(&address).await? {
             Some(old) if old.name == self.name.as_str() && old.signer == self.signer => {
                 return Ok(());
@@ -153,6 +155,6 @@ impl Naming<'_> {
             Some(old) => withdraw(session, old.grant).await?,
             None => {}
         }
-        session.apply(self.payload()).await.map(drop)
+        Ok(session.apply(self.payload()).await.map(drop)?)
     }
 }

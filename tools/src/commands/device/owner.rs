@@ -16,18 +16,16 @@ use weft_gateway::device::{Claim, DeviceName};
 use weft_keys::Seed;
 use weft_sdk::{
     account::{Account, is_taken},
+    devices::{Ledger, PAGE, Session, for_each, names::DeviceNames, parse_expiry},
     ids::{IdKind, ShortId},
     key_source,
+    session::{Applied, key_check::must_be_unused},
 };
 
 use crate::{
-    devices::{
-        Applied, Ledger, PAGE, Session, SignerArgs, for_each, names::DeviceNames, parse_expiry,
-        view,
-    },
+    devices::{SignerArgs, view},
     failure::{Exit, Failure},
     output::Output,
-    session::key_check::must_be_unused,
 };
 
 #[derive(Debug, clap::Args)]
@@ -91,18 +89,6 @@ pub(super) fn update(
     Payload::DeviceUpdate(Box::new(DeviceUpdate { device: device.id, grant, operation }))
 }
 
-impl Applied {
-    /// Prints `verb` with the changed device.
-    pub(super) fn show_device(
-        self,
-        verb: &str,
-        ledger: &Ledger,
-        device: &Device,
-    ) -> Result<(), Failure> {
-        self.show(verb, &ledger.named(&device.id), &[("device", device.id.text(ledger.kind))])
-    }
-}
-
 pub(super) async fn key(registry: &Path, args: KeyArgs, output: Output) -> Result<(), Failure> {
     let mut session = args.signer.open(Some(registry), output).await?;
     let device = session.ledger.device(&args.device).await?;
@@ -112,7 +98,8 @@ pub(super) async fn key(registry: &Path, args: KeyArgs, output: Output) -> Resul
     let applied = set_key(&mut session, &device, grant, next.key()).await?;
     let (key, ledger) = (next.key().public_key().id(), &session.ledger);
     let text = format!("{} signs for {}", args.to.display(), ledger.named(&device.id));
-    applied.show(
+    output.applied(
+        &applied,
         "replaced",
         &text,
         &[("device", device.id.text(ledger.kind)), ("key", key.to_string())],
@@ -132,7 +119,7 @@ pub(super) async fn set_key(
         Ok(update(device, grant, DeviceOperation::SetKey(key)))
     });
     let sealed = sealed.await?;
-    session.send(&sealed).await
+    Ok(session.send(&sealed).await?)
 }
 
 /// Opens or creates the key file `file`, and links it to `device`.
@@ -146,7 +133,7 @@ pub(super) async fn next_key(
         Seed::create_raw(file)?;
     }
     key_source::create_missing_file(file)?;
-    let next = Account::with_next_key(device.id, file, ledger.output.notes())?;
+    let next = Account::with_next_key(device.id, file, ledger.notes)?;
     let id = next.key().public_key().id();
     if id == account.key().public_key().id() || Some(id) == device.key {
         let cause =
@@ -163,7 +150,7 @@ pub(super) async fn sell(registry: &Path, args: SellArgs, output: Output) -> Res
     let device = session.ledger.device(&args.device).await?;
     let Some(price) = args.price.map(Amount) else {
         let applied = session.apply(update(&device, None, DeviceOperation::Sell(None))).await?;
-        return applied.show_device("withdrawn", &session.ledger, &device);
+        return output.changed_device(&applied, "withdrawn", &session.ledger, &device);
     };
     let buyer = args.to.map(|to| session.ledger.address(&to)).transpose()?;
     let Holdings { balance, channels, offers } = Holdings::of(&device, &session.ledger).await?;
@@ -176,7 +163,7 @@ pub(super) async fn sell(registry: &Path, args: SellArgs, output: Output) -> Res
     let buyer = buyer.map_or("anyone".to_owned(), |buyer| ledger.named(&buyer));
     let (name, until) = (ledger.named(&device.id), view::until(Some(args.until)));
     let fields = [("device", device.id.text(ledger.kind)), ("price", price.to_string())];
-    applied.show("offered", &format!("{name} for {price} to {buyer}, {until}"), &fields)
+    output.applied(&applied, "offered", &format!("{name} for {price} to {buyer}, {until}"), &fields)
 }
 
 pub(super) async fn buy(registry: &Path, args: BuyArgs, output: Output) -> Result<(), Failure> {
@@ -211,12 +198,17 @@ pub(super) async fn buy(registry: &Path, args: BuyArgs, output: Output) -> Resul
     let sealed = sealed.await?;
     let applied = session.send(&sealed).await?;
     let text = format!("{address} for {price} from {}", session.ledger.named(&device.owner));
-    applied.show("bought", &text, &[("device", address.clone()), ("price", price.to_string())])?;
+    output.applied(
+        &applied,
+        "bought",
+        &text,
+        &[("device", address.clone()), ("price", price.to_string())],
+    )?;
     if next.is_none() {
         output.note("the device is disabled until `weft device key` or `weft device replace`");
     }
     let claim = Claim::new(address, device.generation.saturating_add(1));
-    args.name.map_or(Ok(()), |name| DeviceNames::add(registry, name, claim, output))
+    args.name.map_or(Ok(()), |name| Ok(DeviceNames::add(registry, name, claim, output.notes())?))
 }
 
 /// The value of the account of a device.

@@ -8,11 +8,9 @@ use weft_core::{
     device::{Device, DeviceState},
 };
 use weft_gateway::device::Claim;
+use weft_sdk::devices::{Ledger, PAGE, for_each};
 
-use crate::{
-    devices::{Ledger, PAGE, for_each, view},
-    failure::Failure,
-};
+use crate::{devices::view, failure::Failure};
 
 /// The state of a claimed device while no node answers.
 pub(super) const UNKNOWN: &str = "unknown";

@@ -13,9 +13,10 @@ use weft_core::{
 };
 use weft_gateway::device::DeviceName;
 use weft_keys::Seed;
+use weft_sdk::devices::Session;
 
 use super::name::{Naming, require_owner};
-use crate::{devices::Session, failure::Failure};
+use crate::{failure::Failure, output::Output};
 
 /// A key for one signature.
 pub(super) fn single_use_key() -> Result<HostKey, Failure> {
@@ -29,13 +30,15 @@ pub(super) async fn claim(
     name: &DeviceName,
     gateway: Address,
     session: &mut Session,
+    output: Output,
 ) -> Result<String, Failure> {
     let device = match session.ledger.names.address(name.as_str()) {
         Some(address) => {
             let replace = |failure: Failure| {
                 failure.next("check --key; `weft device replace` frees a sold or retired name")
             };
-            let device = session.ledger.device(address).await.map_err(replace)?;
+            let device =
+                session.ledger.device(address).await.map_err(|error| replace(error.into()))?;
             require_owner(session, &device).map_err(replace)?;
             Naming { name, device: device.reference(), signer: gateway }.check(session).await?;
             device.reference()
@@ -43,7 +46,7 @@ pub(super) async fn claim(
         None => create(name, gateway, session).await?,
     };
     let address = device.address.text(session.ledger.kind);
-    Naming { name, device, signer: gateway }.publish(registry, session).await.map_err(
+    Naming { name, device, signer: gateway }.publish(registry, session, output).await.map_err(
         |failure| {
             failure
                 .during("claimed, but not named")

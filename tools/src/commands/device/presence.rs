@@ -12,13 +12,10 @@ use weft_client::{
 };
 use weft_core::{address::Address, digest::KeyId, keys::HostVerifier};
 use weft_gateway::device::DeviceName;
+use weft_sdk::devices::Ledger;
 
 use super::pairing::{PairingArgs, invalid_answer};
-use crate::{
-    devices::{Ledger, SignerArgs},
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {

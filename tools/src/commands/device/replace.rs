@@ -10,7 +10,11 @@ use weft_core::{
     tx::DeviceOperation,
 };
 use weft_gateway::device::{Claim, DeviceName, Registry};
-use weft_sdk::account::Account;
+use weft_sdk::{
+    account::Account,
+    devices::{Ledger, Session, names::DeviceNames},
+    session::Applied,
+};
 
 use super::{
     entry::{change, not_listed, replace_token, show_token},
@@ -18,11 +22,7 @@ use super::{
     owner::{next_key, set_key, update},
     plain::single_use_key,
 };
-use crate::{
-    devices::{Applied, Ledger, Session, SignerArgs, names::DeviceNames},
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -52,7 +52,12 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
                 failure.next("repeat the command; a device token of the old hardware has ended")
             })?;
             if token.is_none() || !output.is_json() {
-                applied.show_device("replaced", &key_change.session.ledger, &key_change.device)?;
+                output.changed_device(
+                    &applied,
+                    "replaced",
+                    &key_change.session.ledger,
+                    &key_change.device,
+                )?;
             }
         }
         None if claim.is_some() => {
@@ -112,7 +117,7 @@ impl KeyChange {
         if device.state == DeviceState::Enabled || device.needs_new_key() {
             return Ok(applied);
         }
-        session.apply(update(device, None, DeviceOperation::Enable)).await
+        Ok(session.apply(update(device, None, DeviceOperation::Enable)).await?)
     }
 }
 

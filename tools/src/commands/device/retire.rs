@@ -11,14 +11,14 @@ use weft_core::{
     tx::DeviceOperation,
     units::Amount,
 };
-use weft_sdk::{ids::prefix::short, text::grouped};
+use weft_sdk::{devices::Ledger, ids::prefix::short, text::grouped};
 
 use super::{
     name::withdraw,
     owner::{Holdings, update},
 };
 use crate::{
-    devices::{Ledger, SignerArgs},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -60,7 +60,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     }
     let name = session.ledger.node.name_of(&address).await?;
     let applied = session.apply(update(&device, None, DeviceOperation::Retire)).await?;
-    applied.show_device("retired", &session.ledger, &device)?;
+    output.changed_device(&applied, "retired", &session.ledger, &device)?;
     let Some(name) = name else { return Ok(()) };
     withdraw(&mut session, name.grant).await.map_err(|failure| {
         let next = format!("weft grant revoke {}", name.grant);
@@ -122,7 +122,7 @@ async fn running(account: &Address, ledger: &Ledger) -> Result<Vec<Agreement>, F
     }
     let mut all = match ledger.node.agreements_of(account).await.map_err(Failure::from) {
         Err(failure) if failure.exit() == Exit::Refused && forwards_value(ledger) => {
-            ledger.output.note(&format!("warning: agreements not checked: {}", failure.cause()));
+            ledger.notes.note(&format!("warning: agreements not checked: {}", failure.cause()));
             Vec::new()
         }
         all => all?,

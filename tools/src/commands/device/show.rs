@@ -10,10 +10,13 @@ use weft_core::{
     keys::HostVerifier,
     object::{Object, ObjectKey},
 };
-use weft_sdk::files::committee_file;
+use weft_sdk::{
+    devices::{Ledger, PAGE, await_proof, try_for_each},
+    files::committee_file,
+};
 
 use crate::{
-    devices::{Ledger, PAGE, SignerArgs, await_proof, for_each, view},
+    devices::{SignerArgs, view},
     failure::{Exit, Failure},
     output::Output,
     time::span,
@@ -33,17 +36,17 @@ pub(super) struct Args {
 pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
     let ledger = args.signer.read(Some(registry), output).await?;
     match (&args.device, &args.committee) {
-        (None, _) => list(&ledger, &args.signer.address()?.text(ledger.kind)).await,
+        (None, _) => list(&ledger, &args.signer.address()?.text(ledger.kind), output).await,
         (Some(device), Some(file)) => {
-            show_proven(&ledger, ledger.account(device).await?, file).await
+            show_proven(&ledger, ledger.account(device).await?, file, output).await
         }
-        (Some(device), None) => show(&ledger, &ledger.device(device).await?).await,
+        (Some(device), None) => show(&ledger, &ledger.device(device).await?, output).await,
     }
 }
 
-async fn show(ledger: &Ledger, device: &Device) -> Result<(), Failure> {
-    let mut value = ledger.device_value(device, ledger.time);
-    let mut lines = vec![ledger.device_text(device, ledger.time)];
+async fn show(ledger: &Ledger, device: &Device, output: Output) -> Result<(), Failure> {
+    let mut value = view::device_value(&ledger, device, ledger.time);
+    let mut lines = vec![view::device_text(&ledger, device, ledger.time)];
     if let Some(published) = ledger.node.name_of(&device.id.text(ledger.kind)).await?
         && let Some(fields) = value.as_object_mut()
     {
@@ -52,25 +55,30 @@ async fn show(ledger: &Ledger, device: &Device) -> Result<(), Failure> {
         fields.insert("name".to_owned(), json!(name));
         fields.insert("signer".to_owned(), json!(signer.text(ledger.kind)));
     }
-    ledger.output.show(&value, || lines.join("\n"))
+    output.show(&value, || lines.join("\n"))
 }
 
-async fn list(ledger: &Ledger, owner: &str) -> Result<(), Failure> {
+async fn list(ledger: &Ledger, owner: &str, output: Output) -> Result<(), Failure> {
     let mut is_empty = true;
     let fetch = async |after: Option<&str>| ledger.node.devices(owner, after, PAGE).await;
-    for_each(fetch, |device| {
+    try_for_each::<_, Failure>(fetch, |device| {
         is_empty = false;
         let line = || format!("{}  {}", ledger.named(&device.id), view::state(&device));
-        ledger.output.show(&ledger.device_value(&device, ledger.time), line)
+        output.show(&view::device_value(&ledger, &device, ledger.time), line)
     })
     .await?;
     if is_empty {
-        ledger.output.note(&format!("{owner} owns no device; see `weft device claim`"));
+        ledger.notes.note(&format!("{owner} owns no device; see `weft device claim`"));
     }
     Ok(())
 }
 
-async fn show_proven(ledger: &Ledger, address: Address, file: &Path) -> Result<(), Failure> {
+async fn show_proven(
+    ledger: &Ledger,
+    address: Address,
+    file: &Path,
+    output: Output,
+) -> Result<(), Failure> {
     let invalid = |cause: String| {
         Failure::new(Exit::NotProven, cause).next("check the committee file, or ask another node")
     };
@@ -83,14 +91,14 @@ async fn show_proven(ledger: &Ledger, address: Address, file: &Path) -> Result<(
     let Some(Object::Device(device)) = state.object(&ObjectKey::device(&address)) else {
         return Err(invalid("the proof does not contain the device".to_owned()));
     };
-    let mut value = ledger.device_value(device, state.time);
+    let mut value = view::device_value(&ledger, device, state.time);
     if let Some(fields) = value.as_object_mut() {
         let proven = json!({ "commit": state.commit.0, "time": state.time.as_millis() });
         fields.insert("proven".to_owned(), proven);
     }
-    ledger.output.show(&value, || {
+    output.show(&value, || {
         let age = span(machine_time().since(state.time).as_millis());
-        let (text, commit) = (ledger.device_text(device, state.time), state.commit);
+        let (text, commit) = (view::device_text(&ledger, device, state.time), state.commit);
         format!("{text}\nverified   state of commit {commit}, {age} ago")
     })
 }

@@ -11,13 +11,14 @@ use weft_core::{
 };
 use weft_gateway::device::{DeviceName, Registry};
 use weft_sdk::{
+    devices::{Session, names::DeviceNames},
     files::labels,
     ids::{IdKind, ShortId},
 };
 
 use super::{entry::change, owner::update};
 use crate::{
-    devices::{Session, SignerArgs, names::DeviceNames},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -55,14 +56,12 @@ impl Args {
         device: &Device,
         operation: DeviceOperation,
         verb: &str,
+        output: Output,
     ) -> Result<(), Failure> {
         let grant =
             ShortId::resolve_some(self.grant.as_ref(), &session.ledger.node, IdKind::Grant).await?;
-        session.apply(update(device, grant, operation)).await?.show_device(
-            verb,
-            &session.ledger,
-            device,
-        )
+        let applied = session.apply(update(device, grant, operation)).await?;
+        output.changed_device(&applied, verb, &session.ledger, device)
     }
 }
 
@@ -108,7 +107,7 @@ pub(super) async fn on(registry: &Path, args: Args, output: Output) -> Result<()
                 format!("run `weft device replace {name}`, or `weft device key {name} --to FILE`");
             return Err(Failure::new(Exit::Refused, cause).next(next));
         }
-        args.apply(&mut session, &device, DeviceOperation::Enable, "enabled").await?;
+        args.apply(&mut session, &device, DeviceOperation::Enable, "enabled", output).await?;
     }
     presence.set_at_gateway(true, registry)
 }
@@ -146,5 +145,5 @@ async fn disable(
     });
     let mut session = args.signer.open(Some(registry), output).await?;
     let device = session.ledger.device(&args.name).await?;
-    args.apply(&mut session, &device, operation, "disabled").await
+    args.apply(&mut session, &device, operation, "disabled", output).await
 }

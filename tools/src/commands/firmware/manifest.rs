@@ -13,13 +13,13 @@ use weft_client::offline::{Manifest, ReleaseName};
 use weft_core::{codec::Encode as _, keys::HostVerifier};
 use weft_sdk::{
     account::is_taken,
+    devices::await_proof,
     files::{committee_file, text_file},
     text::minute,
 };
 
 use super::{ManufacturerArgs, image::Image};
 use crate::{
-    devices::await_proof,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -61,7 +61,7 @@ pub(super) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     let (mut trust, image) = (committee_file::load(&args.committee)?, Image::read(&args.image)?);
     let (ledger, manufacturer) = args.source.read(output).await?;
-    let (parts, grants) = (image.parts(), ledger.release(manufacturer, release).await?);
+    let (parts, grants) = (image.parts(), super::grants_of(&ledger, manufacturer, release).await?);
     let root = parts.root();
     let grant = grants.iter().find(|grant| grant.rights.terms == root).ok_or_else(|| {
         let cause = format!("{} is not the image of {release}", args.image.display());

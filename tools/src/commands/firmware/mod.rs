@@ -15,11 +15,14 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
-use weft_sdk::text::{hex, minute};
+use weft_sdk::{
+    devices::{Ledger, PAGE, for_each, parse_expiry},
+    text::{hex, minute},
+};
 
 use self::image::Image;
 use crate::{
-    devices::{Ledger, PAGE, SignerArgs, for_each, parse_expiry, revoke, view},
+    devices::{SignerArgs, revoke, view},
     failure::{Exit, Failure},
     output::Output,
 };
@@ -79,8 +82,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::List(args) => list(&args, output).await,
         Action::Withdraw { release, signer } => {
             let mut session = signer.open(None, output).await?;
-            let grants = session.ledger.release(session.account.address(), &release).await?;
-            revoke(&mut session, grants.iter().map(|grant| grant.id).collect()).await
+            let grants = grants_of(&session.ledger, session.account.address(), &release).await?;
+            revoke(&mut session, grants.iter().map(|grant| grant.id).collect(), output).await
         }
         Action::Manifest(args) => manifest::run(&args, output).await,
         Action::Check(args) => check::run(args, output),
@@ -98,7 +101,7 @@ async fn publish(
     let root = Image::read(image)?.parts().root();
     let mut session = signer.open(None, output).await?;
     session.ledger.require("firmware releases", PROTOCOL_RECOVERY)?;
-    let published = session.ledger.releases(session.account.address()).await?;
+    let published = releases(&session.ledger, session.account.address()).await?;
     if published.iter().any(|(name, _)| name == release) {
         let cause = format!("release {release} exists already");
         return Err(Failure::new(Exit::Refused, cause).next("select a higher version"));
@@ -110,12 +113,12 @@ async fn publish(
         ("grant", applied.body.to_string()),
         ("root", hex(&root)),
     ];
-    applied.show("published", &format!("{release}, {}", until(expiry)), &fields)
+    output.applied(&applied, "published", &format!("{release}, {}", until(expiry)), &fields)
 }
 
 async fn list(args: &ManufacturerArgs, output: Output) -> Result<(), Failure> {
     let (ledger, manufacturer) = args.read(output).await?;
-    let releases = ledger.releases(manufacturer).await?;
+    let releases = releases(&ledger, manufacturer).await?;
     for (release, Grant { id, rights, created, expiry, .. }) in &releases {
         let value = json!({
             "release": release.to_string(), "grant": id.to_string(), "root": hex(&rights.terms),
@@ -139,40 +142,40 @@ impl ManufacturerArgs {
     async fn read(&self, output: Output) -> Result<(Ledger, Address), Failure> {
         let ledger = self.signer.read(None, output).await?;
         let named = self.manufacturer.as_deref().map(|text| ledger.address(text));
-        let manufacturer = named.unwrap_or_else(|| self.signer.address())?;
+        let manufacturer = named.transpose()?.map_or_else(|| self.signer.address(), Ok)?;
         Ok((ledger, manufacturer))
     }
 }
 
-impl Ledger {
-    /// The releases of `manufacturer`, ascending by model and version.
-    async fn releases(&self, manufacturer: Address) -> Result<Vec<(ReleaseName, Grant)>, Failure> {
-        let (address, mut releases) = (&manufacturer.text(self.kind), Vec::new());
-        let fetch = async |after: Option<&str>| self.node.grants_by(address, after, PAGE).await;
-        for_each(fetch, |info| {
-            let grant = info.decoded();
-            releases.extend(ReleaseName::of(grant).map(|name| (name, grant.clone())));
-            Ok(())
-        })
-        .await?;
-        releases.sort_by(|(a, _), (b, _)| a.cmp(b));
-        Ok(releases)
-    }
+/// The releases of `manufacturer`, ascending by model and version.
+async fn releases(
+    ledger: &Ledger,
+    manufacturer: Address,
+) -> Result<Vec<(ReleaseName, Grant)>, Failure> {
+    let (address, mut releases) = (&manufacturer.text(ledger.kind), Vec::new());
+    let fetch = async |after: Option<&str>| ledger.node.grants_by(address, after, PAGE).await;
+    for_each(fetch, |info| {
+        let grant = info.decoded();
+        releases.extend(ReleaseName::of(grant).map(|name| (name, grant.clone())));
+        Ok(())
+    })
+    .await?;
+    releases.sort_by(|(a, _), (b, _)| a.cmp(b));
+    Ok(releases)
+}
 
-    /// The Grants of a release: at least one. The ledger does not enforce unique names.
-    async fn release(
-        &self,
-        manufacturer: Address,
-        release: &ReleaseName,
-    ) -> Result<Vec<Grant>, Failure> {
-        let all = self.releases(manufacturer).await?.into_iter();
-        let grants =
-            Vec::from_iter(all.filter_map(|(name, one)| (name == *release).then_some(one)));
-        if grants.is_empty() {
-            let cause = format!("{} has no release {release}", self.named(&manufacturer));
-            return Err(Failure::new(Exit::NotFound, cause)
-                .next("the release may be withdrawn or expired; see `weft firmware list`"));
-        }
-        Ok(grants)
+/// The Grants of a release: at least one. The ledger does not enforce unique names.
+async fn grants_of(
+    ledger: &Ledger,
+    manufacturer: Address,
+    release: &ReleaseName,
+) -> Result<Vec<Grant>, Failure> {
+    let all = releases(ledger, manufacturer).await?.into_iter();
+    let grants = Vec::from_iter(all.filter_map(|(name, one)| (name == *release).then_some(one)));
+    if grants.is_empty() {
+        let cause = format!("{} has no release {release}", ledger.named(&manufacturer));
+        return Err(Failure::new(Exit::NotFound, cause)
+            .next("the release may be withdrawn or expired; see `weft firmware list`"));
     }
+    Ok(grants)
 }

@@ -11,11 +11,9 @@ use weft_core::{
     digest::BodyId,
 };
 use weft_gateway::device::DeviceName;
+use weft_sdk::devices::Ledger;
 
-use crate::{
-    devices::Ledger,
-    private::{access::known_gateway, share::Share},
-};
+use crate::private::{access::known_gateway, share::Share};
 
 /// Warns if `scope` matches no stream of `device`. The device may post such a stream later.
 pub(super) async fn warn_of_no_match(
@@ -57,7 +55,7 @@ pub(super) async fn warn_of_no_match(
         }
         _ => "`weft streams` lists the names".to_owned(),
     };
-    ledger.output.note(&format!("warning: {scope} matches no stream of the device yet; {advice}"));
+    ledger.notes.note(&format!("warning: {scope} matches no stream of the device yet; {advice}"));
 }
 
 /// The command with which the receiver of `grant` reads; `None` unless the device is private.

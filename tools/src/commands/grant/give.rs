@@ -10,14 +10,14 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, GrantRequest, Payload},
 };
-use weft_sdk::ids::{IdKind, ShortId};
+use weft_sdk::{
+    devices::{parse_expiry, parse_pattern},
+    ids::{IdKind, ShortId},
+    session::Applied,
+};
 
 use super::advice;
-use crate::{
-    devices::{Applied, SignerArgs, parse_expiry, parse_pattern, view},
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 /// The actions of a Grant.
 #[derive(Debug, clap::Args)]
@@ -123,33 +123,20 @@ impl ActionArgs {
     }
 }
 
-impl Applied {
-    /// Prints `verb` with a Grant and its expiry.
-    pub(crate) fn show_grant(
-        self,
-        verb: &str,
-        grant: BodyId,
-        expiry: Option<Time>,
-    ) -> Result<(), Failure> {
-        let text = format!("{grant}, {}", view::until(expiry));
-        self.show(verb, &text, &[("grant", grant.to_string())])
+/// Prints a Grant, with the command `line` for the receiver.
+fn show_shared(
+    mut applied: Applied,
+    verb: &str,
+    (grant, expiry): (BodyId, Option<Time>),
+    line: Option<String>,
+    output: Output,
+) -> Result<(), Failure> {
+    if let Some(fields) = applied.value.as_object_mut() {
+        fields.insert("read".to_owned(), line.clone().into());
     }
-
-    /// As [`Self::show_grant`], with the command `line` for the receiver.
-    fn show_shared(
-        mut self,
-        verb: &str,
-        (grant, expiry): (BodyId, Option<Time>),
-        line: Option<String>,
-        output: Output,
-    ) -> Result<(), Failure> {
-        if let Some(fields) = self.value.as_object_mut() {
-            fields.insert("read".to_owned(), line.clone().into());
-        }
-        self.show_grant(verb, grant, expiry)?;
-        let Some(line) = line.filter(|_| !output.is_json()) else { return Ok(()) };
-        output.line(&format!("send this line to the receiver; it is no secret:\n  {line}"))
-    }
+    output.changed_grant(&applied, verb, grant, expiry)?;
+    let Some(line) = line.filter(|_| !output.is_json()) else { return Ok(()) };
+    output.line(&format!("send this line to the receiver; it is no secret:\n  {line}"))
 }
 
 pub(super) async fn request(
@@ -167,7 +154,7 @@ pub(super) async fn request(
     let request = GrantRequest { giver, device, actions, scope, purpose, terms, expiry };
     let applied = session.apply(Payload::GrantRequest(Box::new(request))).await?;
     let grant = applied.body;
-    applied.show_grant("requested", grant, expiry)
+    output.changed_grant(&applied, "requested", grant, expiry)
 }
 
 pub(super) async fn approve(
@@ -183,7 +170,7 @@ pub(super) async fn approve(
     let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
     let line =
         advice::reader_line(&session.ledger, registry, request, &requested.decoded().rights).await;
-    applied.show_shared("approved", (request, expiry), line, output)
+    show_shared(applied, "approved", (request, expiry), line, output)
 }
 
 pub(super) async fn create(
@@ -217,5 +204,5 @@ pub(super) async fn create(
     let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
     let grant = applied.body;
     let line = advice::reader_line(&session.ledger, registry, grant, &rights).await;
-    applied.show_shared("granted", (grant, expiry), line, output)
+    show_shared(applied, "granted", (grant, expiry), line, output)
 }

@@ -11,11 +11,12 @@ use weft_client::host::names::PublishedName;
 use weft_core::{address::Address, time::Time};
 use weft_sdk::{
     account::open_unlocked,
+    devices::{Ledger, PAGE, try_for_each},
     ids::{IdKind, ShortId},
 };
 
 use crate::{
-    devices::{Ledger, PAGE, SignerArgs, for_each, names::RegistryArgs, revoke, view},
+    devices::{RegistryArgs, SignerArgs, revoke, view},
     failure::Failure,
     output::Output,
 };
@@ -81,7 +82,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 session.ledger.node.grant(id).await?;
                 ids.insert(id);
             }
-            revoke(&mut session, ids).await
+            revoke(&mut session, ids, output).await
         }
         Action::Token { grant, device, signer } => {
             token(registry, grant, device, &signer, output).await
@@ -91,25 +92,25 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 /// Resolves a device, also by its name before a sale: an earlier owner keeps its access receipts.
 async fn known_device(ledger: &Ledger, text: &str) -> Result<Address, Failure> {
-    ledger.account(ledger.names.address(text).unwrap_or(text)).await
+    Ok(ledger.account(ledger.names.address(text).unwrap_or(text)).await?)
 }
 
 async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let (ledger, own) = (signer.read(Some(registry), output).await?, signer.address()?);
     let (node, address, mut count) = (&ledger.node, &own.text(ledger.kind), 0);
     let given = async |after: Option<&str>| node.grants_by(address, after, PAGE).await;
-    for_each(given, |info| {
+    try_for_each::<_, Failure>(given, |info| {
         if PublishedName::of(info.decoded()).is_some() {
             return Ok(());
         }
         count += 1;
-        ledger.show_grant(&info)
+        view::show_grant(&ledger, &info, output)
     })
     .await?;
     let received = async |after: Option<&str>| node.grants_to(address, after, PAGE).await;
-    for_each(received, |info| {
+    try_for_each::<_, Failure>(received, |info| {
         count += 1;
-        if info.decoded().giver == own { Ok(()) } else { ledger.show_grant(&info) }
+        if info.decoded().giver == own { Ok(()) } else { view::show_grant(&ledger, &info, output) }
     })
     .await?;
     if count == 0 {

@@ -10,13 +10,13 @@ use weft_client::host::{
 use weft_core::{address::Address, codec::Encode as _, digest::BodyId, time::Time, tx::StreamName};
 use weft_market::access::{ChunkQuery, FLEET_DEVICE, FLEET_STREAM};
 use weft_sdk::{
+    devices::Ledger,
     ids::{IdKind, ShortId},
     text::{hex, values},
 };
 
 use super::known_device;
 use crate::{
-    devices::Ledger,
     failure::Failure,
     output::Output,
     private::{
@@ -92,7 +92,7 @@ impl Args {
         grant: Option<BodyId>,
     ) -> Result<Address, Failure> {
         if let Some(text) = &self.device {
-            return ledger.account(text).await;
+            return Ok(ledger.account(text).await?);
         }
         if self.stream.as_str() == FLEET_STREAM {
             return Ok(FLEET_DEVICE);

@@ -19,11 +19,13 @@ use weft_market::access::{
     FLEET_DEVICE, FLEET_STREAM, Query, ROOT_STREAM, Receipt, ReceiptAudit, ReceiptEvent,
     ReceiptLog, ReceiptRoot,
 };
-use weft_sdk::text::{date, hex};
+use weft_sdk::{
+    devices::{Ledger, PAGE},
+    text::{date, hex},
+};
 
 use super::known_device;
 use crate::{
-    devices::{Ledger, PAGE},
     failure::{Exit, Failure},
     output::Output,
     private::gateway::{GatewayArgs, RemoteGateway},
@@ -67,7 +69,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         let proved = prove(&gateway, client.gateway(), root).await?;
         unproved += if proved.is_some() { 0 } else { page.receipts.len() };
         for (receipt, path) in &page.receipts {
-            show(&ledger, streams.get(&receipt.stream), (receipt, path), proved)?;
+            show(&ledger, streams.get(&receipt.stream), (receipt, path), proved, output)?;
         }
     };
     let findings = Vec::from_iter(audit.finish(end).iter().map(ToString::to_string));
@@ -149,6 +151,7 @@ fn show(
     stream: Option<&String>,
     (receipt, path): (&Receipt, &merkle::Path),
     proved: Option<PostedRoot>,
+    output: Output,
 ) -> Result<(), Failure> {
     let Receipt { number, time, grant, reader, first, last, action, purpose, .. } = receipt;
     let proof = proved.map(|PostedRoot { body, commit, .. }| {
@@ -162,7 +165,7 @@ fn show(
         "action": action.to_string(), "purpose": purpose.to_string(),
         "bytes": hex(&receipt.to_bytes()), "proved": proved.is_some(), "proof": proof,
     });
-    ledger.output.show(&value, || {
+    output.show(&value, || {
         let stream = stream.cloned().unwrap_or_else(|| receipt.stream.to_string());
         let right = grant.map_or("owner".to_owned(), |id| format!("grant {:.8}", id.to_string()));
         let state = proved.map(|posted| format!("proved (commit {})", posted.commit));

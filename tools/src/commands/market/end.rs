@@ -16,12 +16,12 @@ use weft_core::{
 };
 use weft_market::drive::Ledger as _;
 use weft_sdk::{
+    devices::{PAGE, for_each},
     ids::{IdKind, ShortId},
     text::grouped,
 };
 
 use crate::{
-    devices::{PAGE, for_each},
     failure::{Exit, Failure},
     market::context::ContextArgs,
     output::Output,

@@ -1,9 +1,9 @@
 //! `weft market list`: lists all offers.
 
 use weft_client::host::ListedOffer;
-use weft_sdk::{files::labels::labelled, text::date};
+use weft_sdk::{devices::resolver, files::labels::labelled, text::date};
 
-use crate::{devices::resolver, failure::Failure, market::context::ContextArgs, output::Output};
+use crate::{failure::Failure, market::context::ContextArgs, output::Output};
 
 /// Number of offers per request.
 const PAGE: u16 = 200;

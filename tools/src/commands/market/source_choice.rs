@@ -4,10 +4,11 @@
 //! with `--from-stream`.
 
 use weft_core::tx::StreamName;
+use weft_sdk::devices::Resolver;
 
 use super::private_source::{PrivateSource, cursor_file};
 use crate::{
-    devices::{Resolver, names::RegistryArgs},
+    devices::RegistryArgs,
     failure::Failure,
     files::platform::has_input,
     market::context::ContextArgs,

@@ -13,13 +13,14 @@ use weft_core::{
     time::Span,
 };
 use weft_sdk::{
+    devices::parse_pattern,
     files::{labels::labelled, text_file},
     ids::prefix::{self, parse_prefix},
 };
 
 use super::{DeviceArgs, files::TokenFile, parse_positive_span, uri};
 use crate::{
-    devices::{parse_pattern, view},
+    devices::view,
     failure::{Exit, Failure},
     output::Output,
     target::Target,

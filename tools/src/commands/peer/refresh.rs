@@ -21,6 +21,7 @@ use weft_core::{
 };
 use weft_sdk::{
     account::is_taken,
+    devices::{PAGE, await_proof, for_each},
     files::{committee_file, text_file},
     ids::{IdKind, ShortId},
 };
@@ -30,7 +31,7 @@ use super::{
     files::{CredentialsFile, GRANTS_MAX},
 };
 use crate::{
-    devices::{PAGE, await_proof, for_each, view},
+    devices::view,
     failure::{Exit, Failure},
     output::Output,
     target::Target,

@@ -7,11 +7,9 @@ use std::net::{IpAddr, SocketAddr};
 use tokio::net::lookup_host;
 use weft_client::host::{NodeClient, TimeQuery};
 use weft_core::address::{Address, NetworkKind};
+use weft_sdk::devices::names;
 
-use crate::{
-    devices::names,
-    failure::{Exit, Failure},
-};
+use crate::failure::{Exit, Failure};
 
 /// The UDP port of an endpoint without a port.
 pub(super) const PORT: u16 = 4814;

@@ -6,7 +6,10 @@
 use std::{io, ops::Range};
 
 use weft_core::{time::Time, units::Sequence};
-use weft_sdk::account::Account;
+use weft_sdk::{
+    account::Account,
+    session::sender::{Member, Sender},
+};
 
 use super::{
     journal::{Digest, Import, Journal, Progress},
@@ -17,7 +20,6 @@ use crate::{
     failure::Failure,
     import::{destination::Destination, entry::Item, file::ReadingFile},
     output::Output,
-    session::sender::{Member, Sender},
 };
 
 /// Readings per journal entry.

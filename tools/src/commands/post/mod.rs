@@ -20,7 +20,14 @@ use weft_core::{
     keys::Sign as _,
     tx::{ContentType, StreamName},
 };
-use weft_sdk::{account::Account, clock::clock_correction};
+use weft_sdk::{
+    account::Account,
+    clock::clock_correction,
+    session::{
+        key_check,
+        sender::{Member, Sender},
+    },
+};
 
 use self::{import::Importer, journal::Import, overlap::Overlap};
 use crate::{
@@ -33,10 +40,6 @@ use crate::{
         source::{self, Items, Source},
     },
     output::Output,
-    session::{
-        key_check,
-        sender::{Member, Sender},
-    },
     target::Target,
 };
 
@@ -109,7 +112,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let poster = account.poster(node.clone(), attach).await?;
     let (address, key) = (poster.address(), account.key().public_key().id());
     key_check::require_in_force(&node, &address, key).await?;
-    let mut report = |posted: &Posted| show(posted, &args.stream, output);
+    let mut report =
+        |posted: &Posted| show(posted, &args.stream, output).map_err(|failure| failure.0);
     let mut sender = Sender::new(&account, &poster, &node, &mut report);
     let overlap = Overlap::new(&node, &poster, destination, &args.options.time, output).await;
     let posted = match source {
@@ -133,7 +137,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     posted?;
     // The key can change during a long input. A lost connection takes no acknowledgement back.
     match key_check::require_in_force(&node, &address, key).await {
-        Err(failure) if failure.exit() == Exit::Refused => Err(failure),
+        Err(failure) if failure.kind() == Exit::Refused => Err(failure.into()),
         _ => Ok(()),
     }
 }

@@ -11,12 +11,9 @@ use std::path::PathBuf;
 use weft_core::{
     address::Address, digest::KeyId, epoch::PROTOCOL_RECOVERY, recovery::RecoveryPolicy,
 };
+use weft_sdk::devices::Ledger;
 
-use crate::{
-    devices::{Ledger, SignerArgs},
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 /// Name of the feature in the error about an earlier protocol.
 const FEATURE: &str = "recovery policies";
@@ -73,33 +70,32 @@ enum Action {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let open = async |signer: &SignerArgs| {
         let session = signer.open(None, output).await?;
-        session.ledger.require(FEATURE, PROTOCOL_RECOVERY).map(|()| session)
+        session.ledger.require(FEATURE, PROTOCOL_RECOVERY)?;
+        Ok::<_, Failure>(session)
     };
     match args.action {
-        Action::Set(args) => policy::set(&args, open(&args.signer).await?).await,
+        Action::Set(args) => policy::set(&args, open(&args.signer).await?, output).await,
         Action::Show { account, signer } => {
             let ledger = signer.read(None, output).await?;
             ledger.require(FEATURE, PROTOCOL_RECOVERY)?;
             let named = account.map(|text| ledger.address(&text));
-            let account = named.unwrap_or_else(|| signer.address())?;
-            policy::show(&ledger.recovery_policy(&account).await?, &ledger)
+            let account = named.transpose()?.map_or_else(|| signer.address(), Ok)?;
+            policy::show(&recovery_policy(&ledger, &account).await?, &ledger, output)
         }
-        Action::End(signer) => policy::end(open(&signer).await?).await,
+        Action::End(signer) => policy::end(open(&signer).await?, output).await,
         Action::Approve { account, new_key, signer } => {
-            steps::approve(&account, Some(new_key), open(&signer).await?).await
+            steps::approve(&account, Some(new_key), open(&signer).await?, output).await
         }
         Action::Withdraw { account, signer } => {
-            steps::approve(&account, None, open(&signer).await?).await
+            steps::approve(&account, None, open(&signer).await?, output).await
         }
-        Action::Object(signer) => steps::object(open(&signer).await?).await,
+        Action::Object(signer) => steps::object(open(&signer).await?, output).await,
         Action::Activate { account, to, signer } => {
-            steps::activate(&account, &to, open(&signer).await?).await
+            steps::activate(&account, &to, open(&signer).await?, output).await
         }
     }
 }
 
-impl Ledger {
-    async fn recovery_policy(&self, account: &Address) -> Result<RecoveryPolicy, Failure> {
-        Ok(self.node.recovery_policy(&account.text(self.kind)).await?)
-    }
+async fn recovery_policy(ledger: &Ledger, account: &Address) -> Result<RecoveryPolicy, Failure> {
+    Ok(ledger.node.recovery_policy(&account.text(ledger.kind)).await?)
 }

@@ -10,11 +10,15 @@ use weft_core::{
     time::{Span, Time},
     tx::{Payload, RecoveryPolicyUpdate},
 };
-use weft_sdk::text::minute;
+use weft_sdk::{
+    devices::{Ledger, Session},
+    text::minute,
+};
 
 use crate::{
-    devices::{Ledger, Session, SignerArgs, view::until},
+    devices::{SignerArgs, view::until},
     failure::{Exit, Failure},
+    output::Output,
     time,
 };
 
@@ -43,7 +47,11 @@ fn parse_delay(text: &str) -> Result<Span, &'static str> {
     delay.ok_or("expected a span from 1h to 30d")
 }
 
-pub(super) async fn set(args: &SetArgs, mut session: Session) -> Result<(), Failure> {
+pub(super) async fn set(
+    args: &SetArgs,
+    mut session: Session,
+    output: Output,
+) -> Result<(), Failure> {
     let (ledger, own) = (&session.ledger, session.account.address());
     let terms = terms(args, own, ledger)?;
     for account in terms.guardians().iter().chain([&own]) {
@@ -53,14 +61,14 @@ pub(super) async fn set(args: &SetArgs, mut session: Session) -> Result<(), Fail
             return Err(Failure::new(Exit::Refused, cause).next(next));
         }
     }
-    if ledger.recovery_policy(&own).await.is_ok_and(|current| current.terms != terms) {
+    if super::recovery_policy(&ledger, &own).await.is_ok_and(|current| current.terms != terms) {
         let cause = "this account has a recovery policy with other terms";
         let next = "run `weft recovery end`, and set the new policy after the delay";
         return Err(Failure::new(Exit::Refused, cause).next(next));
     }
     let (text, account) = (describe(&terms), own.text(ledger.kind));
     let applied = session.apply(Payload::RecoveryPolicyUpdate(RecoveryPolicyUpdate::Set(terms)));
-    applied.await?.show("set", &text, &[("account", account)])
+    output.applied(&applied.await?, "set", &text, &[("account", account)])
 }
 
 fn terms(args: &SetArgs, own: Address, ledger: &Ledger) -> Result<RecoveryTerms, Failure> {
@@ -79,17 +87,21 @@ fn terms(args: &SetArgs, own: Address, ledger: &Ledger) -> Result<RecoveryTerms,
     })
 }
 
-pub(super) async fn end(mut session: Session) -> Result<(), Failure> {
+pub(super) async fn end(mut session: Session, output: Output) -> Result<(), Failure> {
     let own = session.account.address();
-    session.ledger.recovery_policy(&own).await?;
+    super::recovery_policy(&session.ledger, &own).await?;
     let applied = session.apply(Payload::RecoveryPolicyUpdate(RecoveryPolicyUpdate::End)).await?;
-    let due = session.ledger.recovery_policy(&own).await?.due();
+    let due = super::recovery_policy(&session.ledger, &own).await?.due();
     let text = format!("the policy lasts {}", until(due));
-    applied.show("ending", &text, &[("account", own.text(session.ledger.kind))])
+    output.applied(&applied, "ending", &text, &[("account", own.text(session.ledger.kind))])
 }
 
 /// Prints a policy. The JSON has the names of the node API.
-pub(super) fn show(policy: &RecoveryPolicy, ledger: &Ledger) -> Result<(), Failure> {
+pub(super) fn show(
+    policy: &RecoveryPolicy,
+    ledger: &Ledger,
+    output: Output,
+) -> Result<(), Failure> {
     let (terms, pending) = (&policy.terms, policy.pending());
     let guardians = policy.approvals().map(|(guardian, key)| {
         json!({ "address": guardian.text(ledger.kind), "approves": key.map(|key| key.to_string()) })
@@ -102,7 +114,7 @@ pub(super) fn show(policy: &RecoveryPolicy, ledger: &Ledger) -> Result<(), Failu
         "pending_from": pending.map(|one| one.from.as_millis()),
         "ends": policy.due().map(Time::as_millis), "bond": policy.bond.to_string(),
     });
-    ledger.output.show(&value, || {
+    output.show(&value, || {
         let account = ledger.named(&policy.account);
         let mut lines = vec![format!("account    {account}\npolicy     {}", describe(terms))];
         lines.extend(policy.approvals().map(|(guardian, key)| {

@@ -11,60 +11,68 @@ use weft_core::{
     keys::Sign as _,
     tx::{KeyRotate, Payload, RecoveryApproval, RecoveryStep},
 };
-use weft_sdk::{account::Account, text::minute};
+use weft_sdk::{
+    account::Account, devices::Session, session::key_check::must_be_unused, text::minute,
+};
 
 use crate::{
-    devices::Session,
     failure::{Exit, Failure},
-    session::key_check::must_be_unused,
+    output::Output,
 };
 
 pub(super) async fn approve(
     account: &str,
     key: Option<KeyId>,
     mut session: Session,
+    output: Output,
 ) -> Result<(), Failure> {
     let (account, own) = (session.ledger.address(account)?, session.account.address());
     let name = session.ledger.named(&account);
-    if !session.ledger.recovery_policy(&account).await?.terms.guardians().contains(&own) {
+    if !super::recovery_policy(&session.ledger, &account).await?.terms.guardians().contains(&own) {
         let cause = format!("{} is no guardian of {name}", session.ledger.named(&own));
         return Err(Failure::new(Exit::Refused, cause).next("check --key and `weft recovery show`"));
     }
     let applied = session.apply(payload(account, RecoveryStep::Approve(key))).await?;
     let fields = [("account", account.text(session.ledger.kind))];
     let Some(key) = key else {
-        return applied.show("withdrawn", &format!("the approval for {name}"), &fields);
+        return output.applied(&applied, "withdrawn", &format!("the approval for {name}"), &fields);
     };
-    let policy = session.ledger.recovery_policy(&account).await?;
+    let policy = super::recovery_policy(&session.ledger, &account).await?;
     let count = policy.approvals().filter(|(_, approved)| *approved == Some(key)).count();
     let pending = policy.pending().filter(|pending| pending.key == key);
     let from = pending.map_or(String::new(), |one| format!(", valid from {}", minute(one.from)));
     let text = format!("a key for {name}: {count} of {} approvals{from}", policy.terms.required());
-    applied.show("approved", &text, &fields)
+    output.applied(&applied, "approved", &text, &fields)
 }
 
-pub(super) async fn object(mut session: Session) -> Result<(), Failure> {
+pub(super) async fn object(mut session: Session, output: Output) -> Result<(), Failure> {
     let own = session.account.address();
-    if !session.ledger.recovery_policy(&own).await?.terms.may_object() {
+    if !super::recovery_policy(&session.ledger, &own).await?.terms.may_object() {
         let cause = "the recovery policy of this account allows no objection";
         let next = "ask the guardians to run `weft recovery withdraw`";
         return Err(Failure::new(Exit::Refused, cause).next(next));
     }
     let applied = session.apply(payload(own, RecoveryStep::Object)).await?;
-    applied.show("cancelled", "all approvals", &[("account", own.text(session.ledger.kind))])
+    output.applied(
+        &applied,
+        "cancelled",
+        "all approvals",
+        &[("account", own.text(session.ledger.kind))],
+    )
 }
 
 pub(super) async fn activate(
     account: &str,
     file: &Path,
     mut session: Session,
+    output: Output,
 ) -> Result<(), Failure> {
     let ledger = &session.ledger;
     let account = ledger.address(account)?;
-    let next = Account::with_next_key(account, file, ledger.output.notes())?;
+    let next = Account::with_next_key(account, file, ledger.notes)?;
     let (key, issuer) = (next.key().public_key().id(), session.account.address());
     let refused = |cause: String, next: &str| Err(Failure::new(Exit::Refused, cause).next(next));
-    let policy = ledger.recovery_policy(&account).await?;
+    let policy = super::recovery_policy(&ledger, &account).await?;
     let Some(pending) = policy.pending().filter(|pending| pending.key == key) else {
         let cause = format!("key {key} lacks the required approvals");
         return refused(cause, "ask the guardians to run `weft recovery approve`");
@@ -87,7 +95,7 @@ pub(super) async fn activate(
     let (applied, ledger) = (session.send(&sealed).await?, &session.ledger);
     let text = format!("{} signs for {}", file.display(), ledger.named(&account));
     let fields = [("account", account.text(ledger.kind)), ("key", key.to_string())];
-    applied.show("recovered", &text, &fields)
+    output.applied(&applied, "recovered", &text, &fields)
 }
 
 fn payload(account: Address, step: RecoveryStep) -> Payload {

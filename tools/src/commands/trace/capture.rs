@@ -9,6 +9,7 @@ use std::{
 
 use serde_json::json;
 use weft_client::host::{CaptureJob, EpcisClient, EpcisCompany};
+use weft_sdk::devices::Resolver;
 use weft_trace::Record;
 
 use super::{
@@ -16,7 +17,7 @@ use super::{
     input::Input,
     sheet::{COLUMNS_HELP, EventSheet, SharedRecord, SheetArgs},
 };
-use crate::{devices::Resolver, failure::Failure, output::Output, print::trace::counted};
+use crate::{failure::Failure, output::Output, print::trace::counted};
 
 /// Size of the records of one request: half of the limit of a gateway.
 const REQUEST_BYTES: usize = 4 << 20;

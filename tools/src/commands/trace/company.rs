@@ -10,7 +10,7 @@ use weft_sdk::files::contexts::{self, Contexts};
 use weft_trace::Record;
 
 use crate::{
-    devices::names::RegistryArgs,
+    devices::RegistryArgs,
     failure::{Exit, Failure},
     target::Target,
     time::now_ms,

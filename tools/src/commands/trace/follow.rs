@@ -15,11 +15,11 @@ use weft_market::access::{AccessClientError, ChunkQuery, Denial, Query};
 use weft_node::config::FixedPeer;
 use weft_sdk::{
     account::open_unlocked,
+    devices::names::DeviceNames,
     ids::{IdKind, ShortId},
 };
 
 use crate::{
-    devices::names::DeviceNames,
     failure::{Exit, Failure},
     output::Output,
     private::gateway::{RemoteGateway, local_endpoint},

@@ -16,11 +16,15 @@ use weft_core::{
     tx::{GrantIssuance, Payload},
 };
 use weft_gateway::device::{DeviceName, Partner, Source, TraceSettings};
-use weft_sdk::{account::address_of, key_source};
+use weft_sdk::{
+    account::address_of,
+    devices::{Session, names::READER_KEYS, parse_expiry},
+    key_source,
+};
 
 use super::follow::{self, change, claim_of};
 use crate::{
-    devices::{Session, SignerArgs, names::READER_KEYS, parse_expiry, view},
+    devices::{SignerArgs, view},
     failure::Failure,
     output::Output,
     private::gateway::local_endpoint,
@@ -127,7 +131,7 @@ impl Args {
                 Ok(old) if old.decoded().rights == rights && old.decoded().expiry == self.until => {
                     return Ok(id);
                 }
-                Ok(_) => ledger.output.note(&format!(
+                Ok(_) => ledger.notes.note(&format!(
                     "the earlier grant stays; end it with `weft grant revoke {id}`"
                 )),
                 Err(error) if error.has_code(codes::NOT_FOUND) => {}

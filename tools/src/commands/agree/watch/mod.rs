@@ -20,7 +20,10 @@ use weft_client::host::{
     codes,
 };
 use weft_core::digest::BodyId;
-use weft_sdk::ids::prefix::{parse_prefix, short};
+use weft_sdk::{
+    devices::Ledger,
+    ids::prefix::{parse_prefix, short},
+};
 
 use self::{
     cursor::{Cursor, Position},
@@ -30,7 +33,7 @@ use self::{
 use super::session::{connect, find};
 use crate::{
     agreements::step_text::missing_text,
-    devices::{Ledger, SignerArgs},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
     signals::shutdown_signal,

@@ -14,12 +14,12 @@ use weft_core::{
     tx::{CallInput, GrantIssuance, ModulePublication, Payload, RecoveryPolicyUpdate},
     units::Amount,
 };
-use weft_sdk::{
+
+use crate::{
+    Error,
     network::params_in_force,
     text::{grouped, lock_text},
 };
-
-use crate::failure::Failure;
 
 /// An amount that leaves the balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub(super) struct Payer {
 
 impl Payer {
     /// The costs of `payload` on the current ledger. The amount of a transfer is left out.
-    pub(super) async fn costs(&self, payload: &Payload) -> Result<Vec<Cost>, Failure> {
+    pub(super) async fn costs(&self, payload: &Payload) -> Result<Vec<Cost>, Error> {
         let locks = match payload {
             Payload::DevicePurchase(purchase) => {
                 return Ok(vec![Cost { lock: None, amount: purchase.limit }]);
@@ -86,43 +86,43 @@ impl Payer {
         Ok(locks.map(|(kind, amount)| Cost { lock: Some(kind), amount }).collect())
     }
 
-    pub(super) async fn balance_of(&self, account: &Address) -> Result<Amount, Failure> {
+    pub(super) async fn balance_of(&self, account: &Address) -> Result<Amount, Error> {
         let account = self.node.account(&self.text(account).await?).await?;
         Ok(Amount(account.ledger.balance.parse().unwrap_or(0)))
     }
 
-    async fn text(&self, account: &Address) -> Result<String, Failure> {
+    async fn text(&self, account: &Address) -> Result<String, Error> {
         Ok(account.text(self.node.tips().await?.kind))
     }
 
-    async fn dust(&self) -> Result<Amount, Failure> {
+    async fn dust(&self) -> Result<Amount, Error> {
         Ok(params_in_force(&self.node).await?.dust)
     }
 
     /// Offers, devices, Grants and recovery policies have the same bond.
-    async fn bond(&self) -> Result<Amount, Failure> {
+    async fn bond(&self) -> Result<Amount, Error> {
         self.dust().await.map(offer_bond)
     }
 
     /// A funded device pays its own bond, and a device that had an owner has its bond already.
-    async fn device_bond(&self, device: &Address) -> Result<Amount, Failure> {
+    async fn device_bond(&self, device: &Address) -> Result<Amount, Error> {
         let bond = self.bond().await?;
         let is_paid = self.balance_of(device).await? >= bond
             || self.node.device(&self.text(device).await?).await.is_ok();
         Ok(if is_paid { Amount::ZERO } else { bond })
     }
 
-    async fn recovery_bond(&self) -> Result<Amount, Failure> {
+    async fn recovery_bond(&self) -> Result<Amount, Error> {
         let is_paid = self.node.recovery_policy(&self.text(&self.account).await?).await.is_ok();
         if is_paid { Ok(Amount::ZERO) } else { self.bond().await }
     }
 
-    async fn publication_bond(&self, module: &ModulePublication) -> Result<Amount, Failure> {
+    async fn publication_bond(&self, module: &ModulePublication) -> Result<Amount, Error> {
         let dust = self.dust().await?;
         if let Some(stored) = self.node.module(&ModuleId::of(&module.code)).await? {
             return Ok(self.module_bond(&stored, module.expiry, dust));
         }
-        let code = weft_vm::instrument(&module.code).map_err(Failure::usage)?;
+        let code = weft_vm::instrument(&module.code).map_err(Error::usage)?;
         Ok(agreement::bond(dust, code.len()))
     }
 

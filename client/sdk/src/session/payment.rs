@@ -1,34 +1,29 @@
-//! Payments of `weft send` and `weft faucet`.
+//! Payments: one transfer to one address.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use weft_client::host::{Attach, NodeClient, Poster};
 use weft_core::{address::Address, keys::Sign as _, time::Time, tx::Output as Paid, units::Amount};
-use weft_sdk::{account::Account, files::labels::labelled};
 
-use super::{LIFETIME, Pending, key_check::require_in_force, last_commit};
-use crate::{
-    failure::{Exit, Failure},
-    time::now_ms,
-};
+use super::{Applied, LIFETIME, Pending, key_check::require_in_force, last_commit};
+use crate::{Error, ErrorKind, account::Account, clock::now_ms};
 
 /// A transfer to one address.
-pub(crate) struct Payment<'a> {
-    pub(crate) to: &'a str,
-    pub(crate) amount: u64,
-    pub(crate) reference: &'a str,
+pub struct Payment<'a> {
+    pub to: &'a str,
+    pub amount: u64,
+    pub reference: &'a str,
 }
 
 impl Payment<'_> {
-    /// Posts the transfer and waits for its outcome if `waits` is set. Returns JSON and text to
-    /// print.
-    pub(crate) async fn pay(
+    /// Posts the transfer and waits for its outcome if `waits` is set. Otherwise the commit is 0.
+    pub async fn pay(
         &self,
         account: &mut Account,
         node: NodeClient,
         waits: bool,
-    ) -> Result<(Value, String), Failure> {
+    ) -> Result<Applied, Error> {
         let kind = node.tips().await?.kind;
-        let to = Address::parse(self.to, kind).map_err(Failure::usage)?;
+        let to = Address::parse(self.to, kind).map_err(Error::usage)?;
         // Refers to the last commit, so the proof of the transfer has a lower bound for its time.
         let beacon = last_commit(&node).await;
         let poster = account.poster(node.clone(), Attach::Here).await?;
@@ -46,17 +41,13 @@ impl Payment<'_> {
             "from": poster.address(), "to": self.to, "amount": self.amount.to_string(),
             "state": "attached",
         }));
-        if !waits {
-            return Ok((pending.value, pending.posted.id.to_string()));
-        }
-        let commit = pending.settle().await?;
-        let (id, amount, to) = (pending.posted.id, self.amount, labelled(self.to));
-        Ok((pending.value, format!("{id}\nsent {amount} to {to}, final in commit {commit}")))
+        let commit = if waits { pending.settle().await? } else { 0 };
+        Ok(pending.into_applied(commit))
     }
 
     /// Refuses an amount above the total supply before it consumes a sequence number. A balance
     /// that is too low is no reason to refuse: value may be in flight to the account.
-    async fn check_supply(&self, node: &NodeClient, poster: &Poster) -> Result<(), Failure> {
+    async fn check_supply(&self, node: &NodeClient, poster: &Poster) -> Result<(), Error> {
         let balance = node.account(&poster.address()).await?.ledger.balance;
         if balance.parse().is_ok_and(|balance: u64| self.amount <= balance) {
             return Ok(());
@@ -66,7 +57,7 @@ impl Payment<'_> {
                 let amount = self.amount;
                 let cause =
                     format!("amount {amount} exceeds the total supply of {supply} base units");
-                Err(Failure::new(Exit::Refused, cause)
+                Err(Error::new(ErrorKind::Refused, cause)
                     .next("check your balance with `weft balance`"))
             }
             _ => Ok(()),

@@ -6,54 +6,52 @@ use std::{
 };
 
 use weft_core::{address::Address, keys::Sign as _};
-use weft_gateway::{
-    GatewayFiles,
-    device::{Claim, Claims, DeviceName, Registrar},
-};
-use weft_sdk::{
+use weft_registry::{Claim, Claims, DeviceName, Registrar};
+
+use super::private::Credential;
+use crate::{
+    Error, Notes,
     files::{contexts, labels},
     key_source,
 };
 
-use super::private::Credential;
-use crate::{failure::Failure, output::Output};
-
 /// Registry in the current folder.
-const REGISTRY: &str = "devices.toml";
+pub const REGISTRY: &str = "devices.toml";
 
 /// Registry of `weft dev` in its default folder.
-pub(crate) const DEV_REGISTRY: &str = "weft-dev/devices.toml";
+pub const DEV_REGISTRY: &str = "weft-dev/devices.toml";
 
 /// File beside a registry with the id of the account of the gateway that started last.
-pub(crate) const GATEWAY_FILE: &str = GatewayFiles::ACCOUNT;
+pub const GATEWAY_FILE: &str = weft_registry::ACCOUNT_FILE;
 
 /// Folder beside a registry with the keys with which its companies follow each other.
-pub(crate) const READER_KEYS: &str = GatewayFiles::READER_KEYS;
+pub const READER_KEYS: &str = weft_registry::READER_KEYS_FOLDER;
+
 /// Key files of a gateway beside its registry: the default, and that of `weft dev`.
 const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
 
 /// The registry of commands without `--devices`.
-pub(crate) fn default_registry() -> PathBuf {
+pub fn default_registry() -> PathBuf {
     contexts::path("WEFT_DEVICES").unwrap_or_else(|| nearby_registry().into())
 }
 
 /// The registry of `weft dev`, unless the current folder has devices or a gateway of its own.
-pub(crate) fn nearby_registry() -> &'static Path {
+pub fn nearby_registry() -> &'static Path {
     let exists = |file| Path::new(file).exists();
     let has_own = [REGISTRY, "claimed.toml", GATEWAY_FILE].into_iter().any(exists);
     Path::new(if !has_own && exists(DEV_REGISTRY) { DEV_REGISTRY } else { REGISTRY })
 }
 
 /// Replaces a label, or a name of the default registry, by its address. Needs no node.
-pub(crate) fn resolve_offline(text: &str) -> Result<String, Failure> {
+pub fn resolve_offline(text: &str) -> Result<String, Error> {
     if let Some(address) = labels::find(text)? {
         return Ok(address);
     }
-    Ok(labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))?)
+    labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))
 }
 
 /// The account of the gateway that reads `registry`; `None` before its first start.
-pub(crate) fn gateway_account(registry: &Path) -> Option<Address> {
+pub fn gateway_account(registry: &Path) -> Option<Address> {
     let stated = weft_durable::read_text(registry.with_file_name(GATEWAY_FILE)).ok();
     let of_key =
         |file| Some(key_source::open(&registry.with_file_name(file)).ok()?.public_key().id());
@@ -61,78 +59,59 @@ pub(crate) fn gateway_account(registry: &Path) -> Option<Address> {
     id.or_else(|| KEY_FILES.into_iter().find_map(of_key)).map(Address::of)
 }
 
-/// Argument that selects the registry, and with it the names.
-#[derive(Debug, clap::Args)]
-pub(crate) struct RegistryArgs {
-    /// Registry file with the devices; without one in this folder, that of `weft dev`
-    #[arg(
-        long,
-        value_name = "FILE",
-        env = "WEFT_DEVICES",
-        default_value = REGISTRY,
-        global = true
-    )]
-    pub(crate) devices: PathBuf,
-}
-
 /// Addresses by name.
 #[derive(Default)]
-pub(crate) struct DeviceNames(Claims);
+pub struct DeviceNames(Claims);
 
 impl DeviceNames {
     /// Reads the names beside `registry`. A missing file has no names.
-    pub(crate) fn load(registry: &Path) -> Result<Self, Failure> {
+    pub fn load(registry: &Path) -> Result<Self, Error> {
         Claims::load(registry).map(Self).map_err(|error| {
-            Failure::usage(error)
+            Error::usage(error)
                 .next("correct the file, or remove it and use the addresses of the devices")
         })
     }
 
-    pub(crate) fn address(&self, name: &str) -> Option<&str> {
+    pub fn address(&self, name: &str) -> Option<&str> {
         self.0.devices.get(&name.parse().ok()?).map(|claim| claim.address.as_str())
     }
 
-    pub(crate) const fn claims(&self) -> &BTreeMap<DeviceName, Claim> {
+    pub const fn claims(&self) -> &BTreeMap<DeviceName, Claim> {
         &self.0.devices
     }
 
     /// The name from the newest owner.
-    pub(crate) fn name(&self, address: &str) -> Option<&DeviceName> {
+    pub fn name(&self, address: &str) -> Option<&DeviceName> {
         let named = self.0.devices.iter().filter(|(_, claim)| claim.address == address);
         named.max_by_key(|(_, claim)| claim.generation).map(|(name, _)| name)
     }
 
     /// Refuses a name that another device has.
-    pub(crate) fn check_free(&self, name: &DeviceName, address: &str) -> Result<(), Failure> {
+    pub fn check_free(&self, name: &DeviceName, address: &str) -> Result<(), Error> {
         match self.address(name.as_str()).filter(|known| *known != address) {
             None => Ok(()),
             Some(known) => {
                 let cause = format!("{name} is the name of device {known} in claimed.toml");
-                Err(Failure::usage(cause).next("select another name, or see `weft device replace`"))
+                Err(Error::usage(cause).next("select another name, or see `weft device replace`"))
             }
         }
     }
 
     /// Frees the name of a sold or retired device. The caller has replaced its device token.
-    pub(crate) fn remove(registry: &Path, name: &DeviceName) -> Result<(), Failure> {
+    pub fn remove(registry: &Path, name: &DeviceName) -> Result<(), Error> {
         let registrar = Registrar::open(registry)?;
         let mut names = Self::load(registry)?;
         names.0.devices.remove(name);
-        registrar.store_claims(&names.0).map_err(Failure::failed)
+        registrar.store_claims(&names.0).map_err(Error::failed)
     }
 
     /// Names a device. Concurrent changes wait for the lock of the registry.
     ///
     /// An earlier name stays, so that a gateway continues to refuse the token of a seller. A name
     /// that passes to a buyer first loses its device token.
-    pub(crate) fn add(
-        registry: &Path,
-        name: DeviceName,
-        claim: Claim,
-        output: Output,
-    ) -> Result<(), Failure> {
+    pub fn add(registry: &Path, name: DeviceName, claim: Claim, notes: Notes) -> Result<(), Error> {
         if Self::end_token_of_seller(registry, &name, &claim)? {
-            output.note(&format!(
+            notes.note(&format!(
                 "the owner has changed, so the device token has ended; get a new one with \
                  `weft device token {name}`"
             ));
@@ -141,7 +120,7 @@ impl DeviceNames {
         let mut names = Self::load(registry)?;
         names.check_free(&name, &claim.address)?;
         names.0.devices.insert(name, claim);
-        registrar.store_claims(&names.0).map_err(Failure::failed)
+        registrar.store_claims(&names.0).map_err(Error::failed)
     }
 
     /// Returns whether `name` had a device token under an earlier owner of the device of `claim`.
@@ -149,7 +128,7 @@ impl DeviceNames {
         registry: &Path,
         name: &DeviceName,
         claim: &Claim,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, Error> {
         let mut registrar = Registrar::open(registry)?;
         let is_earlier =
             |old: &Claim| old.address == claim.address && old.generation < claim.generation;

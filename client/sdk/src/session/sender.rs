@@ -14,43 +14,42 @@ use weft_client::{
     host::{Chain, ClientError, NewReading, NodeClient, Posted, Poster},
 };
 use weft_core::{digest::TxId, keys::Sign, tx::SealedBody, units::Sequence};
-use weft_sdk::account::Account;
 
-use crate::failure::Failure;
+use crate::{Error, account::Account};
 
 /// Pause after which a new chain begins. The last reading is long ordered, and may be pruned.
 const LINK_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// A reading with its place in the input, for error messages.
-pub(crate) struct Member {
-    pub(crate) place: String,
-    pub(crate) reading: NewReading,
+pub struct Member {
+    pub place: String,
+    pub reading: NewReading,
 }
 
 /// The last acknowledged reading, which becomes a parent of the next one.
-pub(crate) struct Link {
+pub struct Link {
     id: TxId,
     sealed: SealedBody,
     acknowledged: Instant,
 }
 
 /// Receiver of each acknowledgement. An error ends the posts.
-type Report<'a> = &'a mut dyn FnMut(&Posted) -> Result<(), Failure>;
+type Report<'a> = &'a mut (dyn FnMut(&Posted) -> Result<(), Error> + Send);
 
 /// Posts the readings of one account.
-pub(crate) struct Sender<'a> {
-    pub(crate) poster: &'a Poster,
+pub struct Sender<'a> {
+    pub poster: &'a Poster,
     /// Number of acknowledged readings.
-    pub(crate) count: u64,
-    pub(crate) link: Option<Link>,
-    pub(crate) node: &'a NodeClient,
+    pub count: u64,
+    pub link: Option<Link>,
+    pub node: &'a NodeClient,
     builder: Builder,
     key: Arc<dyn Sign>,
     report: Report<'a>,
 }
 
 impl<'a> Sender<'a> {
-    pub(crate) fn new(
+    pub fn new(
         account: &Account,
         poster: &'a Poster,
         node: &'a NodeClient,
@@ -63,11 +62,11 @@ impl<'a> Sender<'a> {
     }
 
     /// Posts readings under the next sequence numbers, which `account` stores first.
-    pub(crate) async fn post_next(
+    pub async fn post_next(
         &mut self,
         account: &mut Account,
         mut members: &[Member],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), Error> {
         while !members.is_empty() {
             let (first, count) = self.reserve(members.len()).await;
             account.remember(self.poster).await?;
@@ -80,7 +79,7 @@ impl<'a> Sender<'a> {
 
     /// Reserves up to `wanted` sequence numbers; returns the first one and their count. The reading
     /// that registers the account is alone, and keeps its number free until a node accepts it.
-    pub(crate) async fn reserve(&self, wanted: usize) -> (Sequence, usize) {
+    pub async fn reserve(&self, wanted: usize) -> (Sequence, usize) {
         let first = self.poster.next_sequence().await;
         if first.registers() {
             return (first, 1);
@@ -91,18 +90,18 @@ impl<'a> Sender<'a> {
 
     /// Posts readings under the sequence numbers from `first` on. `is_resumed`: the node may
     /// already have some of the bodies.
-    pub(crate) async fn post(
+    pub async fn post(
         &mut self,
         first: Sequence,
         members: &[Member],
         is_resumed: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), Error> {
         self.link.take_if(|link| link.acknowledged.elapsed() > LINK_AGE_MAX);
         let bodies = self.seal(first, members).await?;
         let mut done = 0;
         while let Some(member) = members.get(done) {
             let sent = self.send(bodies.split_at(done).1, is_resumed).await;
-            let sent = sent.map_err(|error| Failure::from(error).during(&member.place))?;
+            let sent = sent.map_err(|error| Error::from(error).during(&member.place))?;
             if sent.is_empty() {
                 self.poster.count_from(Sequence(first.0.saturating_add(done as u64 + 1))).await;
                 done += 1;
@@ -147,7 +146,7 @@ impl<'a> Sender<'a> {
         chain.send(bodies).await
     }
 
-    async fn seal(&self, first: Sequence, members: &[Member]) -> Result<Vec<SealedBody>, Failure> {
+    async fn seal(&self, first: Sequence, members: &[Member]) -> Result<Vec<SealedBody>, Error> {
         let mut drafts = Vec::with_capacity(members.len());
         for (sequence, member) in (first.0..=u64::MAX).zip(members) {
             let NewReading { stream, content_type, bytes, time } = &member.reading;
@@ -155,13 +154,13 @@ impl<'a> Sender<'a> {
             drafts.push(draft.map_err(ClientError::from)?.time(*time));
         }
         if drafts.len() < members.len() {
-            return Err(Failure::failed("the account has no sequence numbers left")
+            return Err(Error::failed("the account has no sequence numbers left")
                 .next("post with a new key"));
         }
         let key = Arc::clone(&self.key);
         let seal = move || drafts.into_par_iter().map(|draft| draft.seal(&*key)).collect();
         let sealed: Result<_, _> =
-            tokio::task::spawn_blocking(seal).await.map_err(Failure::failed)?;
+            tokio::task::spawn_blocking(seal).await.map_err(Error::failed)?;
         Ok(sealed.map_err(ClientError::from)?)
     }
 }

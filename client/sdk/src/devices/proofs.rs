@@ -6,15 +6,15 @@ use tokio::time::sleep;
 use weft_client::host::{ClientError, codes};
 use weft_core::state_proof::StateProof;
 
-use crate::failure::Failure;
+use crate::Error;
 
 /// Longest wait for a certified state root: several periods of 2 s.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Repeats `fetch` while the node answers `not_proven`.
-pub(crate) async fn await_proof(
+pub async fn await_proof(
     fetch: impl AsyncFn() -> Result<StateProof, ClientError>,
-) -> Result<StateProof, Failure> {
+) -> Result<StateProof, Error> {
     let until = Instant::now() + PATIENCE;
     loop {
         let error = match fetch().await {

@@ -8,13 +8,9 @@ use tokio::{sync::Mutex, time::sleep};
 use weft_client::host::{Poster, market::SealGuard};
 use weft_core::tx::{Payload, SealedBody};
 use weft_market::drive::{LedgerError, LedgerFuture};
-use weft_sdk::account::Account;
 
 use super::funds::Funds;
-use crate::{
-    failure::{Exit, Failure},
-    output::Output,
-};
+use crate::{Error, ErrorKind, Notes, account::Account};
 
 /// Pause between two tries to lock the key. A blocking wait could not be cancelled.
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
@@ -23,11 +19,11 @@ const LOCK_PAUSE: Duration = Duration::from_millis(20);
 const QUIET_TRIES: u64 = 500;
 
 /// The account of a market command, which checks the funds and locks the key for each signature.
-pub(crate) struct SharedKey {
+pub struct SharedKey {
     state: Mutex<KeyState>,
     poster: Arc<Poster>,
     funds: Funds,
-    output: Output,
+    notes: Notes,
 }
 
 struct KeyState {
@@ -38,24 +34,24 @@ struct KeyState {
 
 impl SharedKey {
     /// The key stays locked until [`Self::share`].
-    pub(crate) fn new(account: Account, poster: Arc<Poster>, funds: Funds, output: Output) -> Self {
-        Self { state: Mutex::new(KeyState { account, is_shared: false }), poster, funds, output }
+    pub fn new(account: Account, poster: Arc<Poster>, funds: Funds, notes: Notes) -> Self {
+        Self { state: Mutex::new(KeyState { account, is_shared: false }), poster, funds, notes }
     }
 
     /// Lets other commands use the key. A registration must be final before: it stores no sequence.
-    pub(crate) async fn share(&self) -> Result<(), Failure> {
+    pub async fn share(&self) -> Result<(), Error> {
         let mut state = self.state.lock().await;
         state.is_shared = true;
         state.account.remember(&self.poster).await?;
-        Ok(state.account.unlock()?)
+        state.account.unlock()
     }
 
-    async fn lock(&self, account: &mut Account) -> Result<(), Failure> {
+    async fn lock(&self, account: &mut Account) -> Result<(), Error> {
         let mut tries = 0;
         while !account.try_lock(&self.poster).await? {
             tries += 1;
             if tries == QUIET_TRIES {
-                self.output.note("waiting for another command that uses this key");
+                self.notes.note("waiting for another command that uses this key");
             }
             sleep(LOCK_PAUSE).await;
         }
@@ -78,21 +74,21 @@ impl SealGuard for SharedKey {
             let sealed = seal.await;
             let stored = account.remember(&self.poster).await;
             if *is_shared {
-                account.unlock().map_err(Failure::from)?;
+                account.unlock()?;
             }
-            stored.map_err(Failure::from)?;
+            stored?;
             sealed
         })
     }
 }
 
-impl From<Failure> for LedgerError {
+impl From<Error> for LedgerError {
     /// The codes are those from which the market commands derive the next step.
-    fn from(failure: Failure) -> Self {
+    fn from(failure: Error) -> Self {
         let cause = failure.cause().to_owned();
-        match failure.exit() {
-            Exit::Unreachable => Self::Passing { cause, retry_after: None },
-            Exit::Refused => Self::Refused { code: "insufficient".to_owned(), cause },
+        match failure.kind() {
+            ErrorKind::Unreachable => Self::Passing { cause, retry_after: None },
+            ErrorKind::Refused => Self::Refused { code: "insufficient".to_owned(), cause },
             _ => Self::Refused { code: "client".to_owned(), cause },
         }
     }

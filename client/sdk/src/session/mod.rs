@@ -3,45 +3,60 @@
 //! Invariant: the sequence is stored even if the post fails, because the node may have the body.
 
 mod costs;
-pub(crate) mod funds;
-pub(crate) mod key_check;
-pub(crate) mod payment;
-pub(crate) mod sender;
-pub(crate) mod shared_key;
+pub mod funds;
+pub mod key_check;
+pub mod payment;
+pub mod sender;
+pub mod shared_key;
 
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use weft_client::host::{FinalOutcome, NodeClient, Posted, Poster};
-use weft_core::{time::Span, tx::CommitRef};
-use weft_sdk::account::Account;
+use weft_core::{
+    digest::{BodyId, TxId},
+    time::Span,
+    tx::CommitRef,
+    units::Sequence,
+};
 
-use crate::failure::{Exit, Failure};
+use crate::{Error, ErrorKind, account::Account};
 
 /// How long to wait for the outcome.
 const FINAL_TIME: Duration = Duration::from_secs(60);
 
 /// Time for which a payment or another change can take effect. A body that the ledger refused
 /// without using its sequence must not take effect much later.
-pub(crate) const LIFETIME: Span = Span::from_secs(600);
+pub const LIFETIME: Span = Span::from_secs(600);
 
 /// A posted transaction whose outcome is not known yet.
-pub(crate) struct Pending<'a> {
+pub struct Pending<'a> {
     poster: &'a Poster,
-    pub(crate) posted: Posted,
+    pub posted: Posted,
     /// Ids and status, for the output as JSON.
-    pub(crate) value: Value,
+    pub value: Value,
+}
+
+/// A change that took effect.
+#[derive(Clone, Debug)]
+pub struct Applied {
+    pub id: TxId,
+    pub body: BodyId,
+    pub sequence: Sequence,
+    pub commit: u64,
+    /// Ids and status, for the output as JSON.
+    pub value: Value,
 }
 
 impl<'a> Pending<'a> {
     /// Awaits `post`, a request of `poster`, and stores the next sequence of `account`.
-    pub(crate) async fn post(
+    pub async fn post(
         account: &mut Account,
         poster: &'a Poster,
-        post: impl Future<Output = Result<Posted, impl Into<Failure>>>,
-    ) -> Result<Self, Failure> {
+        post: impl Future<Output = Result<Posted, impl Into<Error>>>,
+    ) -> Result<Self, Error> {
         account.reserve(poster, 1).await?;
-        let posted: Result<_, Failure> = post.await.map_err(Into::into);
+        let posted: Result<_, Error> = post.await.map_err(Into::into);
         account.remember(poster).await?;
         let posted @ Posted { id, body, sequence, .. } = posted?;
         let value =
@@ -50,17 +65,17 @@ impl<'a> Pending<'a> {
     }
 
     /// Adds the fields of the object `more` to the output.
-    pub(crate) fn describe(&mut self, more: Value) {
+    pub fn describe(&mut self, more: Value) {
         if let (Some(fields), Value::Object(more)) = (self.value.as_object_mut(), more) {
             fields.extend(more);
         }
     }
 
     /// Waits until the transaction took effect, and returns the index of its commit.
-    pub(crate) async fn settle(&mut self) -> Result<u64, Failure> {
+    pub async fn settle(&mut self) -> Result<u64, Error> {
         let refused = |code: &str, why: &str| {
             let cause = format!("transaction {} had no effect: {why}", self.posted.id);
-            Failure::new(Exit::Refused, cause)
+            Error::new(ErrorKind::Refused, cause)
                 .with_code(code)
                 .next("check `weft balance` and `weft history`")
         };
@@ -74,10 +89,15 @@ impl<'a> Pending<'a> {
         self.describe(json!(status));
         Ok(status.commit.unwrap_or_default())
     }
+
+    pub fn into_applied(self, commit: u64) -> Applied {
+        let Posted { id, body, sequence, .. } = self.posted;
+        Applied { id, body, sequence, commit, value: self.value }
+    }
 }
 
 /// The last commit, as the field `beacon` of a body refers to it; none before the first commit.
-pub(crate) async fn last_commit(node: &NodeClient) -> CommitRef {
+pub async fn last_commit(node: &NodeClient) -> CommitRef {
     let commit = node.commit(None).await.ok();
     let reference = commit.and_then(|commit| commit.beacon());
     reference.unwrap_or(CommitRef::NONE)

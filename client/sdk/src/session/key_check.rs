@@ -9,28 +9,23 @@ use weft_core::{
     digest::KeyId,
     keys::Sign as _,
 };
-use weft_sdk::account::Account;
 
-use crate::failure::{Exit, Failure};
+use crate::{Error, ErrorKind, account::Account, argument::KEY};
 
 /// Time in which a node executes a change of the key that another node has reported.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Fails unless `key` is the key in force for `address`.
-pub(crate) async fn require_in_force(
-    node: &NodeClient,
-    address: &str,
-    key: KeyId,
-) -> Result<(), Failure> {
+pub async fn require_in_force(node: &NodeClient, address: &str, key: KeyId) -> Result<(), Error> {
     let until = Instant::now() + PATIENCE;
     while node.account(address).await?.ledger.key != key.to_string() {
         if Instant::now() > until {
             let cause = format!(
                 "key {key} is not in force for {address}, so its transactions do not count"
             );
-            return Err(Failure::new(Exit::Refused, cause)
-                .with_code("bad_key")
-                .next("select the current key with --key; for a device, see `weft device show`"));
+            return Err(Error::new(ErrorKind::Refused, cause).with_code("bad_key").next(format!(
+                "select the current key with {KEY}; for a device, see `weft device show`"
+            )));
         }
         sleep(PATIENCE / 5).await;
     }
@@ -38,11 +33,11 @@ pub(crate) async fn require_in_force(
 }
 
 /// Refuses a new key that already has an account: one key file gives access to one account only.
-pub(crate) async fn must_be_unused(
+pub async fn must_be_unused(
     next: &Account,
     node: &NodeClient,
     kind: NetworkKind,
-) -> Result<(), Failure> {
+) -> Result<(), Error> {
     let own = Address::of(next.key().public_key().id());
     if own == next.address() {
         return Ok(());
@@ -52,5 +47,5 @@ pub(crate) async fn must_be_unused(
         return Ok(());
     }
     let cause = format!("the new key already has its own account {}", known.address);
-    Err(Failure::usage(cause).next("create a key with `weft key new FILE`"))
+    Err(Error::usage(cause).next("create a key with `weft key new FILE`"))
 }

@@ -11,18 +11,18 @@ use weft_core::{
     device::AccountRef,
     tx::StreamName,
 };
-use weft_gateway::device::{DeviceName, Registry};
-use weft_sdk::{
+use weft_registry::{DeviceName, Registry};
+
+use super::names::{DeviceNames, default_registry, gateway_account};
+use crate::{
+    Error,
     account::address_of,
     files::{contexts, labels},
 };
 
-use super::names::{DeviceNames, default_registry, gateway_account};
-use crate::failure::Failure;
-
 /// Resolves names for one user at one node.
 #[derive(Clone)]
-pub(crate) struct Resolver {
+pub struct Resolver {
     node: NodeClient,
     kind: NetworkKind,
     registry: PathBuf,
@@ -33,36 +33,32 @@ pub(crate) struct Resolver {
 
 /// A device with a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Sensor {
-    pub(crate) name: DeviceName,
+pub struct Sensor {
+    pub name: DeviceName,
     /// The Device in the generation that got the name; `None` if the device is not claimed.
-    pub(crate) device: Option<AccountRef>,
+    pub device: Option<AccountRef>,
     /// The gateway that signs plain readings of the device.
-    pub(crate) gateway: Option<Address>,
+    pub gateway: Option<Address>,
 }
 
 /// A stream of one account.
 #[derive(Clone, Debug)]
-pub(crate) struct Source {
-    pub(crate) issuer: Address,
-    pub(crate) stream: StreamName,
+pub struct Source {
+    pub issuer: Address,
+    pub stream: StreamName,
     /// The device of the stream, if the device has a name.
-    pub(crate) sensor: Option<Sensor>,
+    pub sensor: Option<Sensor>,
 }
 
 /// The value of `--issuer`.
-pub(crate) struct Issuer {
-    pub(crate) address: String,
+pub struct Issuer {
+    pub address: String,
     /// If a gateway signs: the beginning of the streams of the device, such as `box-7/`.
-    pub(crate) prefix: Option<String>,
+    pub prefix: Option<String>,
 }
 
 /// Resolves `--issuer` for a stream or pattern. An address or a label needs no request.
-pub(crate) async fn issuer(
-    node: &NodeClient,
-    text: &str,
-    stream: Option<&str>,
-) -> Result<Issuer, Failure> {
+pub async fn issuer(node: &NodeClient, text: &str, stream: Option<&str>) -> Result<Issuer, Error> {
     if let Some(address) = labels::find(text)?.or_else(|| (text == "all").then(|| text.into())) {
         return Ok(Issuer { address, prefix: None });
     }
@@ -74,7 +70,7 @@ pub(crate) async fn issuer(
 }
 
 /// The signer of `stream`, if a device of the user has posted to it.
-pub(crate) async fn default_issuer(node: &NodeClient, stream: &str) -> Option<String> {
+pub async fn default_issuer(node: &NodeClient, stream: &str) -> Option<String> {
     let name = stream.split_once('/')?.0.parse().ok()?;
     let resolver = Resolver::connect(node, None).await.ok()?;
     let sensor = resolver.find(&name).await.ok()??;
@@ -83,11 +79,7 @@ pub(crate) async fn default_issuer(node: &NodeClient, stream: &str) -> Option<St
 }
 
 /// The address of an address, a label or a device. The node validates all other text.
-pub(crate) async fn account(
-    node: &NodeClient,
-    text: &str,
-    key: Option<&Path>,
-) -> Result<String, Failure> {
+pub async fn account(node: &NodeClient, text: &str, key: Option<&Path>) -> Result<String, Error> {
     if let Some(address) = labels::find(text)? {
         return Ok(address);
     }
@@ -97,7 +89,7 @@ pub(crate) async fn account(
         Err(_) => text.contains('/'),
     };
     if !is_device {
-        return Ok(labels::resolve(text)?);
+        return labels::resolve(text);
     }
     Ok(resolver.account(text).await?.text(resolver.kind))
 }
@@ -109,7 +101,7 @@ impl Sensor {
     }
 
     /// Whether `stream` begins with the name of the device.
-    pub(crate) fn has_stream(&self, stream: &str) -> bool {
+    pub fn has_stream(&self, stream: &str) -> bool {
         stream.split_once('/').is_some_and(|(first, _)| first == self.name.as_str())
     }
 
@@ -120,20 +112,20 @@ impl Sensor {
         accounts.map(|account| (account, stream)).collect()
     }
 
-    fn no_signer(&self) -> Failure {
+    fn no_signer(&self) -> Error {
         let name = &self.name;
         if self.gateway.is_some() {
-            return Failure::usage(format!("{name} posts only to streams that begin with {name}/"))
+            return Error::usage(format!("{name} posts only to streams that begin with {name}/"))
                 .next(format!("list them with `weft streams '{name}/*'`"));
         }
-        Failure::usage(format!("the gateway of {name} is unknown"))
+        Error::usage(format!("the gateway of {name} is unknown"))
             .next("start the gateway, or write its address in place of the name")
     }
 }
 
 impl Resolver {
     /// `registry` and `key` are the arguments of the command, if it has them.
-    pub(crate) fn new(
+    pub fn new(
         node: &NodeClient,
         kind: NetworkKind,
         registry: Option<&Path>,
@@ -145,40 +137,40 @@ impl Resolver {
     }
 
     /// A resolver with the default registry.
-    pub(crate) async fn connect(node: &NodeClient, key: Option<&Path>) -> Result<Self, Failure> {
+    pub async fn connect(node: &NodeClient, key: Option<&Path>) -> Result<Self, Error> {
         Ok(Self::new(node, node.tips().await?.kind, None, key))
     }
 
     /// The key of the user; `None` for the default key file.
-    pub(crate) fn into_key(self) -> Option<PathBuf> {
+    pub fn into_key(self) -> Option<PathBuf> {
         self.key
     }
 
     /// Also searches the devices of `owners`, which the user must have written.
-    pub(crate) fn with_owners(mut self, owners: &[Address]) -> Self {
+    pub fn with_owners(mut self, owners: &[Address]) -> Self {
         self.owners.extend(owners);
         self
     }
 
     /// Resolves an address, a label, `NAME` or `OWNER/NAME`. Refuses the name of a sold device.
-    pub(crate) async fn account(&self, text: &str) -> Result<Address, Failure> {
+    pub async fn account(&self, text: &str) -> Result<Address, Error> {
         if let Some(address) = self.written(text)? {
             return Ok(address);
         }
         let device = self.sensor(text).await?.device.ok_or_else(|| {
-            Failure::usage(format!("{text} is not claimed, so it has no account"))
+            Error::usage(format!("{text} is not claimed, so it has no account"))
                 .next(format!("for a sensor without a key, run `weft device claim {text} --plain`"))
         })?;
         let address = device.address.text(self.kind);
         if self.node.device(&address).await?.generation > device.generation {
-            return Err(Failure::usage(format!("{text} was sold"))
+            return Err(Error::usage(format!("{text} was sold"))
                 .next(format!("write its address {address}")));
         }
         Ok(device.address)
     }
 
     /// Resolves `NAME`, `OWNER/NAME`, or the address or label of a device with a name.
-    pub(crate) async fn sensor(&self, text: &str) -> Result<Sensor, Failure> {
+    pub async fn sensor(&self, text: &str) -> Result<Sensor, Error> {
         let found = match (text.split_once('/'), self.written(text)?, text.parse()) {
             (Some((owner, name)), ..) => {
                 let owner = self.written(owner)?.ok_or_else(|| unknown(text))?;
@@ -192,7 +184,7 @@ impl Resolver {
     }
 
     /// The device `name` of this machine, of the user, or of the added owners.
-    pub(crate) async fn find(&self, name: &DeviceName) -> Result<Option<Sensor>, Failure> {
+    pub async fn find(&self, name: &DeviceName) -> Result<Option<Sensor>, Error> {
         let local = self.local(name).await?;
         let is_claimed = local.as_ref().is_some_and(|local| local.device.is_some());
         let user = if is_claimed { None } else { address_of(self.key.as_deref()).ok() };
@@ -207,7 +199,7 @@ impl Resolver {
     }
 
     /// The device at `address`, if its owner or this machine has named it.
-    pub(crate) async fn sensor_at(&self, address: &Address) -> Result<Option<Sensor>, Failure> {
+    pub async fn sensor_at(&self, address: &Address) -> Result<Option<Sensor>, Error> {
         let text = address.text(self.kind);
         if let Some(published) = self.node.name_of(&text).await? {
             return Ok(Sensor::published(published));
@@ -219,10 +211,10 @@ impl Resolver {
     }
 
     /// Resolves `NAME/STREAM`, `OWNER/NAME/STREAM` or `ACCOUNT/STREAM`.
-    pub(crate) async fn source(&self, text: &str) -> Result<Source, Failure> {
+    pub async fn source(&self, text: &str) -> Result<Source, Error> {
         let (first, rest) =
             text.split_once('/').filter(|(_, rest)| !rest.is_empty()).ok_or_else(|| {
-                Failure::usage(format!("{text:?} names no stream"))
+                Error::usage(format!("{text:?} names no stream"))
                     .next("write DEVICE/STREAM, such as box-7/temp")
             })?;
         let (sensor, stream) = match self.written(first)? {
@@ -237,15 +229,11 @@ impl Resolver {
         let Some((issuer, stream)) = self.select(&series).await? else {
             return Err(sensor.map_or_else(|| unknown(text), |sensor| sensor.no_signer()));
         };
-        Ok(Source { issuer, stream: StreamName::parse(stream).map_err(Failure::usage)?, sensor })
+        Ok(Source { issuer, stream: StreamName::parse(stream).map_err(Error::usage)?, sensor })
     }
 
     /// The device whose name begins `stream`, if `account` is that device or its owner.
-    async fn sensor_below(
-        &self,
-        account: &Address,
-        stream: &str,
-    ) -> Result<Option<Sensor>, Failure> {
+    async fn sensor_below(&self, account: &Address, stream: &str) -> Result<Option<Sensor>, Error> {
         let Some((name, _)) = stream.split_once('/') else { return Ok(None) };
         match self.sensor_at(account).await? {
             Some(sensor) => Ok(sensor.has_stream(stream).then_some(sensor)),
@@ -254,7 +242,7 @@ impl Resolver {
     }
 
     /// The account that signs `stream`. For a pattern or all streams: the usual signer.
-    async fn signer(&self, sensor: &Sensor, stream: Option<&str>) -> Result<Address, Failure> {
+    async fn signer(&self, sensor: &Sensor, stream: Option<&str>) -> Result<Address, Error> {
         let own = sensor.device.map(|device| device.address);
         let signer = match (stream.filter(|stream| !stream.contains(['*', '#', '+'])), own) {
             (Some(stream), _) => self.select(&sensor.series(stream)).await?.map(|(one, _)| one),
@@ -265,12 +253,8 @@ impl Resolver {
     }
 
     /// Whether `account` has posted to a stream that begins with `name`.
-    pub(crate) async fn has_posted(
-        &self,
-        account: &Address,
-        name: &DeviceName,
-    ) -> Result<bool, Failure> {
-        let pattern = format!("{name}/*").parse().map_err(Failure::usage)?;
+    pub async fn has_posted(&self, account: &Address, name: &DeviceName) -> Result<bool, Error> {
+        let pattern = format!("{name}/*").parse().map_err(Error::usage)?;
         let (page, account) =
             (self.node.streams(Some(&pattern), None).await?, account.text(self.kind));
         Ok(page.streams.iter().flat_map(|stream| &stream.issuers).any(|one| one.issuer == account))
@@ -280,7 +264,7 @@ impl Resolver {
     async fn select<'a>(
         &self,
         series: &[(Address, &'a str)],
-    ) -> Result<Option<(Address, &'a str)>, Failure> {
+    ) -> Result<Option<(Address, &'a str)>, Error> {
         let newest = if series.len() > 1 { self.newest(series).await? } else { None };
         Ok(newest.or_else(|| series.first().copied()))
     }
@@ -288,7 +272,7 @@ impl Resolver {
     async fn newest<'a>(
         &self,
         series: &[(Address, &'a str)],
-    ) -> Result<Option<(Address, &'a str)>, Failure> {
+    ) -> Result<Option<(Address, &'a str)>, Error> {
         let mut newest = None;
         for &(account, stream) in series {
             let issuer = Some(account.text(self.kind));
@@ -305,19 +289,19 @@ impl Resolver {
     }
 
     /// The account of an address or a label.
-    fn written(&self, text: &str) -> Result<Option<Address>, Failure> {
+    fn written(&self, text: &str) -> Result<Option<Address>, Error> {
         let address = labels::find(text)?;
         address.map(|address| self.parse(&address)).transpose()
     }
 
-    fn parse(&self, address: &str) -> Result<Address, Failure> {
+    fn parse(&self, address: &str) -> Result<Address, Error> {
         Address::parse(address, self.kind).map_err(|error| {
-            Failure::usage(format!("{address:?} is no name, label or address: {error}"))
+            Error::usage(format!("{address:?} is no name, label or address: {error}"))
                 .next("copy the address again")
         })
     }
 
-    async fn local(&self, name: &DeviceName) -> Result<Option<Sensor>, Failure> {
+    async fn local(&self, name: &DeviceName) -> Result<Option<Sensor>, Error> {
         // The registry may belong to the user of the service. Its claims are readable for all.
         let is_listed =
             Registry::load(&self.registry).is_ok_and(|all| all.devices.contains_key(name));
@@ -333,7 +317,7 @@ impl Resolver {
             .or(Some(sensor)))
     }
 
-    async fn published(&self, owner: &Address, name: &str) -> Result<Vec<Sensor>, Failure> {
+    async fn published(&self, owner: &Address, name: &str) -> Result<Vec<Sensor>, Error> {
         let names = match self.node.names_by(&owner.text(self.kind)).await {
             // A node from before protocol 4 has no Grants.
             Err(error) if error.has_code(codes::NOT_FOUND) => Vec::new(),
@@ -342,7 +326,7 @@ impl Resolver {
         Ok(names.into_iter().filter(|one| one.name == name).filter_map(Sensor::published).collect())
     }
 
-    fn only(&self, mut found: Vec<Sensor>) -> Result<Option<Sensor>, Failure> {
+    fn only(&self, mut found: Vec<Sensor>) -> Result<Option<Sensor>, Error> {
         found.dedup_by_key(|sensor| sensor.device);
         let [first, second, ..] = found.as_slice() else { return Ok(found.pop()) };
         let [one, other] = [first, second].map(|sensor| match sensor.device {
@@ -350,13 +334,13 @@ impl Resolver {
             None => format!("a device of {}", self.registry.display()),
         });
         let name = &first.name;
-        Err(Failure::usage(format!("{name} is ambiguous: it names {one} and {other}"))
+        Err(Error::usage(format!("{name} is ambiguous: it names {one} and {other}"))
             .next(format!("write OWNER/{name}, or the address of the device")))
     }
 }
 
-fn unknown(text: &str) -> Failure {
-    Failure::usage(format!("{text:?} is neither an address nor a label nor a known device")).next(
+fn unknown(text: &str) -> Error {
+    Error::usage(format!("{text:?} is neither an address nor a label nor a known device")).next(
         "see `weft device list` and `weft label list`; a device of another account is OWNER/NAME, \
          with the address or label of its owner",
     )

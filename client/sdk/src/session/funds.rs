@@ -11,32 +11,28 @@ use weft_core::{
     tx::Payload,
     units::Amount,
 };
-use weft_sdk::text::grouped;
 
 use super::costs::{Cost, Payer};
-use crate::{
-    failure::{Exit, Failure},
-    output::Output,
-};
+use crate::{Error, ErrorKind, Notes, text::grouped};
 
 /// Time in which a node executes a payment that another node has reported.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// The funds of the account of a command.
-pub(crate) struct Funds {
+pub struct Funds {
     payer: Payer,
     /// Costs of [`Self::announce`] whose payloads are not signed yet.
     announced: Mutex<Vec<Cost>>,
-    output: Output,
+    notes: Notes,
 }
 
 impl Funds {
-    pub(crate) fn new(node: &NodeClient, account: Address, output: Output) -> Self {
-        Self { payer: Payer { node: node.clone(), account }, announced: Mutex::default(), output }
+    pub fn new(node: &NodeClient, account: Address, notes: Notes) -> Self {
+        Self { payer: Payer { node: node.clone(), account }, announced: Mutex::default(), notes }
     }
 
     /// States and checks the costs of all `payloads`, so that a command does not stop halfway.
-    pub(crate) async fn announce(&self, payloads: &[Payload]) -> Result<(), Failure> {
+    pub async fn announce(&self, payloads: &[Payload]) -> Result<(), Error> {
         let mut costs = Vec::new();
         for payload in payloads {
             costs.extend(self.payer.costs(payload).await?);
@@ -49,11 +45,11 @@ impl Funds {
     }
 
     /// States and checks those costs of `payload` that were not announced.
-    pub(crate) async fn check(&self, payload: &Payload) -> Result<(), Failure> {
+    pub async fn check(&self, payload: &Payload) -> Result<(), Error> {
         self.require(self.payer.costs(payload).await?).await
     }
 
-    async fn require(&self, mut costs: Vec<Cost>) -> Result<(), Failure> {
+    async fn require(&self, mut costs: Vec<Cost>) -> Result<(), Error> {
         self.announced.lock().await.retain(|announced| {
             let index = costs.iter().position(|cost| cost == announced);
             index.map(|index| costs.remove(index)).is_none()
@@ -62,7 +58,7 @@ impl Funds {
         if total == Amount::ZERO {
             return Ok(());
         }
-        costs.iter().for_each(|cost| self.output.note(&cost.to_string()));
+        costs.iter().for_each(|cost| self.notes.note(&cost.to_string()));
         let Payer { node, account } = &self.payer;
         let mut balance = self.payer.balance_of(account).await?;
         if balance < total {
@@ -72,7 +68,7 @@ impl Funds {
         let (needs, has) = (grouped(total), grouped(balance));
         if balance >= total {
             if costs.len() > 1 {
-                self.output.note(&format!("in total   {needs} of your balance of {has}"));
+                self.notes.note(&format!("in total   {needs} of your balance of {has}"));
             }
             return Ok(());
         }
@@ -83,6 +79,6 @@ impl Funds {
             NetworkKind::Public => format!("fund the account with `weft send {address} {missing}`"),
         };
         let cause = format!("insufficient balance: the account needs {needs}, has {has}");
-        Err(Failure::new(Exit::Refused, cause).next(next))
+        Err(Error::new(ErrorKind::Refused, cause).next(next))
     }
 }

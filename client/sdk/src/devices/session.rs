@@ -1,0 +1,193 @@
+//! Session: reads devices and Grants at a node, and posts changes of them.
+//!
+//! Invariant: a change succeeds only if it took effect. Each body expires, so that a body that the
+//! ledger refused without using its sequence cannot take effect much later.
+
+use std::path::Path;
+
+use weft_client::host::{Attach, NodeClient, Poster, codes, machine_time};
+use weft_core::{
+    address::{Address, NetworkKind},
+    device::{AccountRef, Device},
+    keys::KeyError,
+    time::Time,
+    tx::{Payload, SealedBody, Transfer},
+    units::{Amount, Sequence},
+};
+
+use super::{
+    Resolver,
+    names::{DeviceNames, resolve_offline},
+};
+use crate::{
+    Error, ErrorKind, Notes,
+    account::Account,
+    files::labels,
+    network::{UPGRADE_STEP, fetch_started},
+    session::{Applied, LIFETIME, Pending, funds::Funds},
+};
+
+/// Read access to the devices of a network.
+pub struct Ledger {
+    pub node: NodeClient,
+    pub kind: NetworkKind,
+    pub names: DeviceNames,
+    resolver: Resolver,
+    /// The protocol version in force.
+    protocol: u16,
+    /// Ledger time at the start of the command.
+    pub time: Time,
+    pub notes: Notes,
+}
+
+/// An account that changes devices or Grants.
+pub struct Session {
+    pub ledger: Ledger,
+    pub account: Account,
+    pub poster: Poster,
+    funds: Funds,
+}
+
+impl Ledger {
+    /// Connects to the node of a network with `features`, which exist from protocol `needed` on.
+    /// `registry` selects the names of devices, and `key` the user.
+    pub async fn connect(
+        node: NodeClient,
+        (features, needed): (&str, u16),
+        registry: Option<&Path>,
+        key: Option<&Path>,
+        notes: Notes,
+    ) -> Result<Self, Error> {
+        let names = registry.map(DeviceNames::load).transpose()?.unwrap_or_default();
+        let network = fetch_started(&node).await?;
+        let protocol = network.config.protocol;
+        require_protocol(features, needed, protocol)?;
+        let kind = node.tips().await?.kind;
+        let time = Time::from_millis(network.last_commit.time);
+        let resolver = Resolver::new(&node, kind, registry, key);
+        Ok(Self { node, kind, names, resolver, protocol, time, notes })
+    }
+
+    /// Checks that `features`, a noun in the plural, exist on the network.
+    pub fn require(&self, features: &str, protocol: u16) -> Result<(), Error> {
+        require_protocol(features, protocol, self.protocol)
+    }
+
+    pub const fn has_protocol(&self, protocol: u16) -> bool {
+        self.protocol >= protocol
+    }
+
+    /// Parses an address, the name of a claimed device, or a label.
+    pub fn address(&self, text: &str) -> Result<Address, Error> {
+        let resolved = resolve_offline(self.names.address(text).unwrap_or(text))?;
+        Address::parse(&resolved, self.kind).map_err(|error| {
+            Error::usage(format!("{text:?} is no name, label or address: {error}"))
+                .next("`weft device list` lists your devices, and `weft label` your labels")
+        })
+    }
+
+    pub fn resolver(&self) -> Resolver {
+        self.resolver.clone()
+    }
+
+    /// Like [`Self::address`], and also resolves published names.
+    pub async fn account(&self, text: &str) -> Result<Address, Error> {
+        self.resolver().account(self.names.address(text).unwrap_or(text)).await
+    }
+
+    /// An address for people, with its name or label.
+    pub fn named(&self, address: &Address) -> String {
+        let text = address.text(self.kind);
+        self.names
+            .name(&text)
+            .map_or_else(|| labels::labelled(&text), |name| format!("{name} ({text})"))
+    }
+
+    pub async fn device(&self, text: &str) -> Result<Device, Error> {
+        Ok(self.node.device(&self.account(text).await?.text(self.kind)).await?)
+    }
+
+    /// An account in its current generation.
+    pub async fn account_ref(&self, text: &str) -> Result<AccountRef, Error> {
+        let address = self.account(text).await?;
+        let device = self.claimed_device(&address).await?;
+        Ok(device.map_or(AccountRef { address, generation: 0 }, |device| device.reference()))
+    }
+
+    /// The Device of an account; `None` if no owner has claimed the account.
+    pub async fn claimed_device(&self, address: &Address) -> Result<Option<Device>, Error> {
+        match self.node.device(&address.text(self.kind)).await {
+            Ok(device) => Ok(Some(device)),
+            Err(error) if error.has_code(codes::NOT_FOUND) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+fn require_protocol(features: &str, needed: u16, in_force: u16) -> Result<(), Error> {
+    if in_force >= needed {
+        return Ok(());
+    }
+    let cause = format!("{features} need protocol {needed}, but {in_force} is in force");
+    Err(Error::new(ErrorKind::Refused, cause).next(UPGRADE_STEP))
+}
+
+impl Session {
+    /// Opens the account of `key` at a connected node.
+    pub async fn open(ledger: Ledger, key: Option<&Path>) -> Result<Self, Error> {
+        let mut account = Account::open(key, ledger.notes)?;
+        let poster = account.poster(ledger.node.clone(), Attach::Here).await?;
+        let funds = Funds::new(&ledger.node, account.address(), ledger.notes);
+        Ok(Self { ledger, account, poster, funds })
+    }
+
+    /// Registers a funded account by a payment to itself, unless it has posted before. The first
+    /// body needs 1,024 times the work, so it should be short.
+    pub async fn register(&mut self) -> Result<(), Error> {
+        if !self.poster.next_sequence().await.registers() {
+            return Ok(());
+        }
+        let notes = weft_core::tx::Output { to: self.account.address(), amount: Amount(1) };
+        let transfer = Transfer::new(vec![notes], Default::default()).map_err(Error::failed)?;
+        self.apply(Payload::Transfer(transfer)).await.map(drop)
+    }
+
+    /// States and checks the costs of a command with several payloads, or with a question.
+    pub async fn announce(&self, payloads: &[Payload]) -> Result<(), Error> {
+        self.funds.announce(payloads).await
+    }
+
+    /// Posts a payload and waits until it took effect.
+    pub async fn apply(&mut self, payload: Payload) -> Result<Applied, Error> {
+        let sealed = self.seal(|_| Ok(payload.clone())).await?;
+        self.send(&sealed).await
+    }
+
+    /// Signs the payload that `payload` creates for the next sequence, after a check of its costs.
+    pub async fn seal(
+        &self,
+        payload: impl Fn(Sequence) -> Result<Payload, KeyError>,
+    ) -> Result<SealedBody, Error> {
+        let planned = payload(self.poster.next_sequence().await).map_err(Error::failed)?;
+        self.funds.check(&planned).await?;
+        let now = machine_time();
+        let expires = now.max(self.ledger.time) + LIFETIME;
+        let sealed = self.poster.seal_draft(|builder, sequence| {
+            Ok(builder.payload(sequence, payload(sequence)?)?.time(now).expires(expires))
+        });
+        Ok(sealed.await?)
+    }
+
+    /// Posts a body of [`Self::seal`] and waits until it took effect.
+    pub async fn send(&mut self, sealed: &SealedBody) -> Result<Applied, Error> {
+        let post = self.poster.send(sealed);
+        let mut pending = Pending::post(&mut self.account, &self.poster, post).await?;
+        let commit = pending.settle().await?;
+        let applied = pending.into_applied(commit);
+        if applied.sequence.registers() {
+            // The poster would attach the registration again before its next body.
+            self.poster = self.account.poster(self.ledger.node.clone(), Attach::Here).await?;
+        }
+        Ok(applied)
+    }
+}

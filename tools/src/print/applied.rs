@@ -1,0 +1,61 @@
+//! Output of changes that took effect.
+
+use serde_json::json;
+use weft_core::{device::Device, digest::BodyId, time::Time};
+use weft_sdk::{
+    devices::Ledger,
+    files::labels::labelled,
+    session::{Applied, payment::Payment},
+};
+
+use crate::{devices::view::until, failure::Failure, output::Output};
+
+impl Output {
+    /// Prints `verb`, `text` and the commit; or as JSON the transaction with the text `fields`.
+    pub(crate) fn applied(
+        self,
+        applied: &Applied,
+        verb: &str,
+        text: &str,
+        fields: &[(&str, String)],
+    ) -> Result<(), Failure> {
+        let mut value = applied.value.clone();
+        if let Some(all) = value.as_object_mut() {
+            all.extend(fields.iter().map(|(name, value)| ((*name).to_owned(), json!(value))));
+        }
+        self.show(&value, || format!("{verb:<10} {text}, final in commit {}", applied.commit))
+    }
+
+    /// Prints `verb` with the changed device.
+    pub(crate) fn changed_device(
+        self,
+        applied: &Applied,
+        verb: &str,
+        ledger: &Ledger,
+        device: &Device,
+    ) -> Result<(), Failure> {
+        let fields = [("device", device.id.text(ledger.kind))];
+        self.applied(applied, verb, &ledger.named(&device.id), &fields)
+    }
+
+    /// Prints `verb` with a Grant and its expiry.
+    pub(crate) fn changed_grant(
+        self,
+        applied: &Applied,
+        verb: &str,
+        grant: BodyId,
+        expiry: Option<Time>,
+    ) -> Result<(), Failure> {
+        let text = format!("{grant}, {}", until(expiry));
+        self.applied(applied, verb, &text, &[("grant", grant.to_string())])
+    }
+
+    /// Prints a payment that is final.
+    pub(crate) fn paid(self, payment: &Payment<'_>, paid: &Applied) -> Result<(), Failure> {
+        let Applied { id, commit, value, .. } = paid;
+        let to = labelled(payment.to);
+        self.show(value, || {
+            format!("{id}\nsent {} to {to}, final in commit {commit}", payment.amount)
+        })
+    }
+}
