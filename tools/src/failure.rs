@@ -5,9 +5,10 @@
 
 use std::{fmt::Display, process::ExitCode};
 
-use weft_client::host::{ClientError, PostError, network::TrustError};
+use weft_client::host::{ClientError, PostError, market::MarketError, network::TrustError};
 use weft_gateway::device::RegistryError;
 use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
+use weft_market::access::AccessClientError;
 use weft_node::config::ConfigError;
 use weft_sdk::Error;
 
@@ -116,7 +117,7 @@ macro_rules! from_library {
 }
 
 from_library!(ClientError, PostError, TrustError, KeyFileError, BackendError, OpenError);
-from_library!(GenesisFileError, RegistryError);
+from_library!(GenesisFileError, RegistryError, AccessClientError, MarketError);
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {

@@ -11,6 +11,8 @@ pub mod argument;
 #[doc(hidden)]
 pub mod clock;
 #[doc(hidden)]
+pub mod content;
+#[doc(hidden)]
 pub mod devices;
 #[doc(hidden)]
 pub mod files;
@@ -19,7 +21,13 @@ pub mod ids;
 #[doc(hidden)]
 pub mod key_source;
 #[doc(hidden)]
+pub mod market;
+#[doc(hidden)]
 pub mod network;
+#[doc(hidden)]
+pub mod private;
+#[doc(hidden)]
+pub mod query;
 #[doc(hidden)]
 pub mod session;
 #[doc(hidden)]

@@ -1,12 +1,12 @@
 //! Parsers of arguments that several commands share.
 
+pub(crate) mod gateway;
+pub(crate) mod market;
+pub(crate) mod query;
+
 use std::env;
 
-use tokio::net::lookup_host;
-use weft_core::message::PeerAddress;
-use weft_node::{Setting, config::FixedPeer};
-
-use crate::failure::{Exit, Failure};
+use weft_node::Setting;
 
 /// Parses an amount. Refuses separators: a comma or a point has another meaning in other countries.
 pub(crate) fn parse_amount(text: &str) -> Result<u64, String> {
@@ -26,18 +26,6 @@ pub(crate) fn environment() -> Vec<(String, String)> {
         Some((name.into_string().ok()?, value.into_string().ok()?))
     };
     env::vars_os().filter_map(text).collect()
-}
-
-/// Looks up the address of the endpoint in `--gateway`.
-pub(crate) async fn resolve_endpoint(peer: &FixedPeer) -> Result<PeerAddress, Failure> {
-    let found = lookup_host(format!("{}:{}", peer.host, peer.port)).await;
-    // The socket of a reader has an IPv4 address.
-    let address =
-        found.into_iter().flatten().find(|address| address.is_ipv4()).ok_or_else(|| {
-            Failure::new(Exit::Unreachable, format!("found no IPv4 address of {}", peer.host))
-                .next("check the host in --gateway")
-        })?;
-    Ok(PeerAddress { id: peer.id, address })
 }
 
 #[cfg(test)]

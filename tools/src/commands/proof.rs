@@ -5,13 +5,12 @@ use std::{fs, path::PathBuf, time::Duration};
 use serde_json::json;
 use weft_client::host::content::history::HistoryPosition;
 use weft_job::{ProofQuery, Task};
-use weft_sdk::{files::committee_file, ids::ShortId};
+use weft_sdk::{files::committee_file, ids::ShortId, query::proof};
 
 use crate::{
     data::{self, RemoteArgs},
     failure::Failure,
     output::Output,
-    query::proof,
     target::Target,
 };
 

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use weft_client::host::{TimeQuery, content::foreign};
 use weft_core::tx::StreamName;
-use weft_sdk::{files::labels::labelled, text::values};
+use weft_sdk::{files::labels::labelled, query::MergedQuery, text::values};
 
 use crate::{
+    args::query::QueryArgs,
     failure::{Exit, Failure},
     output::Output,
-    query::{MergedQuery, Query, QueryArgs},
 };
 
 #[derive(Debug, clap::Args)]
@@ -29,16 +29,15 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let mut query = Query::new(args.stream, &args.query, args.at.as_deref()).await?;
-    query.private.key = args.key;
+    let mut query = args.query.query(args.stream, args.at, args.key).await?;
     let TimeQuery { at, since, until, .. } = query.selection;
     if at.is_some() || (since.is_none() && until.is_none()) {
         query.selection.last.get_or_insert(1);
     }
-    let mut merged = MergedQuery::open(&query, &args.query, output).await?;
+    let mut merged = MergedQuery::open(&query, output.notes()).await?;
     let has_all_issuers = query.selection.issuer.as_deref() == Some("all");
     let (mut oldest, mut count) = (None, 0);
-    while let Some(reading) = merged.next_reading(output).await? {
+    while let Some(reading) = merged.next_reading(output.notes()).await? {
         output.show(&reading, || {
             let mut cells = vec![query.format(reading.decoded.time)];
             cells.extend(merged.is_pattern.then(|| foreign::line(&reading.stream).into()));

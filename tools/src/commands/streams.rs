@@ -3,12 +3,11 @@
 use weft_client::host::{StreamFilter, StreamSummary};
 use weft_sdk::{
     files::labels::labelled,
+    query::streams::matching_page,
     text::{date, values},
 };
 
-use crate::{
-    failure::Failure, output::Output, query::streams::matching_page, target::Target, time::now_ms,
-};
+use crate::{failure::Failure, output::Output, target::Target, time::now_ms};
 
 /// Maximum length of the newest reading in the table, in characters.
 const VALUE_CHARACTERS_MAX: usize = 32;
@@ -27,7 +26,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (node, pattern, mut after) = (args.target.client()?, args.pattern.as_ref(), None::<String>);
     let mut is_empty = true;
     loop {
-        let page = matching_page(&node, pattern, after.as_deref(), output).await?;
+        let page = matching_page(&node, pattern, after.as_deref(), output.notes()).await?;
         if output.is_json() {
             page.streams.iter().try_for_each(|stream| output.value(stream))?;
         } else if !page.streams.is_empty() {

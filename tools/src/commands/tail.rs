@@ -17,16 +17,19 @@ use weft_client::host::{
     content::{Decoded, senml},
 };
 use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
-use weft_sdk::{files::labels, text::date};
-
-use crate::{
-    failure::{Exit, Failure},
-    output::{Output, text_or_hex},
+use weft_sdk::{
+    files::labels,
     query::{
         issuers::{self, StreamIssuers},
         select_issuer,
         streams::select_pattern,
     },
+    text::date,
+};
+
+use crate::{
+    failure::{Exit, Failure},
+    output::{Output, text_or_hex},
     target::Target,
 };
 
@@ -66,10 +69,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     // Programs receive the readings of all issuers, which is a released interface.
     let is_for_people = io::stdout().is_terminal() && !output.is_json();
     let mut issuers = (!is_selected).then(|| StreamIssuers::new(is_for_people));
-    let pattern = select_pattern(&node, &args.stream, args.pattern, output).await;
+    let pattern = select_pattern(&node, &args.stream, args.pattern, output.notes()).await;
     let (issuer, prefix) = match select_issuer(&node, args.issuer.as_deref(), &args.stream).await {
         // The node refuses an unknown name, with the released exit code.
-        Err(unknown) if unknown.exit() == Exit::Usage => {
+        Err(unknown) if unknown.kind() == Exit::Usage => {
             output.note(&format!("note: {}", unknown.cause()));
             (args.issuer.as_deref().map(labels::resolve).transpose()?, String::new())
         }
@@ -96,7 +99,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                     continue;
                 }
                 if let Some(issuers) = &mut issuers
-                    && !issuers.admit(&node, name, &reading.issuer, output).await
+                    && !issuers.admit(&node, name, &reading.issuer, output.notes()).await
                 {
                     continue;
                 }

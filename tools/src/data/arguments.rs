@@ -11,9 +11,10 @@ use weft_sdk::{
     devices::Resolver,
     files::{contexts, text_file},
     ids::{IdKind, ShortId},
+    private::gateway::resolve_endpoint,
 };
 
-use crate::{args::resolve_endpoint, failure::Failure, target::Target};
+use crate::{failure::Failure, target::Target};
 
 /// Arguments for a store or a target.
 #[derive(Debug, clap::Args)]

@@ -15,22 +15,21 @@ use weft_client::host::{
     content::{Decoded, decode},
     market::{Budget, PurchasedReading},
 };
-use weft_sdk::devices::{PAGE, for_each};
+use weft_sdk::{
+    devices::{PAGE, for_each},
+    market::{
+        DIRECTORY_LOCKED, SPENDING_LIMIT,
+        context::MarketContext,
+        purchase::{Purchase, parse_level},
+        trust::BatchTrust,
+    },
+};
 
 use super::{
     caller::{Caller, NOTES},
     client::Client,
 };
-use crate::{
-    args::parse_amount,
-    failure::Failure,
-    market::{
-        DIRECTORY_LOCKED, SPENDING_LIMIT,
-        context::ContextArgs,
-        purchase::{Purchase, parse_level},
-        trust::TrustArgs,
-    },
-};
+use crate::{args::parse_amount, failure::Failure};
 
 /// Time in which a cancelled purchase releases its directory.
 const RELEASE_TIME: Duration = Duration::from_secs(3);
@@ -110,18 +109,18 @@ impl Client {
             ..Budget::of(parse_amount(&args.max_spend).map_err(invalid("max_spend"))?)
         };
         let context =
-            ContextArgs { dir: args.directory, key: self.key.clone(), target: self.target.clone() };
-        let trust = TrustArgs { committee: args.committee, trust_node: false };
+            MarketContext { dir: args.directory, key: self.key.clone(), node: self.node.clone() };
+        let trust = BatchTrust { committee: args.committee, trust_node: false };
         let (_turn, start) = (self.posts.lock().await, Instant::now());
         loop {
-            match Purchase::open(&offer, budget, &context, &trust, NOTES).await {
+            match Purchase::open(&offer, budget, &context, &trust, NOTES.notes()).await {
                 Err(failure)
                     if failure.code() == Some(DIRECTORY_LOCKED)
                         && start.elapsed() < RELEASE_TIME =>
                 {
                     sleep(RELEASE_TIME / 30).await;
                 }
-                opened => return opened,
+                opened => return Ok(opened?),
             }
         }
     }

@@ -8,16 +8,14 @@ use weft_client::host::{
     content::{Decoded, history::HistoryPosition},
 };
 use weft_core::{tx::StreamName, units::CommitIndex};
+use weft_sdk::query::{issuers::StreamIssuers, select_issuer, streams::select_pattern};
 
 use super::{
     caller::{Caller, NOTES, parse_some},
     client::Client,
     read::{ALL_ISSUERS, OPEN_SEALED, is_sealed},
 };
-use crate::{
-    failure::Failure,
-    query::{issuers::StreamIssuers, select_issuer, streams::select_pattern},
-};
+use crate::failure::Failure;
 
 #[derive(Deserialize)]
 pub(super) struct Args {
@@ -56,7 +54,7 @@ impl Client {
                 HistoryPosition::end_of(CommitIndex(node.status().await?.finality.committed)).next()
             }
         };
-        let pattern = select_pattern(node, name, false, NOTES).await;
+        let pattern = select_pattern(node, name, false, NOTES.notes()).await;
         let named = args.issuer.as_deref().filter(|issuer| *issuer != ALL_ISSUERS);
         let (issuer, prefix) = select_issuer(node, named, name).await?;
         let mut feed =
@@ -71,7 +69,7 @@ impl Client {
                     if pattern.as_ref().is_none_or(|pattern| pattern.matches(stream))
                         && stream.starts_with(&prefix)
                         && (args.issuer.is_some()
-                            || defaults.admit(node, stream, issuer, NOTES).await)
+                            || defaults.admit(node, stream, issuer, NOTES.notes()).await)
                     {
                         if readings.decoded.iter().any(is_sealed)
                             && !mem::replace(&mut has_warned, true)

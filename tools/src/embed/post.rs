@@ -12,6 +12,7 @@ use weft_core::{keys::Sign as _, tx::StreamName};
 use weft_sdk::{
     account::Account,
     clock::{CorrectedClock, clock_correction},
+    content::{Destination, Item, parse_content_type},
     session::{
         key_check::require_in_force,
         sender::{Link, Member, Sender},
@@ -22,11 +23,7 @@ use super::{
     caller::{Caller, HexBytes, NOTES},
     client::Client,
 };
-use crate::{
-    failure::Failure,
-    import::{destination::Destination, entry::Item, parse_content_type},
-    time::now_ms,
-};
+use crate::{failure::Failure, time::now_ms};
 
 /// Advance or step of this machine's clock after which it is compared with the network again.
 const CLOCK_CHECK_MS: u64 = 10_000;

@@ -8,13 +8,10 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     genesis::Genesis,
 };
-use weft_sdk::{files::committee_file, text::hex};
+use weft_sdk::{files::committee_file, query::proof, text::hex};
 
 use super::{caller::HexBytes, client::Client};
-use crate::{
-    failure::{Exit, Failure},
-    query::proof,
-};
+use crate::failure::{Exit, Failure};
 
 /// Time to wait for the signatures of the committee.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -5,17 +5,14 @@ use std::{mem, num::NonZeroU32};
 use serde::Deserialize;
 use weft_client::host::{FinalReading, content::Decoded};
 use weft_core::tx::{ContentType, StreamName};
+use weft_sdk::query::{MergedQuery, Query, streams::matching_page};
 
 use super::{
     caller::{Caller, NOTES, parse_some},
     client::Client,
     columns::Columns,
 };
-use crate::{
-    failure::{Exit, Failure},
-    private::page::PrivateArgs,
-    query::{MergedQuery, Query, QueryArgs, streams::matching_page},
-};
+use crate::failure::{Exit, Failure};
 
 /// The argument `issuer` that selects all issuers.
 pub(super) const ALL_ISSUERS: &str = "all";
@@ -47,7 +44,8 @@ impl Client {
     ) -> Result<(), Failure> {
         let (pattern, mut after) = (parse_some("pattern", pattern.as_deref())?, None::<String>);
         loop {
-            let page = matching_page(&self.node, pattern.as_ref(), after.as_deref(), NOTES).await?;
+            let page = matching_page(&self.node, pattern.as_ref(), after.as_deref(), NOTES.notes())
+                .await?;
             for stream in page.streams {
                 caller.item(stream).await?;
             }
@@ -80,22 +78,16 @@ impl Client {
     ) -> Result<(), Failure> {
         let stream = StreamName::parse(&args.stream).map_err(Failure::usage)?;
         let share = parse_some("share", args.share.as_deref())?;
-        let all_issuers = args.issuer.as_deref() == Some(ALL_ISSUERS);
-        let args = QueryArgs {
-            since: args.since,
-            until: args.until,
-            last: args.last.map(NonZeroU32::get),
-            local: false,
-            issuer: args.issuer.filter(|_| !all_issuers),
-            all_issuers,
-            pattern: false,
-            private: Box::new(PrivateArgs { share, ..PrivateArgs::of_key(self.key.clone()) }),
-            target: self.target.clone(),
-        };
-        let query = Query::with_node(self.node.clone(), stream, &args, None).await?;
-        let mut merged = MergedQuery::open(&query, &args, NOTES).await?;
+        let mut options = weft_sdk::query::ReadOptions::default();
+        options.since = args.since;
+        options.until = args.until;
+        options.last = args.last.map(NonZeroU32::get);
+        options.issuer = args.issuer;
+        options.share = share;
+        let query = Query::new(self.node.clone(), stream, &options, self.key.clone()).await?;
+        let mut merged = MergedQuery::open(&query, NOTES.notes()).await?;
         let (mut sealed, mut has_readings) = (0_u64, false);
-        while let Some(reading) = merged.next_reading(NOTES).await? {
+        while let Some(reading) = merged.next_reading(NOTES.notes()).await? {
             if is_sealed(&reading.decoded) {
                 sealed += 1;
             } else {

@@ -1,6 +1,7 @@
 //! Readings of a file on their way to the ledger.
 
 use weft_core::time::Time;
+use weft_sdk::content::Item;
 
 /// A reading with its raw timestamp.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,17 +12,8 @@ pub(super) struct Entry {
     pub(super) stamp: Option<String>,
 }
 
-/// A reading with its place in the input, for error messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Item {
-    pub(crate) place: String,
-    pub(crate) bytes: Vec<u8>,
-    /// Time of the reading. `None`: the time of posting.
-    pub(crate) time: Option<Time>,
-}
-
-impl Item {
-    pub(super) fn new(entry: Entry, time: Option<Time>) -> Self {
-        Self { place: format!("line {}", entry.line), bytes: entry.bytes, time }
+impl Entry {
+    pub(super) fn into_item(self, time: Option<Time>) -> Item {
+        Item { place: format!("line {}", self.line), bytes: self.bytes, time }
     }
 }

@@ -5,9 +5,10 @@
 use std::{fs::File, io::BufReader};
 
 use weft_core::tx::ContentType;
+use weft_sdk::content::Item;
 
 use super::{
-    entry::{Entry, Item},
+    entry::Entry,
     lines::{self, Shapes},
     options::FormatOptions,
     table::{self, Table},
@@ -68,7 +69,7 @@ impl ReadingFile {
             }
             match &entry.stamp {
                 Some(stamp) => opened.clock.learn(entry.line, stamp)?,
-                None => check(&Item::new(entry, None))?,
+                None => check(&entry.into_item(None))?,
             }
             opened.count += 1;
         }
@@ -104,7 +105,7 @@ impl ReadingFile {
         for entry in self.entries()? {
             let entry = entry?;
             let time = self.clock.time(entry.line, entry.stamp.as_deref().unwrap_or_default())?;
-            check(&Item::new(entry, Some(time)))?;
+            check(&entry.into_item(Some(time)))?;
         }
         self.clock.check()
     }
@@ -159,6 +160,6 @@ fn timed(
             }
             None => None,
         };
-        Ok(Item::new(entry, time))
+        Ok(entry.into_item(time))
     })
 }

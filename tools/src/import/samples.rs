@@ -6,9 +6,9 @@ use jiff::{Timestamp, tz::TimeZone};
 use proptest::{collection::vec, prelude::*, sample::select};
 use weft_client::host::content::{Decoded, NamedValue, decode};
 use weft_core::tx::ContentType;
+use weft_sdk::content::Destination;
 
 use super::{
-    destination::Destination,
     file::{self, Form, ReadingFile},
     known_rows::KnownRows,
     options::FormatOptions,

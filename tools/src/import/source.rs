@@ -18,9 +18,9 @@ use futures_util::{
 use tokio::sync::mpsc;
 use weft_client::host::content::check::check_json;
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
+use weft_sdk::content::Item;
 
 use super::{
-    entry::Item,
     file::{self, Form, ReadingFile},
     lines::{is_json, next_line},
     options::FormatOptions,

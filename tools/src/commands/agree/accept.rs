@@ -44,7 +44,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         Status::Proposed => rules.start(&accepted.after, now)?.declared_fuel(),
         _ => 0,
     };
-    args.probe.run(rules, agreement, &session.ledger).await?;
+    args.probe.run(rules, agreement, &session.ledger, output).await?;
     let call = AgreementCall { agreement: agreement.id, fuel, input: CallInput::Acceptance };
     let payload = Payload::AgreementCall(call.into());
     session.announce(std::slice::from_ref(&payload)).await?;

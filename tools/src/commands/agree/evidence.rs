@@ -25,8 +25,10 @@ use weft_core::{
     tx::{Body, CallInput, ContentType, Data, StreamName},
 };
 use weft_sdk::{
+    content::parse_content_type,
     devices::PAGE,
     ids::{IdKind, ShortId},
+    query::retry,
 };
 
 use super::{AgreementId, session::AgreementSession};
@@ -34,9 +36,8 @@ use crate::{
     agreements::source::carries,
     devices::SignerArgs,
     failure::{Exit, Failure},
-    import::{parse_content_type, text::lines},
+    import::text::lines,
     output::Output,
-    query::retry,
 };
 
 /// Maximum number of bodies that one command presents, and of rows in the file of chunks.
@@ -99,7 +100,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         if open.agreement.has_ended() {
             break;
         }
-        let is_new = present(id, &chunks, &mut open).await;
+        let is_new = present(id, &chunks, &mut open, output).await;
         match is_new.map_err(|failure| failure.during(format!("transaction {id}")))? {
             true => presented += 1,
             false => unchanged += 1,
@@ -131,7 +132,7 @@ async fn find_transactions(
         loop {
             let request =
                 async || ledger.node.readings_by_time(source.stream.as_str(), &query).await;
-            let page = retry(query.after.is_some(), output, request).await?;
+            let page = retry(query.after.is_some(), output.notes(), request).await?;
             if page.pruned_before.is_some_and(|ms| since < Some(Time::from_millis(ms))) {
                 let next = "select an archive with --node, or a later --since";
                 let cause = "the node has deleted readings of the range";
@@ -158,7 +159,12 @@ async fn find_transactions(
 }
 
 /// Presents a transaction. Returns false, and posts nothing, if the module would change nothing.
-async fn present(id: &TxId, chunks: &Chunks, open: &mut AgreementSession) -> Result<bool, Failure> {
+async fn present(
+    id: &TxId,
+    chunks: &Chunks,
+    open: &mut AgreementSession,
+    output: Output,
+) -> Result<bool, Failure> {
     let node = &open.session.ledger.node;
     let mut evidence = node.reading_evidence(id).await?;
     evidence.chunk = sealed_chunk(&evidence, chunks)?;

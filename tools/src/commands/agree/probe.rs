@@ -13,7 +13,7 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_gateway::derived::DerivedStream;
-use weft_sdk::{devices::Ledger, ids::prefix::short};
+use weft_sdk::{devices::Ledger, ids::prefix::short, private::page::PrivateAccess};
 
 use super::field::Selection;
 use crate::{
@@ -23,7 +23,6 @@ use crate::{
     },
     failure::{Exit, Failure},
     output::Output,
-    private::page::PrivateArgs,
 };
 
 /// Number of tested readings. A sensor can send its fields in separate messages.
@@ -56,11 +55,12 @@ impl ProbeArgs {
         rules: &Rules,
         agreement: &Agreement,
         ledger: &Ledger,
+        output: Output,
     ) -> Result<(), Failure> {
         for (index, source) in agreement.spec.sources.iter().enumerate() {
             let selection = Selection::of(rules, &agreement.spec, index);
             let probe = Probe { rules, agreement, index, source, selection, ledger };
-            for result in [probe.check_device().await, probe.check_readings().await] {
+            for result in [probe.check_device().await, probe.check_readings(output).await] {
                 match result {
                     Err(failure) if self.unchecked => probe.warn(failure.cause()),
                     result => result?,
@@ -110,7 +110,7 @@ impl Probe<'_> {
         Err(self.refuse(&cause, "propose again, with --field"))
     }
 
-    async fn check_readings(&self) -> Result<(), Failure> {
+    async fn check_readings(&self, output: Output) -> Result<(), Failure> {
         let query = TimeQuery { last: Some(TESTED_MAX), ..TimeQuery::default() };
         let (stream, readings) = sent_readings(self.source, query, self.ledger).await?;
         let is_derived = self.selection.origin.is_some();
@@ -143,8 +143,8 @@ impl Probe<'_> {
         let (ledger, stream) = (self.ledger, StreamName::parse(stream).ok()?);
         let issuer = Some(self.source.account.text(ledger.kind));
         let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
-        let private = PrivateArgs::of_key(ledger.resolver().into_key());
-        let page = Box::pin(private.page(&ledger.node, &stream, &query, output));
+        let private = PrivateAccess::of_key(ledger.resolver().into_key());
+        let page = Box::pin(private.page(&ledger.node, &stream, &query, output.notes()));
         let readings = timeout(OPENING_TIME, page).await.ok()?.ok()??.readings;
         (!readings.is_empty()).then(|| readings.into_iter().map(|one| one.decoded).collect())
     }

@@ -78,7 +78,7 @@ pub(super) async fn run(
     }
     let (proposal, start) = draft.propose(accounts)?;
     check_accounts(&proposal, ledger).await?;
-    args.probe.run(&draft.rules, &proposal, ledger).await?;
+    args.probe.run(&draft.rules, &proposal, ledger, output).await?;
     let (stored, expiry) = (ledger.node.module(&draft.rules.id).await?, now + MODULE_TIME);
     let code = draft.code.take().filter(|_| stored.is_none_or(|stored| stored.expiry < expiry));
     let publication = code.clone().map(|code| ModulePublication { expiry, code: code.into() });

@@ -45,8 +45,8 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
 }
 
 async fn show(ledger: &Ledger, device: &Device, output: Output) -> Result<(), Failure> {
-    let mut value = view::device_value(&ledger, device, ledger.time);
-    let mut lines = vec![view::device_text(&ledger, device, ledger.time)];
+    let mut value = view::device_value(ledger, device, ledger.time);
+    let mut lines = vec![view::device_text(ledger, device, ledger.time)];
     if let Some(published) = ledger.node.name_of(&device.id.text(ledger.kind)).await?
         && let Some(fields) = value.as_object_mut()
     {
@@ -64,7 +64,7 @@ async fn list(ledger: &Ledger, owner: &str, output: Output) -> Result<(), Failur
     try_for_each::<_, Failure>(fetch, |device| {
         is_empty = false;
         let line = || format!("{}  {}", ledger.named(&device.id), view::state(&device));
-        output.show(&view::device_value(&ledger, &device, ledger.time), line)
+        output.show(&view::device_value(ledger, &device, ledger.time), line)
     })
     .await?;
     if is_empty {
@@ -91,14 +91,14 @@ async fn show_proven(
     let Some(Object::Device(device)) = state.object(&ObjectKey::device(&address)) else {
         return Err(invalid("the proof does not contain the device".to_owned()));
     };
-    let mut value = view::device_value(&ledger, device, state.time);
+    let mut value = view::device_value(ledger, device, state.time);
     if let Some(fields) = value.as_object_mut() {
         let proven = json!({ "commit": state.commit.0, "time": state.time.as_millis() });
         fields.insert("proven".to_owned(), proven);
     }
     output.show(&value, || {
         let age = span(machine_time().since(state.time).as_millis());
-        let (text, commit) = (view::device_text(&ledger, device, state.time), state.commit);
+        let (text, commit) = (view::device_text(ledger, device, state.time), state.commit);
         format!("{text}\nverified   state of commit {commit}, {age} ago")
     })
 }

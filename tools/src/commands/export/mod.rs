@@ -22,7 +22,10 @@ use weft_client::host::{
 };
 use weft_core::tx::{ContentType, StreamName};
 use weft_job::ExportedReading;
-use weft_sdk::files::contexts;
+use weft_sdk::{
+    files::contexts,
+    query::{MergedQuery, Query},
+};
 
 use self::{
     parquet::Parquet,
@@ -31,11 +34,11 @@ use self::{
     wide::WideCsv,
 };
 use crate::{
+    args::query::QueryArgs,
     data::{self, RemoteArgs, SourceArgs},
     failure::{Exit, Failure},
     files::destination::Destination,
     output::Output,
-    query::{MergedQuery, Query, QueryArgs},
 };
 
 #[derive(Debug, clap::Args)]
@@ -147,8 +150,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<(), Failure> {
     let format = Format::select(args, output)?;
-    let mut query = Query::new(stream.clone(), &args.query, None).await?;
-    query.private.key = args.source.key.clone().or_else(|| contexts::path("WEFT_KEY"));
+    let key = args.source.key.clone().or_else(|| contexts::path("WEFT_KEY"));
+    let query = args.query.query(stream.clone(), None, key).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let failed = |error| destination.failure(&error);
     let style = match (args.raw, args.spreadsheet) {
@@ -212,9 +215,9 @@ async fn read_node(
     mut write: impl FnMut(&ExportedReading) -> Result<(), Failure>,
 ) -> Result<Option<u64>, Failure> {
     let (mut pruned_before, mut position) = (None, None);
-    let mut merged = MergedQuery::open(query, &args.query, output).await?;
+    let mut merged = MergedQuery::open(query, output.notes()).await?;
     loop {
-        let reading = merged.next_reading(output).await?;
+        let reading = merged.next_reading(output.notes()).await?;
         if let Some(before) = merged.pruned_before.filter(|before| pruned_before < Some(*before)) {
             check_pruning(query, before, position, args.partial, output).await?;
             pruned_before = Some(before);

@@ -9,13 +9,9 @@ use clap::value_parser;
 use weft_client::host::time_text::parse_span;
 use weft_core::time::Time;
 use weft_job::{Export, ExportedReading, ReadingQuery, Remote, Source, Task};
+use weft_sdk::query::{Query, wildcard_filter};
 
-use crate::{
-    data::DataProcess,
-    failure::Failure,
-    output::Output,
-    query::{Query, wildcard_filter},
-};
+use crate::{data::DataProcess, failure::Failure, output::Output};
 
 /// Arguments for the tables of `--to`.
 #[derive(Debug, clap::Args)]

@@ -11,9 +11,10 @@ use weft_core::{
     digest::BodyId,
 };
 use weft_gateway::device::DeviceName;
-use weft_sdk::devices::Ledger;
-
-use crate::private::{access::known_gateway, share::Share};
+use weft_sdk::{
+    devices::Ledger,
+    private::{access::known_gateway, share::Share},
+};
 
 /// Warns if `scope` matches no stream of `device`. The device may post such a stream later.
 pub(super) async fn warn_of_no_match(

@@ -12,18 +12,12 @@ use weft_market::access::{ChunkQuery, FLEET_DEVICE, FLEET_STREAM};
 use weft_sdk::{
     devices::Ledger,
     ids::{IdKind, ShortId},
+    private::chunks::{ChunkReader, OpenedReading, PostedBatch},
     text::{hex, values},
 };
 
 use super::known_device;
-use crate::{
-    failure::Failure,
-    output::Output,
-    private::{
-        chunks::{ChunkReader, OpenedReading, PostedBatch},
-        gateway::GatewayArgs,
-    },
-};
+use crate::{args::gateway::GatewayArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -73,7 +67,8 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let gateway = args.gateway.open(registry, &ledger).await?;
     let Args { stream, from: next, follow, .. } = args;
     let query = ChunkQuery { grant, stream: stream.clone(), next, follow };
-    let (mut reader, mut count) = (ChunkReader::open(&gateway, device, query, output).await?, 0);
+    let (mut reader, mut count) =
+        (ChunkReader::open(&gateway, device, query, output.notes()).await?, 0);
     while let Some((posted, readings)) = reader.next().await? {
         let proved = reader.prove(&posted).await?;
         readings.iter().try_for_each(|one| show(&stream, one, (&posted, proved), output))?;

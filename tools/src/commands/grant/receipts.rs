@@ -21,14 +21,15 @@ use weft_market::access::{
 };
 use weft_sdk::{
     devices::{Ledger, PAGE},
+    private::gateway::RemoteGateway,
     text::{date, hex},
 };
 
 use super::known_device;
 use crate::{
+    args::gateway::GatewayArgs,
     failure::{Exit, Failure},
     output::Output,
-    private::gateway::{GatewayArgs, RemoteGateway},
 };
 
 #[derive(Debug, clap::Args)]

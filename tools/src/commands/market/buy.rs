@@ -18,16 +18,15 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::buyer::Exposure;
-use weft_sdk::ids::ShortId;
+use weft_sdk::{
+    ids::ShortId,
+    market::purchase::{Purchase, parse_level},
+};
 
 use super::ReadingRow;
 use crate::{
+    args::market::{ContextArgs, TrustArgs},
     failure::Failure,
-    market::{
-        context::ContextArgs,
-        purchase::{Purchase, parse_level},
-        trust::TrustArgs,
-    },
     output::Output,
     signals::shutdown_signal,
 };
@@ -69,6 +68,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let market = args.context.check()?;
     let mut table = args.csv.as_deref().map(Table::open).transpose()?;
     let budget = Budget {
         exposure: args.exposure.map_or(Exposure::OneChunk, |most| Exposure::AtMost(Amount(most))),
@@ -78,7 +78,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         ..Budget::of(args.max)
     };
     let mut purchase =
-        Purchase::open(&args.offer, budget, &args.context, &args.trust, output).await?;
+        Purchase::open(&args.offer, budget, &market, &args.trust.into(), output.notes()).await?;
     let stream = purchase.stream.listing().offer.stream.as_str().to_owned();
     let mut asked = pin!(shutdown_signal());
     let (mut left, mut deadline) = (args.limit.unwrap_or(u64::MAX), None);

@@ -22,8 +22,8 @@ use weft_sdk::{
 
 use super::sell::DAYS_MAX;
 use crate::{
+    args::market::ContextArgs,
     failure::{Exit, Failure},
-    market::context::ContextArgs,
     output::Output,
     time::now_ms,
 };
@@ -71,10 +71,11 @@ pub(crate) struct TopUpArgs {
 }
 
 pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure> {
-    let context = args.context.open(output).await?;
+    let market = args.context.check()?;
+    let context = market.open(output.notes()).await?;
     let only = ShortId::resolve_some(args.channel.as_ref(), &context.node, IdKind::Channel).await?;
     let mut count = 0_u64;
-    for dir in args.context.seller_dirs() {
+    for dir in market.seller_dirs() {
         for claimed in claim_from(&dir, only, &context.ledger).await? {
             count += 1;
             let (channel, index) = (claimed.channel, claimed.index);
@@ -96,21 +97,22 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
 }
 
 pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure> {
+    let market = args.context.check()?;
     // The payments are in one directory of the seller. A close without them would lose them.
-    let node = args.context.node()?;
-    let channel = node.channel(args.context.resolve(&args.channel, IdKind::Channel).await?).await?;
+    let node = market.node.clone();
+    let channel = node.channel(market.resolve(&args.channel, IdKind::Channel).await?).await?;
     let offer = node.offer(channel.terms.offer).await;
     let stream = offer.ok().and_then(|offer| StreamName::parse(&offer.offer.stream).ok());
     let dir = match stream {
-        Some(stream) => Some(args.context.seller_dir(&stream)),
-        None => args.context.seller_dir_of(&channel)?,
+        Some(stream) => Some(market.seller_dir(&stream)),
+        None => market.seller_dir_of(&channel)?,
     };
     let Some(dir) = dir.filter(|dir| dir.exists()) else {
         let cause = "the payments of this channel are not in this directory";
         return Err(Failure::new(Exit::NotFound, cause)
             .next("name the seller's directory with --dir DIR; otherwise its payments are lost"));
     };
-    let context = args.context.open(output).await?;
+    let context = market.open(output.notes()).await?;
     close_from(&dir, channel.id, &context.ledger).await?;
     let closed = context.node.channel(channel.id).await?;
     output.show(&closed, || {
@@ -120,15 +122,17 @@ pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure
 }
 
 pub(crate) async fn withdraw(args: WithdrawArgs, output: Output) -> Result<(), Failure> {
-    let context = args.context.open(output).await?;
-    let channel = args.context.resolve(&args.channel, IdKind::Channel).await?;
+    let market = args.context.check()?;
+    let context = market.open(output.notes()).await?;
+    let channel = market.resolve(&args.channel, IdKind::Channel).await?;
     post(&context.ledger, Payload::ChannelWithdraw(ChannelWithdraw { channel })).await?;
     show(&context.node, channel, output).await
 }
 
 pub(crate) async fn top_up(args: TopUpArgs, output: Output) -> Result<(), Failure> {
-    let context = args.context.open(output).await?;
-    let channel = args.context.resolve(&args.channel, IdKind::Channel).await?;
+    let market = args.context.check()?;
+    let context = market.open(output.notes()).await?;
+    let channel = market.resolve(&args.channel, IdKind::Channel).await?;
     let hours = Span::from_secs(u64::from(args.hours) * 3_600);
     let expiry = Time::from_millis(now_ms()) + hours;
     let top_up = ChannelTopUp { channel, amount: Amount(args.amount), expiry };

@@ -22,8 +22,8 @@ use weft_sdk::{
 };
 
 use crate::{
+    args::market::ContextArgs,
     failure::{Exit, Failure},
-    market::context::ContextArgs,
     output::Output,
 };
 
@@ -39,7 +39,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let context = args.context.open(output).await?;
+    let market = args.context.check()?;
+    let context = market.open(output.notes()).await?;
     let seller = context.ledger.poster().address();
     for ListedOffer { id, bond, offer, .. } in select(&context.node, &seller, &args.offer).await? {
         post(&context.ledger, Payload::OfferEnd(OfferEnd { offer: id })).await?;

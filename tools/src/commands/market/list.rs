@@ -3,7 +3,7 @@
 use weft_client::host::ListedOffer;
 use weft_sdk::{devices::resolver, files::labels::labelled, text::date};
 
-use crate::{failure::Failure, market::context::ContextArgs, output::Output};
+use crate::{args::market::ContextArgs, failure::Failure, output::Output};
 
 /// Number of offers per request.
 const PAGE: u16 = 200;
@@ -21,7 +21,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.context.node()?;
+    let market = args.context.check()?;
+    let node = market.node.clone();
     let seller = match &args.seller {
         Some(text) => Some(resolver::account(&node, text, None).await?),
         None => None,

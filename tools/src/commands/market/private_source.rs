@@ -16,12 +16,13 @@ use serde::{Deserialize, Serialize};
 use weft_client::host::market::{MarketError, SaleStart, StreamSale};
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
-use weft_sdk::{account::beside, files::private_file};
-
-use crate::{
-    failure::{Exit, Failure},
+use weft_sdk::{
+    account::beside,
+    files::private_file,
     private::{access::StreamAccess, chunks::ChunkReader},
 };
+
+use crate::failure::{Exit, Failure};
 
 /// Sold chunks between two writes of the cursor.
 const CURSOR_PERIOD: u64 = 8;

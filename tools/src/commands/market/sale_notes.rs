@@ -2,11 +2,13 @@
 
 use weft_client::host::market::SaleStart;
 use weft_core::market::objects::Listing;
-use weft_sdk::text::date;
+use weft_sdk::{
+    market::{OFFER_EXPIRED, report_gap},
+    text::date,
+};
 
 use crate::{
     failure::{Exit, Failure},
-    market::{OFFER_EXPIRED, report_gap},
     output::Output,
 };
 
@@ -16,7 +18,7 @@ pub(super) fn report_start(start: &SaleStart, output: Output) {
          account that may be their batches; the sale continues with chunk {}",
         start.next
     );
-    start.gaps.iter().for_each(|gap| report_gap(output, gap, &cause));
+    start.gaps.iter().for_each(|gap| report_gap(output.notes(), gap, &cause));
     for offer in &start.other_offers {
         output.note(&format!(
             "warning: your offer {offer} of this stream is listed too; if no seller serves it, end \

@@ -4,7 +4,7 @@ use weft_client::host::market::sample;
 use weft_sdk::ids::{IdKind, ShortId};
 
 use super::ReadingRow;
-use crate::{failure::Failure, market::context::ContextArgs, output::Output};
+use crate::{args::market::ContextArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -15,8 +15,9 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let offer = args.context.resolve(&args.offer, IdKind::Offer).await?;
-    let context = args.context.open(output).await?;
+    let market = args.context.check()?;
+    let offer = market.resolve(&args.offer, IdKind::Offer).await?;
+    let context = market.open(output.notes()).await?;
     let stream = context.node.offer(offer).await?.offer.stream;
     context.lock.share().await?;
     let terms = sample(offer, &context.ledger).await?;

@@ -23,7 +23,10 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
-use weft_sdk::clock::clock_correction;
+use weft_sdk::{
+    clock::clock_correction,
+    content::{guess, parse_content_type},
+};
 
 use super::{
     end::wait_for_end,
@@ -32,9 +35,9 @@ use super::{
     source_choice::StreamArgs,
 };
 use crate::{
+    args::market::ContextArgs,
     failure::Failure,
-    import::{guess, parse_content_type, source, telemetry::Gauges},
-    market::context::ContextArgs,
+    import::{source, telemetry::Gauges},
     output::Output,
     signals::shutdown_signal,
 };
@@ -135,23 +138,24 @@ fn parse_unit(text: &str) -> Result<Unit, String> {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let market = args.context.check()?;
     let stream = StreamName::parse(&args.stream).map_err(Failure::usage)?;
     if args.listen.ip().is_unspecified() && args.advertise.is_empty() {
         let cause = format!("buyers cannot connect to the unspecified address {}", args.listen);
         return Err(Failure::usage(cause).next("name a public address: --advertise HOST:PORT"));
     }
     let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
-    let private = args.private.select(&stream, names_input, &args.context, output).await?;
+    let private = args.private.select(&stream, names_input, &market, output).await?;
     let (private, mut reader) = (private.as_ref(), None);
     match private {
         Some(source) => reader = Some(source.connect().await?),
         None if names_input => {}
         None => output.note("reading standard input; --from-stream NAME sells a private stream"),
     }
-    let context = args.context.open(output).await?;
-    let seed = args.context.endpoint_seed()?;
+    let context = market.open(output.notes()).await?;
+    let seed = market.endpoint_seed()?;
     let endpoint = SellerEndpoint::open(args.listen, args.advertise.clone(), seed).await?;
-    let dir = args.context.seller_dir(&stream);
+    let dir = market.seller_dir(&stream);
     let sale = StreamSale::open(
         args.sale_settings(private.is_some()),
         &dir,

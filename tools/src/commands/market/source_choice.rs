@@ -4,17 +4,14 @@
 //! with `--from-stream`.
 
 use weft_core::tx::StreamName;
-use weft_sdk::devices::Resolver;
-
-use super::private_source::{PrivateSource, cursor_file};
-use crate::{
-    devices::RegistryArgs,
-    failure::Failure,
-    files::platform::has_input,
-    market::context::ContextArgs,
-    output::Output,
+use weft_sdk::{
+    devices::Resolver,
+    market::context::MarketContext,
     private::{access::AccessSearch, share::Share},
 };
+
+use super::private_source::{PrivateSource, cursor_file};
+use crate::{devices::RegistryArgs, failure::Failure, files::platform::has_input, output::Output};
 
 /// Arguments that select a private stream.
 #[derive(Debug, clap::Args)]
@@ -37,10 +34,10 @@ impl StreamArgs {
         &self,
         stream: &StreamName,
         names_input: bool,
-        context: &ContextArgs,
+        context: &MarketContext,
         output: Output,
     ) -> Result<Option<PrivateSource>, Failure> {
-        let (dir, node) = (context.seller_dir(stream), &context.node()?);
+        let (dir, node) = (context.seller_dir(stream), &context.node);
         let is_resumed = cursor_file(&dir).exists();
         let is_requested = self.from_stream.is_some() || self.gateway.is_some();
         if !is_requested && (names_input || has_input() || (dir.exists() && !is_resumed)) {
@@ -55,7 +52,13 @@ impl StreamArgs {
         }
         let source = self.from_stream.as_ref().unwrap_or(stream);
         let (registry, key) = (self.registry.devices.as_path(), context.key.as_deref());
-        let search = AccessSearch { node, registry, key, share: self.gateway.as_ref(), output };
+        let search = AccessSearch {
+            node,
+            registry,
+            key,
+            share: self.gateway.as_ref(),
+            notes: output.notes(),
+        };
         if let Some(access) = search.find(source).await? {
             return PrivateSource::open(access, &dir).map(Some);
         }

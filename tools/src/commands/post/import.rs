@@ -8,6 +8,7 @@ use std::{io, ops::Range};
 use weft_core::{time::Time, units::Sequence};
 use weft_sdk::{
     account::Account,
+    content::{Destination, Item},
     session::sender::{Member, Sender},
 };
 
@@ -16,11 +17,7 @@ use super::{
     note_skipped,
     overlap::Overlap,
 };
-use crate::{
-    failure::Failure,
-    import::{destination::Destination, entry::Item, file::ReadingFile},
-    output::Output,
-};
+use crate::{failure::Failure, import::file::ReadingFile, output::Output};
 
 /// Readings per journal entry.
 const GROUP_MAX: usize = 256;

@@ -23,6 +23,7 @@ use weft_core::{
 use weft_sdk::{
     account::Account,
     clock::clock_correction,
+    content::{Destination, parse_content_type},
     session::{
         key_check,
         sender::{Member, Sender},
@@ -33,10 +34,8 @@ use self::{import::Importer, journal::Import, overlap::Overlap};
 use crate::{
     failure::{Exit, Failure},
     import::{
-        destination::Destination,
         file::Form,
         options::FormatOptions,
-        parse_content_type,
         source::{self, Items, Source},
     },
     output::Output,
@@ -159,7 +158,7 @@ fn open_source(
         (.., Some(path)) => (path, Form::Lines(args.content_type)),
         _ => return Ok(Source::Stream(source::standard_input())),
     };
-    source::readings(path, form, &args.options, |item| destination.check(item), output)
+    source::readings(path, form, &args.options, |item| Ok(destination.check(item)?), output)
 }
 
 fn import_name(args: &Args, poster: &Poster) -> Import {

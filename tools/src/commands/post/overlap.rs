@@ -8,14 +8,13 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use weft_client::host::{NodeClient, Poster, TimePage, TimeQuery};
 use weft_core::time::Time;
-use weft_sdk::text::date;
-
-use crate::{
-    failure::Failure,
-    import::{destination::Destination, entry::Item, known_rows::KnownRows},
-    output::Output,
+use weft_sdk::{
+    content::{Destination, Item},
     query::retry,
+    text::date,
 };
+
+use crate::{failure::Failure, import::known_rows::KnownRows, output::Output};
 
 /// Maximum number of stored readings without a match, about 250 MB. Beyond it, the import fails.
 const UNMATCHED_MAX: usize = 5_000_000;
@@ -183,6 +182,6 @@ impl<'a> Overlap<'a> {
                 }
                 page => page.map(Some),
             };
-        retry(true, self.output, request).await
+        Ok(retry(true, self.output.notes(), request).await?)
     }
 }

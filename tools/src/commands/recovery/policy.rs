@@ -61,7 +61,7 @@ pub(super) async fn set(
             return Err(Failure::new(Exit::Refused, cause).next(next));
         }
     }
-    if super::recovery_policy(&ledger, &own).await.is_ok_and(|current| current.terms != terms) {
+    if super::recovery_policy(ledger, &own).await.is_ok_and(|current| current.terms != terms) {
         let cause = "this account has a recovery policy with other terms";
         let next = "run `weft recovery end`, and set the new policy after the delay";
         return Err(Failure::new(Exit::Refused, cause).next(next));

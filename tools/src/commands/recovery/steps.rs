@@ -72,7 +72,7 @@ pub(super) async fn activate(
     let next = Account::with_next_key(account, file, ledger.notes)?;
     let (key, issuer) = (next.key().public_key().id(), session.account.address());
     let refused = |cause: String, next: &str| Err(Failure::new(Exit::Refused, cause).next(next));
-    let policy = super::recovery_policy(&ledger, &account).await?;
+    let policy = super::recovery_policy(ledger, &account).await?;
     let Some(pending) = policy.pending().filter(|pending| pending.key == key) else {
         let cause = format!("key {key} lacks the required approvals");
         return refused(cause, "ask the guardians to run `weft recovery approve`");

@@ -17,12 +17,12 @@ use weft_sdk::{
     account::open_unlocked,
     devices::names::DeviceNames,
     ids::{IdKind, ShortId},
+    private::gateway::{RemoteGateway, local_endpoint},
 };
 
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    private::gateway::{RemoteGateway, local_endpoint},
     target::Target,
 };
 

@@ -8,14 +8,16 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use weft_client::host::{NodeClient, TimeQuery, content::Decoded};
 use weft_core::{time::Time, tx::ContentType};
-use weft_sdk::text::date;
+use weft_sdk::{
+    query::{PAGE_READINGS, retry},
+    text::date,
+};
 use weft_trace::{LoggerSpan, Trace};
 
 use crate::{
     failure::Failure,
     output::Output,
     print::trace::{TraceText, counted},
-    query::{PAGE_READINGS, retry},
     time::{now_ms, span},
 };
 
@@ -82,7 +84,7 @@ async fn read(
 ) -> Result<Option<Statistics>, Failure> {
     let fetch = async |query: &TimeQuery| {
         let request = async || node.readings_by_time(&span.stream, query).await;
-        retry(query.after.is_some(), output, request).await
+        retry(query.after.is_some(), output.notes(), request).await
     };
     let mut query = TimeQuery { issuer: Some(span.address.clone()), ..TimeQuery::default() };
     let is_sealed = |one: &Decoded| ContentType(one.content_type) == ContentType::SEALED_BATCH;

@@ -20,6 +20,7 @@ use weft_sdk::{
     account::address_of,
     devices::{Session, names::READER_KEYS, parse_expiry},
     key_source,
+    private::gateway::local_endpoint,
 };
 
 use super::follow::{self, change, claim_of};
@@ -27,7 +28,6 @@ use crate::{
     devices::{SignerArgs, view},
     failure::Failure,
     output::Output,
-    private::gateway::local_endpoint,
 };
 
 #[derive(Debug, clap::Args)]

@@ -12,6 +12,7 @@ use weft_client::host::{
     machine_time,
     time_text::{self, TimeZone},
 };
+use weft_sdk::query::time_zone;
 use weft_trace::{Trace, TraceFile, format_time};
 
 use super::{
@@ -24,7 +25,6 @@ use crate::{
     files::destination::Destination,
     output::Output,
     print::trace::{TraceText, counted},
-    query::time_zone,
 };
 
 #[derive(Debug, clap::Args)]

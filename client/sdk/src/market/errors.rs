@@ -8,9 +8,12 @@ use weft_market::{
 };
 
 use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
-use crate::failure::{Exit, Failure};
+use crate::{
+    Error, ErrorKind,
+    argument::{DIRECTORY, EXPOSURE, KEY, LISTEN, MAX_SPEND, NODES},
+};
 
-impl From<MarketError> for Failure {
+impl From<MarketError> for Error {
     fn from(error: MarketError) -> Self {
         let cause = error.to_string();
         match error {
@@ -27,14 +30,13 @@ impl From<MarketError> for Failure {
             MarketError::Ended(reason)
             | MarketError::Enquire(TermsRequestError::Refused(reason)) => from_end(&reason),
             MarketError::Open(OpenError::TooSmall { price, .. }) => Self::usage(cause)
-                .next(format!("raise --max by at least {price}, the price of one unit")),
-            MarketError::NoOffer => {
-                Self::new(Exit::NotFound, cause).next("list all offers with `weft market list`")
-            }
-            MarketError::Enquire(_) => Self::new(Exit::Unreachable, cause)
+                .next(format!("raise {MAX_SPEND} by at least {price}, the price of one unit")),
+            MarketError::NoOffer => Self::new(ErrorKind::NotFound, cause)
+                .next("list all offers with `weft market list`"),
+            MarketError::Enquire(_) => Self::new(ErrorKind::Unreachable, cause)
                 .next("the seller may be offline: retry later, or choose another offer"),
             MarketError::Net(_) => {
-                Self::failed(cause).next("choose another address with --listen HOST:PORT")
+                Self::failed(cause).next(format!("choose another address with {LISTEN:#}"))
             }
             MarketError::Terms { .. } => Self::usage(cause),
             MarketError::Open(_)
@@ -45,55 +47,60 @@ impl From<MarketError> for Failure {
     }
 }
 
-fn from_ledger(error: &LedgerError) -> Failure {
+fn from_ledger(error: &LedgerError) -> Error {
     let LedgerError::Refused { code, .. } = error else {
-        return Failure::new(Exit::Unreachable, error)
+        return Error::new(ErrorKind::Unreachable, error)
             .next("check that the node is running, and repeat the command to resume");
     };
     if code == codes::NOT_PROVEN {
-        return Failure::new(Exit::NotProven, error)
+        return Error::new(ErrorKind::NotProven, error)
             .with_code(code)
-            .next("the chunk was not paid; use another node of the network: --node URL");
+            .next(format!("the chunk was not paid; use another node of the network: {NODES:#}"));
     }
-    let failure = Failure::new(Exit::Refused, error).with_code(code);
+    let failure = Error::new(ErrorKind::Refused, error).with_code(code);
     match code.as_str() {
         "insufficient" => {
             failure.next("check `weft balance`; `weft faucet` funds an account on a dev network")
         }
-        "small_deposit" => {
-            failure.next("raise --max: the deposit must reach the minimum account balance")
-        }
+        "small_deposit" => failure
+            .next(format!("raise {MAX_SPEND}: the deposit must reach the minimum account balance")),
         "no_offer" | "offer_differs" => failure.next("list the offers again: `weft market list`"),
         "no_channel" => failure.next("list the open channels: `weft market channels`"),
-        "not_yours" => failure.next("use the key of the channel's or offer's owner: --key FILE"),
+        "not_yours" => {
+            failure.next(format!("use the key of the channel's or offer's owner: {KEY:#}"))
+        }
         _ => failure,
     }
 }
 
-fn from_store(error: &StoreError) -> Failure {
+fn from_store(error: &StoreError) -> Error {
     match error {
-        StoreError::Locked { .. } => Failure::failed(error).with_code(DIRECTORY_LOCKED).next(
-            "stop the command that uses it (a running `sell` claims automatically), or choose \
-             another directory with --dir DIR",
-        ),
-        StoreError::Foreign { .. } | StoreError::Format { .. } => {
-            Failure::usage(error).next("choose another directory with --dir DIR")
+        StoreError::Locked { .. } => {
+            Error::failed(error).with_code(DIRECTORY_LOCKED).next(format!(
+                "stop the command that uses it (a running `sell` claims automatically), or choose \
+             another directory with {DIRECTORY:#}"
+            ))
         }
-        _ => Failure::failed(error),
+        StoreError::Foreign { .. } | StoreError::Format { .. } => {
+            Error::usage(error).next(format!("choose another directory with {DIRECTORY:#}"))
+        }
+        _ => Error::failed(error),
     }
 }
 
 /// Failure of a purchase that ended for another reason than the user's request.
-pub(super) fn from_end(reason: &EndReason) -> Failure {
-    let failure = Failure::new(Exit::Refused, reason);
+pub(super) fn from_end(reason: &EndReason) -> Error {
+    let failure = Error::new(ErrorKind::Refused, reason);
     match reason {
         EndReason::SpendCap { limit, .. } => {
-            failure.with_code(SPENDING_LIMIT).next(format!("raise --max above {limit}"))
+            failure.with_code(SPENDING_LIMIT).next(format!("raise {MAX_SPEND} above {limit}"))
         }
-        EndReason::DepositUsed | EndReason::ChainUsed | EndReason::Settled => failure
-            .with_code("channel_used")
-            .next("repeat the command with a higher --max, which opens another channel"),
-        EndReason::TooDear { .. } => failure.next("raise --exposure"),
+        EndReason::DepositUsed | EndReason::ChainUsed | EndReason::Settled => {
+            failure.with_code("channel_used").next(format!(
+                "repeat the command with a higher {MAX_SPEND}, which opens another channel"
+            ))
+        }
+        EndReason::TooDear { .. } => failure.next(format!("raise {EXPOSURE}")),
         EndReason::NotAsSealed { .. } | EndReason::Broken(_) => {
             failure.next("the chunk was not paid; choose another offer")
         }

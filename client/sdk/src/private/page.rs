@@ -15,14 +15,17 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::access::{AccessClientError, Denial};
-use weft_sdk::devices::names::default_registry;
 
 use super::{
     access::{AccessSearch, StreamAccess},
     chunks::{ChunkReader, PostedBatch},
     share::Share,
 };
-use crate::{failure::Failure, output::Output};
+use crate::{
+    Error, Notes,
+    argument::{SINCE, UNTIL},
+    devices::names::default_registry,
+};
 
 /// Readings of one query. A query with more fails, and asks for a shorter range.
 const READINGS_MAX: usize = 500_000;
@@ -33,19 +36,14 @@ const RECENT_MS: u64 = 3_600_000;
 /// Usual limit of the time from a reading to the commit of its batch, in ms.
 const COMMIT_MS: u64 = 60_000;
 
-/// Arguments that open private streams.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct PrivateArgs {
-    /// Grant and gateway of a private device, as `weft grant create` prints them; needed once. An
-    /// owner omits the grant
-    #[arg(long, value_name = "GRANT@ID@HOST:PORT", conflicts_with_all = ["sealed", "all_issuers"])]
-    pub(crate) share: Option<Share>,
-    /// For a private or paid stream: select the sealed batches on the ledger
-    #[arg(long)]
-    pub(crate) sealed: bool,
-    /// The `--key` of the command.
-    #[arg(skip)]
-    pub(crate) key: Option<PathBuf>,
+/// The means to open private streams.
+#[derive(Clone, Debug)]
+pub struct PrivateAccess {
+    pub share: Option<Share>,
+    /// Whether the query selects the sealed batches on the ledger.
+    pub sealed: bool,
+    /// `None` for the default key file.
+    pub key: Option<PathBuf>,
 }
 
 /// The rows that a query selects, by time and then by arrival.
@@ -55,26 +53,26 @@ struct Selection<T> {
     offered: u64,
 }
 
-impl PrivateArgs {
-    /// The defaults, for a command that has only `--key`.
-    pub(crate) const fn of_key(key: Option<PathBuf>) -> Self {
+impl PrivateAccess {
+    /// The defaults, for a user who has only a key.
+    pub const fn of_key(key: Option<PathBuf>) -> Self {
         Self { share: None, sealed: false, key }
     }
 
     /// All readings of `query` as one page; `None` if the node must answer the query.
-    pub(crate) async fn page(
+    pub async fn page(
         &self,
         node: &NodeClient,
         stream: &StreamName,
         query: &TimeQuery,
-        output: Output,
-    ) -> Result<Option<TimePage>, Failure> {
+        notes: Notes,
+    ) -> Result<Option<TimePage>, Error> {
         if self.sealed || query.after.is_some() || query.issuer.as_deref() == Some("all") {
             return Ok(None);
         }
         let (registry, key, share) =
             (&default_registry(), self.key.as_deref(), self.share.as_ref());
-        let search = AccessSearch { node, registry, key, share, output };
+        let search = AccessSearch { node, registry, key, share, notes };
         let Some(access) = search.find(stream).await? else { return Ok(None) };
         let (kind, since) = (node.tips().await?.kind, query.since.unwrap_or_default());
         let end = query.at.or(query.until).unwrap_or_else(machine_time);
@@ -132,7 +130,7 @@ impl<T> Selection<T> {
         self.query.last.is_some_and(|last| self.rows.len() >= last as usize)
     }
 
-    fn offer(&mut self, time_ms: u64, row: T) -> Result<(), Failure> {
+    fn offer(&mut self, time_ms: u64, row: T) -> Result<(), Error> {
         let (TimeQuery { at, since, until, .. }, time) = (&self.query, Time::from_millis(time_ms));
         if since.is_some_and(|since| time < since)
             || until.is_some_and(|until| time >= until)
@@ -147,17 +145,17 @@ impl<T> Selection<T> {
             self.rows.pop_first();
         }
         if self.rows.len() > READINGS_MAX {
-            return Err(Failure::usage(format!(
+            return Err(Error::usage(format!(
                 "the range has more than {READINGS_MAX} private readings"
             ))
-            .next("split it with --since and --until, or use `weft grant read`"));
+            .next(format!("split it with {SINCE} and {UNTIL}, or use `weft grant read`")));
         }
         Ok(())
     }
 }
 
 impl Selection<(Arc<PostedBatch>, Decoded)> {
-    async fn receive(&mut self, reader: &mut ChunkReader<'_>) -> Result<(), Failure> {
+    async fn receive(&mut self, reader: &mut ChunkReader<'_>) -> Result<(), Error> {
         while let Some((posted, readings)) = reader.next().await? {
             let posted = Arc::new(posted);
             for row in readings.iter().flat_map(|reading| reading.decode()) {
@@ -174,7 +172,7 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
         reader: &mut ChunkReader<'_>,
         stream: &StreamName,
         issuer: String,
-    ) -> Result<TimePage, Failure> {
+    ) -> Result<TimePage, Error> {
         let mut readings: Vec<FinalReading> = Vec::new();
         for (posted, decoded) in self.rows.into_values() {
             let reading = match readings.last().filter(|last| last.body == posted.body) {

@@ -4,10 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weft_client::host::{ClientError, NodeClient, TimePage, TimeQuery};
 use weft_core::time::Time;
-use weft_sdk::{devices::resolver, files::labels::labelled};
 
 use super::RETRY_PAUSE;
-use crate::{output::Output, query::STREAMS_MAX};
+use crate::{
+    Notes,
+    argument::{ALL_ISSUERS, ISSUER},
+    devices::resolver,
+    files::labels::labelled,
+    query::STREAMS_MAX,
+};
 
 /// Maximum number of further issuers that get a note.
 const NOTES_MAX: usize = 16;
@@ -15,8 +20,8 @@ const NOTES_MAX: usize = 16;
 /// Code of a node whose time index is damaged. Only its operator can repair the index.
 const INDEX_DAMAGED: &str = "index";
 
-/// Filter for a command without `--issuer` and `--all-issuers`.
-pub(crate) struct StreamIssuers {
+/// Filter for a follower that names no issuer.
+pub struct StreamIssuers {
     /// Whether the readings of further issuers are omitted.
     hides_others: bool,
     /// Default issuers of at most [`STREAMS_MAX`] streams. An evicted stream is looked up again.
@@ -25,35 +30,35 @@ pub(crate) struct StreamIssuers {
 }
 
 impl StreamIssuers {
-    pub(crate) const fn new(hides_others: bool) -> Self {
+    pub const fn new(hides_others: bool) -> Self {
         Self { hides_others, defaults: BTreeMap::new(), reported: BTreeSet::new() }
     }
 
     /// Whether to show a reading. The first reading of a stream causes a request to the node.
-    pub(crate) async fn admit(
+    pub async fn admit(
         &mut self,
         node: &NodeClient,
         stream: &str,
         issuer: &str,
-        output: Output,
+        notes: Notes,
     ) -> bool {
         if !self.defaults.contains_key(stream) {
             if self.defaults.len() == STREAMS_MAX {
                 self.defaults.pop_last();
             }
             let default = if self.hides_others {
-                let first = wait_for_first_issuer(node, stream, output).await;
+                let first = wait_for_first_issuer(node, stream, notes).await;
                 resolver::default_issuer(node, stream).await.or(first)
             } else {
                 look_up(node, stream).await.0
             };
             self.defaults.extend(default.map(|default| (stream.to_owned(), default)));
         }
-        self.admit_issuer(stream, issuer, output)
+        self.admit_issuer(stream, issuer, notes)
     }
 
     /// Without a known default, the issuer of the first reading becomes the default.
-    fn admit_issuer(&mut self, stream: &str, issuer: &str, output: Output) -> bool {
+    fn admit_issuer(&mut self, stream: &str, issuer: &str, notes: Notes) -> bool {
         let default = self.defaults.entry(stream.to_owned()).or_insert_with(|| issuer.to_owned());
         if default == issuer {
             return true;
@@ -61,9 +66,9 @@ impl StreamIssuers {
         if self.reported.len() < NOTES_MAX && self.reported.insert(issuer.to_owned()) {
             let effect = if self.hides_others { "hidden" } else { "included" };
             let (default, issuer) = (labelled(default), labelled(issuer));
-            output.note(&format!(
+            notes.note(&format!(
                 "note: {default} is the default issuer of {stream}; readings of {issuer} are \
-                 {effect}. Select with --issuer ADDRESS or --all-issuers"
+                 {effect}. Select with {ISSUER:#} or {ALL_ISSUERS}"
             ));
         }
         !self.hides_others
@@ -72,17 +77,17 @@ impl StreamIssuers {
 
 /// Returns the default issuer of `stream` and the node's `pruned_before`. Both are optional,
 /// because a node without a time index still serves events.
-pub(crate) async fn look_up(node: &NodeClient, stream: &str) -> (Option<String>, Option<u64>) {
+pub async fn look_up(node: &NodeClient, stream: &str) -> (Option<String>, Option<u64>) {
     let page = empty_page(node, stream).await;
     page.map(|page| (page.issuer, page.pruned_before)).unwrap_or_default()
 }
 
 /// Outlasts an outage, because a guessed default would hide the readings of the true one.
-async fn wait_for_first_issuer(node: &NodeClient, stream: &str, output: Output) -> Option<String> {
+async fn wait_for_first_issuer(node: &NodeClient, stream: &str, notes: Notes) -> Option<String> {
     loop {
         match empty_page(node, stream).await {
             Err(error) if error.is_transient() && !error.has_code(INDEX_DAMAGED) => {
-                output.note(&format!("waiting: {error}"));
+                notes.note(&format!("waiting: {error}"));
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
             page => return page.ok()?.issuer,
@@ -121,8 +126,8 @@ mod tests {
             }
         });
         let mut filter = StreamIssuers::new(true);
-        assert!(!filter.admit(&node, "s", "b", Output::new(false)).await);
-        assert!(filter.admit(&node, "s", "a", Output::new(false)).await);
+        assert!(!filter.admit(&node, "s", "b", Notes::NONE).await);
+        assert!(filter.admit(&node, "s", "a", Notes::NONE).await);
     }
 
     #[test]
@@ -130,7 +135,7 @@ mod tests {
         let admitted = |default: Option<&str>, hides_others| {
             let mut filter = StreamIssuers::new(hides_others);
             filter.defaults.extend(default.map(|it| ("s".to_owned(), it.to_owned())));
-            ["a", "b", "a"].map(|issuer| filter.admit_issuer("s", issuer, Output::new(false)))
+            ["a", "b", "a"].map(|issuer| filter.admit_issuer("s", issuer, Notes::NONE))
         };
         assert_eq!(admitted(None, true), [true, false, true]);
         assert_eq!(admitted(Some("b"), true), [false, true, false]);

@@ -5,25 +5,21 @@ use weft_core::digest::BodyId;
 use weft_market::store::BuyerRecords;
 
 use super::report_gap;
-use crate::{failure::Failure, output::Output};
+use crate::{Error, Notes, argument::FIRST_CHUNK};
 
 /// The failure of a purchase whose `offer` is not listed. Reports its position and its last gaps.
-pub(super) fn describe_ended_offer(
-    records: &BuyerRecords,
-    offer: BodyId,
-    output: Output,
-) -> Failure {
-    let failure = Failure::from(MarketError::NoOffer);
+pub(super) fn describe_ended_offer(records: &BuyerRecords, offer: BodyId, notes: Notes) -> Error {
+    let failure = Error::from(MarketError::NoOffer);
     let (Ok(Some(position)), Ok(mut gaps)) = (records.position(&offer), records.gaps(&offer))
     else {
         return failure;
     };
     gaps.extend(Some(position.lacking..position.next).filter(|gap| !gap.is_empty()));
     for gap in &gaps {
-        report_gap(output, gap, "the offer has ended before they were recorded as received");
+        report_gap(notes, gap, "the offer has ended before they were recorded as received");
     }
     let next = position.next;
-    output.note_with(
+    notes.note_with(
         &format!(
             "the offer has ended or expired before chunk {next}; `weft balance` shows when the \
              deposit returns"
@@ -31,6 +27,6 @@ pub(super) fn describe_ended_offer(
         &[("next_chunk", next.into())],
     );
     failure.next(format!(
-        "find the seller's new offer with `weft market list`, and buy it with --from {next}"
+        "find the seller's new offer with `weft market list`, and buy it with {FIRST_CHUNK} {next}"
     ))
 }

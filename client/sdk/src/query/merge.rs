@@ -8,14 +8,11 @@ use std::{collections::BTreeMap, vec};
 use weft_client::host::{FinalReading, StreamFilter};
 use weft_core::tx::StreamName;
 
-use super::{PAGE_READINGS, Query, QueryArgs, streams::matching_page};
-use crate::{
-    failure::{Exit, Failure},
-    output::Output,
-};
+use super::{PAGE_READINGS, Query, streams::matching_page};
+use crate::{Error, ErrorKind, Notes, argument::PATTERN};
 
 /// Maximum number of streams of a pattern. A wider pattern is refused.
-pub(crate) const STREAMS_MAX: usize = 10_000;
+pub const STREAMS_MAX: usize = 10_000;
 
 /// Number of readings in the pages of all streams together.
 const BUFFERED_READINGS: usize = 4 * STREAMS_MAX;
@@ -24,27 +21,23 @@ const BUFFERED_READINGS: usize = 4 * STREAMS_MAX;
 type ReadingOrder = (u64, u64, u32, u16, u16, usize);
 
 /// A query of one or more streams.
-pub(crate) struct MergedQuery {
+pub struct MergedQuery {
     /// Each query with the rest of its page.
     streams: Vec<(Query, vec::IntoIter<FinalReading>)>,
     /// The next reading of each stream that is neither unread nor complete.
     heads: BTreeMap<ReadingOrder, FinalReading>,
     /// Numbers of the streams that need a head.
     unread: Vec<usize>,
-    pub(crate) is_pattern: bool,
+    pub is_pattern: bool,
     /// The latest `pruned_before` of all pages so far.
-    pub(crate) pruned_before: Option<u64>,
+    pub pruned_before: Option<u64>,
 }
 
 impl MergedQuery {
     /// Finds the streams that the name in `query` stands for.
-    pub(crate) async fn open(
-        query: &Query,
-        args: &QueryArgs,
-        output: Output,
-    ) -> Result<Self, Failure> {
+    pub async fn open(query: &Query, notes: Notes) -> Result<Self, Error> {
         let names = match wildcard_filter(query.stream.as_str()) {
-            Some(filter) => list(query, &filter, args.pattern, output).await?,
+            Some(filter) => list(query, &filter, query.is_forced_pattern, notes).await?,
             None => None,
         };
         let is_pattern = names.is_some();
@@ -60,15 +53,12 @@ impl MergedQuery {
         Ok(Self { streams, heads: BTreeMap::new(), unread, is_pattern, pruned_before: None })
     }
 
-    pub(crate) const fn stream_count(&self) -> usize {
+    pub const fn stream_count(&self) -> usize {
         self.streams.len()
     }
 
     /// Returns the next reading by time, then by ledger position.
-    pub(crate) async fn next_reading(
-        &mut self,
-        output: Output,
-    ) -> Result<Option<FinalReading>, Failure> {
+    pub async fn next_reading(&mut self, notes: Notes) -> Result<Option<FinalReading>, Error> {
         while let Some(number) = self.unread.pop()
             && let Some((query, readings)) = self.streams.get_mut(number)
         {
@@ -76,7 +66,7 @@ impl MergedQuery {
                 let FinalReading { decoded, commit, leaf, .. } = &reading;
                 let order = (decoded.time, *commit, *leaf, decoded.item, decoded.part, number);
                 self.heads.insert(order, reading);
-            } else if let Some(page) = query.next_page(output).await? {
+            } else if let Some(page) = query.next_page(notes).await? {
                 self.pruned_before = self.pruned_before.max(page.pruned_before);
                 *readings = page.readings.into_iter();
                 self.unread.push(number);
@@ -89,14 +79,14 @@ impl MergedQuery {
 }
 
 /// The filter of a name with wildcards.
-pub(crate) fn wildcard_filter(name: &str) -> Option<StreamFilter> {
+pub fn wildcard_filter(name: &str) -> Option<StreamFilter> {
     name.parse().ok().filter(StreamFilter::has_wildcard)
 }
 
 /// Reports that a stream with wildcards in its name takes precedence over the pattern.
-pub(crate) fn note_exact_name(filter: &StreamFilter, output: Output) {
-    output.note(&format!(
-        "note: selected the stream that is named '{filter}'; --pattern selects all matches"
+pub fn note_exact_name(filter: &StreamFilter, notes: Notes) {
+    notes.note(&format!(
+        "note: selected the stream that is named '{filter}'; {PATTERN} selects all matches"
     ));
 }
 
@@ -105,21 +95,21 @@ async fn list(
     query: &Query,
     filter: &StreamFilter,
     is_forced: bool,
-    output: Output,
-) -> Result<Option<Vec<StreamName>>, Failure> {
+    notes: Notes,
+) -> Result<Option<Vec<StreamName>>, Error> {
     let (mut after, mut names) = (None::<String>, Vec::new());
     loop {
-        let page = matching_page(&query.node, Some(filter), after.as_deref(), output).await?;
+        let page = matching_page(&query.node, Some(filter), after.as_deref(), notes).await?;
         for stream in page.streams.iter().filter(|stream| stream.name.starts_with(&query.prefix)) {
             if !is_forced && stream.name == filter.as_str() {
-                note_exact_name(filter, output);
+                note_exact_name(filter, notes);
                 return Ok(None);
             }
-            names.push(StreamName::parse(&stream.name).map_err(Failure::failed)?);
+            names.push(StreamName::parse(&stream.name).map_err(Error::failed)?);
         }
         if names.len() > STREAMS_MAX {
             let cause = format!("more than {STREAMS_MAX} streams match '{filter}'");
-            return Err(Failure::usage(cause).next("narrow the pattern, or use `weft export --to`"));
+            return Err(Error::usage(cause).next("narrow the pattern, or use `weft export --to`"));
         }
         if !page.more {
             break;
@@ -128,7 +118,7 @@ async fn list(
     }
     if names.is_empty() {
         let cause = format!("no stream matches '{filter}'");
-        return Err(Failure::new(Exit::NotFound, cause).next("list the names: weft streams"));
+        return Err(Error::new(ErrorKind::NotFound, cause).next("list the names: weft streams"));
     }
     Ok(Some(names))
 }

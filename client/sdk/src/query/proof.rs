@@ -5,19 +5,21 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use weft_client::host::{NodeClient, codes};
 use weft_core::codec::Encode as _;
-use weft_sdk::ids::{IdKind, ShortId};
 
-use crate::failure::Failure;
+use crate::{
+    Error,
+    ids::{IdKind, ShortId},
+};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// The encoded proof for a verifier that trusts the committee of `epoch`.
-pub(crate) async fn download(
+pub async fn download(
     node: &NodeClient,
     id: &ShortId,
     epoch: u32,
     patience: Duration,
-) -> Result<Vec<u8>, Failure> {
+) -> Result<Vec<u8>, Error> {
     let (id, start) = (id.resolve(node, IdKind::Transaction).await?, Instant::now());
     loop {
         match node.epoch_proof(id, epoch).await {

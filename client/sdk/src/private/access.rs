@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use weft_client::host::{
-    NodeClient,
+    FixedPeer, NodeClient,
     market::{MarketError, ledger_view},
 };
 use weft_core::{
@@ -15,14 +15,8 @@ use weft_core::{
     digest::BodyId,
     tx::StreamName,
 };
-use weft_gateway::{PrivateDevices, device::DeviceName};
 use weft_market::access::{AccessClientError, ChunkQuery, Query, Request};
-use weft_node::config::FixedPeer;
-use weft_sdk::{
-    account::{address_of, open_unlocked},
-    devices::{PAGE, Resolver, for_each, names::DeviceNames},
-    ids::{IdKind, ShortId},
-};
+use weft_registry::{DeviceName, PrivateDevices};
 
 use super::{
     chunks::ChunkReader,
@@ -30,34 +24,34 @@ use super::{
     share::{SavedShare, Share},
 };
 use crate::{
-    failure::{Exit, Failure},
-    output::Output,
+    Error, ErrorKind, Notes,
+    account::{address_of, open_unlocked},
+    argument::{KEY, SHARE},
+    devices::{PAGE, Resolver, for_each, names::DeviceNames},
+    ids::{IdKind, ShortId},
 };
 
-/// The arguments of a command that may read a private stream.
-pub(crate) struct AccessSearch<'a> {
-    pub(crate) node: &'a NodeClient,
-    pub(crate) registry: &'a Path,
-    pub(crate) key: Option<&'a Path>,
-    pub(crate) share: Option<&'a Share>,
-    pub(crate) output: Output,
+/// The settings of a user who may read a private stream.
+pub struct AccessSearch<'a> {
+    pub node: &'a NodeClient,
+    pub registry: &'a Path,
+    pub key: Option<&'a Path>,
+    pub share: Option<&'a Share>,
+    pub notes: Notes,
 }
 
 /// A private stream that the user may read.
-pub(crate) struct StreamAccess {
-    pub(crate) device: Device,
-    pub(crate) stream: StreamName,
+pub struct StreamAccess {
+    pub device: Device,
+    pub stream: StreamName,
     /// `None` for the owner.
-    pub(crate) grant: Option<BodyId>,
+    pub grant: Option<BodyId>,
     gateway: RemoteGateway,
-    output: Output,
+    notes: Notes,
 }
 
 /// The endpoint for the readers of the device `name`, if this machine knows the device as private.
-pub(crate) fn known_gateway(
-    registry: &Path,
-    name: &DeviceName,
-) -> Result<Option<FixedPeer>, Failure> {
+pub fn known_gateway(registry: &Path, name: &DeviceName) -> Result<Option<FixedPeer>, Error> {
     if is_private(registry, name) {
         return local_endpoint(registry).map(Some);
     }
@@ -71,7 +65,7 @@ fn is_private(registry: &Path, name: &DeviceName) -> bool {
 
 impl AccessSearch<'_> {
     /// `None` if `stream` is of no known private device, or the user never had access to it.
-    pub(crate) async fn find(&self, stream: &StreamName) -> Result<Option<StreamAccess>, Failure> {
+    pub async fn find(&self, stream: &StreamName) -> Result<Option<StreamAccess>, Error> {
         let first = stream.as_str().split('/').next().unwrap_or_default();
         let Ok(name) = first.parse::<DeviceName>() else { return Ok(None) };
         let Some((share, is_shared)) = self.locate(&name).await? else { return Ok(None) };
@@ -95,23 +89,23 @@ impl AccessSearch<'_> {
             grant = self.find_grant((reader, kind), &device, stream, &share).await?;
             if grant.is_none() {
                 let cause = format!("no grant in force lets {} read {stream}", reader.text(kind));
-                let refusal = Failure::new(Exit::Refused, cause)
-                    .next("check --key and `weft grant list`, or ask the owner");
+                let refusal = Error::new(ErrorKind::Refused, cause)
+                    .next(format!("check {KEY} and `weft grant list`, or ask the owner"));
                 return if is_shared { Err(refusal) } else { Ok(None) };
             }
         }
-        let (reader, output) = (open_unlocked(self.key, self.output.notes())?, self.output);
+        let (reader, notes) = (open_unlocked(self.key, self.notes)?, self.notes);
         let gateway = RemoteGateway::open(self.node, &share.gateway, reader, None).await?;
         if self.share.is_some()
             && let Err(failure) = share.save(first)
         {
-            output.note(&format!("note: the next command needs --share too: {}", failure.cause()));
+            notes.note(&format!("note: the next query needs {SHARE} too: {}", failure.cause()));
         }
-        Ok(Some(StreamAccess { device, stream: stream.clone(), grant, gateway, output }))
+        Ok(Some(StreamAccess { device, stream: stream.clone(), grant, gateway, notes }))
     }
 
     /// The place of the device `name`, and whether a share names that place.
-    async fn locate(&self, name: &DeviceName) -> Result<Option<(SavedShare, bool)>, Failure> {
+    async fn locate(&self, name: &DeviceName) -> Result<Option<(SavedShare, bool)>, Error> {
         if let Some(share) = self.share {
             return Ok(Some((self.resolve(share, name).await?, true)));
         }
@@ -127,7 +121,7 @@ impl AccessSearch<'_> {
         Ok(Some((SavedShare { device: device.to_owned(), grant, gateway }, is_shared)))
     }
 
-    async fn resolve(&self, share: &Share, name: &DeviceName) -> Result<SavedShare, Failure> {
+    async fn resolve(&self, share: &Share, name: &DeviceName) -> Result<SavedShare, Error> {
         let kind = self.node.tips().await?.kind;
         let id: Option<BodyId> =
             ShortId::resolve_some(share.grant.as_ref(), self.node, IdKind::Grant).await?;
@@ -156,7 +150,7 @@ impl AccessSearch<'_> {
         device: &Device,
         stream: &StreamName,
         share: &SavedShare,
-    ) -> Result<Option<BodyId>, Failure> {
+    ) -> Result<Option<BodyId>, Error> {
         let mut ids = Vec::from_iter(share.grant.as_ref().and_then(|id| id.parse().ok()));
         let (node, address) = (self.node, &reader.text(kind));
         let received = async |after: Option<&str>| node.grants_to(address, after, PAGE).await;
@@ -194,12 +188,12 @@ impl AccessSearch<'_> {
 
 impl StreamAccess {
     /// Reads from chunk `next` on.
-    pub(crate) async fn read(
+    pub async fn read(
         &self,
         next: u64,
         follow: bool,
     ) -> Result<ChunkReader<'_>, AccessClientError> {
         let query = ChunkQuery { grant: self.grant, stream: self.stream.clone(), next, follow };
-        ChunkReader::open(&self.gateway, self.device.id, query, self.output).await
+        ChunkReader::open(&self.gateway, self.device.id, query, self.notes).await
     }
 }

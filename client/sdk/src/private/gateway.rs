@@ -1,49 +1,25 @@
 //! Sessions with the gateway of a private device, and proofs of the bodies that the gateway posts.
 
-use std::{
-    net::Ipv4Addr,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{net::Ipv4Addr, path::Path, sync::Arc};
 
+use tokio::net::lookup_host;
 use weft_client::host::{
-    NodeClient, codes,
+    FixedPeer, NodeClient, codes,
     market::{BatchProver, BuyerEndpoint, MarketError},
 };
 use weft_core::{address::Address, digest::BodyId, epoch::Trust, message::PeerAddress, tx::Data};
-use weft_gateway::PrivateDevices;
 use weft_keys::Key;
 use weft_market::{
     access::{AccessClient, AccessClientError, Denial, Query, Request},
     drive::LedgerError,
 };
-use weft_node::config::FixedPeer;
-use weft_sdk::{account::open_unlocked, devices::Ledger, files::committee_file};
+use weft_registry::PrivateDevices;
 
-use crate::{
-    args::resolve_endpoint,
-    devices::SignerArgs,
-    failure::{Exit, Failure},
-};
-
-/// Arguments that select a gateway, an account, a node and the trusted committee.
-#[derive(Debug, clap::Args)]
-pub(crate) struct GatewayArgs {
-    /// Endpoint of the gateway, as `weft device new --private` prints it [default: that of
-    /// private.toml beside the registry]
-    #[arg(long, value_name = "ID@HOST:PORT")]
-    gateway: Option<FixedPeer>,
-    /// Genesis or committee file; that committee or a successor must certify the proofs [default:
-    /// the genesis that the node reports]
-    #[arg(long, value_name = "FILE")]
-    committee: Option<PathBuf>,
-    #[command(flatten)]
-    pub(crate) signer: SignerArgs,
-}
+use crate::{Error, ErrorKind, argument::GATEWAY};
 
 /// A gateway, with the account that asks it and the node that proves its answers.
-pub(crate) struct RemoteGateway {
-    pub(crate) account: Address,
+pub struct RemoteGateway {
+    pub account: Address,
     key: Arc<Key>,
     endpoint: PeerAddress,
     socket: Arc<BuyerEndpoint>,
@@ -51,27 +27,14 @@ pub(crate) struct RemoteGateway {
     prover: BatchProver,
 }
 
-impl GatewayArgs {
-    pub(crate) async fn open(
-        &self,
-        registry: &Path,
-        ledger: &Ledger,
-    ) -> Result<RemoteGateway, Failure> {
-        let peer = self.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
-        let trust = self.committee.as_deref().map(committee_file::load).transpose()?;
-        let reader = open_unlocked(self.signer.key.as_deref(), ledger.notes)?;
-        RemoteGateway::open(&ledger.node, &peer, reader, trust).await
-    }
-}
-
 impl RemoteGateway {
     /// Opens a socket. The default of `trust` is the genesis that the node reports.
-    pub(crate) async fn open(
+    pub async fn open(
         node: &NodeClient,
         peer: &FixedPeer,
         (account, key): (Address, Arc<Key>),
         trust: Option<Trust>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Error> {
         let trust = match trust {
             Some(trust) => trust,
             None => Trust::from(&node.genesis().await?),
@@ -88,7 +51,7 @@ impl RemoteGateway {
     }
 
     /// Opens a session about `device`.
-    pub(crate) async fn connect(
+    pub async fn connect(
         &self,
         device: Address,
         query: Query,
@@ -99,14 +62,14 @@ impl RemoteGateway {
 
     /// Returns whether the committee proves that `issuer` posted `expected` in `body`. False if the
     /// node has no proof, or withholds it. Fails if the body has another content.
-    pub(crate) async fn prove(
+    pub async fn prove(
         &self,
         body: BodyId,
         issuer: Address,
         expected: Data,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, Error> {
         let invalid = |cause: String| {
-            Failure::new(Exit::NotProven, cause)
+            Error::new(ErrorKind::NotProven, cause)
                 .next("ask another node; if the error stays, tell the operator of the gateway")
         };
         match self.prover.proven_batch(&self.node, body).await {
@@ -127,48 +90,62 @@ impl RemoteGateway {
 }
 
 /// The endpoint of the gateway that reads `registry`, for a reader on this machine.
-pub(crate) fn local_endpoint(registry: &Path) -> Result<FixedPeer, Failure> {
+pub fn local_endpoint(registry: &Path) -> Result<FixedPeer, Error> {
     let private = PrivateDevices::load(registry)?.ok_or_else(|| {
         let path = PrivateDevices::path(registry);
-        Failure::usage(format!("no gateway is selected, and {} does not exist", path.display()))
-            .next("pass --gateway ID@HOST:PORT; `weft device new --private` printed the value")
+        Error::usage(format!("no gateway is selected, and {} does not exist", path.display()))
+            .next(format!("pass {GATEWAY:#}; `weft device new --private` printed the value"))
     })?;
     let mut endpoint = private.endpoint()?;
     if endpoint.address.ip().is_unspecified() {
         endpoint.address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
-    format!("{}@{}", endpoint.id, endpoint.address).parse().map_err(Failure::usage)
+    format!("{}@{}", endpoint.id, endpoint.address).parse().map_err(Error::usage)
 }
 
-impl From<AccessClientError> for Failure {
+impl From<AccessClientError> for Error {
     fn from(error: AccessClientError) -> Self {
-        let (exit, next) = match &error {
+        let (kind, next) = match &error {
             AccessClientError::Unreachable(_) => (
-                Exit::Unreachable,
+                ErrorKind::Unreachable,
                 "check that the gateway runs, and id and address of its endpoint",
             ),
             AccessClientError::Denied(Denial::NoStream) => {
-                (Exit::NotFound, "`weft streams` lists the streams, such as DEVICE/temp")
+                (ErrorKind::NotFound, "`weft streams` lists the streams, such as DEVICE/temp")
             }
-            AccessClientError::Denied(Denial::NoChunk) => (Exit::NotFound, "select a lower --from"),
+            AccessClientError::Denied(Denial::NoChunk) => {
+                (ErrorKind::NotFound, "begin at a lower chunk")
+            }
             AccessClientError::Denied(Denial::NoDevice) => {
-                (Exit::NotFound, "check the device with `weft device show`")
+                (ErrorKind::NotFound, "check the device with `weft device show`")
             }
             AccessClientError::Denied(Denial::NotOwner) => {
-                (Exit::Refused, "use the key of the owner; other accounts read with --grant ID")
+                (ErrorKind::Refused, "use the key of the owner; other accounts need a grant")
             }
             AccessClientError::Denied(Denial::BadSignature) => {
-                (Exit::Refused, "select the current key with --key")
+                (ErrorKind::Refused, "select the current key of the account")
             }
             AccessClientError::Denied(denial) if denial.is_transient() => {
-                (Exit::Refused, "retry later, or tell the operator of the gateway")
+                (ErrorKind::Refused, "retry later, or tell the operator of the gateway")
             }
             AccessClientError::Denied(_) => {
-                (Exit::Refused, "see `weft grant list`, or ask the owner")
+                (ErrorKind::Refused, "see `weft grant list`, or ask the owner")
             }
-            AccessClientError::Key(_) => (Exit::Failed, "check the key"),
-            _ => (Exit::NotProven, "tell the operator of the gateway"),
+            AccessClientError::Key(_) => (ErrorKind::Failed, "check the key"),
+            _ => (ErrorKind::NotProven, "tell the operator of the gateway"),
         };
-        Self::new(exit, error).next(next)
+        Self::new(kind, error).next(next)
     }
+}
+
+/// Looks up the address of an endpoint.
+pub async fn resolve_endpoint(peer: &FixedPeer) -> Result<PeerAddress, Error> {
+    let found = lookup_host(format!("{}:{}", peer.host, peer.port)).await;
+    // The socket of a reader has an IPv4 address.
+    let address =
+        found.into_iter().flatten().find(|address| address.is_ipv4()).ok_or_else(|| {
+            Error::new(ErrorKind::Unreachable, format!("found no IPv4 address of {}", peer.host))
+                .next("check the host of the gateway")
+        })?;
+    Ok(PeerAddress { id: peer.id, address })
 }

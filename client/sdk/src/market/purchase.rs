@@ -16,51 +16,51 @@ use weft_market::{
     drive::{GroupCommitWriter, LedgerError, OpenError},
     store::{BuyerRecords, FjallStore, Store},
 };
-use weft_sdk::{
+
+use super::{
+    context::MarketContext, ended_offer::describe_ended_offer, errors::from_end, report_gap,
+    trust::BatchTrust,
+};
+use crate::{
+    Error, Notes,
+    argument::MAX_SPEND,
     ids::{IdKind, ShortId},
     network::params_in_force,
 };
-
-use super::{
-    context::ContextArgs, ended_offer::describe_ended_offer, errors::from_end, report_gap,
-    trust::TrustArgs,
-};
-use crate::{failure::Failure, output::Output};
 
 /// Possible causes of a gap.
 const GAP_CAUSES: &str = "the seller lacks them, the node has pruned their proofs, or another copy \
                           of this directory bought them";
 
 /// A purchase with an open channel. Other commands can use its key.
-pub(crate) struct Purchase {
-    pub(crate) stream: StreamPurchase,
+pub struct Purchase {
+    pub stream: StreamPurchase,
     /// Whether a rest that buys no chunk counts as the spending limit, also after a payment. A
     /// command ends with the code `channel_used` instead.
-    pub(crate) ends_at_limit: bool,
+    pub ends_at_limit: bool,
     /// The channel of the last note.
     channel: BodyId,
     node: NodeClient,
-    output: Output,
+    notes: Notes,
 }
 
 impl Purchase {
     /// Resumes the channel in the directory of `args`, or opens one.
-    pub(crate) async fn open(
+    pub async fn open(
         offer: &ShortId,
         budget: Budget,
-        args: &ContextArgs,
-        trust: &TrustArgs,
-        output: Output,
-    ) -> Result<Self, Failure> {
+        args: &MarketContext,
+        trust: &BatchTrust,
+        notes: Notes,
+    ) -> Result<Self, Error> {
         let offer = args.resolve(offer, IdKind::Offer).await?;
-        let context = args.open(output).await?;
+        let context = args.open(notes).await?;
         let ledger = match trust.load(&context.node, &args.genesis_file(offer)).await? {
             Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
             None => context.ledger,
         };
         let (dir, dial) = (args.buyer_dir(offer), BuyerEndpoint::open().await?);
-        let store =
-            spawn_blocking(move || FjallStore::open(&dir)).await.map_err(Failure::failed)?;
+        let store = spawn_blocking(move || FjallStore::open(&dir)).await.map_err(Error::failed)?;
         let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
         let (records, writer) = (BuyerRecords::new(store.clone()), GroupCommitWriter::start(store));
         let key = context.key;
@@ -69,32 +69,32 @@ impl Purchase {
         context.lock.share().await?;
         let stream = match opened {
             Ok(stream) => stream,
-            Err(MarketError::NoOffer) => return Err(describe_ended_offer(&records, offer, output)),
+            Err(MarketError::NoOffer) => return Err(describe_ended_offer(&records, offer, notes)),
             Err(error) => return Err(describe_opening_error(error, &context.node).await),
         };
         let channel = stream.channel();
-        output.note(&format!("channel {channel}"));
-        Ok(Self { stream, ends_at_limit: false, channel, node: context.node, output })
+        notes.note(&format!("channel {channel}"));
+        Ok(Self { stream, ends_at_limit: false, channel, node: context.node, notes })
     }
 
     /// Confirms the previous reading and returns the next one; `None` after a stop or at the
     /// spending limit. A rest that pays a unit but no chunk is a failure. Cancel safe.
-    pub(crate) async fn next(&mut self) -> Result<Option<PurchasedReading>, Failure> {
+    pub async fn next(&mut self) -> Result<Option<PurchasedReading>, Error> {
         while let Some(event) = self.stream.next().await {
             if self.channel != self.stream.channel() {
                 self.channel = self.stream.channel();
-                self.output.note(&format!("channel {}", self.channel));
+                self.notes.note(&format!("channel {}", self.channel));
             }
             match event {
                 Ok(PurchaseEvent::Reading(bought)) => return Ok(Some(*bought)),
                 Ok(PurchaseEvent::Gap { from, to }) => {
-                    report_gap(self.output, &(from..to), GAP_CAUSES)
+                    report_gap(self.notes, &(from..to), GAP_CAUSES)
                 }
-                Ok(PurchaseEvent::Waiting(cause)) => self.output.note(&format!("waiting: {cause}")),
+                Ok(PurchaseEvent::Waiting(cause)) => self.notes.note(&format!("waiting: {cause}")),
                 Ok(PurchaseEvent::Ended(end)) => return self.handle_end(end).await.map(|()| None),
                 Err(MarketError::NoOffer) => {
                     let (records, offer) = (self.stream.records(), self.stream.listing().id);
-                    return Err(describe_ended_offer(records, offer, self.output));
+                    return Err(describe_ended_offer(records, offer, self.notes));
                 }
                 Err(error) => return Err(describe_opening_error(error, &self.node).await),
             }
@@ -102,10 +102,10 @@ impl Purchase {
         Ok(None)
     }
 
-    async fn handle_end(&mut self, end: EndReason) -> Result<(), Failure> {
+    async fn handle_end(&mut self, end: EndReason) -> Result<(), Error> {
         match end {
             EndReason::Stopped => {}
-            EndReason::SpendCap { .. } => self.output.note(&end.to_string()),
+            EndReason::SpendCap { .. } => self.notes.note(&end.to_string()),
             EndReason::ChainUsed if self.ends_at_limit || !self.stream.has_paid() => {
                 self.stream.renew().await?;
                 return Err(from_end(&end));
@@ -116,7 +116,7 @@ impl Purchase {
     }
 }
 
-pub(crate) fn parse_level(text: &str) -> Result<SealLevel, String> {
+pub fn parse_level(text: &str) -> Result<SealLevel, String> {
     match text {
         "gateway" => Ok(SealLevel::Gateway),
         "batch" => Ok(SealLevel::Batch),
@@ -126,19 +126,19 @@ pub(crate) fn parse_level(text: &str) -> Result<SealLevel, String> {
 }
 
 /// Describes why no channel was opened. Names the minimum deposit if the deposit is too small.
-async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Failure {
+async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Error {
     let is_small = matches!(
         &error,
         MarketError::Open(OpenError::Ledger(LedgerError::Refused { code, .. }))
             if code == "small_deposit"
     );
-    let failure = Failure::from(error);
+    let failure = Error::from(error);
     if !is_small {
         return failure;
     }
     match params_in_force(node).await {
         Ok(params) => failure.next(format!(
-            "raise --max to at least {}, the minimum deposit of a channel, plus the amount already \
+            "raise {MAX_SPEND} to at least {}, the minimum deposit of a channel, plus the amount already \
              spent on this offer",
             params.dust
         )),

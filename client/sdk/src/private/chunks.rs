@@ -21,43 +21,43 @@ use weft_market::{
 };
 
 use super::gateway::RemoteGateway;
-use crate::{failure::Failure, output::Output};
+use crate::{Error, Notes};
 
 /// Pause before a new connection of a reader that follows.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 
 /// A session that reads chunks.
-pub(crate) struct ChunkReader<'a> {
+pub struct ChunkReader<'a> {
     gateway: &'a RemoteGateway,
     device: Address,
     query: ChunkQuery,
     client: AccessClient,
     has_warned: bool,
     /// The chunk after the last gap; 0 without a gap.
-    pub(crate) gap_end: u64,
-    output: Output,
+    pub gap_end: u64,
+    notes: Notes,
 }
 
 /// The batch of a chunk, as the gateway claims to have posted it.
 #[derive(Clone)]
-pub(crate) struct PostedBatch {
-    pub(crate) body: BodyId,
-    pub(crate) batch: SealedBatch,
+pub struct PostedBatch {
+    pub body: BodyId,
+    pub batch: SealedBatch,
     /// The random last reading, which evidence needs; `None` for an excerpt.
-    pub(crate) blinding: Option<Reading>,
+    pub blinding: Option<Reading>,
     is_fleet: bool,
 }
 
 /// A reading of a chunk, as its device sent it.
-pub(crate) struct OpenedReading {
+pub struct OpenedReading {
     /// Index in the chunk.
-    pub(crate) item: u16,
-    pub(crate) stream: StreamName,
-    pub(crate) reading: Reading,
+    pub item: u16,
+    pub stream: StreamName,
+    pub reading: Reading,
 }
 
 impl OpenedReading {
-    pub(crate) fn decode(&self) -> Vec<Decoded> {
+    pub fn decode(&self) -> Vec<Decoded> {
         let Reading { time, content_type, bytes } = &self.reading;
         let mut rows =
             content::decode(self.stream.as_str(), *content_type, bytes, time.as_millis());
@@ -67,25 +67,23 @@ impl OpenedReading {
 }
 
 impl<'a> ChunkReader<'a> {
-    pub(crate) async fn open(
+    pub async fn open(
         gateway: &'a RemoteGateway,
         device: Address,
         query: ChunkQuery,
-        output: Output,
+        notes: Notes,
     ) -> Result<Self, AccessClientError> {
         let client = gateway.connect(device, Query::Chunks(query.clone())).await?;
-        Ok(Self { gateway, device, query, client, has_warned: false, gap_end: 0, output })
+        Ok(Self { gateway, device, query, client, has_warned: false, gap_end: 0, notes })
     }
 
     /// The account that posts the batches.
-    pub(crate) const fn issuer(&self) -> Address {
+    pub const fn issuer(&self) -> Address {
         self.client.gateway()
     }
 
     /// The next chunk with readings; `None` after the stored chunks, unless the query follows.
-    pub(crate) async fn next(
-        &mut self,
-    ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Failure> {
+    pub async fn next(&mut self) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Error> {
         let mut readings = Vec::new();
         loop {
             let (body, batch, blinding) = match self.client.next_event().await {
@@ -104,7 +102,7 @@ impl<'a> ChunkReader<'a> {
                 }
                 Ok(ChunkEvent::Pruned(first)) => {
                     let (stream, from) = (&self.query.stream, self.query.next);
-                    self.output.note(&format!(
+                    self.notes.note(&format!(
                         "note: gap in {stream}: the gateway has deleted the chunks {from} to {}, \
                          or lost them in a restore; their readings are missing",
                         first - 1
@@ -115,7 +113,7 @@ impl<'a> ChunkReader<'a> {
                 Ok(_) if self.query.follow => continue,
                 Ok(_) => return Ok(None),
                 Err(error) if self.query.follow && error.is_transient() => {
-                    self.output.note(&format!("{error}; reconnecting"));
+                    self.notes.note(&format!("{error}; reconnecting"));
                     readings.clear();
                     self.client = self.reconnect().await?;
                     continue;
@@ -137,14 +135,14 @@ impl<'a> ChunkReader<'a> {
     }
 
     /// Returns whether the committee proves `posted`. The first missing proof gives a note.
-    pub(crate) async fn prove(&mut self, posted: &PostedBatch) -> Result<bool, Failure> {
+    pub async fn prove(&mut self, posted: &PostedBatch) -> Result<bool, Error> {
         let stream =
             if posted.is_fleet { PrivateStream::fleet().name } else { self.query.stream.clone() };
         let bytes = posted.batch.to_bytes().into();
         let batch = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };
         let is_proved = self.gateway.prove(posted.body, self.issuer(), batch).await?;
         if !is_proved && !mem::replace(&mut self.has_warned, true) {
-            self.output
+            self.notes
                 .note("note: some readings are not proved: the node lacks or withholds a proof");
         }
         Ok(is_proved)

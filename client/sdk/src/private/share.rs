@@ -6,17 +6,16 @@
 use std::{collections::BTreeMap, fmt, fs, path::PathBuf, str::FromStr};
 
 use serde::{Deserialize, Serialize};
-use weft_node::config::FixedPeer;
-use weft_sdk::{account::default_key_file, files::private_file, ids::ShortId};
+use weft_client::host::FixedPeer;
 
-use crate::failure::Failure;
+use crate::{Error, account::default_key_file, argument::SHARE, files::private_file, ids::ShortId};
 
 /// The value of `--share`: `[GRANT@]ID@HOST:PORT`.
 #[derive(Clone, Debug)]
-pub(crate) struct Share {
+pub struct Share {
     /// `None` for the owner.
-    pub(crate) grant: Option<ShortId>,
-    pub(crate) gateway: FixedPeer,
+    pub grant: Option<ShortId>,
+    pub gateway: FixedPeer,
 }
 
 /// An entry of `shares.toml`.
@@ -50,28 +49,28 @@ impl fmt::Display for Share {
 }
 
 impl SavedShare {
-    pub(super) fn find(name: &str) -> Result<Option<Self>, Failure> {
+    pub(super) fn find(name: &str) -> Result<Option<Self>, Error> {
         Ok(load()?.remove(name))
     }
 
-    pub(super) fn save(self, name: &str) -> Result<(), Failure> {
+    pub(super) fn save(self, name: &str) -> Result<(), Error> {
         let (mut shares, file) = (load()?, file()?);
         shares.insert(name.to_owned(), self);
-        file.parent().map(fs::create_dir_all).transpose().map_err(Failure::failed)?;
-        Ok(private_file::replace(&file, &toml::to_string(&shares).map_err(Failure::failed)?)?)
+        file.parent().map(fs::create_dir_all).transpose().map_err(Error::failed)?;
+        private_file::replace(&file, &toml::to_string(&shares).map_err(Error::failed)?)
     }
 }
 
-fn file() -> Result<PathBuf, Failure> {
+fn file() -> Result<PathBuf, Error> {
     Ok(default_key_file()?.with_file_name("shares.toml"))
 }
 
 /// A user without a home folder has no shares.
-fn load() -> Result<BTreeMap<String, SavedShare>, Failure> {
+fn load() -> Result<BTreeMap<String, SavedShare>, Error> {
     let Ok(file) = file() else { return Ok(BTreeMap::new()) };
     let unreadable = |error: &dyn fmt::Display| {
-        Failure::usage(format!("cannot read {}: {error}", file.display()))
-            .next("remove the file, and pass --share again")
+        Error::usage(format!("cannot read {}: {error}", file.display()))
+            .next(format!("remove the file, and pass {SHARE} again"))
     };
     match weft_durable::read_text(&file) {
         Ok(text) => toml::from_str(&text).map_err(|error| unreadable(&error)),
@@ -86,7 +85,7 @@ mod tests {
 
     #[test]
     fn the_sample_of_version_1_is_read() {
-        let text = include_str!("../../../testing/compat/files/shares.toml");
+        let text = include_str!("../../../../testing/compat/files/shares.toml");
         let shares: BTreeMap<String, SavedShare> = toml::from_str(text).unwrap();
         let SavedShare { device, grant, gateway } = &shares["van-4"];
         assert!(

@@ -1,0 +1,163 @@
+//! Content of new readings: converts items to readings, and decodes them as a node will.
+//!
+//! Invariant: an item that passes the check reads back with its own time and content type.
+
+use weft_client::{
+    DraftError,
+    host::{
+        ClientError, NewReading,
+        content::{
+            Decoded,
+            check::{TimeError, check_content, check_time},
+            decode, detect_content_type,
+        },
+    },
+};
+use weft_core::{
+    params::PAYLOAD_BYTES_MAX,
+    time::Time,
+    tx::{ContentType, Reading},
+};
+
+use crate::{
+    Error,
+    argument::{CONTENT_TYPE, TIME},
+    clock::CorrectedClock,
+    text::date,
+};
+
+/// A reading with its place in the input, for error messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Item {
+    pub place: String,
+    pub bytes: Vec<u8>,
+    /// Time of the reading. `None`: the time of posting.
+    pub time: Option<Time>,
+}
+
+/// Stream and content type of all readings of an input.
+#[derive(Clone, Copy)]
+pub struct Destination<'a> {
+    pub stream: &'a str,
+    /// `None`: detected for each reading.
+    pub content_type: Option<ContentType>,
+    pub clock: CorrectedClock,
+}
+
+impl Destination<'_> {
+    /// The time of the network.
+    pub fn now(&self) -> Time {
+        self.clock.now()
+    }
+
+    /// Converts an item. `now` dates an item without a time.
+    pub fn reading(&self, item: &Item, now: Time) -> NewReading {
+        let (stream, bytes) = (self.stream.to_owned(), item.bytes.clone());
+        NewReading {
+            stream,
+            content_type: self.type_of(item),
+            bytes,
+            time: item.time.unwrap_or(now),
+        }
+    }
+
+    /// The rows that a node makes of an item, without those that depend on the time of posting.
+    /// Also returns whether these are all rows.
+    pub fn timed_rows(&self, item: &Item) -> (Vec<Decoded>, bool) {
+        let content_type = self.type_of(item);
+        let rows_at = |ms| decode(self.stream, content_type, &item.bytes, ms);
+        if let Some(time) = item.time {
+            return (rows_at(time.as_millis()), true);
+        }
+        let now_ms = self.now().as_millis();
+        let rows = rows_at(now_ms);
+        let count = rows.len();
+        let pairs = rows.into_iter().zip(rows_at(now_ms + 1));
+        let timed: Vec<_> =
+            pairs.filter_map(|(row, later)| (row.time == later.time).then_some(row)).collect();
+        let is_all = timed.len() == count;
+        (timed, is_all)
+    }
+
+    /// Refuses an item that cannot be posted, or that would read back differently.
+    pub fn check(&self, item: &Item) -> Result<(), Error> {
+        self.check_reading(item).map_err(|failure| failure.during(&item.place))
+    }
+
+    fn check_reading(&self, item: &Item) -> Result<(), Error> {
+        let (content_type, bytes, now) = (self.type_of(item), &item.bytes, self.now());
+        let actual = Reading { stream: self.stream, content_type, bytes }.content_bytes();
+        if actual > PAYLOAD_BYTES_MAX {
+            return Err(ClientError::from(DraftError::TooLong { actual }).into());
+        }
+        check_content(content_type, bytes, now).map_err(|error| {
+            Error::usage(error)
+                .next(format!("correct the content, or post its bytes with {CONTENT_TYPE:#}"))
+        })?;
+        for row in self.timed_rows(item).0 {
+            check_time(Time::from_millis(row.time), now)
+                .map_err(|error| implausible(row.time, error))?;
+        }
+        Ok(())
+    }
+
+    fn type_of(&self, item: &Item) -> ContentType {
+        self.content_type.unwrap_or_else(|| guess(&item.bytes))
+    }
+}
+
+fn implausible(time_ms: u64, error: TimeError) -> Error {
+    let next = match error {
+        TimeError::Ahead => {
+            "check the clock of the logger, and the zone and format of the time (2026123121 is \
+ year-first)"
+                .to_owned()
+        }
+        _ => format!("correct or remove the line, or leave out {TIME} to use the time of posting"),
+    };
+    Error::usage(format!("{error} ({}), so nodes would replace it", date(time_ms))).next(next)
+}
+
+/// Parses the name or the number of a content type.
+pub fn parse_content_type(text: &str) -> Result<ContentType, String> {
+    let named = ContentType::from_name(text).or_else(|| text.parse().ok().map(ContentType));
+    named.ok_or_else(|| {
+        "expected text, raw, json, cbor, senml-json, senml-cbor or a number below 65536".to_owned()
+    })
+}
+
+/// Detects the content type of bytes as a gateway does, but all valid UTF-8 counts as text.
+pub fn guess(bytes: &[u8]) -> ContentType {
+    match detect_content_type(bytes) {
+        ContentType::RAW if str::from_utf8(bytes).is_ok() => ContentType::TEXT,
+        found => found,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn detects_content_types_as_documented() {
+        for (bytes, expected) in [
+            (&b"{\"v\":1}"[..], ContentType::JSON),
+            (b" [1, 2]\n", ContentType::JSON),
+            (b"{\"v\":", ContentType::TEXT),
+            (b"21.4", ContentType::TEXT),
+            (b"", ContentType::TEXT),
+            (b"\xff\xfe", ContentType::RAW),
+            (b"a\0", ContentType::TEXT),
+            (b"{\"unit\":\"\xb0F\"}", ContentType::RAW),
+        ] {
+            assert_eq!(guess(bytes), expected, "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn parses_content_types_by_name_and_number() {
+        assert_eq!(parse_content_type("senml-cbor"), Ok(ContentType::SENML_CBOR));
+        assert_eq!(parse_content_type("40000"), Ok(ContentType(40_000)));
+        assert!(parse_content_type("xml").is_err() && parse_content_type("70000").is_err());
+    }
+}
