@@ -13,7 +13,6 @@
 #![forbid(unsafe_code)]
 
 pub mod account;
-mod agreements;
 mod args;
 mod backup;
 mod cli;

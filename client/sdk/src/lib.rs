@@ -7,6 +7,8 @@ mod notes;
 #[doc(hidden)]
 pub mod account;
 #[doc(hidden)]
+pub mod agreements;
+#[doc(hidden)]
 pub mod argument;
 #[doc(hidden)]
 pub mod clock;

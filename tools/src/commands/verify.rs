@@ -8,6 +8,7 @@
 //! of all its bytes, so there is no shorter proof of a single reading.
 
 mod batch_reading;
+mod saved_agreement;
 mod trace_file;
 
 use std::path::PathBuf;
@@ -32,7 +33,6 @@ use weft_trace::TraceFile;
 
 use self::batch_reading::BatchReading;
 use crate::{
-    agreements::saved,
     failure::{Exit, Failure},
     output::{Output, text_or_hex},
     print::describe::OtherPayload,
@@ -59,9 +59,9 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let trust = committee_file::load(&args.committee)?;
     let bytes = weft_durable::read_file(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-    if saved::is_agreement(&bytes) {
+    if saved_agreement::is_agreement(&bytes) {
         args.check_no_reading("an agreement")?;
-        return saved::verify(&args.file, &bytes, &trust, output);
+        return saved_agreement::verify(&args.file, &bytes, &trust, output);
     }
     if TraceFile::is_file(&bytes) {
         args.check_no_reading("a trace file")?;

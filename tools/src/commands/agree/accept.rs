@@ -4,10 +4,10 @@ use weft_core::{
     agreement::{Action, Member, Status},
     tx::{AgreementCall, CallInput, Payload},
 };
+use weft_sdk::agreements::{rules::LocalStep, view::Overview};
 
 use super::{AgreementId, probe::ProbeArgs, session::AgreementSession};
 use crate::{
-    agreements::{rules::LocalStep, view::Overview},
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

@@ -10,9 +10,9 @@ use std::{
 
 use serde::Deserialize;
 use serde_json::json;
-use weft_sdk::files::text_file;
+use weft_sdk::{agreements::rules::Rules, files::text_file};
 
-use crate::{agreements::rules::Rules, failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output};
 
 /// Targets in the order of preference, with their flags. The first has WebAssembly 1.0 only.
 const TARGETS: [(&str, &str); 2] =

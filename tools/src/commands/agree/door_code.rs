@@ -20,6 +20,7 @@ use weft_core::{
 use weft_market::seal::{self, StreamSecret};
 use weft_sdk::{
     account::{beside, is_taken},
+    agreements::{rules::clean, step_text::missing_text},
     files::{private_file, text_file},
     text::hex,
 };
@@ -30,7 +31,6 @@ use super::{
     stored_steps::{self, Stored},
 };
 use crate::{
-    agreements::{rules::clean, step_text::missing_text},
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

@@ -7,7 +7,10 @@ use weft_core::{
     time::{Span, Time},
     units::Amount,
 };
-use weft_sdk::text::minute;
+use weft_sdk::{
+    agreements::rules::{LocalStep, Rules, proposed},
+    text::minute,
+};
 use weft_templates::Needs;
 
 use super::{
@@ -16,12 +19,7 @@ use super::{
     session::connect,
     terms::{TermsArgs, parse_time},
 };
-use crate::{
-    agreements::rules::{LocalStep, Rules, proposed},
-    devices::SignerArgs,
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 /// Default time for the acceptance.
 const ACCEPTANCE_TIME: Span = Span::from_secs(2 * 86_400);

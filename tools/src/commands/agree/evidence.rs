@@ -25,6 +25,7 @@ use weft_core::{
     tx::{Body, CallInput, ContentType, Data, StreamName},
 };
 use weft_sdk::{
+    agreements::source::carries,
     content::parse_content_type,
     devices::PAGE,
     ids::{IdKind, ShortId},
@@ -33,7 +34,6 @@ use weft_sdk::{
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
-    agreements::source::carries,
     devices::SignerArgs,
     failure::{Exit, Failure},
     import::text::lines,

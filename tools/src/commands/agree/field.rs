@@ -3,9 +3,9 @@
 use weft_client::host::content::{self, unit};
 use weft_core::agreement::Spec;
 use weft_gateway::derived::{DerivedStream, Field, FieldError};
-use weft_sdk::content::guess;
+use weft_sdk::{agreements::rules::Rules, content::guess};
 
-use crate::{agreements::rules::Rules, failure::Failure};
+use crate::failure::Failure;
 
 /// Counters of Shelly and Tasmota, whose payloads state no unit.
 const KNOWN_UNITS: [(&str, &str); 4] = [

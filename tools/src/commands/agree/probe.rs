@@ -13,14 +13,18 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_gateway::derived::DerivedStream;
-use weft_sdk::{devices::Ledger, ids::prefix::short, private::page::PrivateAccess};
-
-use super::field::Selection;
-use crate::{
+use weft_sdk::{
     agreements::{
         rules::{Rules, clean},
         source::{GatewaySensor, sent_readings},
     },
+    devices::Ledger,
+    ids::prefix::short,
+    private::page::PrivateAccess,
+};
+
+use super::field::Selection;
+use crate::{
     failure::{Exit, Failure},
     output::Output,
 };

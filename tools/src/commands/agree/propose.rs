@@ -10,6 +10,7 @@ use weft_core::{
 };
 use weft_gateway::derived::{DerivedStream, Field};
 use weft_sdk::{
+    agreements::{rules::Rules, view::Overview},
     devices::{Ledger, Resolver, Session},
     session::Applied,
 };
@@ -23,7 +24,6 @@ use super::{
     terms::{TermsArgs, parse_time},
 };
 use crate::{
-    agreements::{rules::Rules, view::Overview},
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

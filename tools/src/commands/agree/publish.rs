@@ -13,13 +13,14 @@ use weft_core::{
     units::Amount,
 };
 use weft_sdk::{
+    agreements::rules::Rules,
     devices::{Session, parse_expiry},
     session::Applied,
     text::{grouped, minute},
 };
 
 use super::session::connect;
-use crate::{agreements::rules::Rules, devices::SignerArgs, failure::Failure, output::Output};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {

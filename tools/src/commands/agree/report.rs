@@ -15,11 +15,10 @@ use weft_core::{
     time::Time,
     tx::{CallInput, ContentType, Data, StreamName},
 };
-use weft_sdk::content::guess;
+use weft_sdk::{agreements::source::carries, content::guess};
 
 use super::{AgreementId, field::Selection, reading_file::FileFormat, session::AgreementSession};
 use crate::{
-    agreements::source::carries,
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

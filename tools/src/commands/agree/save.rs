@@ -5,15 +5,13 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_client::host::codes;
 use weft_core::codec::Encode as _;
-use weft_sdk::files::text_file;
+use weft_sdk::{agreements::step_text::missing_text, files::text_file};
 
 use super::{
     AgreementId,
     session::{connect, find},
 };
-use crate::{
-    agreements::step_text::missing_text, devices::SignerArgs, failure::Failure, output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {

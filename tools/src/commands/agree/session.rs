@@ -15,6 +15,11 @@ use weft_core::{
     tx::{AgreementCall, CallInput, Payload},
 };
 use weft_sdk::{
+    agreements::{
+        rules::{LocalStep, Rules},
+        step_text::StepLine,
+        view::status_name,
+    },
     clock::{CorrectedClock, clock_correction},
     devices::{Ledger, Session},
     ids::{IdKind, ShortId, prefix},
@@ -22,11 +27,6 @@ use weft_sdk::{
 };
 
 use crate::{
-    agreements::{
-        rules::{LocalStep, Rules},
-        step_text::StepLine,
-        view::status_name,
-    },
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
@@ -174,7 +174,7 @@ impl AgreementSession {
             let next = "wait until all parties have run `weft agree accept`";
             return Err(Failure::new(Exit::Refused, "the agreement has not started").next(next));
         }
-        self.rules.run(&self.agreement, self.now(), event)
+        Ok(self.rules.run(&self.agreement, self.now(), event)?)
     }
 
     /// Posts a call like [`Self::post`].

@@ -9,11 +9,10 @@ use weft_core::{
     tx::{AgreementSettlement, AgreementVote, Payload},
     units::Amount,
 };
-use weft_sdk::devices::parse_expiry;
+use weft_sdk::{agreements::rules::LocalStep, devices::parse_expiry};
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
-    agreements::rules::LocalStep,
     args::parse_amount,
     devices::SignerArgs,
     failure::{Exit, Failure},

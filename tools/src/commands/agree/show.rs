@@ -6,6 +6,11 @@ use weft_core::{
     agreement::{Agreement, Member},
     digest::ModuleId,
 };
+use weft_sdk::agreements::{
+    rules::{Rules, role_in, template_of},
+    step_text::StepLine,
+    view::{Overview, status_name},
+};
 use weft_templates::TEMPLATES;
 
 use super::{
@@ -14,16 +19,7 @@ use super::{
     stored_steps::{self, Stored},
     tally::Tally,
 };
-use crate::{
-    agreements::{
-        rules::{Rules, role_in, template_of},
-        step_text::StepLine,
-        view::{Overview, status_name},
-    },
-    devices::SignerArgs,
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {

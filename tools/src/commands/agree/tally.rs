@@ -12,22 +12,22 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
-use weft_sdk::devices::Ledger;
-use weft_templates::SourceRules;
-
-use super::{
-    field::Selection,
-    session::{STEP_PATIENCE, missing_step},
-};
-use crate::{
+use weft_sdk::{
     agreements::{
         rules::{Rules, clean},
         source::sent_readings,
         step_text::measured,
         view::table,
     },
-    failure::Failure,
+    devices::Ledger,
 };
+use weft_templates::SourceRules;
+
+use super::{
+    field::Selection,
+    session::{STEP_PATIENCE, missing_step},
+};
+use crate::failure::Failure;
 
 /// Number of the newest steps, and of the newest readings of a stream, that `show` examines.
 const EXAMINED_MAX: u16 = 1_000;

@@ -15,7 +15,14 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_gateway::derived::Field;
-use weft_sdk::ids::prefix::parse_prefix;
+use weft_sdk::{
+    agreements::{
+        rules::{LocalStep, Rules},
+        step_text::StepLine,
+        view::table,
+    },
+    ids::prefix::parse_prefix,
+};
 
 use super::{
     draft::{Accounts, Draft},
@@ -24,16 +31,7 @@ use super::{
     session::{connect, find, require_open},
     terms::TermsArgs,
 };
-use crate::{
-    agreements::{
-        rules::{LocalStep, Rules},
-        step_text::StepLine,
-        view::table,
-    },
-    devices::SignerArgs,
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 #[command(subcommand_value_name = "TEMPLATE", subcommand_help_heading = "Templates")]
@@ -238,7 +236,7 @@ impl Trial {
             }
             Err(failure) => {
                 self.rejected += 1;
-                self.show_rejection(time, &failure)
+                self.show_rejection(time, &failure.into())
             }
         }
     }
@@ -254,7 +252,7 @@ impl Trial {
                     continue;
                 }
                 Some(Err(failure)) => {
-                    self.show_rejection(now, &failure).map(|()| Action::TimerFailed)?
+                    self.show_rejection(now, &failure.into()).map(|()| Action::TimerFailed)?
                 }
                 None => Action::Expire,
             };

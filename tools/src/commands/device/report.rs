@@ -20,6 +20,7 @@ use weft_gateway::{
     device::{DeviceName, Registrar, Report, Reports},
 };
 use weft_sdk::{
+    agreements::source::carries,
     devices::names,
     ids::{IdKind, ShortId},
     key_source,
@@ -28,7 +29,6 @@ use weft_sdk::{
 };
 
 use crate::{
-    agreements::source::carries,
     failure::{Exit, Failure},
     output::Output,
     target::Target,

@@ -21,6 +21,7 @@ use weft_client::host::{
 };
 use weft_core::digest::BodyId;
 use weft_sdk::{
+    agreements::step_text::missing_text,
     devices::Ledger,
     ids::prefix::{parse_prefix, short},
 };
@@ -32,7 +33,6 @@ use self::{
 };
 use super::session::{connect, find};
 use crate::{
-    agreements::step_text::missing_text,
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

@@ -9,9 +9,9 @@ use weft_core::{
     agreement::Agreement,
     digest::{BodyId, ModuleId},
 };
+use weft_sdk::agreements::{rules::Rules, step_text::StepLine};
 
 use crate::{
-    agreements::{rules::Rules, step_text::StepLine},
     commands::agree::session::{fetch, fetch_proposal, replay},
     failure::Failure,
 };

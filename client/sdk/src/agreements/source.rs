@@ -1,27 +1,26 @@
 //! Source of an agreement: its device at a gateway, and the readings behind a derived stream.
 
-use weft_client::host::{TimeQuery, content::Decoded};
+use weft_client::host::{TimeQuery, content::Decoded, derived::DerivedStream};
 use weft_core::{
     agreement::{Source, Spec},
     device::Device,
 };
-use weft_gateway::{derived::DerivedStream, device::DeviceName};
-use weft_sdk::devices::Ledger;
+use weft_registry::DeviceName;
 
-use crate::failure::Failure;
+use crate::{Error, devices::Ledger};
 
 /// A device whose readings a gateway signs.
-pub(crate) struct GatewaySensor {
-    pub(crate) name: DeviceName,
+pub struct GatewaySensor {
+    pub name: DeviceName,
     /// `None` if the device is not claimed.
-    pub(crate) device: Option<Device>,
+    pub device: Option<Device>,
     /// Whether the device has changed its owner since it got the name.
-    pub(crate) is_sold: bool,
+    pub is_sold: bool,
 }
 
 impl GatewaySensor {
     /// The device of a source, as this machine or a party names it.
-    pub(crate) async fn find(source: &Source, spec: &Spec, ledger: &Ledger) -> Option<Self> {
+    pub async fn find(source: &Source, spec: &Spec, ledger: &Ledger) -> Option<Self> {
         let (name, resolver) = (source.stream.as_str().split_once('/')?.0, ledger.resolver());
         let parties =
             spec.parties.iter().map(|one| format!("{}/{name}", one.address.text(ledger.kind)));
@@ -41,23 +40,23 @@ impl GatewaySensor {
     }
 
     /// Whether the gateway reports to an agreement with `spec` without a command.
-    pub(crate) fn reports_to(&self, spec: &Spec) -> bool {
+    pub fn reports_to(&self, spec: &Spec) -> bool {
         let owner = self.device.as_ref().map(|device| device.owner);
         spec.parties.iter().any(|party| party.must_accept && Some(party.address) == owner)
     }
 }
 
 /// Whether the stream of a source is `named`, or derives from `named`.
-pub(crate) fn carries(source: &str, named: &str) -> bool {
+pub fn carries(source: &str, named: &str) -> bool {
     source == named || DerivedStream::parse(source).is_some_and(|one| one.derives_from(named))
 }
 
 /// The stream to which the sensor of `source` sends, and its readings that `query` selects.
-pub(crate) async fn sent_readings(
+pub async fn sent_readings(
     source: &Source,
     query: TimeQuery,
     ledger: &Ledger,
-) -> Result<(String, Vec<Decoded>), Failure> {
+) -> Result<(String, Vec<Decoded>), Error> {
     let stream = match DerivedStream::parse(source.stream.as_str()) {
         Some(derived) if derived.is_abbreviated() => expand(derived, ledger).await?,
         Some(derived) => derived.origin,
@@ -69,9 +68,9 @@ pub(crate) async fn sent_readings(
 }
 
 /// Finds the origin among the streams of its device. An origin without readings keeps its digest.
-async fn expand(derived: DerivedStream, ledger: &Ledger) -> Result<String, Failure> {
+async fn expand(derived: DerivedStream, ledger: &Ledger) -> Result<String, Error> {
     let device = derived.origin.split('/').next().unwrap_or_default();
-    let pattern = format!("{device}/*").parse().map_err(Failure::usage)?;
+    let pattern = format!("{device}/*").parse().map_err(Error::usage)?;
     let streams = ledger.node.streams(Some(&pattern), None).await?.streams.into_iter();
     Ok(streams
         .map(|one| one.name)

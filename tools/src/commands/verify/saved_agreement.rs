@@ -12,14 +12,16 @@ use weft_core::{
     epoch::Trust,
     keys::HostVerifier,
 };
-use weft_sdk::text::minute;
+use weft_sdk::{
+    agreements::{
+        rules::Rules,
+        step_text::{StepLine, missing_text},
+        view::Overview,
+    },
+    text::minute,
+};
 use weft_vm::Entry;
 
-use super::{
-    rules::Rules,
-    step_text::{StepLine, missing_text},
-    view::Overview,
-};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -29,13 +31,13 @@ use crate::{
 const HEADER: &[u8] = b"weft.agr\x01";
 
 /// Whether `bytes` are a saved agreement, even one with a damaged byte in its header.
-pub(crate) fn is_agreement(bytes: &[u8]) -> bool {
+pub(super) fn is_agreement(bytes: &[u8]) -> bool {
     HEADER.iter().zip(bytes).filter(|(expected, actual)| expected == actual).count() + 1
         >= HEADER.len()
 }
 
 /// Verifies and prints the saved agreement `bytes` from `file`.
-pub(crate) fn verify(
+pub(super) fn verify(
     file: &Path,
     bytes: &[u8],
     trust: &Trust,

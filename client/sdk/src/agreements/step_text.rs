@@ -10,34 +10,34 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
-use weft_sdk::text::{date, grouped, minute, values};
 
 use super::rules::{Rules, clean};
+use crate::text::{date, grouped, minute, values};
 
 /// Maximum length of a statement or a reading in a line, in characters.
 const QUOTE_CHARS_MAX: usize = 80;
 
 /// A line without control characters. The names of the fields are part of the interface.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct StepLine {
+pub struct StepLine {
     /// Ledger time of the step, in ms.
-    pub(crate) time: u64,
+    pub time: u64,
     /// One word, such as `reading`, `paid` or `ended`.
-    pub(crate) kind: &'static str,
-    pub(crate) text: String,
+    pub kind: &'static str,
+    pub text: String,
 }
 
 impl StepLine {
     /// The line that stands for the steps `numbers`. Its time is the start of the agreement, or
     /// else the deadline of the proposal.
-    pub(crate) fn pruned(numbers: &Range<u64>, agreement: &Agreement) -> Self {
+    pub fn pruned(numbers: &Range<u64>, agreement: &Agreement) -> Self {
         let time = agreement.start.unwrap_or(agreement.spec.deadline);
         let text = format!("{}; an archive node has all steps", missing_text(numbers));
         Self { time: time.as_millis(), kind: "pruned", text }
     }
 
     /// The line after its time.
-    pub(crate) fn dated(&self) -> String {
+    pub fn dated(&self) -> String {
         format!("{}  {self}", minute(Time::from_millis(self.time)))
     }
 }
@@ -51,12 +51,7 @@ impl fmt::Display for StepLine {
 impl Rules {
     /// The lines of `step`. `effects` are those that [`Agreement::apply`] returned, and `after` is
     /// the agreement after the step.
-    pub(crate) fn lines(
-        &self,
-        step: &Step,
-        effects: &[Effect],
-        after: &Agreement,
-    ) -> Vec<StepLine> {
+    pub fn lines(&self, step: &Step, effects: &[Effect], after: &Agreement) -> Vec<StepLine> {
         let effects = effects.iter().map(|effect| self.effect_text(effect));
         let result = self.result(after).map(|(_, text)| ("ended", text));
         let all = [self.action_text(step, after)].into_iter().chain(effects);
@@ -66,7 +61,7 @@ impl Rules {
 
     /// The lines of a step whose predecessors are pruned, without the deposits that return at the
     /// end. `current` is a later state of the agreement. `is_last`: `step` gave that state.
-    pub(crate) fn lines_without_replay(
+    pub fn lines_without_replay(
         &self,
         step: &Step,
         current: &Agreement,
@@ -171,7 +166,7 @@ impl Rules {
 }
 
 /// Names missing steps.
-pub(crate) fn missing_text(numbers: &Range<u64>) -> String {
+pub fn missing_text(numbers: &Range<u64>) -> String {
     match (numbers.start, numbers.end.saturating_sub(1)) {
         (first, last) if first == last => format!("step {first} is missing"),
         (first, last) => format!("steps {first} to {last} are missing"),
@@ -179,7 +174,7 @@ pub(crate) fn missing_text(numbers: &Range<u64>) -> String {
 }
 
 /// The readings without the blinding, which in a private chunk is 32 raw bytes.
-pub(crate) fn measured(chunk: &Chunk, origin: Origin) -> &[Reading] {
+pub fn measured(chunk: &Chunk, origin: Origin) -> &[Reading] {
     match chunk.readings() {
         [readings @ .., Reading { content_type: ContentType::RAW, bytes, .. }]
             if origin != Origin::Live && bytes.len() == 32 && !readings.is_empty() =>

@@ -1,6 +1,7 @@
 //! Overview of an agreement, as text and as JSON: parties, sources, terms, state and warnings.
 
 use serde_json::{Value, json};
+use weft_client::host::derived::DerivedStream;
 use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Agreement, Member, Source, Spec, Status, Topic},
@@ -8,41 +9,40 @@ use weft_core::{
     digest::ModuleId,
     time::Time,
 };
-use weft_gateway::derived::DerivedStream;
-use weft_sdk::{
-    devices::Ledger,
-    files::labels::labelled,
-    text::{grouped, minute},
-};
 use weft_templates::{Needs, Template};
 
 use super::{
     rules::{Rules, clean},
     source::GatewaySensor,
 };
-use crate::failure::Failure;
+use crate::{
+    Error,
+    devices::Ledger,
+    files::labels::labelled,
+    text::{grouped, minute},
+};
 
 /// An agreement with the texts of its module.
-pub(crate) struct Overview<'a> {
-    pub(crate) rules: &'a Rules,
-    pub(crate) agreement: &'a Agreement,
+pub struct Overview<'a> {
+    pub rules: &'a Rules,
+    pub agreement: &'a Agreement,
     /// A state of the agreement that has the terms.
-    pub(crate) proposal: Option<&'a Agreement>,
+    pub proposal: Option<&'a Agreement>,
     /// The Device of each source's account. Empty without a node.
-    pub(crate) devices: Vec<Option<Device>>,
+    pub devices: Vec<Option<Device>>,
     /// The device of each source that a gateway signs. Empty without a node.
-    pub(crate) sensors: Vec<Option<GatewaySensor>>,
-    pub(crate) kind: NetworkKind,
-    pub(crate) now: Time,
+    pub sensors: Vec<Option<GatewaySensor>>,
+    pub kind: NetworkKind,
+    pub now: Time,
 }
 
 impl<'a> Overview<'a> {
     /// Looks up the devices of the sources.
-    pub(crate) async fn fetch(
+    pub async fn fetch(
         rules: &'a Rules,
         agreement: &'a Agreement,
         ledger: &Ledger,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Error> {
         let (mut devices, mut sensors) = (Vec::new(), Vec::new());
         for source in &agreement.spec.sources {
             devices.push(ledger.claimed_device(&source.account).await?);
@@ -60,7 +60,7 @@ impl<'a> Overview<'a> {
         })
     }
 
-    pub(crate) fn value(&self) -> Value {
+    pub fn value(&self) -> Value {
         let (agreement @ Agreement { spec, .. }, rules) = (self.agreement, self.rules);
         let text = |address: &Address| address.text(self.kind);
         let parties = (0..).zip(&spec.parties).zip(&agreement.deposits);
@@ -101,7 +101,7 @@ impl<'a> Overview<'a> {
     }
 
     /// All lines below the line with the id.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let (agreement @ Agreement { spec, .. }, rules) = (self.agreement, self.rules);
         let name = rules.template.map_or("no template", |template| template.name);
         let mut lines = vec![("module".to_owned(), format!("{name}, {}", spec.module))];
@@ -243,7 +243,7 @@ impl<'a> Overview<'a> {
 }
 
 /// `proposed`, `active` or `ended`.
-pub(crate) const fn status_name(agreement: &Agreement) -> &'static str {
+pub const fn status_name(agreement: &Agreement) -> &'static str {
     match agreement.status {
         Status::Proposed => "proposed",
         Status::Active => "active",
@@ -293,7 +293,7 @@ fn misfits(spec: &Spec, template: &Template, needs: &Needs) -> Vec<String> {
 }
 
 /// Aligns the lines of a module below a title. The indentation marks them as the module's.
-pub(crate) fn table(title: &str, rows: &[Vec<String>]) -> String {
+pub fn table(title: &str, rows: &[Vec<String>]) -> String {
     let first_width = |row: &Vec<String>| match row.as_slice() {
         [first, _] => first.chars().count(),
         _ => 0,

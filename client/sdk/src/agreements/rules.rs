@@ -17,51 +17,51 @@ use weft_core::{
 use weft_templates::{SourceRules, Template};
 use weft_vm::{Entry, Module};
 
-use crate::failure::{Exit, Failure};
+use crate::{Error, ErrorKind};
 
 /// A loaded module.
-pub(crate) struct Rules {
-    pub(crate) id: ModuleId,
-    pub(crate) template: Option<&'static Template>,
-    pub(crate) module: Module,
+pub struct Rules {
+    pub id: ModuleId,
+    pub template: Option<&'static Template>,
+    pub module: Module,
 }
 
 /// A step that ran on this machine.
-pub(crate) struct LocalStep {
-    pub(crate) step: Step,
-    pub(crate) effects: Vec<Effect>,
+pub struct LocalStep {
+    pub step: Step,
+    pub effects: Vec<Effect>,
     /// The agreement after the step.
-    pub(crate) after: Agreement,
+    pub after: Agreement,
 }
 
 impl Rules {
     /// Loads a module of the ledger.
-    pub(crate) fn load(stored: &StoredModule) -> Result<Self, Failure> {
+    pub fn load(stored: &StoredModule) -> Result<Self, Error> {
         Self::with_counters(stored.id, &stored.code)
     }
 
     /// Checks and loads code as it is published.
-    pub(crate) fn compile(code: &[u8]) -> Result<Self, Failure> {
-        let stored = weft_vm::instrument(code).map_err(Failure::usage)?;
+    pub fn compile(code: &[u8]) -> Result<Self, Error> {
+        let stored = weft_vm::instrument(code).map_err(Error::usage)?;
         Self::with_counters(ModuleId::of(code), &stored)
     }
 
-    pub(crate) async fn fetch(node: &NodeClient, id: &ModuleId) -> Result<Self, Failure> {
+    pub async fn fetch(node: &NodeClient, id: &ModuleId) -> Result<Self, Error> {
         Self::load(&node.module(id).await?.ok_or_else(|| {
-            Failure::new(Exit::NotFound, format!("module {id} is not on the ledger"))
+            Error::new(ErrorKind::NotFound, format!("module {id} is not on the ledger"))
                 .next("check the id, or run `weft agree publish`")
         })?)
     }
 
-    fn with_counters(id: ModuleId, code: &[u8]) -> Result<Self, Failure> {
-        let module = Module::load(code).map_err(Failure::failed)?;
+    fn with_counters(id: ModuleId, code: &[u8]) -> Result<Self, Error> {
+        let module = Module::load(code).map_err(Error::failed)?;
         Ok(Self { id, template: template_of(&id), module })
     }
 
     /// The module's lines about `topic`, each as its columns.
-    pub(crate) fn describe(&self, of: &Agreement, now: Time, topic: Topic) -> Vec<Vec<String>> {
-        let output = self.module.call(Entry::Describe, &of.input(now, &topic), FUEL_MAX).output;
-        let text = match output {
+    pub fn describe(&self, of: &Agreement, now: Time, topic: Topic) -> Vec<Vec<String>> {
+        let notes = self.module.call(Entry::Describe, &of.input(now, &topic), FUEL_MAX).output;
+        let text = match notes {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(fault) => format!("no description: {fault}"),
         };
@@ -69,7 +69,7 @@ impl Rules {
     }
 
     /// The result of an ended agreement, as code and text.
-    pub(crate) fn result(&self, agreement: &Agreement) -> Option<(u16, String)> {
+    pub fn result(&self, agreement: &Agreement) -> Option<(u16, String)> {
         let Status::Ended { result, at } = agreement.status else { return None };
         let text = match result {
             RESULT_NOT_ACCEPTED => "not accepted in time".to_owned(),
@@ -81,42 +81,37 @@ impl Rules {
     }
 
     /// The same as JSON; null before the end.
-    pub(crate) fn result_value(&self, agreement: &Agreement) -> Value {
+    pub fn result_value(&self, agreement: &Agreement) -> Value {
         json!(self.result(agreement).map(|(code, text)| json!({ "code": code, "text": text })))
     }
 
     /// The rules of a template for the source with this index.
-    pub(crate) fn of_source(&self, spec: &Spec, index: usize) -> Option<SourceRules> {
+    pub fn of_source(&self, spec: &Spec, index: usize) -> Option<SourceRules> {
         self.template?.source_rules(&spec.terms, index)
     }
 
     /// A role such as `buyer`, `party 2` or `arbiter 0`.
-    pub(crate) fn role(&self, member: Member) -> String {
+    pub fn role(&self, member: Member) -> String {
         role_in(self.template, member)
     }
 
     /// Parses the role or the number of a party.
-    pub(crate) fn parse_party(&self, text: &str, spec: &Spec) -> Result<u8, Failure> {
+    pub fn parse_party(&self, text: &str, spec: &Spec) -> Result<u8, Error> {
         let parties = || (0..).zip(&spec.parties).map(|(index, _)| index);
         let role = |index: u8| self.role(Member::Party(index));
         parties().find(|index| text == role(*index) || text.parse() == Ok(*index)).ok_or_else(
             || {
                 let known = parties().map(|index| format!("{index} ({})", role(index)));
-                Failure::usage(format!("{text:?} is not a party to the agreement"))
+                Error::usage(format!("{text:?} is not a party to the agreement"))
                     .next(format!("write one of {}", Vec::from_iter(known).join(", ")))
             },
         )
     }
 
     /// Runs the module on an event, with the most fuel that the ledger allows.
-    pub(crate) fn run(
-        &self,
-        agreement: &Agreement,
-        now: Time,
-        event: Event,
-    ) -> Result<LocalStep, Failure> {
+    pub fn run(&self, agreement: &Agreement, now: Time, event: Event) -> Result<LocalStep, Error> {
         let failed = |cause: String| {
-            Failure::new(Exit::Refused, cause)
+            Error::new(ErrorKind::Refused, cause)
                 .next("report this error to the author of the module; see `weft agree settle`")
         };
         let fuel = if event == Event::Timer { TIMER_FUEL } else { FUEL_MAX };
@@ -131,19 +126,19 @@ impl Rules {
                 Some(_) => "`weft agree show` has the terms",
                 None => "look up the reason in the source code of the module",
             };
-            return Err(Failure::new(Exit::Refused, cause).next(next));
+            return Err(Error::new(ErrorKind::Refused, cause).next(next));
         }
         LocalStep::take(agreement, now, Action::Run { event, fuel: run.fuel_used, answer })
             .map_err(|error| invalid(error.to_string()))
     }
 
     /// Starts a proposed agreement, as if all required parties accepted at `now`.
-    pub(crate) fn start(&self, proposed: &Agreement, now: Time) -> Result<LocalStep, Failure> {
+    pub fn start(&self, proposed: &Agreement, now: Time) -> Result<LocalStep, Error> {
         let mut agreement = proposed.clone();
         for (index, party) in (0..).zip(&proposed.spec.parties) {
             if party.must_accept && !proposed.has_accepted(index) {
                 let accepted = LocalStep::take(&agreement, now, Action::Accept(index));
-                agreement = accepted.map_err(Failure::failed)?.after;
+                agreement = accepted.map_err(Error::failed)?.after;
             }
         }
         let started = self.run(&agreement, now, Event::Start);
@@ -152,25 +147,25 @@ impl Rules {
 }
 
 impl LocalStep {
-    pub(crate) fn take(before: &Agreement, now: Time, action: Action) -> Result<Self, InvalidStep> {
+    pub fn take(before: &Agreement, now: Time, action: Action) -> Result<Self, InvalidStep> {
         let (step, mut after) = (unposted(now, action), before.clone());
         after.apply(&step).map(|effects| Self { step, effects, after })
     }
 
     /// The fuel that the module used.
-    pub(crate) const fn fuel(&self) -> u32 {
+    pub const fn fuel(&self) -> u32 {
         if let Action::Run { fuel, .. } = self.step.action { fuel } else { 0 }
     }
 
     /// The fuel to declare. The margin covers another state, and the work of a deadline that passes
     /// before the commit.
-    pub(crate) fn declared_fuel(&self) -> u32 {
+    pub fn declared_fuel(&self) -> u32 {
         (self.fuel() + self.fuel() / 4 + TIMER_FUEL).min(FUEL_MAX)
     }
 }
 
 /// The agreement that a proposal of `spec` creates, without id and bond.
-pub(crate) fn proposed(spec: Spec, now: Time) -> Agreement {
+pub fn proposed(spec: Spec, now: Time) -> Agreement {
     let step = unposted(now, Action::Propose { spec: spec.into(), bond: Amount::ZERO });
     Agreement::proposed(&step).expect("the step is a proposal with a body")
 }
@@ -179,12 +174,12 @@ const fn unposted(time: Time, action: Action) -> Step {
     Step { commit: CommitIndex(0), time, body: Some(BodyId::ZERO), action }
 }
 
-pub(crate) fn template_of(id: &ModuleId) -> Option<&'static Template> {
+pub fn template_of(id: &ModuleId) -> Option<&'static Template> {
     Template::from_module(id.as_bytes())
 }
 
 /// The role of `member` in an agreement under `template`, or under another module.
-pub(crate) fn role_in(template: Option<&Template>, member: Member) -> String {
+pub fn role_in(template: Option<&Template>, member: Member) -> String {
     let role = match (template, member) {
         (Some(template), Member::Party(index)) => template.roles.get(usize::from(index)),
         _ => None,
@@ -201,6 +196,6 @@ fn columns(line: &str) -> Vec<String> {
 }
 
 /// Text of a module or a party as one line.
-pub(crate) fn clean(text: &str) -> String {
+pub fn clean(text: &str) -> String {
     foreign::line(text).into()
 }
