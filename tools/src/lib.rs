@@ -2,13 +2,12 @@
 //!
 //! One file per command below `commands`. Each takes its arguments and the output, and returns
 //! nothing or a [`failure::Failure`] with its exit code. The public modules are the shared part:
-//! arguments, output, exit codes, keys and local networks. The feature `embed` serves the Python
-//! package with the same code.
+//! arguments, output, exit codes, keys and local networks.
 //!
 //! Invariant: only `cli` and this file import a command. Shared code is beside `commands`.
 //!
 //! Left out on purpose: everything that is useful without a terminal. Nodes are `weft-node`,
-//! posting and following are `weft-client`.
+//! and the operations of an account are `weft-sdk`.
 
 #![forbid(unsafe_code)]
 
@@ -19,8 +18,6 @@ mod cli;
 mod commands;
 mod data;
 mod devices;
-#[cfg(all(unix, feature = "embed"))]
-pub mod embed;
 pub mod failure;
 mod files;
 mod governance;
@@ -39,6 +36,8 @@ mod variables;
 
 #[doc(hidden)]
 pub use import::fuzz::rows_are_json;
+#[cfg(all(unix, feature = "embed"))]
+pub use weft_embed as embed;
 
 use std::{panic, process::ExitCode, thread};
 

@@ -16,20 +16,12 @@ use crate::failure::Failure;
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
     json: bool,
-    /// Receiver of notes in place of standard error.
-    notes: Option<Notes>,
 }
 
 impl Output {
     /// Output as JSON, or as text for people.
     pub const fn new(json: bool) -> Self {
-        Self { json, notes: None }
-    }
-
-    /// Output of a library, which passes its notes to the program.
-    #[cfg(all(unix, feature = "embed"))]
-    pub(crate) const fn with_notes(notes: Notes) -> Self {
-        Self { json: true, notes: Some(notes) }
+        Self { json }
     }
 
     pub(crate) const fn is_json(self) -> bool {
@@ -72,9 +64,6 @@ impl Output {
 
     /// Prints a note whose JSON form has further `fields`.
     pub(crate) fn note_with(self, text: &str, fields: &[(&str, Value)]) {
-        if let Some(notes) = self.notes {
-            return notes.note(text);
-        }
         let fields = [("note", Value::from(text))].into_iter().chain(fields.iter().cloned());
         let line = if self.json { &Value::from_iter(fields).to_string() } else { text };
         let _ = writeln!(io::stderr(), "{}", foreign::lines(line));
@@ -89,9 +78,6 @@ impl Output {
             if !note.is_progress {
                 Output::new(true).note_with(note.text, note.fields);
             }
-        }
-        if let Some(notes) = self.notes {
-            return notes;
         }
         if self.json { Notes::to(&as_json) } else { Notes::to(&as_text) }
     }

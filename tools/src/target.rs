@@ -8,6 +8,7 @@ use std::{
 
 use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
 use weft_node::Config;
+use weft_sdk::Settings;
 
 use crate::failure::Failure;
 
@@ -32,11 +33,15 @@ pub struct Target {
 impl Target {
     /// A client for the selected node.
     pub fn client(&self) -> Result<NodeClient, Failure> {
-        let node = NodeClient::with_authorities(&self.node, self.authorities()?)?;
-        Ok(match self.token.as_deref() {
-            None | Some("") => node,
-            Some(token) => node.with_token(token),
-        })
+        Ok(self.settings().node_client()?)
+    }
+
+    /// The settings of the library, without a key.
+    pub(crate) fn settings(&self) -> Settings {
+        let mut settings = Settings::default().with_nodes(&self.node);
+        settings.token.clone_from(&self.token);
+        settings.ca_file.clone_from(&self.ca);
+        settings
     }
 
     /// The checked arguments, for `weft-data`.
@@ -48,8 +53,7 @@ impl Target {
 
     /// The authorities of `--ca`.
     pub(crate) fn authorities(&self) -> Result<Authorities, Failure> {
-        let authorities = self.ca.as_deref().map(Authorities::load).transpose();
-        Ok(authorities.map_err(Failure::usage)?.unwrap_or_default())
+        Ok(self.settings().authorities()?)
     }
 
     /// A client that continues after a cursor. Refuses a list of nodes, because any of them may

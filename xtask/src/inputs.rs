@@ -25,15 +25,8 @@ pub(crate) const CORE: Inputs = &["core", "modules/vm"];
 pub(crate) const CLIENT: Inputs =
     &["core", "modules/vm", "client", "clippy.toml", "xtask/src/header"];
 pub(crate) const WASM: Inputs = &["core", "modules", "client", "node/explorer"];
-pub(crate) const JS: Inputs = &[
-    "core",
-    "modules/vm",
-    "client",
-    "node/src/api",
-    "tools/src/account*",
-    "testing/js",
-    "xtask/lint",
-];
+pub(crate) const JS: Inputs =
+    &["core", "modules/vm", "client", "node/src/api", "testing/js", "xtask/lint"];
 pub(crate) const COUNTED: Inputs =
     &["core", "modules/vm", "client", "storage", "benches", "xtask/src/counts"];
 

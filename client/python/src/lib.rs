@@ -1,5 +1,5 @@
 //! The library that the Python package loads with `ctypes`: the functions of `weft-ffi` for
-//! `Device`, and one entry point for `Client`, whose calls are in `weft_cli::embed`.
+//! `Device`, and one entry point for `Client`, whose calls are in `weft-embed`.
 
 // Links the functions.
 use weft_ffi as _;
@@ -15,5 +15,5 @@ use weft_ffi as _;
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn weft_serve(socket: std::ffi::c_int) -> bool {
     // SAFETY: the caller hands the descriptor over.
-    weft_cli::embed::serve(unsafe { std::os::fd::FromRawFd::from_raw_fd(socket) }).is_ok()
+    weft_embed::serve(unsafe { std::os::fd::FromRawFd::from_raw_fd(socket) }).is_ok()
 }

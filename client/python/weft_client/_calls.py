@@ -1,7 +1,7 @@
 """Calls of the Rust library: one socket pair each, with one JSON value per line.
 
 Python waits only on its own socket, so Ctrl-C and the cancellation of a task end each call.
-`tools/src/embed` has the other end.
+`client/embed` has the other end.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import functools
 import json
 import logging
 import os
-import re
 import socket
 import time
 from collections.abc import AsyncIterator, Iterator, Mapping
@@ -26,17 +25,6 @@ from .errors import NotFoundError, ProofError, RefusedError, UnreachableError, U
 _LOG = logging.getLogger("weft_client")
 _READ_BYTES = 1 << 16
 _ERRORS = {2: UsageError, 3: UnreachableError, 4: RefusedError, 5: NotFoundError, 6: ProofError}
-# Messages name the flags of the command line. A quoted command keeps them.
-_FLAG = re.compile(r'`[^`]*`|"[^"]*"|--([a-z-]+)(?: [A-Z]+\b)?')
-_ARGUMENTS = {
-    **{name: name for name in ("issuer", "key", "share", "since", "time", "token", "until")},
-    "all-issuers": 'issuer="all"',
-    "ca": "ca_file",
-    "content-type": "content_type",
-    "dir": "directory",
-    "max": "max_spend",
-    "node": "nodes",
-}
 
 
 def request(settings: Mapping[str, object], name: str, **arguments: object) -> bytes:
@@ -108,11 +96,11 @@ class _Call:
                 if self._timeout is not None:
                     self._deadline = time.monotonic() + self._timeout
             elif kind == "note":
-                _LOG.warning("%s", _with_arguments(value))
+                _LOG.warning("%s", value)
             elif kind == "confirm":
                 self.socket.send(b"\n")
             elif kind == "error":
-                error = _ERRORS.get(value["exit"], WeftError)(_with_arguments(value["message"]))
+                error = _ERRORS.get(value["exit"], WeftError)(value["message"])
                 error.code = value["code"] or error.code
                 raise error
             else:
@@ -132,9 +120,3 @@ def _load() -> tuple[ctypes.CDLL, int]:
         raise UsageError("this build has only Device; install it again without WEFT_PYTHON_BUILD")
     LIBRARY.weft_serve.restype = ctypes.c_bool
     return LIBRARY, os.getpid()
-
-
-def _with_arguments(message: str) -> str:
-    return _FLAG.sub(
-        lambda flag: f"`{_ARGUMENTS[flag[1]]}`" if flag[1] in _ARGUMENTS else flag[0], message
-    )

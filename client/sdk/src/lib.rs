@@ -1,5 +1,6 @@
 //! Library for applications.
 
+mod client;
 mod error;
 mod notes;
 
@@ -35,7 +36,19 @@ pub mod session;
 #[doc(hidden)]
 pub mod text;
 
+pub use weft_client::host::{
+    FinalReading, ListedOffer, Posted, StreamSummary, content::Decoded, market::Budget,
+};
+pub use weft_core::tx::ContentType;
+
 pub use self::{
+    client::{
+        BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor, FollowOptions,
+        FollowedReading, Follower, Measurement, Readings, Settings, Transfer,
+    },
     error::{Error, ErrorKind},
     notes::{Note, Notes},
+    private::share::Share,
+    query::{ALL_ISSUERS, ReadOptions},
+    session::Applied,
 };

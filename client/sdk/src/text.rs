@@ -81,9 +81,27 @@ pub fn date(time_ms: u64) -> String {
     format!("{year:04}-{month:02}-{day:02} {} UTC", clock(time_ms))
 }
 
+/// Parses an amount. Refuses separators: a comma or a point has another meaning in other countries.
+pub fn parse_amount(text: &str) -> Result<u64, String> {
+    let digits = text.bytes().all(|byte| byte.is_ascii_digit());
+    let amount = text.parse().ok().filter(|amount| digits && *amount > 0);
+    amount.ok_or_else(|| "expected a whole number of base units above 0, such as 1500".into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn accepts_only_whole_amounts_without_separators() {
+        assert_eq!(parse_amount("1500"), Ok(1_500));
+        for text in
+            ["", "0", "-5", "+5", "1,5", "1.5", "1e3", "1 000", "1_000", "99999999999999999999"]
+        {
+            let refused = parse_amount(text).unwrap_err();
+            assert!(refused.contains("whole number of base units"), "{text}: {refused}");
+        }
+    }
 
     #[test]
     fn clock_formats_utc_time_of_day() {

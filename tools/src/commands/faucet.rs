@@ -9,11 +9,10 @@ use std::{
     time::Duration,
 };
 
-use weft_sdk::{account::Account, session::payment::Payment};
+use weft_sdk::{account::Account, session::payment::Payment, text::parse_amount};
 
 use crate::{
     account::AccountArgs,
-    args::parse_amount,
     failure::{Exit, Failure},
     output::Output,
     target::Target,

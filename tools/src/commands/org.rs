@@ -146,8 +146,9 @@ async fn join(file: &Path, signer: &SignerArgs, output: Output) -> Result<(), Fa
 
 async fn list(ledger: &Ledger, organisation: Address, output: Output) -> Result<(), Failure> {
     let (address, mut count) = (&organisation.text(ledger.kind), 0);
-    let fetch = async |after: Option<&str>| ledger.node.grants_by(address, after, PAGE).await;
-    try_for_each::<_, Failure>(fetch, |info| {
+    let fetch =
+        async |after: Option<String>| ledger.node.grants_by(address, after.as_deref(), PAGE).await;
+    try_for_each::<_, _, Failure>(fetch, |info| {
         let grant @ Grant { id, rights, expiry, .. } = info.decoded();
         let Some(member) = grant.member().filter(|_| !info.void) else { return Ok(()) };
         let member = member.address;
@@ -172,8 +173,9 @@ async fn remove(address: &str, signer: &SignerArgs, output: Output) -> Result<()
     let (ledger, organisation) = (&session.ledger, session.account.address());
     let (leaving, mut grants) = (ledger.account(address).await?, BTreeSet::new());
     let address = &leaving.text(ledger.kind);
-    let fetch = async |after: Option<&str>| ledger.node.grants_to(address, after, PAGE).await;
-    try_for_each::<_, Failure>(fetch, |info| {
+    let fetch =
+        async |after: Option<String>| ledger.node.grants_to(address, after.as_deref(), PAGE).await;
+    try_for_each::<_, _, Failure>(fetch, |info| {
         let grant = info.decoded();
         grants.extend(grant.member().filter(|_| grant.giver == organisation).map(|_| grant.id));
         Ok(())

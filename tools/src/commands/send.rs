@@ -5,9 +5,11 @@
 
 use std::path::PathBuf;
 
-use weft_sdk::{account::Account, devices::resolver, session::payment::Payment};
+use weft_sdk::{
+    account::Account, devices::resolver, session::payment::Payment, text::parse_amount,
+};
 
-use crate::{args::parse_amount, failure::Failure, output::Output, target::Target};
+use crate::{failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

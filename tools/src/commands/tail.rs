@@ -163,9 +163,9 @@ fn members(reading: Reading) -> Vec<Reading> {
 mod tests {
     use serde_json::json;
     use weft_core::{codec::Encode as _, market::batch, time::Time};
+    use weft_sdk::text::hex;
 
     use super::*;
-    use crate::output::hex;
 
     fn shown(content_type: ContentType, bytes: &[u8]) -> Vec<Value> {
         let reading = json!({

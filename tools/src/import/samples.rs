@@ -34,9 +34,9 @@ fn import(text: &str, options: &FormatOptions) -> Result<Vec<Decoded>, Failure> 
     let destination = Destination {
         stream: "s",
         content_type: None,
-        clock: crate::time::CorrectedClock::default(),
+        clock: weft_sdk::clock::CorrectedClock::default(),
     };
-    let (file, _) = ReadingFile::open(file, form, options, |item| destination.check(item))?;
+    let (file, _) = ReadingFile::open(file, form, options, |item| Ok(destination.check(item)?))?;
     let readings = file.items()?.map(|item| destination.reading(&item.unwrap(), destination.now()));
     Ok(readings
         .flat_map(|one| decode("s", one.content_type, &one.bytes, one.time.as_millis()))

@@ -36,6 +36,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-vm",
         ],
     ),
+    (
+        "client/embed",
+        &["weft-core", "weft-client", "weft-durable", "weft-keys", "weft-sdk", "weft-verifier"],
+    ),
+    ("client/python", &["weft-embed", "weft-ffi"]),
     ("client/ffi", &["weft-core", "weft-client"]),
     ("client/js/wasm", &["weft-core", "weft-client", "weft-formats"]),
     ("net/tls", &["weft-durable"]),

@@ -24,13 +24,19 @@ use crate::Error;
 pub const PAGE: u16 = 1_000;
 
 /// Calls `visit` for each item of a list that is ordered by id. `fetch` takes the cursor.
-pub async fn try_for_each<T, E: From<ClientError>>(
-    fetch: impl AsyncFn(Option<&str>) -> Result<MarketPage<T>, ClientError>,
+///
+/// With an `AsyncFn` as the bound, the compiler could not prove that a caller is `Send`.
+pub async fn try_for_each<
+    T,
+    F: Future<Output = Result<MarketPage<T>, ClientError>>,
+    E: From<ClientError>,
+>(
+    fetch: impl Fn(Option<String>) -> F,
     mut visit: impl FnMut(T) -> Result<(), E>,
 ) -> Result<(), E> {
-    let mut after = None;
+    let mut after = None::<String>;
     loop {
-        let MarketPage { items, next } = fetch(after.as_deref()).await?;
+        let MarketPage { items, next } = fetch(after.clone()).await?;
         items.into_iter().try_for_each(&mut visit)?;
         if next == after.as_deref().unwrap_or("0") {
             return Ok(());
@@ -40,8 +46,8 @@ pub async fn try_for_each<T, E: From<ClientError>>(
 }
 
 /// As [`try_for_each`], with the error of this library.
-pub async fn for_each<T>(
-    fetch: impl AsyncFn(Option<&str>) -> Result<MarketPage<T>, ClientError>,
+pub async fn for_each<T, F: Future<Output = Result<MarketPage<T>, ClientError>>>(
+    fetch: impl Fn(Option<String>) -> F,
     visit: impl FnMut(T) -> Result<(), Error>,
 ) -> Result<(), Error> {
     try_for_each(fetch, visit).await

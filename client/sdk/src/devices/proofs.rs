@@ -12,8 +12,8 @@ use crate::Error;
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Repeats `fetch` while the node answers `not_proven`.
-pub async fn await_proof(
-    fetch: impl AsyncFn() -> Result<StateProof, ClientError>,
+pub async fn await_proof<F: Future<Output = Result<StateProof, ClientError>>>(
+    fetch: impl Fn() -> F,
 ) -> Result<StateProof, Error> {
     let until = Instant::now() + PATIENCE;
     loop {

@@ -135,7 +135,7 @@ fn require_protocol(features: &str, needed: u16, in_force: u16) -> Result<(), Er
 impl Session {
     /// Opens the account of `key` at a connected node.
     pub async fn open(ledger: Ledger, key: Option<&Path>) -> Result<Self, Error> {
-        let mut account = Account::open(key, ledger.notes)?;
+        let mut account = Account::lock(key, ledger.notes).await?;
         let poster = account.poster(ledger.node.clone(), Attach::Here).await?;
         let funds = Funds::new(&ledger.node, account.address(), ledger.notes);
         Ok(Self { ledger, account, poster, funds })

@@ -43,7 +43,7 @@ impl MarketContext {
     /// Opens the account, and connects it to the node.
     pub async fn open(&self, notes: Notes) -> Result<AccountContext, Error> {
         let node = self.node.clone();
-        let mut account = Account::open(self.key.as_deref(), notes)?;
+        let mut account = Account::lock(self.key.as_deref(), notes).await?;
         let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
         let (key, funds) = (account.signer(), Funds::new(&node, account.address(), notes));
         let lock = Arc::new(SharedKey::new(account, poster.clone(), funds, notes));

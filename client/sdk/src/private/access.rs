@@ -153,7 +153,8 @@ impl AccessSearch<'_> {
     ) -> Result<Option<BodyId>, Error> {
         let mut ids = Vec::from_iter(share.grant.as_ref().and_then(|id| id.parse().ok()));
         let (node, address) = (self.node, &reader.text(kind));
-        let received = async |after: Option<&str>| node.grants_to(address, after, PAGE).await;
+        let received =
+            async |after: Option<String>| node.grants_to(address, after.as_deref(), PAGE).await;
         for_each(received, |info| {
             let grant = info.decoded();
             let may_cover = grant.rights.device.is_none_or(|one| one == device.reference());

@@ -10,11 +10,13 @@ use weft_client::host::FixedPeer;
 
 use crate::{Error, account::default_key_file, argument::SHARE, files::private_file, ids::ShortId};
 
-/// The value of `--share`: `[GRANT@]ID@HOST:PORT`.
+/// The way to a private stream, written `[GRANT@]ID@HOST:PORT`. It is no secret.
 #[derive(Clone, Debug)]
 pub struct Share {
     /// `None` for the owner.
+    #[doc(hidden)]
     pub grant: Option<ShortId>,
+    #[doc(hidden)]
     pub gateway: FixedPeer,
 }
 

@@ -203,10 +203,10 @@ pub async fn select_issuer(
 
 /// Repeats `request` while the node builds its index. A command that `has_begun` to receive pages
 /// also waits for the end of a short outage.
-pub async fn retry<T>(
+pub async fn retry<T, F: Future<Output = Result<T, ClientError>>>(
     has_begun: bool,
     notes: Notes,
-    request: impl AsyncFn() -> Result<T, ClientError>,
+    request: impl Fn() -> F,
 ) -> Result<T, Error> {
     let began = Instant::now();
     loop {

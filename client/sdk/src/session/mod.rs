@@ -39,12 +39,18 @@ pub struct Pending<'a> {
 
 /// A change that took effect.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Applied {
+    /// The id of the transaction.
     pub id: TxId,
+    /// The id of its body, which is also the id of a new Grant, offer or agreement.
     pub body: BodyId,
+    /// The sequence number of the body.
     pub sequence: Sequence,
+    /// The index of the commit.
     pub commit: u64,
-    /// Ids and status, for the output as JSON.
+    /// Ids and status, as the commands print them.
+    #[doc(hidden)]
     pub value: Value,
 }
 

@@ -34,7 +34,7 @@ pub struct Link {
 }
 
 /// Receiver of each acknowledgement. An error ends the posts.
-type Report<'a> = &'a mut (dyn FnMut(&Posted) -> Result<(), Error> + Send);
+type Report<'a> = &'a mut (dyn FnMut(&Posted) -> Result<(), Error> + Send + Sync);
 
 /// Posts the readings of one account.
 pub struct Sender<'a> {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the next sequence is read after the lock is taken, and stored before its release.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use tokio::{sync::Mutex, time::sleep};
 use weft_client::host::{Poster, market::SealGuard};
@@ -10,10 +10,10 @@ use weft_core::tx::{Payload, SealedBody};
 use weft_market::drive::{LedgerError, LedgerFuture};
 
 use super::funds::Funds;
-use crate::{Error, ErrorKind, Notes, account::Account};
-
-/// Pause between two tries to lock the key. A blocking wait could not be cancelled.
-const LOCK_PAUSE: Duration = Duration::from_millis(20);
+use crate::{
+    Error, ErrorKind, Notes,
+    account::{Account, lock::LOCK_PAUSE},
+};
 
 /// Tries after which a note explains the wait.
 const QUIET_TRIES: u64 = 500;

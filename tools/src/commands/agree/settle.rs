@@ -9,11 +9,10 @@ use weft_core::{
     tx::{AgreementSettlement, AgreementVote, Payload},
     units::Amount,
 };
-use weft_sdk::{agreements::rules::LocalStep, devices::parse_expiry};
+use weft_sdk::{agreements::rules::LocalStep, devices::parse_expiry, text::parse_amount};
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
-    args::parse_amount,
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

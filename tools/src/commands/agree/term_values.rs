@@ -2,9 +2,8 @@
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use weft_client::host::time_text;
+use weft_sdk::text::parse_amount;
 use weft_templates::{cold_chain::Profile, metered::Band};
-
-use crate::args::parse_amount;
 
 /// The limits without --min and --max, in thousandths of a °C.
 pub(super) const OPEN_RANGE: (i32, i32) = (-273_150, 1_000_000);

@@ -9,6 +9,7 @@ use weft_core::{
     commit::merkle,
     time::Time,
 };
+use weft_sdk::text::parse_amount;
 use weft_templates::{
     Deadlines, InvalidTerms, Needs, Record as _, Template, TraceRules, ballot,
     cold_chain::{self, Profile},
@@ -27,7 +28,7 @@ use super::{
         profiles,
     },
 };
-use crate::{args::parse_amount, devices::address_list::read_entries, failure::Failure};
+use crate::{devices::address_list::read_entries, failure::Failure};
 
 /// A template or an own module, with its terms.
 #[derive(Debug, clap::Subcommand)]

@@ -6,10 +6,10 @@ use weft_core::{
     tx::{AgreementTopUp, Payload},
     units::Amount,
 };
+use weft_sdk::text::parse_amount;
 
 use super::{AgreementId, session::AgreementSession};
 use crate::{
-    args::parse_amount,
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,

@@ -226,13 +226,16 @@ impl Holdings {
         let address = &device.id.text(*kind);
         let balance = node.account(address).await?.ledger.balance;
         let (mut channels, mut offers) = (0, 0);
-        let fetch = async |after: Option<&str>| node.channels(address, after, PAGE).await;
+        let fetch =
+            async |after: Option<String>| node.channels(address, after.as_deref(), PAGE).await;
         for_each(fetch, |_| {
             channels += 1;
             Ok(())
         })
         .await?;
-        let fetch = async |after: Option<&str>| node.offers(after, PAGE, None, Some(address)).await;
+        let fetch = async |after: Option<String>| {
+            node.offers(after.as_deref(), PAGE, None, Some(address)).await
+        };
         for_each(fetch, |_| {
             offers += 1;
             Ok(())

@@ -61,7 +61,8 @@ pub(super) async fn fetch_all(
 ) -> Result<BTreeMap<String, Ownership>, Failure> {
     let (mut owned, mut published, mut all) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     if let Some(owner) = owner.map(|owner| owner.text(ledger.kind)) {
-        let fetch = async |after: Option<&str>| ledger.node.devices(&owner, after, PAGE).await;
+        let fetch =
+            async |after: Option<String>| ledger.node.devices(&owner, after.as_deref(), PAGE).await;
         for_each(fetch, |device| {
             owned.insert(device.id.text(ledger.kind), device);
             Ok(())

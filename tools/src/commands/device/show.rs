@@ -60,8 +60,9 @@ async fn show(ledger: &Ledger, device: &Device, output: Output) -> Result<(), Fa
 
 async fn list(ledger: &Ledger, owner: &str, output: Output) -> Result<(), Failure> {
     let mut is_empty = true;
-    let fetch = async |after: Option<&str>| ledger.node.devices(owner, after, PAGE).await;
-    try_for_each::<_, Failure>(fetch, |device| {
+    let fetch =
+        async |after: Option<String>| ledger.node.devices(owner, after.as_deref(), PAGE).await;
+    try_for_each::<_, _, Failure>(fetch, |device| {
         is_empty = false;
         let line = || format!("{}  {}", ledger.named(&device.id), view::state(&device));
         output.show(&view::device_value(ledger, &device, ledger.time), line)

@@ -153,7 +153,8 @@ async fn releases(
     manufacturer: Address,
 ) -> Result<Vec<(ReleaseName, Grant)>, Failure> {
     let (address, mut releases) = (&manufacturer.text(ledger.kind), Vec::new());
-    let fetch = async |after: Option<&str>| ledger.node.grants_by(address, after, PAGE).await;
+    let fetch =
+        async |after: Option<String>| ledger.node.grants_by(address, after.as_deref(), PAGE).await;
     for_each(fetch, |info| {
         let grant = info.decoded();
         releases.extend(ReleaseName::of(grant).map(|name| (name, grant.clone())));

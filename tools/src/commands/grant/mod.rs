@@ -98,8 +98,8 @@ async fn known_device(ledger: &Ledger, text: &str) -> Result<Address, Failure> {
 async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let (ledger, own) = (signer.read(Some(registry), output).await?, signer.address()?);
     let (node, address, mut count) = (&ledger.node, &own.text(ledger.kind), 0);
-    let given = async |after: Option<&str>| node.grants_by(address, after, PAGE).await;
-    try_for_each::<_, Failure>(given, |info| {
+    let given = async |after: Option<String>| node.grants_by(address, after.as_deref(), PAGE).await;
+    try_for_each::<_, _, Failure>(given, |info| {
         if PublishedName::of(info.decoded()).is_some() {
             return Ok(());
         }
@@ -107,8 +107,9 @@ async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<()
         view::show_grant(&ledger, &info, output)
     })
     .await?;
-    let received = async |after: Option<&str>| node.grants_to(address, after, PAGE).await;
-    try_for_each::<_, Failure>(received, |info| {
+    let received =
+        async |after: Option<String>| node.grants_to(address, after.as_deref(), PAGE).await;
+    try_for_each::<_, _, Failure>(received, |info| {
         count += 1;
         if info.decoded().giver == own { Ok(()) } else { view::show_grant(&ledger, &info, output) }
     })

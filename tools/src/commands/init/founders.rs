@@ -16,11 +16,10 @@ use weft_core::{
     units::Amount,
 };
 use weft_node::{Config, config::FixedPeer};
-use weft_sdk::files::labels;
+use weft_sdk::{files::labels, text::parse_amount};
 
 use super::host::Host;
 use crate::{
-    args::parse_amount,
     failure::Failure,
     files::public_key_file,
     network::{Plan, config_in, make_folder, store_config, store_genesis},

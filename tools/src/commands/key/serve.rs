@@ -23,6 +23,7 @@ use weft_keys::agent::MESSAGE_BYTES_MAX;
 use weft_sdk::{
     account::{address_for, beside, default_key_file},
     key_source,
+    text::parse_amount,
 };
 
 use super::{
@@ -30,7 +31,7 @@ use super::{
     limits::{Kind, Limits},
     spending::Spending,
 };
-use crate::{args::parse_amount, failure::Failure, output::Output, signals::shutdown_signal};
+use crate::{failure::Failure, output::Output, signals::shutdown_signal};
 
 /// Connections that are served at once. Further ones wait in the backlog.
 const CONNECTIONS_MAX: usize = 64;

@@ -69,7 +69,8 @@ pub(super) async fn wait_for_end(ledger: &HttpLedger, listing: &Listing) -> bool
 
 async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Failure> {
     let mut offers = Vec::new();
-    let own = async |after: Option<&str>| node.offers(after, PAGE, None, Some(seller)).await;
+    let own =
+        async |after: Option<String>| node.offers(after.as_deref(), PAGE, None, Some(seller)).await;
     for_each(own, |listed| {
         offers.extend((listed.offer.stream == text).then_some(listed));
         Ok(())

@@ -121,7 +121,8 @@ async fn prove_grants(
             _ => output.note(&format!("grant {id} has ended")),
         }
     }
-    let fetch = async |after: Option<&str>| node.grants_to(receiver, after, PAGE).await;
+    let fetch =
+        async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
     for_each(fetch, |info| {
         let (grant, actions) = (info.decoded(), info.decoded().rights.actions);
         let is_usable = actions.includes(Actions::READ) || actions.includes(Actions::COMMAND);

@@ -1,6 +1,6 @@
 //! Calls for proofs: `genesis`, `proof`, and `verify`, which needs no node.
 
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -8,17 +8,13 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     genesis::Genesis,
 };
-use weft_sdk::{files::committee_file, query::proof, text::hex};
+use weft_sdk::{Client, Error, ErrorKind, files::committee_file, text::hex};
 
-use super::{caller::HexBytes, client::Client};
-use crate::failure::{Exit, Failure};
-
-/// Time to wait for the signatures of the committee.
-const PATIENCE: Duration = Duration::from_secs(30);
+use crate::caller::HexBytes;
 
 /// A proof, and the committee that must have signed it.
 #[derive(Deserialize)]
-pub(super) struct Claim {
+pub(crate) struct Claim {
     proof: Input,
     trust: Input,
 }
@@ -37,20 +33,17 @@ enum Verdict {
     Refused(String),
 }
 
-impl Client {
-    pub(super) async fn genesis(&self) -> Result<String, Failure> {
-        Ok(hex(&self.node.genesis().await?.to_bytes()))
-    }
+pub(crate) async fn genesis(client: &Client) -> Result<String, Error> {
+    Ok(hex(&client.node().genesis().await?.to_bytes()))
+}
 
-    pub(super) async fn proof(&self, id: &str) -> Result<String, Failure> {
-        let id = id.parse().map_err(Failure::usage)?;
-        Ok(hex(&proof::download(&self.node, &id, 0, PATIENCE).await?))
-    }
+pub(crate) async fn proof(client: &Client, id: &str) -> Result<String, Error> {
+    Ok(hex(&client.proof(id).await?))
 }
 
 impl Claim {
     /// Returns the statements of the proof, as a browser gets them.
-    pub(super) fn verify(&self) -> Result<Value, Failure> {
+    pub(crate) fn verify(&self) -> Result<Value, Error> {
         let mut trust = self.trust.read()?;
         if let Input::File(file) = &self.trust
             && Genesis::from_bytes(&trust).is_err()
@@ -58,21 +51,20 @@ impl Claim {
             trust = committee_file::load(file)?.to_string().into_bytes();
         }
         let verdict = weft_verifier::check_proof(&trust, &self.proof.read()?);
-        match serde_json::from_str(&verdict).map_err(Failure::failed)? {
+        match serde_json::from_str(&verdict).map_err(Error::failed)? {
             Verdict::Proven(statements) => Ok(statements),
-            Verdict::Refused(cause) => Err(Failure::new(Exit::NotProven, cause)
+            Verdict::Refused(cause) => Err(Error::new(ErrorKind::NotProven, cause)
                 .next("do not rely on the content; as `trust`, pass the path of its genesis file")),
         }
     }
 }
 
 impl Input {
-    fn read(&self) -> Result<Vec<u8>, Failure> {
+    fn read(&self) -> Result<Vec<u8>, Error> {
         match self {
             Self::Bytes(bytes) => Ok(bytes.0.clone()),
-            Self::File(file) => weft_durable::read_file(file).map_err(|error| {
-                Failure::usage(format!("cannot read {}: {error}", file.display()))
-            }),
+            Self::File(file) => weft_durable::read_file(file)
+                .map_err(|error| Error::usage(format!("cannot read {}: {error}", file.display()))),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Embedded client: runs the shared code of the commands for a program in another language.
+//! Embedded client: runs `weft-sdk` for a program in another language.
 //!
 //! A call is one local socket with one JSON value per line, and one thread. The program waits on
 //! its end of the socket, so its signals and its event loop work without callbacks.
@@ -13,11 +13,12 @@
 //!
 //! Both ends ship in one package, so these lines are no released interface.
 
+#![cfg(unix)]
+
 mod buy;
 mod caller;
 mod client;
 mod columns;
-mod follow;
 mod post;
 mod proofs;
 mod read;
@@ -27,12 +28,12 @@ use std::{io, os::unix::net::UnixStream, path::PathBuf, sync::LazyLock, thread};
 
 use serde::Deserialize;
 use tokio::runtime::Runtime;
+use weft_sdk::{Error, Settings};
 
-use self::{
-    caller::Caller,
-    client::{Client, Settings},
-};
-use crate::{STACK_BYTES, failure::Failure};
+use self::caller::Caller;
+
+/// Stack of a call, in bytes: the size that the main thread has on Linux and macOS.
+const STACK_BYTES: usize = 8 << 20;
 
 #[derive(Deserialize)]
 struct Request {
@@ -47,13 +48,13 @@ enum Call {
     Balance { account: Option<String> },
     Buy(buy::Args),
     CreateKey { path: PathBuf },
-    Follow(follow::Args),
+    Follow(read::FollowArgs),
     Genesis {},
     Offers { stream: Option<String> },
     Post(post::Args),
     Proof { id: String },
     Read(read::Args),
-    Send(wallet::Transfer),
+    Send(wallet::SendArgs),
     Streams { pattern: Option<String> },
     Table(read::Args),
     Verify(proofs::Claim),
@@ -70,22 +71,22 @@ pub fn serve(socket: UnixStream) -> io::Result<()> {
     thread.spawn(|| runtime.block_on(caller::answer(socket, run))).map(drop)
 }
 
-async fn run(Request { settings, call }: Request, caller: &Caller) -> Result<(), Failure> {
-    let client = || Client::of(settings);
+async fn run(Request { settings, call }: Request, caller: &Caller) -> Result<(), Error> {
+    let client = || client::find(settings);
     match call {
         Call::Address {} => caller.item(client()?.address().await?).await,
-        Call::Balance { account } => caller.item(client()?.balance(account).await?).await,
-        Call::Buy(args) => client()?.buy(args, caller).await,
+        Call::Balance { account } => caller.item(wallet::balance(&client()?, account).await?).await,
+        Call::Buy(args) => buy::buy(&client()?, args, caller).await,
         Call::CreateKey { path } => caller.item(wallet::create_key(&path)?).await,
-        Call::Follow(args) => client()?.follow(args, caller).await,
-        Call::Genesis {} => caller.item(client()?.genesis().await?).await,
-        Call::Offers { stream } => caller.item(client()?.offers(stream).await?).await,
-        Call::Post(args) => client()?.post(args, caller).await,
-        Call::Proof { id } => caller.item(client()?.proof(&id).await?).await,
-        Call::Read(args) => client()?.read(args, caller).await,
-        Call::Send(transfer) => caller.item(client()?.send(transfer).await?).await,
-        Call::Streams { pattern } => client()?.streams(pattern, caller).await,
-        Call::Table(args) => client()?.table(args, caller).await,
+        Call::Follow(args) => read::follow(&client()?, args, caller).await,
+        Call::Genesis {} => caller.item(proofs::genesis(&client()?).await?).await,
+        Call::Offers { stream } => caller.item(client()?.offers(stream.as_deref()).await?).await,
+        Call::Post(args) => post::post(&client()?, args, caller).await,
+        Call::Proof { id } => caller.item(proofs::proof(&client()?, &id).await?).await,
+        Call::Read(args) => read::read(&client()?, args, caller).await,
+        Call::Send(args) => caller.item(wallet::send(&client()?, args).await?).await,
+        Call::Streams { pattern } => read::streams(&client()?, pattern, caller).await,
+        Call::Table(args) => read::table(&client()?, args, caller).await,
         Call::Verify(claim) => caller.item(claim.verify()?).await,
     }
 }

@@ -12,7 +12,7 @@ const CELLS_MAX: usize = 16_384;
 
 /// Consecutive rows.
 #[derive(Default, Serialize)]
-pub(super) struct Columns {
+pub(crate) struct Columns {
     time: Vec<u64>,
     stream: Vec<String>,
     issuer: Vec<String>,
@@ -27,7 +27,7 @@ struct Field {
 }
 
 impl Columns {
-    pub(super) fn add(&mut self, decoded: &Decoded, stream: &str, issuer: &str) {
+    pub(crate) fn add(&mut self, decoded: &Decoded, stream: &str, issuer: &str) {
         for row in CellStyle::Raw.wide_rows(decoded, &[]) {
             for (name, cell) in row {
                 let field = self.fields.entry(name).or_default();
@@ -42,7 +42,7 @@ impl Columns {
         }
     }
 
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.time.len() * (self.fields.len() + 1) >= CELLS_MAX
     }
 }

@@ -12,17 +12,21 @@
 //! Invariant: commands on this machine never use a sequence number of an account twice. A number
 //! is on disk before its body is sent. The packages for Python and TypeScript keep the same rules.
 
+pub(crate) mod lock;
+
 use std::{
     collections::BTreeMap,
     env,
     fmt::Display,
-    fs::{self, File, OpenOptions, TryLockError},
-    io::{self, Read as _, Seek as _, Write as _},
+    fs::{self, File},
+    io::{self, Read as _, Seek as _},
+    mem,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
 use weft_client::host::{Attach, NodeClient, Poster};
 use weft_core::{
     address::{Address, NetworkKind},
@@ -32,6 +36,7 @@ use weft_core::{
 };
 use weft_keys::{Key, Location, Seed};
 
+use self::lock::{LOCK_PAUSE, note_wait, open_counts, overwrite, try_lock, wait_for_lock};
 use crate::{Error, Notes, argument::KEY, key_source};
 
 /// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
@@ -148,10 +153,32 @@ impl Account {
     /// Opens the account of the key file or URI `named`, or of the default key file, which is
     /// created if it is missing.
     pub fn open(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
+        let account = Self::without_lock(named, notes)?;
+        account.counts.iter().try_for_each(|file| wait_for_lock(file, &account.stem, notes))?;
+        Ok(account)
+    }
+
+    /// As [`Self::open`], but the wait for another user of the key blocks no thread.
+    pub async fn lock(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
+        let account = Self::without_lock(named, notes)?;
+        let mut has_waited = false;
+        while let Some(file) = &account.counts
+            && !try_lock(file, &account.stem)?
+        {
+            if !mem::replace(&mut has_waited, true) {
+                note_wait(notes);
+            }
+            sleep(LOCK_PAUSE).await;
+        }
+        Ok(account)
+    }
+
+    fn without_lock(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
         let path = named_or_default_key(named, notes)?;
         let key = key_source::open(&path)?;
-        let (address, stem) = (address_for(&path, &key)?, key_source::stem(&path, &key)?);
-        Ok(Self { key, address, counts: lock_counts(&stem, notes)?, stem, notes })
+        let address = address_for(&path, &key)?;
+        let stem = key_source::stem(&path, &key)?;
+        Ok(Self { key, address, counts: open_counts(&stem, notes), stem, notes })
     }
 
     /// The same account with the key in the file `path`, to which the account is to rotate.
@@ -160,7 +187,9 @@ impl Account {
         if next.key.public_key() == self.key.public_key() {
             return Err(unfit_key(path, "holds the current key of the account"));
         }
-        Ok(Self { counts: lock_counts(&next.stem, notes)?, ..next })
+        let counts = open_counts(&next.stem, notes);
+        counts.iter().try_for_each(|file| wait_for_lock(file, &next.stem, notes))?;
+        Ok(Self { counts, ..next })
     }
 
     /// The account at `address` with the key in the file `path`, which is to become its key. The
@@ -258,9 +287,10 @@ impl Account {
             // A cancelled signature leaves the lock, and Windows refuses a second one to its owner.
             let _ = self.unlock();
         }
-        match self.counts.iter().try_for_each(File::try_lock) {
-            Err(TryLockError::WouldBlock) => return Ok(false),
-            locked => locked.map_err(Error::failed)?,
+        if let Some(file) = &self.counts
+            && !try_lock(file, &self.stem)?
+        {
+            return Ok(false);
         }
         let counted = self.read_counts().remove(&poster.genesis().to_string());
         poster.count_from(Sequence(counted.unwrap_or(0))).await;
@@ -276,47 +306,9 @@ impl Account {
     }
 }
 
-/// Replaces JSON by one write. A truncation would lose the numbers in a crash, and a new file would
-/// lose the lock.
-fn overwrite(file: &mut File, text: String) -> io::Result<()> {
-    let old_length = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
-    let mut bytes = text.into_bytes();
-    bytes.resize(bytes.len().max(old_length), b' ');
-    file.rewind()?;
-    file.write_all(&bytes)?;
-    file.sync_data()
-}
-
 fn unfit_key(path: &Path, cause: &str) -> Error {
     Error::usage(format!("{} {cause}", path.display()))
         .next("create a key with `weft key new FILE`")
-}
-
-fn lock_counts(key: &Path, notes: Notes) -> Result<Option<File>, Error> {
-    let path = beside(key, ".next");
-    let mut options = OpenOptions::new();
-    let opened = options.read(true).write(true).create(true).truncate(false).open(&path);
-    let Ok(file) = opened else {
-        let key = key.display();
-        notes.note(&format!(
-            "cannot write to the folder of {key}: run one command at a time with this key"
-        ));
-        return Ok(None);
-    };
-    let locked = match file.try_lock() {
-        Ok(()) => Ok(()),
-        Err(TryLockError::WouldBlock) => {
-            notes.note(&format!(
-                "waiting for another command that uses this key. `weft post -` locks its key while \
-                 it runs: select another one with {KEY:#}"
-            ));
-            file.lock()
-        }
-        Err(TryLockError::Error(error)) => Err(error),
-    };
-    let path = path.display();
-    locked.map_err(|error| Error::failed(format!("cannot lock {path}: {error}")))?;
-    Ok(Some(file))
 }
 
 /// Whether a file, a folder or a broken link exists at `path`.

@@ -10,9 +10,7 @@ use tokio::{
     sync::{Notify, mpsc},
 };
 use weft_client::host::content::foreign;
-use weft_sdk::{Note, Notes, key_source};
-
-use crate::{failure::Failure, output::Output};
+use weft_sdk::{Error, Note, Notes, key_source};
 
 /// Size of a request: a group of the longest readings, with a margin. A longer one is refused.
 const REQUEST_BYTES_MAX: u64 = 64 << 20;
@@ -20,15 +18,15 @@ const REQUEST_BYTES_MAX: u64 = 64 << 20;
 /// Replies that wait for the program: a page of a node. A call with a full queue pauses.
 const QUEUE_MAX: usize = 1_024;
 
-/// Output whose notes go to the program of the current call.
-pub(super) const NOTES: Output = Output::with_notes(Notes::to(&note));
+/// Passes notes to the program of the current call.
+pub(crate) const NOTES: Notes = Notes::to(&note);
 
 tokio::task_local! {
     static REPLIES: mpsc::Sender<Vec<u8>>;
 }
 
 /// Receiver of the results of one call.
-pub(super) struct Caller {
+pub(crate) struct Caller {
     replies: mpsc::Sender<Vec<u8>>,
     confirmed: Notify,
 }
@@ -36,7 +34,7 @@ pub(super) struct Caller {
 /// Bytes of a request, in hexadecimal.
 #[derive(Deserialize)]
 #[serde(try_from = "String")]
-pub(super) struct HexBytes(pub(super) Vec<u8>);
+pub(crate) struct HexBytes(pub(crate) Vec<u8>);
 
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -49,9 +47,9 @@ enum Reply<'a, T = ()> {
 }
 
 /// Answers the request on `socket` with `run`, until the program closes its end.
-pub(super) async fn answer<R: DeserializeOwned>(
+pub(crate) async fn answer<R: DeserializeOwned>(
     socket: UnixStream,
-    run: impl AsyncFnOnce(R, &Caller) -> Result<(), Failure>,
+    run: impl AsyncFnOnce(R, &Caller) -> Result<(), Error>,
 ) {
     let ((input, output), (replies, queue)) = (socket.into_split(), mpsc::channel(QUEUE_MAX));
     // On another thread, so that a note arrives while this thread waits for the lock of a key.
@@ -67,7 +65,7 @@ pub(super) async fn answer<R: DeserializeOwned>(
     let result = tokio::select! {
         biased;
         () = closed => return,
-        result = call => result.map_err(|failure| Failure(key_source::explain(failure.0))),
+        result = call => result.map_err(key_source::explain),
     };
     let last = result.as_ref().map_or_else(Reply::error, |()| Reply::End(()));
     // The program may have left.
@@ -75,41 +73,37 @@ pub(super) async fn answer<R: DeserializeOwned>(
 }
 
 /// Parses the optional argument `name`.
-pub(super) fn parse_some<T: FromStr<Err: Display>>(
+pub(crate) fn parse_some<T: FromStr<Err: Display>>(
     name: &str,
     text: Option<&str>,
-) -> Result<Option<T>, Failure> {
-    text.map(str::parse).transpose().map_err(|error| Failure::usage(error).during(name))
+) -> Result<Option<T>, Error> {
+    text.map(str::parse).transpose().map_err(|error| Error::usage(error).during(name))
 }
 
 impl Caller {
     /// Passes one result to the program.
-    pub(super) async fn item(&self, item: impl Serialize) -> Result<(), Failure> {
+    pub(crate) async fn item(&self, item: impl Serialize) -> Result<(), Error> {
         self.send(&Reply::Item(item)).await
     }
 
     /// Waits until the program has processed all items, and asks for the next one.
-    pub(super) async fn confirm(&self) -> Result<(), Failure> {
+    pub(crate) async fn confirm(&self) -> Result<(), Error> {
         self.send(&<Reply<'_>>::Confirm(())).await?;
         self.confirmed.notified().await;
         Ok(())
     }
 
-    async fn send(&self, reply: &Reply<'_, impl Serialize>) -> Result<(), Failure> {
-        self.replies.send(reply.line()).await.map_err(|_| Failure::closed())
+    async fn send(&self, reply: &Reply<'_, impl Serialize>) -> Result<(), Error> {
+        self.replies
+            .send(reply.line())
+            .await
+            .map_err(|_| Error::failed("the program has ended the call"))
     }
 }
 
 impl<'a> Reply<'a> {
-    fn error(failure: &'a Failure) -> Self {
-        let cause = failure.cause();
-        let message =
-            failure.next_step().map_or_else(|| cause.to_owned(), |next| format!("{cause}; {next}"));
-        Self::Error {
-            exit: failure.exit() as u8,
-            code: failure.code(),
-            message: foreign::lines(&message).into(),
-        }
+    fn error(error: &'a Error) -> Self {
+        Self::Error { exit: error.kind() as u8, code: error.code(), message: error.to_string() }
     }
 }
 
@@ -137,16 +131,16 @@ fn note(note: Note<'_>) {
     }
 }
 
-async fn read_request<R: DeserializeOwned>(input: impl AsyncBufRead + Unpin) -> Result<R, Failure> {
+async fn read_request<R: DeserializeOwned>(input: impl AsyncBufRead + Unpin) -> Result<R, Error> {
     let mut line = Vec::new();
-    input.take(REQUEST_BYTES_MAX).read_until(b'\n', &mut line).await.map_err(Failure::failed)?;
+    input.take(REQUEST_BYTES_MAX).read_until(b'\n', &mut line).await.map_err(Error::failed)?;
     if !line.ends_with(b"\n") {
-        return Err(Failure::usage(format!("the arguments exceed {REQUEST_BYTES_MAX} bytes"))
+        return Err(Error::usage(format!("the arguments exceed {REQUEST_BYTES_MAX} bytes"))
             .next("pass smaller values"));
     }
     // In two steps, so that an error names no column of a line that the user never wrote.
     let request = serde_json::from_slice(&line).and_then(serde_json::from_value);
-    request.map_err(|error| Failure::usage(error).during("invalid argument"))
+    request.map_err(|error| Error::usage(error).during("invalid argument"))
 }
 
 async fn write_replies(

@@ -1,0 +1,47 @@
+//! Call `post`: posts a group of readings.
+
+use serde::Deserialize;
+use serde_json::json;
+use weft_sdk::{Client, Error, Measurement, Posted, content::parse_content_type};
+
+use crate::caller::{Caller, HexBytes};
+
+#[derive(Deserialize)]
+pub(crate) struct Args {
+    stream: String,
+    /// Readings of the same input in earlier calls, for error messages.
+    earlier: u64,
+    readings: Vec<GivenReading>,
+}
+
+#[derive(Deserialize)]
+struct GivenReading {
+    content: HexBytes,
+    content_type: Option<String>,
+    time: Option<String>,
+}
+
+/// Reports each acknowledged reading, also before an error.
+pub(crate) async fn post(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
+    let readings: Vec<_> =
+        args.readings.into_iter().map(GivenReading::parse).collect::<Result<_, _>>()?;
+    let mut posted = Vec::new();
+    let result = client.post_numbered(&args.stream, &readings, args.earlier + 1, &mut posted).await;
+    for Posted { id, body, sequence, .. } in posted {
+        let item =
+            json!({ "id": id.to_string(), "body": body.to_string(), "sequence": sequence.0 });
+        caller.item(item).await?;
+    }
+    result
+}
+
+impl GivenReading {
+    fn parse(self) -> Result<Measurement, Error> {
+        let content_type = self.content_type.as_deref().map(parse_content_type).transpose();
+        let mut reading = Measurement::new(self.content.0);
+        reading.content_type =
+            content_type.map_err(|error| Error::usage(error).during("content_type"))?;
+        reading.time = self.time;
+        Ok(reading)
+    }
+}

@@ -1,0 +1,88 @@
+//! Calls for readings: `streams`, `read`, `table` and `follow`.
+
+use std::{mem, num::NonZeroU32};
+
+use serde::Deserialize;
+use weft_sdk::{Client, Error, FollowOptions, ReadOptions, Readings};
+
+use crate::{
+    caller::{Caller, parse_some},
+    columns::Columns,
+};
+
+#[derive(Deserialize)]
+pub(crate) struct Args {
+    stream: String,
+    since: Option<String>,
+    until: Option<String>,
+    last: Option<NonZeroU32>,
+    issuer: Option<String>,
+    share: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct FollowArgs {
+    stream: String,
+    after: Option<String>,
+    issuer: Option<String>,
+}
+
+pub(crate) async fn streams(
+    client: &Client,
+    pattern: Option<String>,
+    caller: &Caller,
+) -> Result<(), Error> {
+    for stream in client.streams(pattern.as_deref()).await? {
+        caller.item(stream).await?;
+    }
+    Ok(())
+}
+
+pub(crate) async fn read(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
+    let mut readings = args.open(client).await?;
+    while let Some(reading) = readings.next().await? {
+        caller.item(reading).await?;
+    }
+    Ok(())
+}
+
+/// Reports the table in parts, at least one.
+pub(crate) async fn table(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
+    let mut readings = args.open(client).await?;
+    let mut part = Columns::default();
+    while let Some(reading) = readings.next().await? {
+        part.add(&reading.decoded, &reading.stream, &reading.issuer);
+        if part.is_full() {
+            caller.item(mem::take(&mut part)).await?;
+        }
+    }
+    caller.item(part).await
+}
+
+/// The first item is empty: it reports that no later reading will be missed.
+pub(crate) async fn follow(
+    client: &Client,
+    args: FollowArgs,
+    caller: &Caller,
+) -> Result<(), Error> {
+    let mut options = FollowOptions::default();
+    options.after = parse_some("after", args.after.as_deref())?;
+    options.issuer = args.issuer;
+    let mut follower = client.follow(&args.stream, &options).await?;
+    caller.item(()).await?;
+    loop {
+        caller.item(follower.next().await?).await?;
+    }
+}
+
+impl Args {
+    async fn open(self, client: &Client) -> Result<Readings, Error> {
+        let mut options = ReadOptions::default();
+        options.since = self.since;
+        options.until = self.until;
+        options.last = self.last.map(NonZeroU32::get);
+        options.issuer = self.issuer;
+        options.share = parse_some("share", self.share.as_deref())?;
+        client.read(&self.stream, &options).await
+    }
+}

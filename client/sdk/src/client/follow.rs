@@ -1,0 +1,180 @@
+//! Follower: returns final readings in ledger order, each with a cursor for every node.
+
+use std::{collections::VecDeque, fmt, mem, str::FromStr};
+
+use serde::{Serialize, Serializer};
+use weft_client::host::{
+    FeedEvent, FinalFeed, FinalReadings, StreamFilter,
+    content::{Decoded, history::HistoryPosition},
+};
+use weft_core::{tx::StreamName, units::CommitIndex};
+
+use super::{
+    Client,
+    read::{is_sealed, sealed_advice},
+};
+use crate::{
+    Error,
+    query::{ALL_ISSUERS, issuers::StreamIssuers, select_issuer, streams::select_pattern},
+};
+
+/// The readings that a follower returns. The default selects new readings of one sensor.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct FollowOptions {
+    /// Continues after this reading.
+    pub after: Option<FollowCursor>,
+    /// An address, a label, a device, or [`ALL_ISSUERS`].
+    pub issuer: Option<String>,
+}
+
+impl FollowOptions {
+    /// Continues after a reading.
+    pub fn after(cursor: FollowCursor) -> Self {
+        Self { after: Some(cursor), ..Self::default() }
+    }
+}
+
+/// The place of a reading in the ledger. Its text is `COMMIT.LEAF.ROW`, or `0` before all readings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FollowCursor {
+    position: HistoryPosition,
+    row: usize,
+}
+
+/// A reading of a [`Follower`].
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct FollowedReading {
+    /// Time, content and values.
+    #[serde(flatten)]
+    pub decoded: Decoded,
+    /// The name of the stream.
+    pub stream: String,
+    /// The address of the issuer.
+    pub issuer: String,
+    /// The id of the transaction.
+    pub id: String,
+    /// The id of its body, for [`Client::proof`].
+    pub body: String,
+    /// The cursor with which a later follower continues, at any node of the network.
+    pub cursor: FollowCursor,
+}
+
+/// Returns each reading once as it becomes final. Outlasts lost nodes.
+pub struct Follower {
+    client: Client,
+    feed: FinalFeed,
+    pattern: Option<StreamFilter>,
+    /// The start of the streams of a selected device.
+    prefix: String,
+    /// `None` if the caller has selected the issuers.
+    issuers: Option<StreamIssuers>,
+    after: Option<FollowCursor>,
+    ready: VecDeque<FollowedReading>,
+    has_warned: bool,
+}
+
+impl Client {
+    /// Follows a stream or a pattern. The follower misses no reading that is final later.
+    pub async fn follow(&self, stream: &str, options: &FollowOptions) -> Result<Follower, Error> {
+        StreamName::parse(stream).map_err(Error::usage)?;
+        let node = &self.node;
+        let first = match options.after {
+            Some(cursor) => cursor.position,
+            None => {
+                HistoryPosition::end_of(CommitIndex(node.status().await?.finality.committed)).next()
+            }
+        };
+        let pattern = select_pattern(node, stream, false, self.notes).await;
+        let named = options.issuer.as_deref().filter(|issuer| *issuer != ALL_ISSUERS);
+        let (issuer, prefix) = select_issuer(node, named, stream).await?;
+        let feed =
+            node.final_feed(pattern.is_none().then(|| stream.to_owned()), issuer, first).await?;
+        Ok(Follower {
+            client: self.clone(),
+            feed,
+            pattern,
+            prefix,
+            issuers: options.issuer.is_none().then(|| StreamIssuers::new(true)),
+            after: options.after,
+            ready: VecDeque::new(),
+            has_warned: false,
+        })
+    }
+}
+
+impl Follower {
+    /// Waits for the next reading.
+    pub async fn next(&mut self) -> Result<FollowedReading, Error> {
+        loop {
+            if let Some(reading) = self.ready.pop_front() {
+                return Ok(reading);
+            }
+            match self.feed.next().await? {
+                FeedEvent::Cut(cause) => self.client.notes.note(&format!("waiting: {cause}")),
+                FeedEvent::Readings(readings) if self.admits(&readings).await => {
+                    self.queue(readings)
+                }
+                FeedEvent::Readings(_) => {}
+            }
+        }
+    }
+
+    async fn admits(&mut self, FinalReadings { stream, issuer, .. }: &FinalReadings) -> bool {
+        if self.pattern.as_ref().is_some_and(|pattern| !pattern.matches(stream))
+            || !stream.starts_with(&self.prefix)
+        {
+            return false;
+        }
+        let Some(issuers) = &mut self.issuers else { return true };
+        issuers.admit(&self.client.node, stream, issuer, self.client.notes).await
+    }
+
+    fn queue(&mut self, readings: FinalReadings) {
+        let FinalReadings { stream, issuer, id, body, decoded, commit, leaf, .. } = readings;
+        if decoded.iter().any(is_sealed) && !mem::replace(&mut self.has_warned, true) {
+            self.client.notes.note(&format!("note: skipping sealed {stream}; {}", sealed_advice()));
+        }
+        let position = HistoryPosition::new(CommitIndex(commit), leaf);
+        for (row, decoded) in decoded.into_iter().enumerate() {
+            let cursor = FollowCursor { position, row };
+            if Some(cursor) > self.after && !is_sealed(&decoded) {
+                self.ready.push_back(FollowedReading {
+                    decoded,
+                    stream: stream.clone(),
+                    issuer: issuer.clone(),
+                    id: id.to_string(),
+                    body: body.to_string(),
+                    cursor,
+                });
+            }
+        }
+    }
+}
+
+impl Serialize for FollowCursor {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl fmt::Display for FollowCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.position, self.row)
+    }
+}
+
+impl FromStr for FollowCursor {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let parse = |text: &str| {
+            let (position, row) = if text == "0" { ("0.0", "0") } else { text.rsplit_once('.')? };
+            Some(Self { position: position.parse().ok()?, row: row.parse().ok()? })
+        };
+        parse(text.trim()).ok_or_else(|| {
+            format!("invalid cursor {text:?}; pass the cursor of a followed reading, or \"0\"")
+        })
+    }
+}

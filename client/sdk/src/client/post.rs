@@ -1,0 +1,150 @@
+//! Posts of a client: checks a group of readings, and posts them after those of the previous call.
+
+use std::slice;
+
+use weft_client::host::{
+    Attach, Posted,
+    time_text::{self, TimeZone},
+};
+use weft_core::{
+    keys::Sign as _,
+    tx::{ContentType, StreamName},
+};
+
+use super::Client;
+use crate::{
+    Error,
+    clock::{CorrectedClock, clock_correction, now_ms},
+    content::{Destination, Item},
+    session::{
+        key_check::require_in_force,
+        sender::{Link, Member, Sender},
+    },
+};
+
+/// Advance or step of this machine's clock after which it is compared with the network again.
+const CLOCK_CHECK_MS: u64 = 10_000;
+
+/// The content of a new reading. A text, a number or bytes convert to it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Measurement {
+    /// The content.
+    pub content: Vec<u8>,
+    /// The default is JSON for an object or an array, text for other UTF-8, and raw for the rest.
+    pub content_type: Option<ContentType>,
+    /// The time of the measurement, such as `2026-12-15T14:00:00Z`. The default is now.
+    pub time: Option<String>,
+}
+
+impl Measurement {
+    /// A reading with this content, measured now.
+    pub fn new(content: impl Into<Vec<u8>>) -> Self {
+        Self { content: content.into(), content_type: None, time: None }
+    }
+
+    /// Sets [`Self::time`].
+    #[must_use]
+    pub fn at(self, time: impl Into<String>) -> Self {
+        Self { time: Some(time.into()), ..self }
+    }
+
+    fn check(&self, place: String, stream: &str, clock: CorrectedClock) -> Result<Member, Error> {
+        let destination = Destination { stream, content_type: self.content_type, clock };
+        let now = destination.now();
+        let time = self.time.as_ref().map(|text| time_text::parse_past(text, now, &TimeZone::UTC));
+        let time = time.transpose().map_err(|error| Error::usage(error).during(&place))?;
+        let item = Item { place, bytes: self.content.clone(), time };
+        destination.check(&item)?;
+        Ok(Member { reading: destination.reading(&item, now), place: item.place })
+    }
+}
+
+impl From<&str> for Measurement {
+    fn from(text: &str) -> Self {
+        Self::new(text)
+    }
+}
+
+impl From<String> for Measurement {
+    fn from(text: String) -> Self {
+        Self::new(text)
+    }
+}
+
+impl From<Vec<u8>> for Measurement {
+    fn from(bytes: Vec<u8>) -> Self {
+        Self::new(bytes)
+    }
+}
+
+impl From<f64> for Measurement {
+    fn from(number: f64) -> Self {
+        Self::new(number.to_string())
+    }
+}
+
+/// State that one call leaves to the next.
+#[derive(Default)]
+pub(super) struct PostState {
+    link: Option<Link>,
+    clock: CorrectedClock,
+    corrected_at_ms: u64,
+}
+
+impl Client {
+    /// Posts a reading, and returns once a node has stored it.
+    pub async fn post(
+        &self,
+        stream: &str,
+        reading: impl Into<Measurement>,
+    ) -> Result<Posted, Error> {
+        let mut posted = Vec::new();
+        self.post_many(stream, slice::from_ref(&reading.into()), &mut posted).await?;
+        Ok(posted.pop().expect("each reading of a successful call is acknowledged"))
+    }
+
+    /// Posts readings in their order, several times as fast as [`Self::post`]. Adds each reading
+    /// that a node has stored to `posted`, also before an error.
+    pub async fn post_many(
+        &self,
+        stream: &str,
+        readings: &[Measurement],
+        posted: &mut Vec<Posted>,
+    ) -> Result<(), Error> {
+        self.post_numbered(stream, readings, 1, posted).await
+    }
+
+    /// As [`Self::post_many`]. Errors count the readings from `first` on.
+    #[doc(hidden)]
+    pub async fn post_numbered(
+        &self,
+        stream: &str,
+        readings: &[Measurement],
+        first: u64,
+        posted: &mut Vec<Posted>,
+    ) -> Result<(), Error> {
+        StreamName::parse(stream).map_err(Error::usage)?;
+        let mut state = self.posts.lock().await;
+        if now_ms().abs_diff(state.corrected_at_ms) > CLOCK_CHECK_MS {
+            state.clock = clock_correction(&self.node, self.notes).await;
+            state.corrected_at_ms = now_ms();
+        }
+        let mut members = Vec::with_capacity(readings.len());
+        for (number, reading) in (first..).zip(readings) {
+            members.push(reading.check(format!("reading {number}"), stream, state.clock)?);
+        }
+        let mut account = self.open_account().await?;
+        let poster = account.poster(self.node.clone(), Attach::Here).await?;
+        require_in_force(&self.node, &poster.address(), account.key().public_key().id()).await?;
+        let mut report = |one: &Posted| {
+            posted.push(*one);
+            Ok(())
+        };
+        let mut sender = Sender::new(&account, &poster, &self.node, &mut report);
+        sender.link = state.link.take();
+        let sent = sender.post_next(&mut account, &members).await;
+        state.link = sender.link;
+        sent.and(account.remember(&poster).await)
+    }
+}

@@ -1,0 +1,118 @@
+//! Queries of a client: lists streams, and reads stored readings, also private ones.
+
+use std::mem;
+
+use weft_client::host::{FinalReading, StreamFilter, StreamSummary, content::Decoded};
+use weft_core::tx::{ContentType, StreamName};
+
+use super::Client;
+use crate::{
+    Error, ErrorKind, Notes,
+    argument::{KEY, SHARE},
+    query::{MergedQuery, Query, ReadOptions, streams::matching_page},
+};
+
+/// The readings of a query, oldest first. It fetches them page by page.
+pub struct Readings {
+    query: Query,
+    merged: MergedQuery,
+    /// Skipped records of private or paid chunks.
+    sealed: u64,
+    has_readings: bool,
+    has_ended: bool,
+    notes: Notes,
+}
+
+impl Client {
+    /// Lists the streams that match a pattern such as `hall/*`, or all streams.
+    pub async fn streams(&self, pattern: Option<&str>) -> Result<Vec<StreamSummary>, Error> {
+        let pattern = pattern.map(str::parse::<StreamFilter>).transpose();
+        let pattern = pattern.map_err(|error| Error::usage(error).during("pattern"))?;
+        let mut streams = Vec::new();
+        let mut after = None::<String>;
+        loop {
+            let page =
+                matching_page(&self.node, pattern.as_ref(), after.as_deref(), self.notes).await?;
+            streams.extend(page.streams);
+            if !page.more {
+                return Ok(streams);
+            }
+            after = Some(page.next);
+        }
+    }
+
+    /// Reads the final readings of a stream, or of a pattern such as `hall/*`.
+    ///
+    /// The key of the owner, or one with a Grant, opens a private stream. A query that finds only
+    /// readings which it cannot open fails with the code `sealed`.
+    pub async fn read(&self, stream: &str, options: &ReadOptions) -> Result<Readings, Error> {
+        let stream = StreamName::parse(stream).map_err(Error::usage)?;
+        let mut query =
+            Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
+        if options.at.is_some() {
+            query.selection.last.get_or_insert(1);
+        }
+        let merged = MergedQuery::open(&query, self.notes).await?;
+        Ok(Readings {
+            query,
+            merged,
+            sealed: 0,
+            has_readings: false,
+            has_ended: false,
+            notes: self.notes,
+        })
+    }
+}
+
+impl Readings {
+    /// Returns the next reading, or `None` after the last one.
+    pub async fn next(&mut self) -> Result<Option<FinalReading>, Error> {
+        while let Some(reading) = self.merged.next_reading(self.notes).await? {
+            if self.query.private.sealed || !is_sealed(&reading.decoded) {
+                self.has_readings = true;
+                return Ok(Some(reading));
+            }
+            self.sealed += 1;
+        }
+        if !mem::replace(&mut self.has_ended, true) {
+            self.report_omissions()?;
+        }
+        Ok(None)
+    }
+
+    /// Returns all remaining readings.
+    pub async fn collect(mut self) -> Result<Vec<FinalReading>, Error> {
+        let mut all = Vec::new();
+        while let Some(reading) = self.next().await? {
+            all.push(reading);
+        }
+        Ok(all)
+    }
+
+    fn report_omissions(&self) -> Result<(), Error> {
+        let Self { query, sealed, notes, .. } = self;
+        if *sealed > 0 {
+            if !self.has_readings {
+                let refusal = Error::new(ErrorKind::Refused, "the readings are sealed");
+                return Err(refusal.with_code("sealed").next(sealed_advice()));
+            }
+            notes.note(&format!("note: skipped {sealed} sealed batches; {}", sealed_advice()));
+        }
+        let start = query.selection.since.unwrap_or_default().as_millis();
+        let is_cut = |before: &u64| start < *before && query.selection.last.is_none();
+        if let Some(before) = self.merged.pruned_before.filter(is_cut) {
+            notes.note(&format!("note: {}", query.describe_pruning(before)));
+        }
+        Ok(())
+    }
+}
+
+/// Whether `decoded` is the public record of a private or paid chunk, which has no reading.
+pub(super) const fn is_sealed(decoded: &Decoded) -> bool {
+    decoded.content_type == ContentType::SEALED_BATCH.0
+}
+
+/// The next step after sealed batches.
+pub(super) fn sealed_advice() -> String {
+    format!("`read` opens a private stream with {KEY} and {SHARE}; `buy` opens a paid stream")
+}

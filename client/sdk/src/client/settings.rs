@@ -1,0 +1,76 @@
+//! Settings of a client. Variables and the context fill the gaps, as for a command.
+
+use std::{env, fmt, path::PathBuf};
+
+use serde::Deserialize;
+use weft_client::host::{Authorities, DEFAULT_NODES, NodeClient};
+
+use crate::{Error, files::contexts};
+
+/// The nodes and the key of a [`Client`](crate::Client).
+///
+/// A missing value comes from its `WEFT_` variable, then from the context of `weft context`. The
+/// last resort is a node on this machine, and `~/.config/weft/key`, which is created when needed.
+#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The URL of a node. Several URLs of one network, separated by commas, are tried in order.
+    pub nodes: Option<String>,
+    /// The file or the URI of the key.
+    pub key: Option<PathBuf>,
+    /// The reader token, if the nodes require one.
+    pub token: Option<String>,
+    /// A PEM file with additional trusted certificate authorities.
+    pub ca_file: Option<PathBuf>,
+}
+
+impl Settings {
+    /// Sets [`Self::nodes`].
+    #[must_use]
+    pub fn with_nodes(self, urls: impl Into<String>) -> Self {
+        Self { nodes: Some(urls.into()), ..self }
+    }
+
+    /// Sets [`Self::key`].
+    #[must_use]
+    pub fn with_key(self, key: impl Into<PathBuf>) -> Self {
+        Self { key: Some(key.into()), ..self }
+    }
+
+    /// Fills the gaps from the variables and the context.
+    pub fn complete(self) -> Result<Self, Error> {
+        let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
+        let saved = &contexts::active()?.node;
+        Ok(Self {
+            nodes: self.nodes.or_else(|| variable("WEFT_NODE")).or_else(|| saved.clone()),
+            key: self.key.or_else(|| contexts::path("WEFT_KEY")),
+            token: self.token.or_else(|| variable("WEFT_TOKEN")),
+            ca_file: self.ca_file.or_else(|| contexts::path("WEFT_CA_FILE")),
+        })
+    }
+
+    /// The authorities of [`Self::ca_file`].
+    #[doc(hidden)]
+    pub fn authorities(&self) -> Result<Authorities, Error> {
+        let authorities = self.ca_file.as_deref().map(Authorities::load).transpose();
+        Ok(authorities.map_err(Error::usage)?.unwrap_or_default())
+    }
+
+    /// A client for the nodes.
+    #[doc(hidden)]
+    pub fn node_client(&self) -> Result<NodeClient, Error> {
+        let urls = self.nodes.as_deref().unwrap_or(DEFAULT_NODES);
+        let node = NodeClient::with_authorities(urls, self.authorities()?)?;
+        Ok(match self.token.as_deref() {
+            None | Some("") => node,
+            Some(token) => node.with_token(token),
+        })
+    }
+}
+
+/// Omits the token, and the key, whose URI can contain a PIN.
+impl fmt::Debug for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settings").field("nodes", &self.nodes).finish_non_exhaustive()
+    }
+}

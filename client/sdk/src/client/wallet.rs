@@ -1,0 +1,76 @@
+//! Account of a client: its address, balance and payments, and proofs of transactions.
+
+use std::time::Duration;
+
+use super::Client;
+use crate::{
+    Error,
+    account::open_unlocked,
+    devices::resolver,
+    query::proof,
+    session::{Applied, payment::Payment},
+};
+
+/// Time to wait for the signatures of the committee.
+const PROOF_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// A payment of [`Client::send`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Transfer {
+    /// The address, label or device name of the receiver.
+    pub to: String,
+    /// The amount, in base units.
+    pub amount: u64,
+    /// A text for the receiver, of at most 64 bytes. It is public.
+    pub reference: String,
+}
+
+impl Transfer {
+    /// A payment without a reference.
+    pub fn new(to: impl Into<String>, amount: u64) -> Self {
+        Self { to: to.into(), amount, reference: String::new() }
+    }
+
+    /// Sets [`Self::reference`].
+    #[must_use]
+    pub fn with_reference(self, reference: impl Into<String>) -> Self {
+        Self { reference: reference.into(), ..self }
+    }
+}
+
+impl Client {
+    /// The address of the key's account. It stays the same after `weft rotate`.
+    pub async fn address(&self) -> Result<String, Error> {
+        let kind = self.node.tips().await?.kind;
+        // Two calls must not both create the default key.
+        let _turn = self.posts.lock().await;
+        Ok(open_unlocked(self.key(), self.notes)?.0.text(kind))
+    }
+
+    /// The balance of the key's account, in base units.
+    pub async fn balance(&self) -> Result<u64, Error> {
+        self.balance_of(&self.address().await?).await
+    }
+
+    /// The balance of an address, a label or a device, in base units.
+    pub async fn balance_of(&self, account: &str) -> Result<u64, Error> {
+        let address = resolver::account(&self.node, account, self.key()).await?;
+        let balance = self.node.account(&address).await?.ledger.balance;
+        balance.parse().map_err(|_| Error::failed(format!("the node sent the balance {balance:?}")))
+    }
+
+    /// Pays, and returns once the payment took effect.
+    pub async fn send(&self, transfer: &Transfer) -> Result<Applied, Error> {
+        let to = &resolver::account(&self.node, &transfer.to, self.key()).await?;
+        let payment = Payment { to, amount: transfer.amount, reference: &transfer.reference };
+        let _turn = self.posts.lock().await;
+        payment.pay(&mut self.open_account().await?, self.node.clone(), true).await
+    }
+
+    /// The proof of a transaction or body, which `weft verify` checks without a node. `id` may be
+    /// the first digits of the id.
+    pub async fn proof(&self, id: &str) -> Result<Vec<u8>, Error> {
+        proof::download(&self.node, &id.parse().map_err(Error::usage)?, 0, PROOF_TIME_MAX).await
+    }
+}

@@ -1,0 +1,27 @@
+//! The calls of a client can run in tasks of their own.
+
+use weft_sdk::{BuyOptions, Client, ErrorKind, FollowOptions, ReadOptions, Settings, Transfer};
+
+#[tokio::test]
+async fn each_call_can_be_spawned_and_reports_a_missing_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let key = dir.path().join("key");
+    weft_keys::create(&key, weft_core::keys::Scheme::MlDsa44).unwrap();
+    let settings = Settings::default().with_nodes("http://127.0.0.1:1").with_key(key);
+    let client = Client::new(settings).unwrap();
+    let task = tokio::spawn(async move {
+        [
+            client.balance().await.err(),
+            client.post("hall/temp", 21.4).await.err(),
+            client.send(&Transfer::new("box-7", 1)).await.err(),
+            client.streams(None).await.err(),
+            client.offers(None).await.err(),
+            async { client.read("a", &ReadOptions::last(1)).await?.collect().await }.await.err(),
+            async { client.follow("a", &FollowOptions::default()).await?.next().await }.await.err(),
+            async { client.buy("abcd", &BuyOptions::new(1)).await?.next().await }.await.err(),
+        ]
+    });
+    for error in task.await.unwrap() {
+        assert_eq!(error.unwrap().kind(), ErrorKind::Unreachable);
+    }
+}
