@@ -5,6 +5,8 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use crate::Error;
+
 static ARE_FLAGS: AtomicBool = AtomicBool::new(false);
 
 /// An argument that the user can change. Rust and Python have the same names for their parameters.
@@ -31,6 +33,7 @@ pub const LISTEN: Argument = Argument::new("listen", "--listen HOST:PORT");
 pub const MAX_SPEND: Argument = Argument::new("max_spend", "--max AMOUNT");
 pub const NODES: Argument = Argument::new("nodes", "--node URL");
 pub const PATTERN: Argument = Argument::new("pattern", "--pattern");
+pub const READ: Argument = Argument::new("read", "--read PATTERN");
 pub const SHARE: Argument = Argument::new("share", "--share SHARE");
 pub const SINCE: Argument = Argument::new("since", "--since TIME");
 pub const TIME: Argument = Argument::new("time", "--time TIME");
@@ -40,6 +43,24 @@ pub const UNTIL: Argument = Argument::new("until", "--until TIME");
 /// Lets all texts of this process name flags. A command line calls this at its start.
 pub fn use_flags() {
     ARE_FLAGS.store(true, Ordering::Relaxed);
+}
+
+/// Parses the value of the parameter `name`.
+pub fn parse_required<T, E: fmt::Display>(
+    name: &str,
+    text: &str,
+    parse: impl FnOnce(&str) -> Result<T, E>,
+) -> Result<T, Error> {
+    parse(text).map_err(|error| Error::usage(error).during(name))
+}
+
+/// As [`parse_required`], for a parameter that may be missing.
+pub fn parse_optional<T, E: fmt::Display>(
+    name: &str,
+    text: Option<&str>,
+    parse: impl FnOnce(&str) -> Result<T, E>,
+) -> Result<Option<T>, Error> {
+    text.map(|text| parse_required(name, text, parse)).transpose()
 }
 
 impl Argument {

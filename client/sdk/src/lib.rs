@@ -20,6 +20,8 @@ pub mod devices;
 #[doc(hidden)]
 pub mod files;
 #[doc(hidden)]
+pub mod grants;
+#[doc(hidden)]
 pub mod ids;
 #[doc(hidden)]
 pub mod key_source;
@@ -37,16 +39,18 @@ pub mod session;
 pub mod text;
 
 pub use weft_client::host::{
-    FinalReading, ListedOffer, Posted, StreamSummary, content::Decoded, market::Budget,
+    FinalReading, ListedOffer, Posted, StreamSummary, content::Decoded, devices::GrantInfo,
+    market::Budget,
 };
-pub use weft_core::tx::ContentType;
+pub use weft_core::{digest::BodyId, time::Time, tx::ContentType};
 
 pub use self::{
     client::{
         BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor, FollowOptions,
-        FollowedReading, Follower, Measurement, Readings, Settings, Transfer,
+        FollowedReading, Follower, Measurement, NewGrant, Readings, Settings, Transfer,
     },
     error::{Error, ErrorKind},
+    grants::{GivenGrant, SharedStreams},
     notes::{Note, Notes},
     private::share::Share,
     query::{ALL_ISSUERS, ReadOptions},

@@ -10,11 +10,8 @@ pub(crate) use self::args::{RegistryArgs, SignerArgs};
 
 use std::collections::BTreeSet;
 
-use weft_core::{
-    digest::BodyId,
-    tx::{GrantUpdate, Payload},
-};
-use weft_sdk::devices::Session;
+use weft_core::{digest::BodyId, tx::GrantUpdate};
+use weft_sdk::{devices::Session, grants};
 
 use crate::{failure::Failure, output::Output};
 
@@ -25,7 +22,7 @@ pub(crate) async fn revoke(
     output: Output,
 ) -> Result<(), Failure> {
     for ids in Vec::from_iter(grants).chunks(GrantUpdate::GRANTS_MAX) {
-        let applied = session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(ids.into()))).await?;
+        let applied = grants::revoke(session, ids).await?;
         for id in ids.iter().map(ToString::to_string) {
             output.applied(&applied, "revoked", &id, &[("grant", id.clone())])?;
         }

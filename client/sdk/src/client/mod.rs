@@ -2,6 +2,7 @@
 
 mod buy;
 mod follow;
+mod grants;
 mod post;
 mod read;
 mod settings;
@@ -16,6 +17,7 @@ use self::post::PostState;
 pub use self::{
     buy::{BoughtReading, BoughtStream, BuyOptions},
     follow::{FollowCursor, FollowOptions, FollowedReading, Follower},
+    grants::NewGrant,
     post::Measurement,
     read::Readings,
     settings::Settings,

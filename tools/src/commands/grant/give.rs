@@ -3,20 +3,24 @@
 use std::path::Path;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
-use data_encoding::HEXLOWER_PERMISSIVE;
 use weft_core::{
-    device::{Actions, Purpose, Receiver, Rights, Scope},
+    device::{Actions, Purpose, Scope},
     digest::BodyId,
     time::Time,
     tx::{GrantIssuance, GrantRequest, Payload},
 };
 use weft_sdk::{
     devices::{parse_expiry, parse_pattern},
+    grants::{
+        GrantDraft,
+        advice::{shared_streams, warn_of_no_match},
+        parse_digest, select_actions,
+    },
     ids::{IdKind, ShortId},
     session::Applied,
 };
 
-use super::advice;
+use super::advice::reader_line;
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 /// The actions of a Grant.
@@ -103,27 +107,13 @@ pub(super) struct CreateArgs {
     signer: SignerArgs,
 }
 
-fn parse_digest(text: &str) -> Result<[u8; 32], &'static str> {
-    let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).unwrap_or_default();
-    bytes.try_into().map_err(|_| "expected 64 hexadecimal digits")
-}
-
 impl ActionArgs {
     fn into_parts(self) -> Result<(Actions, Scope), Failure> {
-        let chosen = [
-            (self.read.is_some(), Actions::READ),
-            (self.command.is_some(), Actions::COMMAND),
-            (self.disable, Actions::DISABLE),
-            (self.manage, Actions::MANAGE),
-        ];
-        let actions = chosen.into_iter().filter_map(|(is_set, action)| is_set.then_some(action));
-        let actions = actions.reduce(|all, one| all | one);
-        let actions = actions.ok_or_else(|| Failure::usage("no action is selected"))?;
-        Ok((actions, self.read.or(self.command).unwrap_or_default()))
+        Ok(select_actions(self.read, self.command, self.disable, self.manage)?)
     }
 }
 
-/// Prints a Grant, with the command `line` for the receiver.
+/// Prints a Grant, with the command for the receiver.
 fn show_shared(
     mut applied: Applied,
     verb: &str,
@@ -148,7 +138,7 @@ pub(super) async fn request(
     let (actions, scope) = actions.into_parts()?;
     let mut session = args.signer.open(Some(registry), output).await?;
     let device = session.ledger.device(&args.device).await?;
-    advice::warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
+    warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
     let (giver, device) = (device.owner, Some(device.id));
     let (purpose, terms) = (purpose.unwrap_or(Purpose::SERVICE), terms.unwrap_or_default());
     let request = GrantRequest { giver, device, actions, scope, purpose, terms, expiry };
@@ -168,8 +158,9 @@ pub(super) async fn approve(
     let expiry = args.until.or(requested.decoded().expiry);
     let approval = GrantIssuance::Approval { request, expiry };
     let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
-    let line =
-        advice::reader_line(&session.ledger, registry, request, &requested.decoded().rights).await;
+    let rights = &requested.decoded().rights;
+    let shared = shared_streams(&session.ledger, registry, request, rights).await;
+    let line = shared.map(|shared| reader_line(&session.ledger, &shared));
     show_shared(applied, "approved", (request, expiry), line, output)
 }
 
@@ -181,28 +172,10 @@ pub(super) async fn create(
     let TermArgs { actions, purpose, terms, until } = args.content;
     let (actions, scope) = actions.into_parts()?;
     let mut session = args.signer.open(Some(registry), output).await?;
-    let ledger = &session.ledger;
-    let receiver = match args.to.as_str() {
-        "anyone" => Receiver::Anyone,
-        account => Receiver::Account(ledger.account_ref(account).await?),
-    };
-    let (mut rights, mut expiry) = (Rights::new(receiver, actions, scope), until);
-    if let Some(device) = &args.device {
-        rights.device = Some(ledger.device(device).await?.reference());
-    }
-    let device = rights.device.map(|device| device.address);
-    advice::warn_of_no_match(ledger, device, actions, &rights.scope).await;
-    let parent = ShortId::resolve_some(args.parent.as_ref(), &ledger.node, IdKind::Grant).await?;
-    if let Some(parent) = parent {
-        let parent = ledger.node.grant(parent).await?;
-        (rights.purpose, expiry) =
-            (parent.decoded().rights.purpose, until.or(parent.decoded().expiry));
-    }
-    let (purpose, terms) = (purpose.unwrap_or(rights.purpose), terms.unwrap_or_default());
-    let rights = Rights { purpose, terms, may_delegate: args.delegate, parent, ..rights };
-    let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
-    let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
-    let grant = applied.body;
-    let line = advice::reader_line(&session.ledger, registry, grant, &rights).await;
-    show_shared(applied, "granted", (grant, expiry), line, output)
+    let CreateArgs { device, to, delegate: may_delegate, parent, .. } = args;
+    let draft =
+        GrantDraft { to, device, actions, scope, purpose, terms, until, may_delegate, parent };
+    let given = draft.give(&mut session, registry).await?;
+    let line = given.shared.map(|shared| reader_line(&session.ledger, &shared));
+    show_shared(given.applied, "granted", (given.id, given.expiry), line, output)
 }

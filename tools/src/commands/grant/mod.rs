@@ -5,13 +5,13 @@ mod give;
 mod read;
 mod receipts;
 
-use std::{collections::BTreeSet, path::Path};
+use std::path::Path;
 
-use weft_client::host::names::PublishedName;
 use weft_core::{address::Address, time::Time};
 use weft_sdk::{
     account::open_unlocked,
-    devices::{Ledger, PAGE, try_for_each},
+    devices::Ledger,
+    grants,
     ids::{IdKind, ShortId},
 };
 
@@ -75,13 +75,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::List(signer) => list(registry, &signer, output).await,
         Action::Revoke { grants, signer } => {
             let mut session = signer.open(None, output).await?;
-            let mut ids = BTreeSet::new();
-            for id in &grants {
-                let id = id.resolve(&session.ledger.node, IdKind::Grant).await?;
-                // The ledger skips an unknown id, which would hide a typing error.
-                session.ledger.node.grant(id).await?;
-                ids.insert(id);
-            }
+            let ids = grants::find_all(&session.ledger, &grants).await?;
             revoke(&mut session, ids, output).await
         }
         Action::Token { grant, device, signer } => {
@@ -96,28 +90,13 @@ async fn known_device(ledger: &Ledger, text: &str) -> Result<Address, Failure> {
 }
 
 async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
-    let (ledger, own) = (signer.read(Some(registry), output).await?, signer.address()?);
-    let (node, address, mut count) = (&ledger.node, &own.text(ledger.kind), 0);
-    let given = async |after: Option<String>| node.grants_by(address, after.as_deref(), PAGE).await;
-    try_for_each::<_, _, Failure>(given, |info| {
-        if PublishedName::of(info.decoded()).is_some() {
-            return Ok(());
-        }
-        count += 1;
-        view::show_grant(&ledger, &info, output)
-    })
-    .await?;
-    let received =
-        async |after: Option<String>| node.grants_to(address, after.as_deref(), PAGE).await;
-    try_for_each::<_, _, Failure>(received, |info| {
-        count += 1;
-        if info.decoded().giver == own { Ok(()) } else { view::show_grant(&ledger, &info, output) }
-    })
-    .await?;
-    if count == 0 {
-        output.note(&format!("no grants or requests from or to {address}"));
+    let ledger = signer.read(Some(registry), output).await?;
+    let own = signer.address()?;
+    let grants = grants::list(&ledger, own).await?;
+    if grants.is_empty() {
+        output.note(&format!("no grants or requests from or to {}", own.text(ledger.kind)));
     }
-    Ok(())
+    grants.iter().try_for_each(|info| view::show_grant(&ledger, info, output))
 }
 
 async fn token(

@@ -1,0 +1,82 @@
+//! Advice for a Grant to read: a warning if its pattern matches nothing, and the reader's share.
+//!
+//! Invariant: advice never fails a call.
+
+use std::path::Path;
+
+use weft_client::host::StreamSummary;
+use weft_core::{
+    address::Address,
+    device::{Actions, Rights, Scope},
+    digest::BodyId,
+};
+use weft_registry::DeviceName;
+
+use super::SharedStreams;
+use crate::{Share, argument::READ, devices::Ledger, private::access::known_gateway};
+
+/// Warns if `scope` matches no stream of `device`. The device may post such a stream later.
+pub async fn warn_of_no_match(
+    ledger: &Ledger,
+    device: Option<Address>,
+    actions: Actions,
+    scope: &Scope,
+) {
+    if !actions.includes(Actions::READ) {
+        return;
+    }
+    let prefix = name_of(ledger, device).await.map(|name| format!("{name}/"));
+    let address = device.map(|device| device.text(ledger.kind));
+    let is_of_device = |stream: &StreamSummary| {
+        prefix.as_ref().is_some_and(|prefix| stream.name.starts_with(prefix))
+            || address
+                .as_ref()
+                .is_none_or(|own| stream.issuers.iter().any(|one| one.issuer == *own))
+    };
+    let (pattern, mut after) = (scope.as_str().parse().ok(), None);
+    loop {
+        let Ok(page) = ledger.node.streams(pattern.as_ref(), after.as_deref()).await else {
+            return;
+        };
+        if page.streams.iter().any(|stream| scope.matches(&stream.name) && is_of_device(stream)) {
+            return;
+        }
+        if !page.more {
+            break;
+        }
+        after = Some(page.next);
+    }
+    let advice = match prefix {
+        _ if scope.as_str().split('/').any(|level| level == "+") => {
+            "a grant has no wildcard +; end the pattern with /#".to_owned()
+        }
+        Some(prefix) if !scope.as_str().starts_with(&prefix) && !scope.matches(&prefix) => {
+            format!("at a gateway, the names begin with the device: {READ} '{prefix}#'")
+        }
+        _ => "`weft streams` lists the names".to_owned(),
+    };
+    ledger.notes.note(&format!("warning: {scope} matches no stream of the device yet; {advice}"));
+}
+
+/// The share with which the receiver of `grant` reads; `None` unless the device is private.
+pub async fn shared_streams(
+    ledger: &Ledger,
+    registry: &Path,
+    grant: BodyId,
+    rights: &Rights,
+) -> Option<SharedStreams> {
+    let scope = rights.actions.includes(Actions::READ).then_some(&rights.scope)?;
+    let name = match rights.device {
+        Some(device) => name_of(ledger, Some(device.address)).await?,
+        None => scope.as_str().split_once('/')?.0.parse().ok()?,
+    };
+    let prefix = format!("{name}/");
+    let streams = if scope.matches(&prefix) { format!("{prefix}*") } else { scope.to_string() };
+    let gateway = known_gateway(registry, &name).ok()?.filter(|_| streams.starts_with(&prefix))?;
+    let share = Share { grant: format!("{:.16}", grant.to_string()).parse().ok(), gateway };
+    Some(SharedStreams { streams, share })
+}
+
+async fn name_of(ledger: &Ledger, device: Option<Address>) -> Option<DeviceName> {
+    Some(ledger.resolver().sensor_at(&device?).await.ok()??.name)
+}

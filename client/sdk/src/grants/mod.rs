@@ -1,0 +1,160 @@
+//! Grants: gives, lists and revokes access rights to devices.
+
+pub mod advice;
+
+use std::{collections::BTreeSet, path::Path};
+
+use data_encoding::HEXLOWER_PERMISSIVE;
+use weft_client::host::{devices::GrantInfo, names::PublishedName};
+use weft_core::{
+    address::Address,
+    device::{Actions, Purpose, Receiver, Rights, Scope},
+    digest::BodyId,
+    time::Time,
+    tx::{GrantIssuance, GrantUpdate, Payload},
+};
+
+use crate::{
+    Applied, Error, Share,
+    devices::{Ledger, PAGE, Session, for_each},
+    ids::{IdKind, ShortId},
+};
+
+/// A Grant that took effect.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct GivenGrant {
+    /// The id of the Grant.
+    pub id: BodyId,
+    /// The end of the Grant; `None` if it lasts until it is revoked.
+    pub expiry: Option<Time>,
+    /// For a private device that this machine knows: the values to send to the receiver.
+    pub shared: Option<SharedStreams>,
+    /// The transaction.
+    pub applied: Applied,
+}
+
+/// The values with which the receiver of a Grant reads private streams. They are no secret.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SharedStreams {
+    /// The name or the pattern of the streams.
+    pub streams: String,
+    /// The Grant and the gateway.
+    pub share: Share,
+}
+
+/// A Grant whose names are not resolved yet.
+pub struct GrantDraft {
+    /// An account, or the word `anyone`.
+    pub to: String,
+    /// `None` for all devices of the owner.
+    pub device: Option<String>,
+    pub actions: Actions,
+    pub scope: Scope,
+    pub purpose: Option<Purpose>,
+    pub terms: Option<[u8; 32]>,
+    pub until: Option<Time>,
+    pub may_delegate: bool,
+    pub parent: Option<ShortId>,
+}
+
+impl GrantDraft {
+    /// Posts the Grant, and waits until it took effect.
+    pub async fn give(self, session: &mut Session, registry: &Path) -> Result<GivenGrant, Error> {
+        let ledger = &session.ledger;
+        let receiver = match self.to.as_str() {
+            "anyone" => Receiver::Anyone,
+            account => Receiver::Account(ledger.account_ref(account).await?),
+        };
+        let mut rights = Rights::new(receiver, self.actions, self.scope);
+        if let Some(device) = &self.device {
+            rights.device = Some(ledger.device(device).await?.reference());
+        }
+        let device = rights.device.map(|device| device.address);
+        advice::warn_of_no_match(ledger, device, self.actions, &rights.scope).await;
+        rights.parent =
+            ShortId::resolve_some(self.parent.as_ref(), &ledger.node, IdKind::Grant).await?;
+        let mut expiry = self.until;
+        if let Some(parent) = rights.parent {
+            let parent = ledger.node.grant(parent).await?;
+            rights.purpose = parent.decoded().rights.purpose;
+            expiry = expiry.or(parent.decoded().expiry);
+        }
+        rights.purpose = self.purpose.unwrap_or(rights.purpose);
+        rights.terms = self.terms.unwrap_or_default();
+        rights.may_delegate = self.may_delegate;
+        let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
+        let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
+        let shared = advice::shared_streams(&session.ledger, registry, applied.body, &rights).await;
+        Ok(GivenGrant { id: applied.body, expiry, shared, applied })
+    }
+}
+
+/// The actions and the one scope of a Grant.
+pub fn select_actions(
+    read: Option<Scope>,
+    command: Option<Scope>,
+    disable: bool,
+    manage: bool,
+) -> Result<(Actions, Scope), Error> {
+    if read.is_some() && command.is_some() {
+        return Err(Error::usage("a grant has one pattern, for streams or for commands")
+            .next("give two grants"));
+    }
+    let chosen = [
+        (read.is_some(), Actions::READ),
+        (command.is_some(), Actions::COMMAND),
+        (disable, Actions::DISABLE),
+        (manage, Actions::MANAGE),
+    ];
+    let actions = chosen.into_iter().filter_map(|(is_set, action)| is_set.then_some(action));
+    let actions = actions.reduce(|all, one| all | one).ok_or_else(|| {
+        Error::usage("the grant allows nothing").next("select read, command, disable or manage")
+    })?;
+    Ok((actions, read.or(command).unwrap_or_default()))
+}
+
+/// Parses the digest of a contract.
+pub fn parse_digest(text: &str) -> Result<[u8; 32], &'static str> {
+    let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).unwrap_or_default();
+    bytes.try_into().map_err(|_| "expected 64 hexadecimal digits")
+}
+
+/// The Grants and requests from `own`, then those to it. Published names are left out.
+pub async fn list(ledger: &Ledger, own: Address) -> Result<Vec<GrantInfo>, Error> {
+    let node = &ledger.node;
+    let address = &own.text(ledger.kind);
+    let mut grants = Vec::new();
+    let given = async |after: Option<String>| node.grants_by(address, after.as_deref(), PAGE).await;
+    for_each(given, |info| {
+        grants.extend(PublishedName::of(info.decoded()).is_none().then_some(info));
+        Ok(())
+    })
+    .await?;
+    let received =
+        async |after: Option<String>| node.grants_to(address, after.as_deref(), PAGE).await;
+    for_each(received, |info| {
+        grants.extend((info.decoded().giver != own).then_some(info));
+        Ok(())
+    })
+    .await?;
+    Ok(grants)
+}
+
+/// The whole ids of existing Grants. The ledger skips an unknown id, which would hide a typing
+/// error.
+pub async fn find_all(ledger: &Ledger, grants: &[ShortId]) -> Result<BTreeSet<BodyId>, Error> {
+    let mut ids = BTreeSet::new();
+    for id in grants {
+        let id = id.resolve(&ledger.node, IdKind::Grant).await?;
+        ledger.node.grant(id).await?;
+        ids.insert(id);
+    }
+    Ok(ids)
+}
+
+/// Revokes at most [`GrantUpdate::GRANTS_MAX`] Grants, in ascending order, with one body.
+pub async fn revoke(session: &mut Session, ids: &[BodyId]) -> Result<Applied, Error> {
+    session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(ids.into()))).await
+}
