@@ -19,12 +19,14 @@ pub struct Argument {
     flag: &'static str,
 }
 
+pub const ADVERTISE: Argument = Argument::new("advertise", "--advertise HOST:PORT");
 pub const ALL_ISSUERS: Argument = Argument::new("issuer=\"all\"", "--all-issuers");
 pub const AT: Argument = Argument::new("at", "--at TIME");
 pub const CONTENT_TYPE: Argument = Argument::new("content_type", "--content-type raw");
 pub const DIRECTORY: Argument = Argument::new("directory", "--dir DIR");
 pub const EXPOSURE: Argument = Argument::new("exposure", "--exposure AMOUNT");
 pub const FIRST_CHUNK: Argument = Argument::new("first_chunk", "--from CHUNK");
+pub const FROM_STREAM: Argument = Argument::new("from_stream", "--from-stream NAME");
 pub const GATEWAY: Argument = Argument::new("gateway", "--gateway ID@HOST:PORT");
 pub const GRANT: Argument = Argument::new("grant", "--grant ID");
 pub const ISSUER: Argument = Argument::new("issuer", "--issuer ADDRESS");

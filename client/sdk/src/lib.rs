@@ -39,10 +39,12 @@ pub mod session;
 pub mod text;
 
 pub use weft_client::host::{
-    FinalReading, ListedOffer, Posted, StreamSummary, content::Decoded, devices::GrantInfo,
-    market::Budget,
+    FinalReading, ListedOffer, Posted, StreamSummary,
+    content::Decoded,
+    devices::GrantInfo,
+    market::{Budget, ClaimResult},
 };
-pub use weft_core::{digest::BodyId, time::Time, tx::ContentType};
+pub use weft_core::{digest::BodyId, market::terms::Unit, time::Time, tx::ContentType};
 
 pub use self::{
     client::{
@@ -51,6 +53,7 @@ pub use self::{
     },
     error::{Error, ErrorKind},
     grants::{GivenGrant, SharedStreams},
+    market::sale::{Sale, SaleEvent, SaleSummary, SellOptions},
     notes::{Note, Notes},
     private::share::Share,
     query::{ALL_ISSUERS, ReadOptions},

@@ -19,10 +19,7 @@ use super::Client;
 use crate::{
     Error, Notes,
     devices::{PAGE, for_each},
-    market::{
-        DIRECTORY_LOCKED, SPENDING_LIMIT, context::MarketContext, purchase::Purchase,
-        trust::BatchTrust,
-    },
+    market::{DIRECTORY_LOCKED, SPENDING_LIMIT, purchase::Purchase, trust::BatchTrust},
 };
 
 /// Time in which a cancelled purchase releases its directory.
@@ -106,11 +103,7 @@ impl Client {
 
     async fn open_purchase(&self, offer: &str, options: &BuyOptions) -> Result<Purchase, Error> {
         let offer = offer.parse().map_err(|error| Error::usage(error).during("offer"))?;
-        let context = MarketContext {
-            node: self.node.clone(),
-            key: self.settings.key.clone(),
-            dir: options.directory.clone(),
-        };
+        let context = self.market(&options.directory);
         let trust = BatchTrust { committee: options.committee.clone(), trust_node: false };
         let _turn = self.posts.lock().await;
         let start = Instant::now();

@@ -5,6 +5,7 @@ mod follow;
 mod grants;
 mod post;
 mod read;
+mod sell;
 mod settings;
 mod wallet;
 

@@ -1,9 +1,14 @@
-//! Paid streams: account, directories, trust, and the buyer.
+//! Paid streams: account, directories, trust, the seller and the buyer.
 
 pub mod context;
 mod ended_offer;
 mod errors;
+pub mod offers;
+mod private_source;
 pub mod purchase;
+pub mod sale;
+mod sale_notes;
+mod source_choice;
 pub mod trust;
 
 use std::ops::Range;

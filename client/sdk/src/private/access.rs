@@ -3,7 +3,7 @@
 //! Invariant: only the registry of this machine and a share that the user passed select a device.
 //! A received Grant selects none, because each account can give one.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use weft_client::host::{
     FixedPeer, NodeClient,
@@ -46,7 +46,7 @@ pub struct StreamAccess {
     pub stream: StreamName,
     /// `None` for the owner.
     pub grant: Option<BodyId>,
-    gateway: RemoteGateway,
+    gateway: Arc<RemoteGateway>,
     notes: Notes,
 }
 
@@ -95,7 +95,7 @@ impl AccessSearch<'_> {
             }
         }
         let (reader, notes) = (open_unlocked(self.key, self.notes)?, self.notes);
-        let gateway = RemoteGateway::open(self.node, &share.gateway, reader, None).await?;
+        let gateway = RemoteGateway::open(self.node, &share.gateway, reader, None).await?.into();
         if self.share.is_some()
             && let Err(failure) = share.save(first)
         {
@@ -189,12 +189,8 @@ impl AccessSearch<'_> {
 
 impl StreamAccess {
     /// Reads from chunk `next` on.
-    pub async fn read(
-        &self,
-        next: u64,
-        follow: bool,
-    ) -> Result<ChunkReader<'_>, AccessClientError> {
+    pub async fn read(&self, next: u64, follow: bool) -> Result<ChunkReader, AccessClientError> {
         let query = ChunkQuery { grant: self.grant, stream: self.stream.clone(), next, follow };
-        ChunkReader::open(&self.gateway, self.device.id, query, self.notes).await
+        ChunkReader::open(self.gateway.clone(), self.device.id, query, self.notes).await
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: each chunk is returned once and in order, also across reconnections.
 
-use std::{mem, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 use weft_client::host::content::{self, Decoded};
@@ -27,8 +27,8 @@ use crate::{Error, Notes};
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 
 /// A session that reads chunks.
-pub struct ChunkReader<'a> {
-    gateway: &'a RemoteGateway,
+pub struct ChunkReader {
+    gateway: Arc<RemoteGateway>,
     device: Address,
     query: ChunkQuery,
     client: AccessClient,
@@ -66,9 +66,9 @@ impl OpenedReading {
     }
 }
 
-impl<'a> ChunkReader<'a> {
+impl ChunkReader {
     pub async fn open(
-        gateway: &'a RemoteGateway,
+        gateway: Arc<RemoteGateway>,
         device: Address,
         query: ChunkQuery,
         notes: Notes,

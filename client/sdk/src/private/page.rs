@@ -155,7 +155,7 @@ impl<T> Selection<T> {
 }
 
 impl Selection<(Arc<PostedBatch>, Decoded)> {
-    async fn receive(&mut self, reader: &mut ChunkReader<'_>) -> Result<(), Error> {
+    async fn receive(&mut self, reader: &mut ChunkReader) -> Result<(), Error> {
         while let Some((posted, readings)) = reader.next().await? {
             let posted = Arc::new(posted);
             for row in readings.iter().flat_map(|reading| reading.decode()) {
@@ -169,7 +169,7 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
     async fn into_page(
         self,
         node: &NodeClient,
-        reader: &mut ChunkReader<'_>,
+        reader: &mut ChunkReader,
         stream: &StreamName,
         issuer: String,
     ) -> Result<TimePage, Error> {

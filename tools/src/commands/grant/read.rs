@@ -68,7 +68,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let Args { stream, from: next, follow, .. } = args;
     let query = ChunkQuery { grant, stream: stream.clone(), next, follow };
     let (mut reader, mut count) =
-        (ChunkReader::open(&gateway, device, query, output.notes()).await?, 0);
+        (ChunkReader::open(gateway.into(), device, query, output.notes()).await?, 0);
     while let Some((posted, readings)) = reader.next().await? {
         let proved = reader.prove(&posted).await?;
         readings.iter().try_for_each(|one| show(&stream, one, (&posted, proved), output))?;

@@ -6,7 +6,7 @@ use clap::value_parser;
 use serde_json::json;
 use weft_client::host::{
     NodeClient,
-    market::{claim as claim_from, close as close_from, post},
+    market::{close as close_from, post},
 };
 use weft_core::{
     digest::BodyId,
@@ -17,10 +17,10 @@ use weft_core::{
 use weft_sdk::{
     files::labels::labelled,
     ids::{IdKind, ShortId},
+    market::{offers::claim_payments, sale::DAYS_MAX},
     text::date,
 };
 
-use super::sell::DAYS_MAX;
 use crate::{
     args::market::ContextArgs,
     failure::{Exit, Failure},
@@ -72,25 +72,22 @@ pub(crate) struct TopUpArgs {
 
 pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure> {
     let market = args.context.check()?;
-    let context = market.open(output.notes()).await?;
-    let only = ShortId::resolve_some(args.channel.as_ref(), &context.node, IdKind::Channel).await?;
-    let mut count = 0_u64;
-    for dir in market.seller_dirs() {
-        for claimed in claim_from(&dir, only, &context.ledger).await? {
-            count += 1;
-            let (channel, index) = (claimed.channel, claimed.index);
-            let paid_out = claimed.paid_out.map(|amount| amount.to_string());
-            let value = json!({ "channel": channel.to_string(), "ticks": index,
+    let mut all = Vec::new();
+    let result = claim_payments(&market, args.channel.as_ref(), &mut all, output.notes()).await;
+    for claimed in &all {
+        let (channel, index) = (claimed.channel, claimed.index);
+        let paid_out = claimed.paid_out.map(|amount| amount.to_string());
+        let value = json!({ "channel": channel.to_string(), "ticks": index,
                 "paid_out": paid_out });
-            output.show(&value, || match paid_out {
-                Some(paid_out) => {
-                    format!("{channel}  {index} paid units collected, {paid_out} paid out")
-                }
-                None => format!("{channel}  already settled"),
-            })?;
-        }
+        output.show(&value, || match paid_out {
+            Some(paid_out) => {
+                format!("{channel}  {index} paid units collected, {paid_out} paid out")
+            }
+            None => format!("{channel}  already settled"),
+        })?;
     }
-    if count == 0 {
+    result?;
+    if all.is_empty() {
         output.note("no payments found in this directory; --dir DIR selects another");
     }
     Ok(())

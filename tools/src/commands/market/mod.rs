@@ -10,13 +10,10 @@ mod channel_actions;
 mod channels;
 mod end;
 mod list;
-mod private_source;
 mod reading_row;
 mod revenue;
-mod sale_notes;
 mod sample;
 mod sell;
-mod source_choice;
 
 use clap::Subcommand;
 use weft_core::{market::terms::WITHDRAW_DELAY, units::Amount};

@@ -3,40 +3,28 @@
 //! Invariant: the command claims all payments before it exits. After a crash, the next run resumes
 //! all channels and claims their payments.
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{future::pending, net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::{ArgGroup, value_parser};
 use futures_util::StreamExt as _;
 use serde_json::json;
-use tokio::{sync::broadcast::error::RecvError, time::interval};
-use weft_client::host::{
-    NodeClient,
-    market::{SaleSettings, SellerEndpoint, StreamSale},
-};
+use tokio::time::interval;
 use weft_core::{
-    market::{
-        batch::Reading,
-        terms::{EXPIRY_AHEAD_MAX, Sample, Unit, offer_bond},
-    },
-    time::{Span, Time},
+    market::terms::{Unit, offer_bond},
     tx::{ContentType, StreamName},
     units::Amount,
 };
-use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
 use weft_sdk::{
-    clock::clock_correction,
-    content::{guess, parse_content_type},
+    Measurement, Sale, SaleEvent, SaleSummary, SellOptions, Share,
+    content::parse_content_type,
+    market::sale::{DAYS_MAX, parse_unit},
 };
 
-use super::{
-    end::wait_for_end,
-    private_source::PrivateSource,
-    sale_notes::{report_end, report_start},
-    source_choice::StreamArgs,
-};
 use crate::{
     args::market::ContextArgs,
+    devices::RegistryArgs,
     failure::Failure,
+    files::platform::has_input,
     import::{source, telemetry::Gauges},
     output::Output,
     signals::shutdown_signal,
@@ -45,16 +33,8 @@ use crate::{
 /// Interval between two telemetry readings.
 const TELEMETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-const DAY_SECS: u64 = 24 * 60 * 60;
-
-/// Maximum lifetime of an offer or a channel, in days. One day less than the ledger's limit,
-/// because the ledger time is behind the local clock.
-pub(super) const DAYS_MAX: u16 = 365;
-
 // The help of `--once` states the bond.
 const _: () = assert!(offer_bond(Amount(1)).0 == 10);
-
-const _: () = assert!((DAYS_MAX as u64 + 1) * DAY_SECS * 1_000 == EXPIRY_AHEAD_MAX.as_millis());
 
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("source").args(["csv", "telemetry", "stdin", "from_stream"]))]
@@ -71,8 +51,16 @@ pub(crate) struct Args {
     /// Title of the offer [default: the name of the stream]
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
+    /// Sell the stored and new readings of this private stream of your device [default: STREAM, if
+    /// it is private and standard input is no pipe or file]
+    #[arg(long, value_name = "NAME", value_parser = StreamName::parse)]
+    #[arg(conflicts_with = "content_type")]
+    from_stream: Option<StreamName>,
+    /// Endpoint of the gateway of the private stream, if it runs on another machine
+    #[arg(long, value_name = "ID@HOST:PORT")]
+    gateway: Option<Share>,
     #[command(flatten)]
-    private: StreamArgs,
+    registry: RegistryArgs,
     /// Sell each row of a CSV file as a JSON object, with names from the first row; `-` = standard
     /// input
     #[arg(long, value_name = "FILE")]
@@ -133,102 +121,69 @@ pub(crate) struct Args {
     context: ContextArgs,
 }
 
-fn parse_unit(text: &str) -> Result<Unit, String> {
-    Unit::from_name(text).ok_or_else(|| "expected reading, 24-bytes, chunk or minute".to_owned())
-}
-
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let market = args.context.check()?;
-    let stream = StreamName::parse(&args.stream).map_err(Failure::usage)?;
-    if args.listen.ip().is_unspecified() && args.advertise.is_empty() {
-        let cause = format!("buyers cannot connect to the unspecified address {}", args.listen);
-        return Err(Failure::usage(cause).next("name a public address: --advertise HOST:PORT"));
-    }
     let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
-    let private = args.private.select(&stream, names_input, &market, output).await?;
-    let (private, mut reader) = (private.as_ref(), None);
-    match private {
-        Some(source) => reader = Some(source.connect().await?),
-        None if names_input => {}
-        None => output.note("reading standard input; --from-stream NAME sells a private stream"),
+    let source = (args.registry.devices.as_path(), names_input || has_input());
+    let sale = Sale::open(&args.stream, &args.options(), source, &market, output.notes()).await?;
+    if !sale.is_private() && !names_input {
+        output.note("reading standard input; --from-stream NAME sells a private stream");
     }
-    let context = market.open(output.notes()).await?;
-    let seed = market.endpoint_seed()?;
-    let endpoint = SellerEndpoint::open(args.listen, args.advertise.clone(), seed).await?;
-    let dir = market.seller_dir(&stream);
-    let sale = StreamSale::open(
-        args.sale_settings(private.is_some()),
-        &dir,
-        endpoint,
-        context.ledger.clone(),
-    )
-    .await?;
-    context.lock.share().await?;
-    report_start(sale.start(), output);
-    private.map(|source| source.continue_at(sale.start())).transpose()?;
-    show_offer(&sale, private.is_some(), output)?;
+    show_offer(&sale, output)?;
     let publishing = async {
-        match private.zip(reader) {
-            Some((source, reader)) => source.publish(reader, &sale).await,
-            None => publish(&args, &sale, context.ledger.node(), output).await,
+        if !sale.is_private() {
+            publish(&args, &sale, output).await?;
+            output.note("end of input: stored chunks stay for sale; stop with Ctrl-C");
         }
+        pending().await
     };
-    let (served, has_ended) = tokio::select! {
-        served = serve(&sale, publishing, private, output) => (served, false),
-        has_expired = wait_for_end(&context.ledger, sale.listing()) => {
-            (report_end(sale.listing(), has_expired, output), true)
-        }
+    let serving = sale.serve(|event| show_event(event, output).map_err(|failure| failure.0));
+    let served = tokio::select! {
+        biased;
+        served = serving => served.map_err(Failure::from),
+        asked = shutdown_signal() => asked,
+        failed = publishing => failed,
     };
-    if args.once && !has_ended {
+    if args.once {
         sale.end_offer().await?;
     }
-    let revenue = sale.revenue().await?;
-    sale.stop().await?;
-    let ticks: u64 = revenue.iter().map(|one| u64::from(one.paid)).sum();
-    let value =
-        json!({ "event": "summary", "channels": revenue.len(), "ticks": ticks.to_string() });
+    let SaleSummary { channels, ticks, .. } = sale.stop().await?;
+    let value = json!({ "event": "summary", "channels": channels, "ticks": ticks.to_string() });
     output.show(&value, || {
-        format!("stopped: payments for {ticks} units from {} channels collected", revenue.len())
+        format!("stopped: payments for {ticks} units from {channels} channels collected")
     })?;
     served
 }
 
 impl Args {
-    fn sale_settings(&self, is_private: bool) -> SaleSettings {
-        let defaults = SaleSettings::per_reading(&self.stream, self.price);
-        // Repeated samples would disclose a whole private stream.
-        let readings = self.sample.unwrap_or(if is_private { 0 } else { defaults.sample.readings });
-        let title = self.title.clone().unwrap_or_else(|| self.stream.clone());
-        let cut =
-            ChunkLimits { count: self.count.into(), within: Span::from_secs(self.every.into()) };
-        SaleSettings {
-            title,
-            unit: self.per,
-            sample: Sample { readings, delay_s: self.sample_delay },
-            cut,
-            lasts: Duration::from_secs(u64::from(self.days) * DAY_SECS),
-            retention_bytes: u64::from(self.keep) << 20,
-            ..defaults
-        }
+    fn options(&self) -> SellOptions {
+        let mut options = SellOptions::new(self.price);
+        options.per = self.per;
+        options.title.clone_from(&self.title);
+        options.from_stream = self.from_stream.as_ref().map(ToString::to_string);
+        options.gateway.clone_from(&self.gateway);
+        options.count = self.count;
+        options.every_s = self.every;
+        options.sample = self.sample;
+        options.sample_delay_s = self.sample_delay;
+        options.listen = self.listen;
+        options.advertise.clone_from(&self.advertise);
+        options.days = self.days;
+        options.keep_mib = self.keep;
+        options
     }
 
-    fn reading(&self, bytes: Vec<u8>, time: Time) -> Reading {
-        let content_type = self.content_type.unwrap_or_else(|| guess(&bytes));
-        Reading { time, content_type, bytes }
+    fn reading(&self, bytes: Vec<u8>) -> Measurement {
+        let mut reading = Measurement::new(bytes);
+        reading.content_type = self.content_type;
+        reading
     }
 }
 
-fn show_offer(sale: &StreamSale, has_history: bool, output: Output) -> Result<(), Failure> {
-    let listing = sale.listing();
-    let (id, offer) = (listing.id, &listing.offer);
-    if !sale.is_blinded() {
-        output.note(
-            "warning: anybody can guess the readings of this older offer from the ledger; change \
-             its --title or --price to start a blinded offer",
-        );
-    } else if matches!(offer.unit, Unit::Reading | Unit::Bytes24) {
-        output.note("each chunk ends with 32 random bytes, which buyers pay for as a reading");
-    }
+fn show_offer(sale: &Sale, output: Output) -> Result<(), Failure> {
+    let id = sale.offer();
+    let offer = &sale.listing().offer;
+    let has_history = sale.is_private();
     let weft = std::env::args().next().unwrap_or_else(|| "weft".to_owned());
     let (max, from) =
         (offer.price.0.saturating_mul(10).max(1_000), if has_history { " --from 0" } else { "" });
@@ -242,60 +197,14 @@ fn show_offer(sale: &StreamSale, has_history: bool, output: Output) -> Result<()
     })
 }
 
-/// Publishes readings and prints events until an interrupt.
-async fn serve(
-    sale: &StreamSale,
-    publishing: impl Future<Output = Result<(), Failure>>,
-    private: Option<&PrivateSource>,
-    output: Output,
-) -> Result<(), Failure> {
-    let mut events = sale.events();
-    let mut asked = std::pin::pin!(shutdown_signal());
-    let mut publishing = std::pin::pin!(publishing);
-    let mut has_ended = false;
-    loop {
-        tokio::select! {
-            asked = &mut asked => return asked,
-            published = &mut publishing, if !has_ended => {
-                published?;
-                has_ended = true;
-                output.note("end of input: stored chunks stay for sale; stop with Ctrl-C");
-            }
-            event = events.recv() => match event {
-                Ok(event) => {
-                    if let SellerServiceEvent::Published { sequence, readings, .. } = event
-                        && let Some(source) = private
-                    {
-                        source.handle_published(sequence, readings)?;
-                    }
-                    show_event(&event, output)?;
-                }
-                Err(RecvError::Lagged(missed)) => {
-                    output.note(&format!("{missed} events skipped"));
-                }
-                Err(RecvError::Closed) => {
-                    return Err(Failure::failed("the seller service has stopped"));
-                }
-            },
-        }
-    }
-}
-
 /// Publishes all readings of the source.
-async fn publish(
-    args: &Args,
-    sale: &StreamSale,
-    node: &NodeClient,
-    output: Output,
-) -> Result<(), Failure> {
-    let mut clock = clock_correction(node, output.notes()).await;
+async fn publish(args: &Args, sale: &Sale, output: Output) -> Result<(), Failure> {
     if args.telemetry {
         let (mut ticks, mut gauges) = (interval(TELEMETRY_INTERVAL), Gauges::new());
         loop {
             ticks.tick().await;
             let text = serde_json::to_vec(&gauges.read()).map_err(Failure::failed)?;
-            clock.follow_step(node, output.notes()).await;
-            sale.publish(args.reading(text, clock.now())).await?;
+            sale.publish(args.reading(text)).await?;
         }
     }
     let mut items = match &args.csv {
@@ -303,34 +212,30 @@ async fn publish(
         None => source::standard_input(),
     };
     while let Some(item) = items.next().await {
-        clock.follow_step(node, output.notes()).await;
-        sale.publish(args.reading(item?.bytes, clock.now())).await?;
+        sale.publish(args.reading(item?.bytes)).await?;
     }
     Ok(())
 }
 
-fn show_event(event: &SellerServiceEvent, output: Output) -> Result<(), Failure> {
+fn show_event(event: SaleEvent, output: Output) -> Result<(), Failure> {
     match event {
-        SellerServiceEvent::Published { sequence, readings, batch } => {
-            let value = json!({ "event": "published", "chunk": sequence, "readings": readings,
+        SaleEvent::Published { chunk, readings, batch, .. } => {
+            let value = json!({ "event": "published", "chunk": chunk, "readings": readings,
                 "batch": batch.to_string() });
-            output.show(&value, || format!("chunk {sequence}: {readings} readings for sale"))
+            output.show(&value, || format!("chunk {chunk}: {readings} readings for sale"))
         }
-        SellerServiceEvent::Paid { channel, index } => {
-            let value = json!({ "event": "paid", "channel": channel.to_string(), "ticks": index });
-            output.show(&value, || format!("paid: {index} units in total by channel {channel}"))
+        SaleEvent::Paid { channel, ticks, .. } => {
+            let value = json!({ "event": "paid", "channel": channel.to_string(), "ticks": ticks });
+            output.show(&value, || format!("paid: {ticks} units in total by channel {channel}"))
         }
-        SellerServiceEvent::Claimed { channel, index, amount } => {
+        SaleEvent::Claimed { channel, ticks, amount, .. } => {
             let value = json!({ "event": "claimed", "channel": channel.to_string(),
-                "ticks": index, "paid_out": amount.to_string() });
+                "ticks": ticks, "paid_out": amount.to_string() });
             output.show(&value, || {
-                format!("collected: {index} paid units of channel {channel}, {amount} paid out")
+                format!("collected: {ticks} paid units of channel {channel}, {amount} paid out")
             })
         }
-        SellerServiceEvent::Trouble(cause) => {
-            output.note(&format!("warning: {cause}"));
-            Ok(())
-        }
+        _ => Ok(()),
     }
 }
 

@@ -5,24 +5,24 @@
 //! source or in the seller's chunks, the times of the readings replace that count.
 
 use std::{
-    cell::RefCell,
     collections::VecDeque,
     fs,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::market::{MarketError, SaleStart, StreamSale};
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
-use weft_sdk::{
+
+use crate::{
+    Error, ErrorKind,
     account::beside,
+    argument::{FROM_STREAM, KEY},
     files::private_file,
     private::{access::StreamAccess, chunks::ChunkReader},
 };
-
-use crate::failure::{Exit, Failure};
 
 /// Sold chunks between two writes of the cursor.
 const CURSOR_PERIOD: u64 = 8;
@@ -31,7 +31,7 @@ const CURSOR_PERIOD: u64 = 8;
 pub(super) struct PrivateSource {
     access: StreamAccess,
     file: PathBuf,
-    progress: RefCell<Progress>,
+    progress: Mutex<Progress>,
     /// Time of the latest reading in the seller's chunks.
     latest: Time,
 }
@@ -92,14 +92,14 @@ pub(super) fn cursor_file(dir: &Path) -> PathBuf {
 
 impl PrivateSource {
     /// Finds the first reading that the records in `dir` lack.
-    pub(super) fn open(access: StreamAccess, dir: &Path) -> Result<Self, Failure> {
+    pub(super) fn open(access: StreamAccess, dir: &Path) -> Result<Self, Error> {
         let StreamAccess { device, stream, grant, .. } = &access;
         if grant.is_some() {
-            return Err(Failure::new(
-                Exit::Refused,
+            return Err(Error::new(
+                ErrorKind::Refused,
                 format!("{stream} is shared with you, but is not yours"),
             )
-            .next("select the key of the owner with --key"));
+            .next(format!("select the key of the owner with {KEY}")));
         }
         let (file, source) =
             (cursor_file(dir), format!("{}/{}/{stream}", device.id.first_key(), device.generation));
@@ -114,35 +114,35 @@ impl PrivateSource {
                 Position { skip: position.skip + later.sum::<u64>(), ..position }
             });
         let cursor = Cursor { source, sold, position, lost_until };
-        let progress = RefCell::new(Progress { cursor, pending: Some(VecDeque::new()) });
+        let progress = Mutex::new(Progress { cursor, pending: Some(VecDeque::new()) });
         let latest = stored.iter().map(|one| one.last).max().unwrap_or_default();
         Ok(Self { access, file, progress, latest })
     }
 
     /// Moves the cursor over the chunks that the seller has skipped at its start.
-    pub(super) fn continue_at(&self, start: &SaleStart) -> Result<(), Failure> {
-        let cursor = &mut self.progress.borrow_mut().cursor;
+    pub(super) fn continue_at(&self, start: &SaleStart) -> Result<(), Error> {
+        let cursor = &mut self.progress().cursor;
         cursor.sold = start.next;
         cursor.lost_until = start.sealed_until.map(Time::as_millis).or(cursor.lost_until);
         self.save(cursor)
     }
 
     /// Fails unless the gateway releases the stream, so that no bond is locked for nothing.
-    pub(super) async fn connect(&self) -> Result<ChunkReader<'_>, Failure> {
-        let first = self.progress.borrow().cursor.position.chunk;
+    pub(super) async fn connect(&self) -> Result<ChunkReader, Error> {
+        let first = self.progress().cursor.position.chunk;
         let reader = self.access.read(first, true).await?;
-        self.file.parent().map(fs::create_dir_all).transpose().map_err(Failure::failed)?;
-        self.save(&self.progress.borrow().cursor)?;
+        self.file.parent().map(fs::create_dir_all).transpose().map_err(Error::failed)?;
+        self.save(&self.progress().cursor)?;
         Ok(reader)
     }
 
     /// Publishes the readings of `reader` with their own times and content types.
     pub(super) async fn publish(
         &self,
-        mut reader: ChunkReader<'_>,
+        mut reader: ChunkReader,
         sale: &StreamSale,
-    ) -> Result<(), Failure> {
-        let Cursor { position, lost_until, .. } = self.progress.borrow().cursor;
+    ) -> Result<(), Error> {
+        let Cursor { position, lost_until, .. } = self.progress().cursor;
         let mut sold = SoldReadings {
             count: position.skip,
             latest: self.latest,
@@ -153,7 +153,7 @@ impl PrivateSource {
                 if sold.is_sold(reader.gap_end > 0, opened.reading.time) {
                     continue;
                 }
-                if let Some(pending) = &mut self.progress.borrow_mut().pending {
+                if let Some(pending) = &mut self.progress().pending {
                     pending.push_back(Position { chunk: posted.batch.chunk, skip });
                 }
                 sale.publish(opened.reading).await?;
@@ -163,8 +163,8 @@ impl PrivateSource {
     }
 
     /// Moves the cursor over a chunk that is for sale.
-    pub(super) fn handle_published(&self, chunk: u64, readings: u16) -> Result<(), Failure> {
-        let Progress { cursor, pending } = &mut *self.progress.borrow_mut();
+    pub(super) fn handle_published(&self, chunk: u64, readings: u16) -> Result<(), Error> {
+        let Progress { cursor, pending } = &mut *self.progress();
         if chunk > cursor.sold {
             *pending = None;
         }
@@ -179,22 +179,23 @@ impl PrivateSource {
         if is_due { self.save(cursor) } else { Ok(()) }
     }
 
-    fn save(&self, cursor: &Cursor) -> Result<(), Failure> {
-        Ok(private_file::replace(
-            &self.file,
-            &serde_json::to_string(cursor).map_err(Failure::failed)?,
-        )?)
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn save(&self, cursor: &Cursor) -> Result<(), Error> {
+        private_file::replace(&self.file, &serde_json::to_string(cursor).map_err(Error::failed)?)
     }
 }
 
-fn load(file: &Path) -> Result<Option<Cursor>, Failure> {
+fn load(file: &Path) -> Result<Option<Cursor>, Error> {
     if !file.exists() {
         return Ok(None);
     }
     let cursor = weft_durable::read_text(file).and_then(|text| Ok(serde_json::from_str(&text)?));
     cursor.map_err(|error| {
-        Failure::usage(format!("cannot read {}: {error}", file.display()))
-            .next("remove the file; --from-stream then sells all readings again")
+        Error::usage(format!("cannot read {}: {error}", file.display()))
+            .next(format!("remove the file; {FROM_STREAM} then sells all readings again"))
     })
 }
 
@@ -242,7 +243,8 @@ mod tests {
 
     #[test]
     fn the_sample_of_version_1_is_read() {
-        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files/sell.source.json");
+        let file =
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../../testing/compat/files/sell.source.json");
         let Cursor { source, sold, position, .. } = load(file.as_ref()).unwrap().unwrap();
         assert!(source.ends_with("/1/van-4/air"));
         assert_eq!((sold, position), (3, Position { chunk: 0, skip: 3 }));

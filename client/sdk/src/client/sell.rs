@@ -1,0 +1,49 @@
+//! Sales of a client: sells a stream, ends offers, and claims payments.
+
+use std::path::Path;
+
+use weft_client::host::{ListedOffer, market::ClaimResult};
+
+use super::Client;
+use crate::{
+    Error, Sale, SellOptions,
+    devices::names::default_registry,
+    market::{
+        context::MarketContext,
+        offers::{claim_payments, end_offers},
+    },
+};
+
+impl Client {
+    /// Offers a stream, which locks a bond until the offer ends, and serves its buyers.
+    ///
+    /// A sale with the directory and the terms of an earlier one continues its offer and channels.
+    pub async fn sell(&self, stream: &str, options: &SellOptions) -> Result<Sale, Error> {
+        let market = self.market(&options.directory);
+        let _turn = self.posts.lock().await;
+        Sale::open(stream, options, (&default_registry(), true), &market, self.notes).await
+    }
+
+    /// Ends an own offer by its id, or all own offers of a stream by its name. Their bonds return.
+    pub async fn end_offer(&self, offer: &str) -> Result<Vec<ListedOffer>, Error> {
+        let mut ended = Vec::new();
+        let _turn = self.posts.lock().await;
+        // The end of an offer needs no records.
+        end_offers(&self.market(Path::new("")), offer, &mut ended, self.notes).await?;
+        Ok(ended)
+    }
+
+    /// Claims the payments in the directory of a sale that did not stop. A running sale claims its
+    /// payments by itself.
+    pub async fn claim(&self, directory: &Path) -> Result<Vec<ClaimResult>, Error> {
+        let mut claimed = Vec::new();
+        let _turn = self.posts.lock().await;
+        claim_payments(&self.market(directory), None, &mut claimed, self.notes).await?;
+        Ok(claimed)
+    }
+
+    pub(super) fn market(&self, directory: &Path) -> MarketContext {
+        let key = self.settings.key.clone();
+        MarketContext { node: self.node.clone(), key, dir: directory.to_owned() }
+    }
+}

@@ -1,0 +1,97 @@
+//! Offers of a seller: ends them, watches for their end, and claims their payments.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use weft_client::host::{
+    ListedOffer, NodeClient,
+    market::{ClaimResult, HttpLedger, claim, post},
+};
+use weft_core::{
+    market::objects::Listing,
+    time::Time,
+    tx::{OfferEnd, Payload},
+};
+use weft_market::drive::Ledger as _;
+
+use super::context::MarketContext;
+use crate::{
+    Error, ErrorKind, Notes,
+    argument::KEY,
+    devices::{PAGE, for_each},
+    ids::{IdKind, ShortId},
+};
+
+/// Pause between two requests of a running seller for its offer.
+const POLL_PAUSE: Duration = Duration::from_secs(1);
+
+/// Ends the offer with the id `text`, or all own offers of the stream `text`. Adds each ended offer
+/// to `ended`, also before an error.
+pub async fn end_offers(
+    market: &MarketContext,
+    text: &str,
+    ended: &mut Vec<ListedOffer>,
+    notes: Notes,
+) -> Result<(), Error> {
+    let context = market.open(notes).await?;
+    let seller = context.ledger.poster().address();
+    for offer in select(&context.node, &seller, text).await? {
+        post(&context.ledger, Payload::OfferEnd(OfferEnd { offer: offer.id })).await?;
+        ended.push(offer);
+    }
+    Ok(())
+}
+
+/// Claims the stored payments of one channel, or of all. Adds the results to `claimed`, also before
+/// an error.
+pub async fn claim_payments(
+    market: &MarketContext,
+    channel: Option<&ShortId>,
+    claimed: &mut Vec<ClaimResult>,
+    notes: Notes,
+) -> Result<(), Error> {
+    let context = market.open(notes).await?;
+    let only = ShortId::resolve_some(channel, &context.node, IdKind::Channel).await?;
+    for dir in market.seller_dirs() {
+        claimed.extend(claim(&dir, only, &context.ledger).await?);
+    }
+    Ok(())
+}
+
+/// Waits until the offer is no longer listed. Returns whether it has expired; otherwise a
+/// transaction has ended it.
+pub(super) async fn wait_for_end(ledger: &HttpLedger, listing: &Listing) -> bool {
+    loop {
+        sleep(POLL_PAUSE).await;
+        if let Ok(None) = ledger.listing(listing.id).await
+            && let Ok(time) = ledger.committed(Time::ZERO).await
+        {
+            return listing.is_over(time);
+        }
+    }
+}
+
+async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Error> {
+    let mut offers = Vec::new();
+    let own =
+        async |after: Option<String>| node.offers(after.as_deref(), PAGE, None, Some(seller)).await;
+    for_each(own, |listed| {
+        offers.extend((listed.offer.stream == text).then_some(listed));
+        Ok(())
+    })
+    .await?;
+    if !offers.is_empty() {
+        return Ok(offers);
+    }
+    let next = &format!("check {KEY} and `weft market list`");
+    let id: ShortId = text.parse().map_err(|_| {
+        Error::new(ErrorKind::NotFound, format!("{seller} has no offer of stream {text:?}"))
+            .next(next)
+    })?;
+    let listed = node.offer(id.resolve(node, IdKind::Offer).await?).await?;
+    if listed.seller != seller {
+        let cause = format!("offer {id} belongs to {}", listed.seller);
+        return Err(Error::new(ErrorKind::Refused, cause).next(next));
+    }
+    Ok(vec![listed])
+}

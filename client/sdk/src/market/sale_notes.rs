@@ -1,0 +1,48 @@
+//! Notes for the operator of a seller: gaps at the start, and the end of the offer.
+
+use weft_client::host::market::{SaleStart, StreamSale};
+use weft_core::market::{objects::Listing, terms::Unit};
+
+use crate::{
+    Error, ErrorKind, Notes,
+    argument::FIRST_CHUNK,
+    market::{OFFER_EXPIRED, report_gap},
+    text::date,
+};
+
+pub(super) fn report_start(start: &SaleStart, notes: Notes) {
+    let cause = format!(
+        "this directory was restored or replaced, or the node has pruned transactions of this \
+         account that may be their batches; the sale continues with chunk {}",
+        start.next
+    );
+    start.gaps.iter().for_each(|gap| report_gap(notes, gap, &cause));
+    for offer in &start.other_offers {
+        notes.note(&format!(
+            "warning: your offer {offer} of this stream is listed too; if no seller serves it, end \
+             it with `weft market end {offer}`"
+        ));
+    }
+}
+
+/// Explains the blinding of the chunks, or warns of its absence.
+pub(super) fn report_blinding(sale: &StreamSale, notes: Notes) {
+    if !sale.is_blinded() {
+        notes.note(
+            "warning: anybody can guess the readings of this older offer from the ledger; change \
+             its title or price to start a blinded offer",
+        );
+    } else if matches!(sale.listing().offer.unit, Unit::Reading | Unit::Bytes24) {
+        notes.note("each chunk ends with 32 random bytes, which buyers pay for as a reading");
+    }
+}
+
+/// An expiry is a failure, so that a service manager starts the seller again.
+pub(super) fn describe_expiry(listing: &Listing) -> Error {
+    let cause =
+        format!("offer {} expired at {}", listing.id, date(listing.offer.expiry.as_millis()));
+    Error::new(ErrorKind::NotFound, cause).with_code(OFFER_EXPIRED).next(format!(
+        "start the seller again, which lists a new offer with the same chunks; buyers continue \
+         there with {FIRST_CHUNK}"
+    ))
+}
