@@ -1,5 +1,7 @@
 //! Problem codes on which programs act; see [`has_code`](super::ClientError::has_code).
 
+/// Several accounts post to a stream whose name is not published.
+pub const AMBIGUOUS: &str = "ambiguous";
 /// The node lacks the anchor of the attachment, or its epoch.
 pub const ANCHOR: &str = "anchor";
 /// The cursor is ahead of the node, or too old.

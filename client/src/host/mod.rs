@@ -57,6 +57,7 @@ pub mod network;
 #[cfg(feature = "peer-quic")]
 pub mod peer;
 mod poster;
+mod resolution;
 mod sse;
 mod stream_answers;
 mod text;
@@ -88,6 +89,7 @@ pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, LedgerChannel, ListedOffer, MarketPage, OfferTerms,
 };
 pub use poster::{Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Poster, Retry};
+pub use resolution::{NameScope, Resolution, SignerCache, StreamSigner};
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
 };

@@ -3,12 +3,14 @@
 //! The statement is a Grant from the owner to the device itself. So it allows nothing to others, is
 //! never pruned, and is void after a sale (docs/spec/devices.md).
 //!
-//! Invariant: a name means something only together with its owner. Each owner can use each name.
+//! Each owner can use each name. A new signer gets a further Grant: the oldest Grant gives the age
+//! of the name, and the newest one its present signer.
 
 use weft_core::{
     address::Address,
     device::{AccountRef, Actions, Grant, GrantState, Receiver, Rights, Scope},
     digest::{BodyId, KeyId},
+    time::Time,
 };
 
 /// Text before the name in the scope of the Grant.
@@ -31,6 +33,8 @@ pub struct PublishedName {
     pub signer: Address,
     /// The Grant with the statement.
     pub grant: BodyId,
+    /// Ledger time of the statement.
+    pub created: Time,
 }
 
 /// Whether `text` has 1 to 48 characters of `A-Z a-z 0-9 . _ - : @`.
@@ -60,13 +64,25 @@ impl PublishedName {
             && grant.expiry.is_none()
             && grant.rights == Self::rights(name, device, signer)?;
         let (name, owner) = (name.to_owned(), grant.giver);
-        is_from_owner.then_some(Self { name, owner, device, signer, grant: grant.id })
+        is_from_owner.then_some(Self {
+            name,
+            owner,
+            device,
+            signer,
+            grant: grant.id,
+            created: grant.created,
+        })
+    }
+
+    /// The key that sorts statements by age, the oldest first, in the same way on each node.
+    pub const fn order(&self) -> (Time, BodyId) {
+        (self.created, self.grant)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use weft_core::{time::Time, units::Amount};
+    use weft_core::units::Amount;
 
     use super::*;
 
@@ -83,7 +99,14 @@ mod tests {
             created: Time::ZERO,
             expiry: None,
         };
-        let name = PublishedName { name: "box-7".into(), owner, device, signer, grant: grant.id };
+        let name = PublishedName {
+            name: "box-7".into(),
+            owner,
+            device,
+            signer,
+            grant: grant.id,
+            created: grant.created,
+        };
         assert_eq!(PublishedName::of(&grant), Some(name));
         let changes: [fn(&mut Grant); 7] = [
             |grant| grant.expiry = Some(Time::ZERO),

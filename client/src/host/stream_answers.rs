@@ -9,7 +9,7 @@ use weft_core::{
 };
 use weft_formats::Decoded;
 
-use super::{Cursor, text};
+use super::{Cursor, Resolution, text};
 
 /// Selection of final readings by time. The default selects the oldest 100 readings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct TimeQuery {
     pub last: Option<u32>,
     /// Whether the newest reading comes first.
     pub descending: bool,
-    /// Address, or `all`. Default: the account that posted to the stream first.
+    /// Address, `DEVICE`, `OWNER/DEVICE` or `all`. Default: the sensor that the name means.
     pub issuer: Option<String>,
     /// [`TimePage::next`] of the previous page.
     pub after: Option<String>,
@@ -42,14 +42,24 @@ pub struct TimePage {
     pub next: String,
     /// Whether further readings can follow. A page with `more` can be empty.
     pub more: bool,
-    /// Selected issuer; `None` for all issuers and for an unknown stream.
+    /// Selected issuer; `None` for all issuers, an ambiguous name and an unknown stream.
     pub issuer: Option<String>,
     /// The first 16 issuers of the stream, in the order of their first posts.
     pub issuers: Vec<IssuerSummary>,
     /// Number of issuers; 0 for an unknown stream.
     pub issuer_count: u64,
+    /// The sensor that the name means; `None` from a node that does not resolve names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resolution: Option<Resolution>,
     /// Ledger time before which the node has no readings; `None` if the node has all history.
     pub pruned_before: Option<u64>,
+}
+
+impl TimePage {
+    /// Whether several accounts post to the stream, and the node has selected none.
+    pub fn is_ambiguous(&self) -> bool {
+        self.resolution.as_ref().is_some_and(Resolution::is_ambiguous)
+    }
 }
 
 /// Decoded reading with its position in the ledger.
@@ -109,13 +119,13 @@ pub struct StreamPage {
     pub pruned_before: Option<u64>,
 }
 
-/// Stream with the figures of its default issuer.
+/// Stream with the figures of the sensor that its name means.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StreamSummary {
     /// Stream name.
     pub name: String,
-    /// Default issuer: the account that posted to the stream first.
+    /// Selected issuer; empty for an ambiguous name.
     pub issuer: String,
     /// Number of stored readings.
     pub readings: u64,
@@ -127,4 +137,7 @@ pub struct StreamSummary {
     pub issuers: Vec<IssuerSummary>,
     /// Number of issuers.
     pub issuer_count: u64,
+    /// The sensor that the name means; `None` from a node that does not resolve names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resolution: Option<Resolution>,
 }

@@ -1,4 +1,4 @@
-//! Indexer thread: follows the commits of the store and maintains the time index.
+//! Indexer thread: follows the commits of the store and maintains the indexes of times and names.
 //!
 //! New commits, a store without an index and a state sync take the same path: the thread continues
 //! at the progress of the index. Consensus never waits for this thread.
@@ -7,6 +7,7 @@
 //! before the query. The exception is the last two rounds, while a reading in those rounds needs
 //! its confirmation time. After a failure, queries by time report the cause and the node continues.
 
+mod names;
 mod scan;
 
 use std::{
@@ -30,7 +31,7 @@ use weft_storage::{
     time_index::{LedgerPosition, RowOrder, Sweep, TimeIndex},
 };
 
-pub(crate) use self::scan::confirmation_time;
+pub(crate) use self::{names::NameIndex, scan::confirmation_time};
 use crate::{node::StartError, supervise};
 
 /// Pause of an index that is up to date. One write then covers several commits.
@@ -58,6 +59,7 @@ pub(crate) struct Coverage {
 #[derive(Clone)]
 pub(crate) struct IndexHandle {
     pub(crate) index: Arc<TimeIndex>,
+    pub(crate) names: Arc<NameIndex>,
     state: watch::Receiver<IndexState>,
     wake: SyncSender<()>,
 }
@@ -72,7 +74,9 @@ impl IndexHandle {
         let (wake, woken) = sync_channel(1);
         let (reported, state) = watch::channel(Ok(Coverage::default()));
         let sweeps = SweepSchedule { open: None, lowest: CommitIndex(1), due: Instant::now() };
-        let mut indexer = Indexer { index: index.clone(), store, status, reported, sweeps };
+        let names = Arc::<NameIndex>::default();
+        let mut indexer =
+            Indexer { index: index.clone(), names: names.clone(), store, status, reported, sweeps };
         let ended = supervise::spawn("index", indexer.store.clone(), move || {
             if let Err(error) = indexer.run(&woken) {
                 tracing::error!(%error, "indexing stopped; queries by time fail until a restart");
@@ -80,7 +84,7 @@ impl IndexHandle {
             }
             Ok(())
         })?;
-        Ok((Self { index, state, wake }, ended))
+        Ok((Self { index, names, state, wake }, ended))
     }
 
     /// Waits until the coverage `is_enough`, or for `patience`. Returns the state at that time.
@@ -104,6 +108,7 @@ impl IndexHandle {
 
 struct Indexer {
     index: Arc<TimeIndex>,
+    names: Arc<NameIndex>,
     store: Arc<dyn Store>,
     status: watch::Receiver<Arc<Status>>,
     reported: watch::Sender<IndexState>,
@@ -121,9 +126,17 @@ struct SweepSchedule {
 impl Indexer {
     fn run(&mut self, woken: &Receiver<()>) -> Result<(), Box<dyn Error>> {
         let mut next = self.index.progress()?.map(|progress| progress.next).unwrap_or_default();
+        let mut lacks_names = true;
         while self.status.has_changed().is_ok() {
             let status = self.status.borrow().clone();
             let last = status.anchor.index;
+            // A snapshot brings Grants without their commits.
+            lacks_names |=
+                status.sync.is_some() || next.commit().max(CommitIndex(1)) < status.lowest;
+            if lacks_names && status.sync.is_none() {
+                read_for_client(&*self.store, |store| self.names.rebuild(store))?;
+                lacks_names = false;
+            }
             next = next.max(LedgerPosition::new(status.lowest, 0));
             // The commits of the store can have a gap during a state sync.
             let has_work = |next: LedgerPosition| status.sync.is_none() && next.commit() <= last;
@@ -131,6 +144,7 @@ impl Indexer {
             if has_work(next) {
                 let scanned = read_for_client(&*self.store, |store| scan::scan(store, next, last))?;
                 if let Some(scanned) = scanned? {
+                    read_for_client(&*self.store, |it| self.names.refresh(it, &scanned.grants))?;
                     if scanned.progress.next > next {
                         self.index.write(&scanned.batch, scanned.progress)?;
                     }

@@ -63,6 +63,13 @@ async fn selects_by_time_and_issuer_with_any_page_size() {
     let last = api.settle(&ann.reading_at(1, "hall/temp", b"666")).await;
     api.until_certified(last.json["commit"].as_u64().unwrap() + 1).await;
     let of_eve = format!("final=1&issuer={}", eve.address_text());
+    let caller = format!("caller={}", ann.address_text());
+    let page = get(&api, "/v1/readings?stream=hall/temp&final=1").await;
+    assert_eq!(
+        json!([page["readings"], page["issuer"], page["issuer_count"]]),
+        json!([[], null, 2])
+    );
+    assert_eq!(page["resolution"]["by"], "ambiguous");
     for (query, expected) in [
         ("final=1", &[5, 10, 20, 20, 21, 30][..]),
         ("order=desc", &[30, 21, 20, 20, 10, 5]),
@@ -78,7 +85,8 @@ async fn selects_by_time_and_issuer_with_any_page_size() {
         (&of_eve, &[0, 25, 99]),
     ] {
         for limit in ["", "&limit=1", "&limit=2"] {
-            assert_eq!(values(&api, &format!("{query}{limit}")).await, expected, "{query}{limit}");
+            let query = format!("{query}{limit}&{caller}");
+            assert_eq!(values(&api, &query).await, expected, "{query}");
         }
     }
     for query in ["since=1h&until=2h", "at=03/04/2026", "last=0", "order=up", "last=1&after=7"] {
@@ -93,7 +101,7 @@ async fn selects_by_time_and_issuer_with_any_page_size() {
     for stream in ["hall/wind", "yard/temp"] {
         api.settle(&eve.reading(stream, "1")).await;
     }
-    let page = get(&api, "/v1/streams?pattern=*/temp&limit=1").await;
+    let page = get(&api, &format!("/v1/streams?pattern=*/temp&limit=1&{caller}")).await;
     let stream = &page["streams"][0];
     let figures =
         ["name", "issuer", "readings", "per_minute", "issuer_count"].map(|it| &stream[it]);

@@ -30,6 +30,9 @@ pub struct FinalReadings {
     pub commit: u64,
     /// Index of the transaction in the commit.
     pub leaf: u32,
+    /// Ledger time of the commit, in ms since the Unix epoch.
+    #[serde(default)]
+    pub committed: u64,
     /// Stream name.
     pub stream: String,
     /// Address of the issuer.

@@ -1,6 +1,6 @@
 //! Short forms for people: published names of devices, and prefixes of ids.
 
-use std::collections::BTreeSet;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use serde::Deserialize;
 
@@ -11,14 +11,22 @@ use crate::host::{ClientError, MarketPage, names::PublishedName};
 const PAGE: u16 = 1_000;
 
 impl NodeClient {
-    /// Returns the published names of the devices that `owner` has now.
+    /// Returns the published names of the devices that `owner` has now, with their present signers.
     pub async fn names_by(&self, owner: &str) -> Result<Vec<PublishedName>, ClientError> {
-        self.names("giver", owner).await
+        let mut names = self.names("giver", owner).await?;
+        let mut seen = BTreeSet::new();
+        names.retain(|one| seen.insert((one.device.address, one.name.clone())));
+        Ok(names)
     }
 
     /// Returns the name that the current owner has published for the device at `address`.
     pub async fn name_of(&self, address: &str) -> Result<Option<PublishedName>, ClientError> {
-        Ok(self.names("receiver", address).await?.into_iter().next())
+        Ok(self.name_grants(address).await?.into_iter().next())
+    }
+
+    /// Returns each statement of the current owner about the device at `address`, the newest first.
+    pub async fn name_grants(&self, address: &str) -> Result<Vec<PublishedName>, ClientError> {
+        self.names("receiver", address).await
     }
 
     /// Returns ids that begin with the hexadecimal digits `prefix`: none, the only one, or at least
@@ -52,13 +60,14 @@ impl NodeClient {
         role: &'static str,
         account: &str,
     ) -> Result<Vec<PublishedName>, ClientError> {
-        let (mut names, mut after) = (Vec::new(), None);
+        let (mut names, mut after) = (Vec::<PublishedName>::new(), None);
         loop {
             let party = (role, account.to_owned());
             let MarketPage { items, next } = self.grants(party, after.as_deref(), PAGE).await?;
             let valid = items.iter().filter(|info| !info.void);
             names.extend(valid.filter_map(|info| PublishedName::of(info.decoded())));
             if next == after.as_deref().unwrap_or("0") {
+                names.sort_by_key(|name| Reverse(name.order()));
                 return Ok(names);
             }
             after = Some(next);

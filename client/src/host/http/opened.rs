@@ -50,6 +50,7 @@ impl TimePage {
             issuer: Some(issuer),
             issuers: Vec::new(),
             issuer_count: 1,
+            resolution: None,
             pruned_before: None,
         }
     }

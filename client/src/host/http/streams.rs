@@ -5,7 +5,7 @@ use weft_core::time::Time;
 
 use super::NodeClient;
 use crate::host::{
-    ClientError, Problem, StreamPage, StreamPattern, TimePage, TimeQuery, codes,
+    ClientError, NameScope, Problem, StreamPage, StreamPattern, TimePage, TimeQuery, codes,
     time_text::{self, TimeZone},
 };
 
@@ -17,7 +17,19 @@ impl NodeClient {
         pattern: Option<&StreamPattern>,
         after: Option<&str>,
     ) -> Result<StreamPage, ClientError> {
+        self.streams_in(&NameScope::default(), pattern, after).await
+    }
+
+    /// As [`Self::streams`], with the names resolved in `scope`. An older node ignores the scope.
+    pub async fn streams_in(
+        &self,
+        scope: &NameScope,
+        pattern: Option<&StreamPattern>,
+        after: Option<&str>,
+    ) -> Result<StreamPage, ClientError> {
         let query = present([
+            ("owner", scope.owner.clone()),
+            ("caller", callers(scope)),
             ("pattern", pattern.map(ToString::to_string)),
             ("after", after.map(str::to_owned)),
         ]);
@@ -27,6 +39,62 @@ impl NodeClient {
     /// Returns a page of the final readings of `stream`, sorted by time.
     pub async fn readings_by_time(
         &self,
+        stream: &str,
+        query: &TimeQuery,
+    ) -> Result<TimePage, ClientError> {
+        self.time_page(&NameScope::default(), stream, query).await
+    }
+
+    /// As [`Self::readings_by_time`], with the name resolved in `scope`. At a node that does not
+    /// resolve names, the page has the readings of the present signer alone.
+    pub async fn readings_in(
+        &self,
+        scope: &NameScope,
+        stream: &str,
+        query: &TimeQuery,
+    ) -> Result<TimePage, ClientError> {
+        let page = self.time_page(scope, stream, query).await?;
+        let is_certain = query.issuer.is_some() || (scope.owner.is_none() && page.issuer_count < 2);
+        if page.resolution.is_some() || is_certain {
+            return Ok(page);
+        }
+        let issuer = self.signer_in(scope, stream, &page).await?;
+        if issuer.is_none() || issuer == page.issuer {
+            return Ok(page);
+        }
+        self.readings_by_time(stream, &TimeQuery { issuer, ..query.clone() }).await
+    }
+
+    /// Applies `scope` in place of an older node, which selects the account that posted first.
+    async fn signer_in(
+        &self,
+        scope: &NameScope,
+        stream: &str,
+        page: &TimePage,
+    ) -> Result<Option<String>, ClientError> {
+        let name = stream.split_once('/').map_or("", |(first, _)| first);
+        for owner in scope.owner.iter().chain(&scope.callers) {
+            let names = match self.names_by(owner).await {
+                // A node from before protocol 4 has no Grants.
+                Err(error) if error.has_code(codes::NOT_FOUND) => Vec::new(),
+                names => names?,
+            };
+            if let Some(found) = names.iter().find(|one| one.name == name) {
+                return Ok(Some(found.signer.text(self.tips().await?.kind)));
+            }
+        }
+        if let Some(owner) = &scope.owner {
+            let detail = format!("{owner} has published no device {name:?}; check the name");
+            let code = codes::PARAMETER.to_owned();
+            return Err(Problem { status: 400, code, detail, retry_after: None }.into());
+        }
+        let has_posted = |caller: &&String| page.issuers.iter().any(|one| one.issuer == **caller);
+        Ok(scope.callers.iter().find(has_posted).cloned())
+    }
+
+    async fn time_page(
+        &self,
+        scope: &NameScope,
         stream: &str,
         query: &TimeQuery,
     ) -> Result<TimePage, ClientError> {
@@ -44,6 +112,8 @@ impl NodeClient {
             ("until", time(query.until)),
             ("last", query.last.map(|last| last.to_string())),
             ("issuer", query.issuer.clone()),
+            ("owner", scope.owner.clone()),
+            ("caller", callers(scope)),
             ("after", query.after.clone()),
             ("limit", query.limit.map(|limit| limit.to_string())),
         ]);
@@ -67,6 +137,10 @@ impl NodeClient {
         );
         Problem { status: 400, code: "no_index".to_owned(), detail, retry_after: None }.into()
     }
+}
+
+fn callers(scope: &NameScope) -> Option<String> {
+    (!scope.callers.is_empty()).then(|| scope.callers.join(","))
 }
 
 /// Omits the parameters without a value.

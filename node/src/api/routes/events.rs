@@ -60,7 +60,11 @@ use crate::api::{
         params::{Cursor, Params, stream_name},
         problem::{ApiResult, Problem},
     },
-    services::{authenticity::authenticate, reader::Reader},
+    services::{
+        authenticity::authenticate,
+        reader::Reader,
+        resolution::{Issuers, NameRequest, NamedDevice},
+    },
     views::tx_status::OutcomeView,
 };
 
@@ -74,10 +78,15 @@ pub(super) fn routes() -> Routes {
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct EventParams {
-    /// Stream name.
+    /// Stream name, or `OWNER/DEVICE/STREAM` with the address of the owner.
     stream: Option<String>,
-    /// Address of the issuer.
+    /// Address of the issuer, or a published name as `DEVICE` or `OWNER/DEVICE`. A name follows
+    /// changes of its signer; `attached` has the present signer alone. Default: all issuers.
     issuer: Option<String>,
+    /// Address of the owner who has published the device of `stream` or `issuer`.
+    owner: Option<String>,
+    /// Up to four addresses, separated by commas, whose devices take precedence for `issuer`.
+    caller: Option<String>,
     /// Address that the agreements of `agreements` events name as a party, an arbiter, a device, or
     /// the account of a source.
     account: Option<String>,
@@ -184,7 +193,7 @@ async fn events(
     headers: HeaderMap,
 ) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
     let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
-    let filter = Filter::new(&api, reader, &query, kinds)?;
+    let filter = Filter::new(&api, reader, &query, kinds).await?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());
     let floor = query.after.as_deref().and_then(takeover::parse);
     let after = last.or(query.after.as_deref().filter(|_| floor.is_none()));
@@ -246,26 +255,34 @@ struct Filter {
     reader: Reader,
     stream: Option<StreamId>,
     issuer: Option<Address>,
+    device: Option<NamedDevice>,
     account: Option<Address>,
 }
 
 impl Filter {
     /// Refuses a request for content that the reader may not read.
-    fn new(api: &Api, reader: Reader, query: &EventParams, kinds: Kinds) -> ApiResult<Self> {
+    async fn new(api: &Api, reader: Reader, query: &EventParams, kinds: Kinds) -> ApiResult<Self> {
         match kinds.commits {
             Some(CommitKind::Devices | CommitKind::Agreements) => reader.require_all(),
             Some(CommitKind::Committed | CommitKind::Readings) | None => reader.require_no_grant(),
         }?;
-        let stream = query.stream.as_deref().map(stream_name).transpose()?;
-        stream.iter().try_for_each(|name| reader.require_stream(name.as_str()))?;
-        let address = |text: &Option<String>| text.as_ref().map(|it| api.address(it)).transpose();
-        let (issuer, account) = (address(&query.issuer)?, address(&query.account)?);
-        Ok(Self { reader, stream: stream.map(|name| name.id()), issuer, account })
+        let kind = api.genesis.kind;
+        let mut request = NameRequest::parse([&query.issuer, &query.owner, &query.caller], kind)?;
+        if request.issuers == Issuers::All {
+            return Err(Problem::parameter("events have all issuers by default; omit issuer=all"));
+        }
+        let name =
+            query.stream.as_deref().map(|name| request.take_owner(name, kind)).transpose()?;
+        let stream = name.map(stream_name).transpose()?.map(|name| name.id());
+        name.iter().try_for_each(|name| reader.require_stream(name))?;
+        let account = query.account.as_ref().map(|text| api.address(text)).transpose()?;
+        let device = api.named_device(name, &request).await?;
+        Ok(Self { reader, stream, issuer: request.issuer(), device, account })
     }
 
     /// Returns `None` if a leaf is filtered out, and its body if the filter had to read the body.
-    fn pass(&self, store: &dyn Store, leaf: &Leaf) -> Option<Option<SealedBody>> {
-        if self.stream.is_none() && self.issuer.is_none() && self.reader.reads_all() {
+    fn pass(&self, store: &dyn Store, leaf: &Leaf, committed: Time) -> Option<Option<SealedBody>> {
+        if self.takes_all_payloads() && self.issuer.is_none() {
             return Some(None);
         }
         let sealed = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?;
@@ -274,19 +291,25 @@ impl Filter {
                 .or_else(|| authenticate(store, &leaf.body, &sealed.body))
                 .is_some()
         };
-        (self.matches(&sealed.body) && is_authentic()).then_some(Some(sealed))
+        (self.matches(&sealed.body, Some(committed)) && is_authentic()).then_some(Some(sealed))
     }
 
     /// Whether the subscriber has requested a body and may read it.
-    fn matches(&self, body: &Body) -> bool {
+    fn matches(&self, body: &Body, committed: Option<Time>) -> bool {
         let is_selected = match body.payload.reading() {
             Some(data) => {
+                let name = data.stream.as_str();
                 self.stream.is_none_or(|stream| stream == data.stream.id())
-                    && self.reader.reads(data.stream.as_str())
+                    && self.reader.reads(name)
+                    && self.device.as_ref().is_none_or(|it| it.admits(name, body.issuer, committed))
             }
-            None => self.stream.is_none() && self.reader.reads_all(),
+            None => self.takes_all_payloads(),
         };
         is_selected && self.issuer.is_none_or(|issuer| issuer == body.issuer)
+    }
+
+    fn takes_all_payloads(&self) -> bool {
+        self.stream.is_none() && self.device.is_none() && self.reader.reads_all()
     }
 }
 

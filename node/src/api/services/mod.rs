@@ -10,4 +10,5 @@ pub(crate) mod pruned;
 pub(crate) mod purchases;
 pub(crate) mod quota;
 pub(crate) mod reader;
+pub(crate) mod resolution;
 pub(crate) mod seller_probe;

@@ -1,8 +1,14 @@
 //! Scan of commits: converts applied data transactions to rows of the time index.
 
 use weft_core::{
-    codec::Decode as _, commit::CommitRecord, machine::Archive, outcome::Outcome, time::Time,
-    tx::SealedBody, units::CommitIndex,
+    codec::Decode as _,
+    commit::CommitRecord,
+    digest::BodyId,
+    machine::Archive,
+    outcome::Outcome,
+    time::Time,
+    tx::{Payload, SealedBody},
+    units::CommitIndex,
 };
 use weft_formats::{CommitClock, RowKey, Rules};
 use weft_storage::{
@@ -21,6 +27,8 @@ pub(super) struct MissingCommit(CommitIndex);
 /// Result of a scan.
 pub(super) struct Scanned {
     pub(super) batch: IndexBatch,
+    /// Grants that the scanned transactions created, changed or revoked.
+    pub(super) grants: Vec<BodyId>,
     pub(super) progress: Progress,
     /// Whether the next transaction needs a confirmation time that does not exist yet.
     pub(super) is_deferred: bool,
@@ -53,6 +61,7 @@ fn scan_stored(
     last: CommitIndex,
 ) -> Result<Scanned, MissingCommit> {
     let (archive, mut batch, mut work) = (Archive::new(store), IndexBatch::default(), 0);
+    let mut grants = Vec::new();
     loop {
         let commit = next.commit();
         let record = archive.record(commit).ok_or(MissingCommit(commit))?;
@@ -64,14 +73,29 @@ fn scan_stored(
         for (number, leaf) in unread.filter(|(_, leaf)| leaf.outcome == Outcome::Applied) {
             let position = LedgerPosition::new(commit, number);
             if work >= WORK_MAX {
-                return Ok(Scanned { batch, progress: progress(position), is_deferred: false });
+                return Ok(Scanned {
+                    batch,
+                    grants,
+                    progress: progress(position),
+                    is_deferred: false,
+                });
             }
             work += 1;
             let bytes = store.sealed_body(&leaf.body).ok_or(MissingCommit(commit))?;
             let body = SealedBody::from_shared(&bytes).map_err(|_| MissingCommit(commit))?.body;
+            match &body.payload {
+                Payload::GrantIssuance(_) => grants.push(leaf.body),
+                Payload::GrantUpdate(update) => grants.extend(update.grants()),
+                _ => {}
+            }
             let Some(data) = body.payload.reading() else { continue };
             let Some(keys) = Rules::V2.final_keys(data, body.time, clock) else {
-                return Ok(Scanned { batch, progress: progress(position), is_deferred: true });
+                return Ok(Scanned {
+                    batch,
+                    grants,
+                    progress: progress(position),
+                    is_deferred: true,
+                });
             };
             work += keys.len();
             let row = |RowKey { time, item, part }| Row {
@@ -83,7 +107,7 @@ fn scan_stored(
         next = LedgerPosition::new(CommitIndex(commit.0 + 1), 0);
         work += 1;
         if commit >= last || work >= WORK_MAX {
-            return Ok(Scanned { batch, progress: progress(next), is_deferred: false });
+            return Ok(Scanned { batch, grants, progress: progress(next), is_deferred: false });
         }
     }
 }

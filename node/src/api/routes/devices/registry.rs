@@ -42,8 +42,11 @@ impl LedgerState<'_> {
     fn device_view(&self, device: &Device) -> DeviceView {
         let view = DeviceView::new(device, self.kind, self.time, self.commit.0);
         let grants = self.archive.grants_to(&device.id, None, NAME_GRANTS_MAX);
-        let mut names = grants.iter().filter_map(|id| PublishedName::of(&self.grant(id).ok()?));
-        match names.find(|name| name.device == device.reference()) {
+        let names = grants.iter().filter_map(|id| PublishedName::of(&self.grant(id).ok()?));
+        match names
+            .filter(|name| name.device == device.reference())
+            .max_by_key(PublishedName::order)
+        {
             Some(PublishedName { name, signer, .. }) => view.named(name, signer.text(self.kind)),
             None => view,
         }

@@ -74,7 +74,7 @@ impl CommitEvents<'_> {
         let (archive, index) = (Archive::new(self.store), self.index);
         let (record, leaves) = (archive.record(index)?, archive.leaves(index)?);
         let events = self.unsent(&leaves).filter_map(|(leaf, number)| {
-            let sealed = self.filter.pass(self.store, leaf)?;
+            let sealed = self.filter.pass(self.store, leaf, record.time)?;
             let place = (index, number, record.time);
             encode(number, &CommittedEvent::of(leaf, place, sealed, self.network))
         });
@@ -105,13 +105,13 @@ impl CommitEvents<'_> {
         let leaves = Archive::new(store).leaves(index)?;
         let applied = self.unsent(&leaves).filter(|(leaf, _)| leaf.outcome == Outcome::Applied);
         let posted = applied.filter_map(|(leaf, number)| {
-            filter.pass(store, leaf)?;
+            filter.pass(store, leaf, self.now)?;
             DeviceEvent::stored(store, Place { index, number }, &leaf.tx, network)
         });
         let effects = DeviceEvent::of_steps(store, index, leaves.len().try_into().ok()?, network);
         let effects = effects.into_iter().filter(|event| {
             event.leaf >= self.first
-                && filter.stream.is_none()
+                && filter.takes_all_payloads()
                 && filter.issuer.is_none_or(|issuer| issuer.text(network) == event.issuer)
         });
         Some(posted.chain(effects).filter_map(|event| encode(event.leaf, &event)).collect())

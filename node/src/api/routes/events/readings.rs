@@ -49,7 +49,7 @@ impl ReadingsEvent {
             return None;
         }
         let body = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?.body;
-        let data = body.payload.reading().filter(|_| filter.matches(&body))?;
+        let data = body.payload.reading().filter(|_| filter.matches(&body, Some(record.time)))?;
         // Only the newest commits lack a confirmation time, which will be about the present time.
         let confirmed = || Some(confirmation_time(store, record).unwrap_or(events.now));
         let clock = CommitClock { committed: record.time, confirmed: &confirmed };

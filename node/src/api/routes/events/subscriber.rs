@@ -1,6 +1,6 @@
 //! Event subscriber: replays the store, then follows the live feed.
 
-use std::{collections::VecDeque, pin::pin, sync::Arc};
+use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
 
 use axum::response::sse::Event;
 use futures_util::future;
@@ -39,6 +39,9 @@ const REPLAY_PAGE: usize = 64;
 
 /// Commits without events that one read skips.
 const COMMITS_PER_READ: usize = 64;
+
+/// Longest wait for the name index. The stream then ends, and the client resumes it.
+const NAMES_PATIENCE: Duration = Duration::from_secs(10);
 
 pub(super) enum Phase {
     /// Reading the store until its end.
@@ -122,7 +125,7 @@ impl Subscriber {
                 let sealed = if first && !is_known { stored_body(store, &entry) } else { None };
                 if let Some(sealed) = sealed
                     && sealed.body.payload.reading().is_some()
-                    && filter.matches(&sealed.body)
+                    && filter.matches(&sealed.body, None)
                 {
                     let Ok(body) = lists.check(store, &status, &entry, &sealed.body) else {
                         return (readings, last, Err(Undecided));
@@ -207,8 +210,8 @@ impl Subscriber {
         if attachment.position < self.next {
             return;
         }
-        let is_selected =
-            attachment.first_of_body && self.filter.matches(&attachment.tx.transaction().body);
+        let is_selected = attachment.first_of_body
+            && self.filter.matches(&attachment.tx.transaction().body, None);
         if is_selected
             && !(attachment.is_authentic && attachment.is_admitted)
             && attachment.tx.transaction().body.payload.reading().is_some()
@@ -249,6 +252,11 @@ impl Subscriber {
         let (next, skips_pruned) = (from.commit.0.saturating_add(1), !self.kinds.is_gapless());
         // Archive nodes have the pruned commits.
         let start = if skips_pruned { next.max(self.api.status.borrow().lowest.0) } else { next };
+        if filter.device.is_some() {
+            // These commits can name a new signer.
+            let coverage = self.api.index.wait_for(|it| it.examined >= last, NAMES_PATIENCE).await;
+            coverage.ok().filter(|it| it.examined >= last)?;
+        }
         let now = self.api.wall.now();
         let read = self.api.read(move |store| {
             let mut found = (CommitIndex(start), Vec::new());

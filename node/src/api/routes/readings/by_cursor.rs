@@ -1,9 +1,12 @@
 //! Query by cursor: the bodies of a stream in the order of their arrival at this node.
 
 use tokio::time::sleep;
-use weft_core::{digest::StreamId, tx::SealedBody};
+use weft_core::{
+    address::Address,
+    tx::{SealedBody, StreamName},
+};
 
-use super::{PAGE_BYTES, PageItem, ReadingPage, selection::Issuers};
+use super::{PAGE_BYTES, PageItem, ReadingPage};
 use crate::api::{
     context::Api,
     http::{
@@ -13,6 +16,7 @@ use crate::api::{
     services::{
         authenticity::{OUTCOME_POLL, Undecided, stored_body},
         pruned::pruned_before,
+        resolution::{NameRequest, NamedDevice},
     },
     views::Reading,
 };
@@ -20,12 +24,14 @@ use crate::api::{
 impl Api {
     pub(super) async fn readings_by_cursor(
         &self,
-        stream: StreamId,
-        issuers: Issuers,
+        stream: &StreamName,
+        request: &NameRequest,
         paging: &Paging,
     ) -> ApiResult<ReadingPage> {
+        let device = self.named_device(Some(stream.as_str()), request).await?;
         loop {
-            if let Ok(page) = self.page_by_cursor(stream, issuers, paging.read()?).await? {
+            let selected = (request.issuer(), device.clone());
+            if let Ok(page) = self.page_by_cursor(stream.clone(), selected, paging.read()?).await? {
                 return Ok(page);
             }
             sleep(OUTCOME_POLL).await;
@@ -35,15 +41,16 @@ impl Api {
     /// Ends before an undecided body. Fails at a first one: an unchanged cursor means the end.
     async fn page_by_cursor(
         &self,
-        stream: StreamId,
-        issuers: Issuers,
+        name: StreamName,
+        (issuer, device): (Option<Address>, Option<NamedDevice>),
         (after, limit): (Cursor, usize),
     ) -> ApiResult<Result<ReadingPage, Undecided>> {
         let (lists, kind) = (self.lists.clone(), self.genesis.kind);
         let status = self.status.borrow().clone();
-        let is_selected = move |sealed: &SealedBody| match issuers {
-            Issuers::One(issuer) => issuer == sealed.body.issuer,
-            _ => true,
+        let stream = name.id();
+        let is_selected = move |SealedBody { body, .. }: &SealedBody| {
+            issuer.is_none_or(|issuer| issuer == body.issuer)
+                && device.as_ref().is_none_or(|it| it.admits(name.as_str(), body.issuer, None))
         };
         let page = self.read(move |store| {
             let (mut readings, mut next, mut bytes) = (Vec::new(), after, 0);
@@ -51,7 +58,7 @@ impl Api {
                 if bytes > PAGE_BYTES {
                     break;
                 }
-                let sealed = stored_body(store, &entry).filter(is_selected);
+                let sealed = stored_body(store, &entry).filter(&is_selected);
                 let checked =
                     sealed.as_ref().map(|it| lists.check(store, &status, &entry, &it.body));
                 let body = match checked.unwrap_or(Ok(None)) {

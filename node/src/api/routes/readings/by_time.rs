@@ -2,20 +2,15 @@
 
 use serde::Serialize;
 use weft_core::tx::StreamName;
-use weft_storage::time_index::{RowOrder, Series};
+use weft_storage::time_index::RowOrder;
 
 use super::{
     PageItem, ReadingPage,
     indexed::{FinalReading, IndexedStore, IssuerList},
-    selection::{Issuers, Selection, format_cursor},
+    selection::{Selection, format_cursor},
+    sensor::Resolution,
 };
-use crate::api::{
-    context::Api,
-    http::problem::{ApiResult, Problem},
-};
-
-/// Maximum number of issuers that one query merges. Each issuer costs a search of the index.
-const MERGED_MAX: usize = 1_024;
+use crate::api::{context::Api, http::problem::ApiResult, services::resolution::NameRequest};
 
 /// Fields of the answer to a query by time.
 #[derive(Serialize)]
@@ -23,8 +18,11 @@ const MERGED_MAX: usize = 1_024;
 pub(super) struct TimePageFields {
     /// Whether further readings can follow `next`.
     more: bool,
-    /// Selected issuer; null for all issuers and for an unknown stream.
+    /// Selected issuer; null for all issuers, an ambiguous name and an unknown stream. After a
+    /// change of the signer, the readings also have the other issuers of `resolution`.
     issuer: Option<String>,
+    /// The sensor that the name means.
+    resolution: Resolution,
     #[serde(flatten)]
     issuers: IssuerList,
 }
@@ -33,23 +31,24 @@ impl Api {
     pub(super) async fn readings_by_time(
         &self,
         stream: StreamName,
-        issuers: Issuers,
+        request: NameRequest,
         selection: Selection,
     ) -> ApiResult<ReadingPage> {
         if selection.after.is_none() && selection.range.end == RowOrder::END {
             self.await_submissions(Some(stream.id())).await?;
         }
-        self.read_indexed(move |store| page(store, stream.as_str(), issuers, selection)).await
+        self.read_indexed(move |store| page(store, stream.as_str(), &request, selection)).await
     }
 }
 
 fn page(
     store: &mut IndexedStore<'_>,
     stream: &str,
-    issuers: Issuers,
+    request: &NameRequest,
     mut selection: Selection,
 ) -> ApiResult<ReadingPage> {
-    let series = select_series(store, stream, issuers)?;
+    let mut sensor = store.sensor(stream, request)?;
+    let series = sensor.series.clone();
     // An ascending query continues at its cursor, even if new readings move the start of `last`.
     if let Some(last) = selection.last.filter(|_| selection.descending || selection.after.is_none())
     {
@@ -71,39 +70,20 @@ fn page(
             rows = store.rows(&series, &selection.remainder(next), descending);
         }
     };
-    let issuer = match issuers {
-        Issuers::Default => series.first().map(|series| series.issuer),
-        Issuers::One(issuer) => Some(issuer),
-        Issuers::All => None,
-    };
-    let issuer = issuer.map(|issuer| issuer.text(store.kind));
+    let issuer = sensor.issuer().map(|issuer| issuer.text(store.kind));
     // A grant token does not open the figures of other issuers and earlier owners.
-    let issuers = match selection.owned_since {
-        Some(_) => IssuerList::default(),
-        None => store.issuers(stream)?,
+    let issuers = if selection.owned_since.is_some() {
+        sensor.other_issuers = 0;
+        IssuerList::default()
+    } else {
+        store.issuers(stream)?
     };
+    let resolution = sensor.resolution(store);
     Ok(ReadingPage {
         readings,
         next: format_cursor(next),
         pruned_before: store.pruned_before(),
         ignored: Vec::new(),
-        by_time: Some(TimePageFields { more, issuer, issuers }),
+        by_time: Some(TimePageFields { more, issuer, resolution, issuers }),
     })
-}
-
-pub(super) fn select_series(
-    store: &IndexedStore<'_>,
-    stream: &str,
-    issuers: Issuers,
-) -> ApiResult<Vec<Series>> {
-    let series = match issuers {
-        Issuers::Default => store.index.issuers(stream, 1)?,
-        Issuers::One(issuer) => store.index.series(stream, &issuer)?.into_iter().collect(),
-        Issuers::All => store.index.issuers(stream, MERGED_MAX + 1)?,
-    };
-    if series.len() > MERGED_MAX {
-        let detail = format!("more than {MERGED_MAX} accounts post to {stream}; select one issuer");
-        return Err(Problem::parameter(detail));
-    }
-    Ok(series)
 }

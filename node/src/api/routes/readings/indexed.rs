@@ -3,7 +3,7 @@
 use std::{
     collections::{HashMap, hash_map::Entry},
     fmt::Display,
-    ops::Range,
+    sync::Arc,
     time::Duration,
 };
 
@@ -38,9 +38,9 @@ use crate::{
             params::Cursor,
             problem::{ApiResult, Problem},
         },
-        services::{authenticity::stored_body, pruned::pruned_before},
+        services::{authenticity::stored_body, pruned::pruned_before, resolution::Resolver},
     },
-    pipeline::indexer::confirmation_time,
+    pipeline::indexer::{NameIndex, confirmation_time},
 };
 
 /// Longest wait of a query for the index, and for the finality of a submission.
@@ -182,9 +182,10 @@ impl Api {
         read: impl FnOnce(&mut IndexedStore<'_>) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {
         let (index, kind) = (self.index.index.clone(), self.genesis.kind);
+        let names = self.index.names.clone();
         let answer = self.read(move |store| {
             let (index, loaded, version_1_end) = (&*index, HashMap::new(), index.version_1_end()?);
-            read(&mut IndexedStore { store, index, kind, version_1_end, loaded, bytes: 0 })
+            read(&mut IndexedStore { store, index, names, kind, version_1_end, loaded, bytes: 0 })
         });
         answer.await?
     }
@@ -192,8 +193,9 @@ impl Api {
 
 /// Store and index for one page.
 pub(super) struct IndexedStore<'a> {
-    store: &'a dyn Store,
+    pub(super) store: &'a dyn Store,
     pub(super) index: &'a TimeIndex,
+    names: Arc<NameIndex>,
     pub(super) kind: NetworkKind,
     version_1_end: LedgerPosition,
     /// Transactions of this page: the rows of a batch share one.
@@ -203,17 +205,9 @@ pub(super) struct IndexedStore<'a> {
 }
 
 impl IndexedStore<'_> {
-    /// Rows of commits that the store has.
-    pub(super) fn rows(
-        &self,
-        series: &[Series],
-        range: &Range<RowOrder>,
-        descending: bool,
-    ) -> impl Iterator<Item = Result<Row, IndexError>> + use<> {
-        let lowest = Archive::new(self.store).lowest();
-        let is_pruned = move |row: &Row| row.order.position.commit() < lowest;
-        let rows = self.index.rows(series, range, descending);
-        rows.filter(move |row| !row.as_ref().is_ok_and(is_pruned))
+    pub(super) fn resolver(&self) -> Resolver<'_> {
+        let archive = Archive::new(self.store);
+        Resolver { archive, index: self.index, names: &self.names, kind: self.kind }
     }
 
     /// Loads the reading of a row. `None` if the store pruned the reading meanwhile.
@@ -244,6 +238,17 @@ impl IndexedStore<'_> {
             issuers: self.index.issuers(stream, ISSUERS_LISTED)?.into_iter().map(summary).collect(),
             issuer_count: self.index.issuer_count(stream)?,
         })
+    }
+
+    /// The error for an ambiguous name, in an answer that has no place for a list.
+    pub(super) fn ambiguity(&self, stream: &str) -> ApiResult<Problem> {
+        let IssuerList { issuers, issuer_count } = self.issuers(stream)?;
+        let candidates = Vec::from_iter(issuers.into_iter().map(|one| one.issuer)).join(", ");
+        let detail = format!(
+            "{stream} is ambiguous: {issuer_count} accounts post to it, and no owner has published \
+             the name; set issuer to all, or to one of {candidates}"
+        );
+        Ok(Problem::new(StatusCode::CONFLICT, codes::AMBIGUOUS, detail))
     }
 
     fn load(&mut self, row: &Row) -> Option<FinalReading> {

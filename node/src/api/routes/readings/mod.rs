@@ -5,6 +5,7 @@ mod by_time;
 mod download;
 mod indexed;
 mod selection;
+mod sensor;
 mod streams;
 
 use axum::{
@@ -74,7 +75,7 @@ enum PageItem {
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct StreamParam {
-    /// Stream name.
+    /// Stream name, or `OWNER/DEVICE/STREAM` with the address of the owner.
     stream: String,
 }
 
@@ -84,8 +85,13 @@ struct StreamParam {
 /// time: final readings, decoded, sorted by time and then by ledger position. The list ends where
 /// `more` is false. A node that builds its index answers 503 with the code `indexing`.
 ///
-/// Otherwise the request is a query by cursor: each body once, in the order of arrival at this
-/// node, final or not. The list ends where `next` no longer changes.
+/// The stream name means one sensor, in this order: the owner or issuer of the request; a device
+/// or the readings of `caller`; the oldest published name; the only issuer. Otherwise the name is
+/// ambiguous: the page has no readings, and `issuers` lists the candidates.
+///
+/// Each other request is a query by cursor: each body once, in the order of arrival at this
+/// node, final or not. The list ends where `next` no longer changes. An owner or a device selects
+/// the present signer.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/readings", tag = "query", params(StreamParam, Paging, ReadingParams),
     responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
@@ -138,14 +144,15 @@ impl Api {
         paging: &Paging,
         query: &ReadingParams,
     ) -> ApiResult<Json<ReadingPage>> {
+        let (stream, request) = query.name(stream, self)?;
         let grant = reader.require_query(stream)?;
-        let (stream, issuers) = (stream_name(stream)?, query.issuers(self)?);
+        let stream = stream_name(stream)?;
         let page = match (Selection::parse(query, paging, self.wall.now())?, grant) {
             (Some(selection), _) => {
-                let (issuers, selection) = selection.restrict(issuers, grant)?;
-                self.readings_by_time(stream, issuers, selection).await?
+                let (request, selection) = selection.restrict(request, grant)?;
+                self.readings_by_time(stream, request, selection).await?
             }
-            (None, None) => self.readings_by_cursor(stream.id(), issuers, paging).await?,
+            (None, None) => self.readings_by_cursor(&stream, &request, paging).await?,
             (None, Some(grant)) => return Err(grant.refusal()),
         };
         Ok(Json(ReadingPage { ignored: query.ignored(), ..page }))

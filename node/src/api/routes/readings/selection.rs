@@ -4,10 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use serde::Deserialize;
 use weft_client::host::time_text::{self, TimeZone};
-use weft_core::{
-    address::Address,
-    time::{Span, Time},
-};
+use weft_core::time::{Span, Time};
 use weft_storage::time_index::{LedgerPosition, RowOrder};
 
 use crate::api::{
@@ -16,7 +13,10 @@ use crate::api::{
         params::{LIMIT_DEFAULT, LIMIT_MAX, Paging, positive},
         problem::{ApiResult, Problem},
     },
-    services::grant_token::GrantAccess,
+    services::{
+        grant_token::GrantAccess,
+        resolution::{Issuers, NameRequest},
+    },
 };
 
 /// Maximum of `last`. The node scans this many rows of the index to find the start.
@@ -31,9 +31,13 @@ const READ_ELSEWHERE: [&str; 4] = ["stream", "after", "limit", "access_token"];
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct ReadingParams {
-    /// Address of the issuer, or `all`. Default in a query by time: the account that posted to the
-    /// stream first. Default in a query by cursor: all.
+    /// Address of the issuer, a published name as `DEVICE` or `OWNER/DEVICE`, or `all`. Default in
+    /// a query by time: the sensor that the stream name means. Default in a query by cursor: all.
     issuer: Option<String>,
+    /// Address of the owner who has published the first level of the stream name.
+    owner: Option<String>,
+    /// Up to four addresses, separated by commas, whose devices and readings take precedence.
+    caller: Option<String>,
     /// Selects the newest reading at or before this time. A time is a date, RFC 3339 (UTC without
     /// an offset), a Unix time in s or ms, `now`, or a span before now such as `2h`.
     at: Option<String>,
@@ -68,24 +72,15 @@ enum Order {
     Desc,
 }
 
-/// Selected issuers of a stream.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Issuers {
-    Default,
-    One(Address),
-    All,
-}
-
 impl ReadingParams {
-    pub(super) fn issuers(&self, api: &Api) -> ApiResult<Issuers> {
-        match self.issuer.as_deref() {
-            None => Ok(Issuers::Default),
-            Some("all") if self.every.is_some() => {
-                Err(Problem::parameter("every needs one issuer; set issuer to an address"))
-            }
-            Some("all") => Ok(Issuers::All),
-            Some(text) => api.address(text).map(Issuers::One),
+    /// Returns `name` without its owner, and the selection of the sensor.
+    pub(super) fn name<'a>(&self, name: &'a str, api: &Api) -> ApiResult<(&'a str, NameRequest)> {
+        let kind = api.genesis.kind;
+        let mut request = NameRequest::parse([&self.issuer, &self.owner, &self.caller], kind)?;
+        if request.issuers == Issuers::All && self.every.is_some() {
+            return Err(Problem::parameter("every needs one issuer; set issuer to an address"));
         }
+        Ok((request.take_owner(name, kind)?, request))
     }
 
     pub(super) fn ignored(&self) -> Vec<String> {
@@ -151,16 +146,20 @@ impl Selection {
     /// committed after the change of the owner.
     pub(super) fn restrict(
         self,
-        issuers: Issuers,
+        request: NameRequest,
         grant: Option<&GrantAccess>,
-    ) -> ApiResult<(Issuers, Self)> {
-        let Some(grant) = grant else { return Ok((issuers, self)) };
-        if ![Issuers::Default, Issuers::One(grant.device)].contains(&issuers) {
+    ) -> ApiResult<(NameRequest, Self)> {
+        let Some(grant) = grant else { return Ok((request, self)) };
+        let is_allowed = [Issuers::Default, Issuers::One(grant.device)].contains(&request.issuers);
+        if !is_allowed || request.names_device() {
             return Err(grant.refusal());
         }
         let Range { start, end } = self.range;
         let range = start.max(RowOrder::at(grant.since)).min(end)..end;
-        Ok((Issuers::One(grant.device), Self { range, owned_since: Some(grant.since), ..self }))
+        Ok((
+            NameRequest::of_issuer(grant.device),
+            Self { range, owned_since: Some(grant.since), ..self },
+        ))
     }
 
     /// The part of the range that follows `row` in the selected order.

@@ -3,20 +3,23 @@
 use axum::{Extension, Json, extract::State};
 use serde::{Deserialize, Serialize};
 use weft_client::host::StreamPattern;
-use weft_core::address::Address;
 use weft_storage::time_index::{Row, RowOrder};
 
-use super::indexed::{FinalReading, IndexedStore, IssuerList};
-#[cfg(test)]
-use crate::api::http::problem::Problem;
+use super::{
+    indexed::{FinalReading, IndexedStore, IssuerList},
+    sensor::Resolution,
+};
 use crate::api::{
     context::SharedApi,
     http::{
         params::{LIMIT_MAX, Paging, Params, stream_name},
-        problem::ApiResult,
+        problem::{ApiResult, Problem},
     },
     routes::table::{Routes, routes},
-    services::reader::Reader,
+    services::{
+        reader::Reader,
+        resolution::{Issuers, NameRequest},
+    },
 };
 
 /// Number of newest readings from which the rate is calculated.
@@ -29,11 +32,16 @@ pub(super) fn routes() -> Routes {
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct StreamsParams {
-    /// Stream name in which `*` stands for any characters, such as `hall/*`. Default: all streams.
-    #[cfg_attr(test, param(value_type = Option<String>))]
-    pattern: Option<StreamPattern>,
-    /// Address of an account: lists only its streams, with its figures.
+    /// Stream name in which `*` stands for any characters, such as `hall/*`; also after `OWNER/`.
+    /// Default: all streams.
+    pattern: Option<String>,
+    /// Address of an account, or a published name as `DEVICE` or `OWNER/DEVICE`: lists only its
+    /// streams, with its figures.
     issuer: Option<String>,
+    /// Address of an owner: lists only the streams of the devices that the owner has named.
+    owner: Option<String>,
+    /// Up to four addresses, separated by commas, whose devices and readings take precedence.
+    caller: Option<String>,
 }
 
 /// Page of streams.
@@ -51,19 +59,21 @@ struct StreamPage {
     pruned_before: Option<u64>,
 }
 
-/// Stream with the figures of one issuer.
+/// Stream with the figures of the sensor that its name means.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct StreamSummary {
     /// Stream name.
     name: String,
-    /// The requested issuer, or else the account that posted to the stream first.
+    /// Selected issuer; empty for an ambiguous name.
     issuer: String,
+    /// The sensor that the name means.
+    resolution: Resolution,
     /// Number of stored readings.
     readings: u64,
     /// Rate of the newest 64 readings; null without two readings of different times.
     per_minute: Option<f64>,
-    /// Newest reading; null if the node has just pruned that reading.
+    /// Newest reading; null if only other issuers have readings, or the node has just pruned it.
     last: Option<FinalReading>,
     #[serde(flatten)]
     issuers: IssuerList,
@@ -77,11 +87,17 @@ struct StreamSummary {
 async fn streams(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
-    Params(StreamsParams { pattern, issuer }): Params<StreamsParams>,
+    Params(StreamsParams { pattern, issuer, owner, caller }): Params<StreamsParams>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<StreamPage>> {
     reader.require_no_grant()?;
-    let issuer = issuer.map(|text| api.address(&text)).transpose()?;
+    let mut request = NameRequest::parse([&issuer, &owner, &caller], api.genesis.kind)?;
+    if request.issuers == Issuers::All {
+        return Err(Problem::parameter("a list has the figures of one sensor; omit issuer=all"));
+    }
+    let pattern = pattern.as_deref().map(|text| request.take_owner(text, api.genesis.kind));
+    let pattern = pattern.transpose()?.map(str::parse::<StreamPattern>).transpose();
+    let pattern = pattern.map_err(|error| Problem::parameter(format!("pattern: {error}")))?;
     let (after, limit) = paging.read_text()?;
     let after = after.filter(|name| !name.is_empty()).map(stream_name).transpose()?;
     if after.is_none() {
@@ -102,7 +118,7 @@ async fn streams(
             if more {
                 break;
             }
-            streams.extend(summarize(store, &name, issuer)?);
+            streams.extend(summarize(store, &name, &request)?);
             next = name;
         }
         Ok(StreamPage { streams, next, more, pruned_before: store.pruned_before() })
@@ -110,27 +126,28 @@ async fn streams(
     Ok(Json(page.await?))
 }
 
-/// `None` if `issuer` has no readings there, or if the node pruned the stream meanwhile.
+/// `None` if the requested owner or issuer has no readings there, or if the node has pruned all.
 fn summarize(
     store: &mut IndexedStore<'_>,
     name: &str,
-    issuer: Option<Address>,
+    request: &NameRequest,
 ) -> ApiResult<Option<StreamSummary>> {
-    let series = match issuer {
-        Some(issuer) => store.index.series(name, &issuer)?,
-        None => store.index.issuers(name, 1)?.pop(),
-    };
-    let Some(series) = series else { return Ok(None) };
-    let rows = store.rows(&[series], &(RowOrder::default()..RowOrder::END), true);
+    let Some(sensor) = store.find_sensor(name, request)? else { return Ok(None) };
+    let rows = store.rows(&sensor.series, &(RowOrder::default()..RowOrder::END), true);
     let rows: Vec<Row> = rows.take(RATE_SAMPLE).collect::<Result<_, _>>()?;
-    let (Some(newest), Some(oldest)) = (rows.first(), rows.last()) else { return Ok(None) };
-    let span_ms = newest.order.time.since(oldest.order.time).as_millis();
+    let is_requested = request.names_device() || request.issuer().is_some();
+    if rows.is_empty() && (is_requested || sensor.other_issuers == 0) {
+        return Ok(None);
+    }
+    let ends = rows.first().zip(rows.last());
+    let span_ms = ends.map_or(0, |(new, old)| new.order.time.since(old.order.time).as_millis());
     Ok(Some(StreamSummary {
         name: name.to_owned(),
-        issuer: series.issuer.text(store.kind),
-        readings: series.rows,
+        issuer: sensor.issuer().map(|issuer| issuer.text(store.kind)).unwrap_or_default(),
+        resolution: sensor.resolution(store),
+        readings: sensor.series.iter().map(|one| one.series.rows).sum(),
         per_minute: (span_ms > 0).then(|| (rows.len() - 1) as f64 * 60_000.0 / span_ms as f64),
-        last: store.reading(newest)?,
+        last: rows.first().map(|newest| store.reading(newest)).transpose()?.flatten(),
         issuers: store.issuers(name)?,
     }))
 }

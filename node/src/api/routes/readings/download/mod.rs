@@ -28,7 +28,7 @@ use weft_storage::time_index::RowOrder;
 
 use self::{
     encoder::{CsvEncoder, Layout},
-    scan::Scan,
+    scan::{Omissions, Scan},
 };
 use super::selection::{ReadingParams, Selection};
 use crate::api::{
@@ -51,7 +51,8 @@ pub(super) fn routes() -> Routes {
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct DownloadParams {
-    /// Stream name, or a pattern with `*`, or with the levels `+` and `#` (`%23`) of MQTT.
+    /// Stream name, or a pattern with `*`, or with the levels `+` and `#` (`%23`) of MQTT; also
+    /// after `OWNER/`.
     stream: String,
     /// Names of the columns, separated by commas. Default: all, for which the node reads the range
     /// once before the first row.
@@ -77,14 +78,18 @@ enum TextStyle {
 }
 
 /// Returns final readings as CSV in one response, with the rows and columns of `weft export`. The
-/// default issuer, `at`, `last` and `every` apply to each stream of a pattern. A reader token
-/// restricts a pattern to its streams. Unknown parameters are refused.
+/// resolution of the name, `at`, `last` and `every` apply to each stream of a pattern. A reader
+/// token restricts a pattern to its streams. Unknown parameters are refused.
+///
+/// The header `Weft-Other-Issuers` counts the streams in which readings of other issuers are
+/// omitted. `Weft-Ambiguous` counts the streams that a pattern omits for an ambiguous name.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/readings.csv", tag = "query", params(DownloadParams, ReadingParams),
     responses(
         (status = 200, body = String, content_type = "text/csv"),
         (status = 400, body = Problem),
         (status = 404, description = "Unknown stream, or `pruned`", body = Problem),
+        (status = 409, description = "`ambiguous`, with the candidates", body = Problem),
     )
 ))]
 async fn readings_csv(
@@ -94,7 +99,8 @@ async fn readings_csv(
     Params(paging): Params<Paging>,
     Params(query): Params<ReadingParams>,
 ) -> ApiResult<Response> {
-    let filter = params.filter()?;
+    let (name, request) = query.name(&params.stream, &api)?;
+    let filter = parse_filter(name)?;
     let grant = if filter.has_wildcard() {
         reader.require_no_grant().map(|()| None)?
     } else {
@@ -103,7 +109,7 @@ async fn readings_csv(
     refuse_unused(&query, &paging)?;
     let selection = Selection::by_time(&query, &paging, api.wall.now())?;
     let has_start = selection.range.start.time > Time::ZERO;
-    let (issuers, selection) = selection.restrict(query.issuers(&api)?, grant)?;
+    let (request, selection) = selection.restrict(request, grant)?;
     let (layout, style) = (params.layout()?, params.style());
     let is_partial = flag("partial", params.partial.as_deref())?;
     let slot = api.subscribers.clone().try_acquire_owned();
@@ -113,16 +119,23 @@ async fn readings_csv(
         api.await_submissions((!filter.has_wildcard()).then_some(stream)).await?;
     }
     let start = selection.range.start.time;
+    let is_granted = selection.owned_since.is_some();
     let opened = api.read_indexed(move |store| {
-        Ok((Scan::open(store, &filter, &reader, issuers, &selection)?, store.pruned_before()))
+        Ok((Scan::open(store, &filter, &reader, &request, &selection)?, store.pruned_before()))
     });
     let (scan, pruned_before) = opened.await?;
     if has_start && !is_partial {
         api.require_stored(start, pruned_before)?;
     }
+    // A grant token does not open the figures of other issuers.
+    let omissions = if is_granted { Omissions::default() } else { scan.omissions };
+    let counts = [
+        ("weft-other-issuers", omissions.with_other_issuers.to_string()),
+        ("weft-ambiguous", omissions.ambiguous.to_string()),
+    ];
     let encoder = CsvEncoder::new(scan, layout, style);
     let download = Download { api, encoder, pruned_before, is_partial, _slot: slot };
-    Ok(([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], download.into_body().await?)
+    Ok(([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], counts, download.into_body().await?)
         .into_response())
 }
 
@@ -182,14 +195,14 @@ impl Api {
     }
 }
 
-impl DownloadParams {
-    /// A query decodes an unescaped `+` as a space.
-    fn filter(&self) -> ApiResult<StreamFilter> {
-        let levels = self.stream.split('/').map(|level| if level == " " { "+" } else { level });
-        let filter = Vec::from_iter(levels).join("/").parse::<StreamFilter>();
-        filter.map_err(|error| Problem::parameter(error.to_string()))
-    }
+/// A query decodes an unescaped `+` as a space.
+fn parse_filter(name: &str) -> ApiResult<StreamFilter> {
+    let levels = name.split('/').map(|level| if level == " " { "+" } else { level });
+    let filter = Vec::from_iter(levels).join("/").parse::<StreamFilter>();
+    filter.map_err(|error| Problem::parameter(error.to_string()))
+}
 
+impl DownloadParams {
     fn layout(&self) -> ApiResult<Layout> {
         let columns = self.columns.as_deref().map(table::parse_columns).unwrap_or_default();
         // Repeated columns would multiply the size of a row.

@@ -7,16 +7,16 @@ use std::collections::{BTreeMap, VecDeque};
 
 use weft_client::host::StreamFilter;
 use weft_core::time::Time;
-use weft_storage::time_index::{IndexError, LedgerPosition, Row, RowOrder, Series};
+use weft_storage::time_index::{IndexError, LedgerPosition, Row, RowOrder};
 
 use crate::api::{
     http::problem::{ApiResult, Problem},
     routes::readings::{
-        by_time::select_series,
         indexed::{FinalReading, IndexedStore},
-        selection::{Issuers, LAST_MAX, Selection},
+        selection::{LAST_MAX, Selection},
+        sensor::{Sensor, SensorSeries},
     },
-    services::reader::Reader,
+    services::{reader::Reader, resolution::NameRequest},
 };
 
 /// Maximum number of series, and of the rows that all streams read ahead. A wider pattern is
@@ -30,11 +30,21 @@ pub(super) struct Scan {
     selection: Selection,
     /// Number of rows that one stream reads ahead.
     read_ahead: usize,
+    pub(super) omissions: Omissions,
+}
+
+/// Numbers of the streams in which the scan omits readings.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Omissions {
+    /// Streams with issuers that are not selected.
+    pub(super) with_other_issuers: u64,
+    /// Streams that are omitted whole, because their names are ambiguous.
+    pub(super) ambiguous: u64,
 }
 
 #[derive(Clone)]
 struct StreamRows {
-    series: Vec<Series>,
+    series: Vec<SensorSeries>,
     /// The selection, after the last row that was read ahead.
     selection: Selection,
     /// End of the index at the start of the scan.
@@ -48,22 +58,19 @@ impl Scan {
         store: &IndexedStore<'_>,
         filter: &StreamFilter,
         reader: &Reader,
-        issuers: Issuers,
+        request: &NameRequest,
         selection: &Selection,
     ) -> ApiResult<Self> {
         let end = store.index.progress()?.map(|progress| progress.next).unwrap_or_default();
-        let found = if filter.has_wildcard() {
-            match_series(store, filter, reader, issuers)?
-        } else {
-            vec![select_series(store, filter.as_str(), issuers)?]
-        };
-        if found.iter().all(Vec::is_empty) {
+        let (found, omissions) = match_series(store, filter, reader, request)?;
+        if found.is_empty() {
             let detail =
                 format!("no stream of the selected issuers matches '{filter}'; see /v1/streams");
             return Err(Problem::not_found(detail));
         }
         let read_ahead = if selection.every_ms.is_some() { 1 } else { SERIES_MAX / found.len() };
-        let mut scan = Self { streams: BTreeMap::new(), selection: selection.clone(), read_ahead };
+        let mut scan =
+            Self { streams: BTreeMap::new(), selection: selection.clone(), read_ahead, omissions };
         let mut newest = 0;
         for series in found {
             let mut stream =
@@ -91,7 +98,7 @@ impl Scan {
             return self.streams.keys().next().map(|order| order.time);
         }
         let oldest = |stream: &StreamRows| {
-            let first = stream.series.iter().map(|series| series.first).min()?;
+            let first = stream.series.iter().map(|one| one.series.first).min()?;
             Some(first.max(stream.selection.range.start.time))
         };
         self.streams.values().filter_map(oldest).min()
@@ -138,27 +145,47 @@ impl StreamRows {
     }
 }
 
-/// The selected series of each matching stream that has any.
+/// The selected series of each matching stream that has any. Fails if ambiguity leaves none.
 fn match_series(
     store: &IndexedStore<'_>,
     filter: &StreamFilter,
     reader: &Reader,
-    issuers: Issuers,
-) -> ApiResult<Vec<Vec<Series>>> {
-    let (mut found, mut count) = (Vec::new(), 0);
-    for name in store.index.streams(filter.covering().prefix(), "") {
-        let name = name?;
-        if !reader.reads(&name) || !filter.matches(&name) {
-            continue;
+    request: &NameRequest,
+) -> ApiResult<(Vec<Vec<SensorSeries>>, Omissions)> {
+    let mut found = Vec::new();
+    let mut omissions = Omissions::default();
+    let mut first_ambiguous = None;
+    let mut count = 0;
+    let mut add = |name: &str, sensor: Sensor| {
+        omissions.with_other_issuers += u64::from(sensor.other_issuers > 0);
+        if sensor.is_ambiguous() {
+            omissions.ambiguous += 1;
+            first_ambiguous.get_or_insert_with(|| name.to_owned());
         }
-        let series = select_series(store, &name, issuers)?;
-        count += series.len();
+        count += sensor.series.len();
         if count > SERIES_MAX {
             let detail =
                 format!("more than {SERIES_MAX} series match '{filter}'; narrow the pattern");
             return Err(Problem::parameter(detail));
         }
-        found.extend(Some(series).filter(|series| !series.is_empty()));
+        found.extend(Some(sensor.series).filter(|series| !series.is_empty()));
+        Ok(())
+    };
+    if filter.has_wildcard() {
+        for name in store.index.streams(filter.covering().prefix(), "") {
+            let name = name?;
+            if reader.reads(&name)
+                && filter.matches(&name)
+                && let Some(sensor) = store.find_sensor(&name, request)?
+            {
+                add(&name, sensor)?;
+            }
+        }
+    } else {
+        add(filter.as_str(), store.sensor(filter.as_str(), request)?)?;
     }
-    Ok(found)
+    match first_ambiguous.filter(|_| found.is_empty()) {
+        Some(name) => Err(store.ambiguity(&name)?),
+        None => Ok((found, omissions)),
+    }
 }

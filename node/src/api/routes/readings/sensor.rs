@@ -1,0 +1,191 @@
+//! Sensor of a query: the series that the meaning of a name selects, and their rows.
+
+use std::{iter, ops::Range};
+
+use serde::Serialize;
+use weft_core::{address::Address, machine::Archive, time::Time, units::CommitIndex};
+use weft_storage::time_index::{IndexError, Row, RowOrder, Series};
+
+use super::indexed::IndexedStore;
+use crate::api::{
+    context::Api,
+    http::problem::{ApiResult, Problem},
+    services::resolution::{
+        Issuers, Meaning, NameRequest, NamedDevice, ResolvedBy, Signer, device_name,
+    },
+};
+
+/// Maximum number of issuers that one query merges. Each issuer costs a search of the index.
+const MERGED_MAX: usize = 1_024;
+
+/// The selected readings of one stream.
+pub(super) struct Sensor {
+    meaning: Meaning,
+    pub(super) series: Vec<SensorSeries>,
+    /// Number of issuers whose readings are omitted.
+    pub(super) other_issuers: u64,
+}
+
+/// The readings of one signer.
+#[derive(Clone, Copy)]
+pub(super) struct SensorSeries {
+    pub(super) series: Series,
+    /// For a replaced signer: the first commit that does not count.
+    end: Option<CommitIndex>,
+}
+
+/// The sensor that a stream name means.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct Resolution {
+    /// The deciding rule. With `ambiguous`, `issuers` lists the candidates.
+    #[cfg_attr(test, schema(inline))]
+    by: ResolvedBy,
+    /// Address of the owner; null unless a published name is selected.
+    owner: Option<String>,
+    /// Address of the device; null unless a published name is selected.
+    device: Option<String>,
+    /// The accounts whose readings count, the present signer first. Empty for all issuers.
+    signers: Vec<StreamSigner>,
+    /// Number of issuers of the stream whose readings are omitted; 0 for a grant token.
+    other_issuers: u64,
+}
+
+/// An account whose readings count for a sensor.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct StreamSigner {
+    /// Address of the account.
+    issuer: String,
+    /// For a replaced signer: the last ledger time that counts, in ms since the Unix epoch.
+    until: Option<u64>,
+}
+
+impl Sensor {
+    pub(super) fn is_ambiguous(&self) -> bool {
+        self.meaning.by == ResolvedBy::Ambiguous
+    }
+
+    /// The newest signer that has readings, or else the present signer.
+    pub(super) fn issuer(&self) -> Option<Address> {
+        let present = self.meaning.signers.first()?.account;
+        Some(self.series.first().map_or(present, |first| first.series.issuer))
+    }
+
+    pub(super) fn resolution(&self, store: &IndexedStore<'_>) -> Resolution {
+        let Meaning { by, device, signers } = &self.meaning;
+        let signer = |signer: &Signer| StreamSigner {
+            issuer: signer.account.text(store.kind),
+            until: signer.until.map(Time::as_millis),
+        };
+        Resolution {
+            by: *by,
+            owner: device.as_ref().map(|device| device.owner.text(store.kind)),
+            device: device.as_ref().map(|device| device.account.address.text(store.kind)),
+            signers: signers.iter().map(signer).collect(),
+            other_issuers: self.other_issuers,
+        }
+    }
+}
+
+impl Api {
+    /// The device that a request names, for the routes whose default is all issuers.
+    pub(in crate::api::routes) async fn named_device(
+        &self,
+        stream: Option<&str>,
+        request: &NameRequest,
+    ) -> ApiResult<Option<NamedDevice>> {
+        if !request.names_device() {
+            return Ok(None);
+        }
+        let stream = stream.map(str::to_owned);
+        let request = request.clone();
+        self.read_indexed(move |store| {
+            store.resolver().named_device(stream.as_deref(), &request).map(Some)
+        })
+        .await
+    }
+}
+
+impl IndexedStore<'_> {
+    /// The sensor of a stream that the request has named.
+    pub(super) fn sensor(&self, stream: &str, request: &NameRequest) -> ApiResult<Sensor> {
+        let sensor = self.find_sensor(stream, request)?;
+        sensor.ok_or_else(|| self.resolver().unpublished(device_name(stream), request))
+    }
+
+    /// `None` if the named owner has published no device for `stream`.
+    pub(super) fn find_sensor(
+        &self,
+        stream: &str,
+        request: &NameRequest,
+    ) -> ApiResult<Option<Sensor>> {
+        let Some(meaning) = self.resolver().resolve(stream, request)? else { return Ok(None) };
+        let mut series = Vec::new();
+        if request.issuers == Issuers::All {
+            let all = self.index.issuers(stream, MERGED_MAX + 1)?;
+            series.extend(all.into_iter().map(|series| SensorSeries { series, end: None }));
+        }
+        if series.len() > MERGED_MAX {
+            let detail =
+                format!("more than {MERGED_MAX} accounts post to {stream}; select one issuer");
+            return Err(Problem::parameter(detail));
+        }
+        for signer in &meaning.signers {
+            let Some(found) = self.index.series(stream, &signer.account)? else { continue };
+            let end = signer.until.map(|until| self.first_commit_after(until)).transpose()?;
+            series.push(SensorSeries { series: found, end });
+        }
+        let other_issuers = self.index.issuer_count(stream)?.saturating_sub(series.len() as u64);
+        Ok(Some(Sensor { meaning, series, other_issuers }))
+    }
+
+    /// Rows that count, of commits that the store has, merged in order.
+    pub(super) fn rows(
+        &self,
+        series: &[SensorSeries],
+        range: &Range<RowOrder>,
+        descending: bool,
+    ) -> impl Iterator<Item = Result<Row, IndexError>> + use<> {
+        let lowest = Archive::new(self.store).lowest();
+        let open = |series: &[Series], end: CommitIndex| {
+            let is_omitted = move |row: &Row| !(lowest..end).contains(&row.order.position.commit());
+            let rows = self.index.rows(series, range, descending);
+            rows.filter(move |row| !row.as_ref().is_ok_and(is_omitted)).peekable()
+        };
+        // A row does not state its series, so each replaced signer needs a scan of its own.
+        let whole = series.iter().filter(|one| one.end.is_none()).map(|one| one.series);
+        let mut scans = vec![open(&Vec::from_iter(whole), CommitIndex(u64::MAX))];
+        scans.extend(series.iter().filter_map(|one| Some(open(&[one.series], one.end?))));
+        iter::from_fn(move || {
+            let mut next = None::<(RowOrder, usize)>;
+            for (number, scan) in scans.iter_mut().enumerate() {
+                let order = match scan.peek() {
+                    Some(Ok(row)) => row.order,
+                    Some(Err(_)) => return scan.next(),
+                    None => continue,
+                };
+                if next.is_none_or(|(best, _)| (order > best) == descending) {
+                    next = Some((order, number));
+                }
+            }
+            scans.get_mut(next?.1)?.next()
+        })
+    }
+
+    /// Searches the stored commits, whose times never decrease.
+    fn first_commit_after(&self, time: Time) -> Result<CommitIndex, IndexError> {
+        let archive = Archive::new(self.store);
+        let mut low = archive.lowest().0;
+        let mut high = self.index.progress()?.map_or(0, |progress| progress.commit.0 + 1);
+        while low < high {
+            let middle = low.midpoint(high);
+            if archive.record(CommitIndex(middle)).is_some_and(|record| record.time > time) {
+                high = middle;
+            } else {
+                low = middle + 1;
+            }
+        }
+        Ok(CommitIndex(low))
+    }
+}
