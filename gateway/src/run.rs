@@ -36,7 +36,7 @@ use crate::{
     front::{
         coap,
         http::{Http, HttpHandler},
-        mqtt::{Connections, Mqtt, Readers},
+        mqtt::{Connections, Mqtt, OwnDevices, Readers},
     },
     ingest::Ingest,
     metrics::Metrics,
@@ -294,7 +294,8 @@ impl Shared {
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections);
-        let readers = Readers::new(node.clone(), config.mqtt.anonymous_readers, metrics.clone());
+        let own = OwnDevices::new(Address::of(key.public_key().id()), devices.clone());
+        let readers = Readers::new(node, own, config.mqtt.anonymous_readers, metrics.clone());
         let control = Arc::new(Control::new(devices.clone(), metrics.clone(), clock.clone()));
         let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers);
         let mqtt = Arc::new(mqtt);

@@ -70,13 +70,14 @@ async fn log_in(gateway: &Gateway, user: &str, password: &str) -> u8 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn readers_get_last_and_new_values_of_the_first_issuer_across_restarts() {
+async fn readers_get_last_and_new_values_of_the_own_device_across_restarts() {
     let network = TestNetwork::new();
     let token = network.device("hall");
     let address = weft_testing::reserve_address();
     let (node, api) = network.node_with(NodeClock::start(), |it| it.api.listen = address).await;
     let gateway = network.gateway(api.url()).await;
     let stranger = network.other_gateway_at(api.url(), &Clock::default()).await;
+    post_final(&stranger, "hall/temp", &token, b"97").await;
     post_final(&gateway, "hall/temp", &token, b"20").await;
     post_final(&gateway, "hall/temp", &token, b"21").await;
     post_final(&stranger, "hall/temp", &token, b"98").await;

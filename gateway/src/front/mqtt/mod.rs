@@ -43,7 +43,7 @@ use tokio::{
 use weft_core::time::Time;
 use weft_tls::{Client, ConnectionHandler};
 
-pub(crate) use self::readers::Readers;
+pub(crate) use self::readers::{OwnDevices, Readers};
 use self::wills::Wills;
 use crate::{
     clock::Clock, control::Control, device::DeviceName, ingest::Ingest, lock::lock,

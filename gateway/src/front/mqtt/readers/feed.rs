@@ -17,11 +17,12 @@ use tokio::{
     time::{sleep, timeout},
 };
 use weft_client::host::{
-    Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, machine_time,
+    Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, SignerCache,
+    machine_time,
 };
 
 use super::{
-    issuers::IssuerCache,
+    issuers::OwnDevices,
     message::{self, ReadingMessage},
     pending::PendingReadings,
     subscriber::Subscriber,
@@ -41,6 +42,7 @@ pub(super) struct FeedHandle {
 pub(super) struct Feed {
     /// Client with the credential.
     pub(super) node: NodeClient,
+    pub(super) own: Arc<OwnDevices>,
     pub(super) access: Access,
     /// Set when the feed ends.
     pub(super) closed: watch::Sender<Option<DisconnectReason>>,
@@ -52,12 +54,13 @@ impl FeedHandle {
     /// Starts a feed of the readings that become final after `commit`.
     pub(super) fn start(
         node: NodeClient,
+        own: Arc<OwnDevices>,
         access: Access,
         commit: u64,
         metrics: Arc<Metrics>,
     ) -> Self {
         let (closed, subscribers) = (watch::Sender::new(None), Mutex::default());
-        let feed = Arc::new(Feed { node, access, closed, subscribers, metrics });
+        let feed = Arc::new(Feed { node, own, access, closed, subscribers, metrics });
         Self { task: tokio::spawn(feed.clone().run(commit)).abort_handle(), feed }
     }
 }
@@ -111,7 +114,7 @@ impl Feed {
         let kinds = EventKinds { attached: true, committed: true, certified: false };
         let filter = EventFilter { kinds, ..EventFilter::default() };
         let mut events = pin!(self.node.events_after_commit(filter, commit));
-        let (mut pending, mut issuers) = (PendingReadings::default(), IssuerCache::default());
+        let (mut pending, mut issuers) = (PendingReadings::default(), SignerCache::default());
         while let Some(event) = events.next().await {
             match event? {
                 NodeEvent::Reading(reading) => {
@@ -136,7 +139,7 @@ impl Feed {
         &self,
         reading: &Reading,
         committed_ms: u64,
-        issuers: &mut IssuerCache,
+        issuers: &mut SignerCache,
     ) -> Result<(), ClientError> {
         let topic = message::topic(&reading.content.stream);
         let mut subscribers: Vec<_> =
@@ -145,7 +148,7 @@ impl Feed {
         if subscribers.is_empty() {
             return Ok(());
         }
-        if !issuers.is_default(&self.node, reading).await? {
+        if !self.own.admits(&self.node, issuers, reading, committed_ms).await? {
             self.metrics.readings_skipped("issuer", 1);
             return Ok(());
         }

@@ -1,61 +1,121 @@
-//! Issuer cache: the default issuer of each stream, as the node reports it.
+//! Issuers of topics: the sensor that each stream name means at this gateway.
 //!
 //! Any account can post to any stream name, and MQTT 3.1.1 cannot tell a reader the issuer. So a
-//! topic has the readings of one account only.
+//! topic has the readings of one sensor only, and the devices of this gateway take precedence.
 
-use std::{
-    collections::HashMap,
-    time::{Duration, Instant},
+use std::{sync::Arc, time::Duration};
+
+use tokio::{sync::OnceCell, time::sleep};
+use weft_client::host::{
+    ClientError, FinalReading, NameScope, NodeClient, Reading, SignerCache, StreamSummary,
+    TimePage, TimeQuery,
+};
+use weft_core::{
+    address::{Address, NetworkKind},
+    time::Time,
 };
 
-use tokio::time::sleep;
-use weft_client::host::{ClientError, NodeClient, Reading, TimeQuery};
-
-/// Maximum cached streams. A full cache is emptied.
-const STREAMS_MAX: usize = 1 << 16;
-
-/// Age at which an entry is requested again for a reading of another issuer. The default changes
-/// when the node prunes the last reading of an issuer.
-const ENTRY_AGE_MAX: Duration = Duration::from_secs(60);
+use crate::device::DeviceDirectory;
 
 /// Delay between requests to an unavailable node.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Default issuers by stream name, with the time of the node's answer.
-#[derive(Default)]
-pub(super) struct IssuerCache(HashMap<String, (String, Instant)>);
+/// The gateway as the caller of a node: its account and its devices.
+pub(crate) struct OwnDevices {
+    account: Address,
+    devices: Arc<DeviceDirectory>,
+    kind: OnceCell<NetworkKind>,
+}
 
-impl IssuerCache {
-    /// Whether a final reading is from the default issuer of its stream. Waits for an unavailable
-    /// node.
-    pub(super) async fn is_default(
-        &mut self,
+impl OwnDevices {
+    pub(crate) fn new(account: Address, devices: Arc<DeviceDirectory>) -> Self {
+        Self { account, devices, kind: OnceCell::new() }
+    }
+
+    /// The claimed device of `stream`, if it has one, and then the account of the gateway.
+    pub(super) async fn scope(
+        &self,
         node: &NodeClient,
+        stream: Option<&str>,
+    ) -> Result<NameScope, ClientError> {
+        let kind = self.kind(node).await?;
+        let name = stream.and_then(|stream| stream.split_once('/')?.0.parse().ok());
+        let device = name.and_then(|name| self.devices.address_of(&name));
+        let accounts = device.into_iter().chain([self.account]);
+        Ok(NameScope::of_callers(accounts.map(|account| account.text(kind)).collect()))
+    }
+
+    /// The retained reading of a listed stream. A list knows only the account of the gateway, so a
+    /// device for which another account has signed needs a request of its own.
+    pub(super) async fn last_reading(
+        &self,
+        node: &NodeClient,
+        stream: StreamSummary,
+    ) -> Result<Option<FinalReading>, ClientError> {
+        let first = stream.name.split_once('/').map(|(first, _)| first);
+        let is_own = first.is_some_and(|name| self.devices.is_registered(name));
+        if !is_own || stream.issuer == self.account.text(self.kind(node).await?) {
+            return Ok(stream.last);
+        }
+        let newest = TimeQuery { last: Some(1), ..TimeQuery::default() };
+        Ok(self.page(node, &stream.name, &newest).await?.readings.pop())
+    }
+
+    /// Whether readers get a reading that became final at the ledger time `committed_ms`. Waits for
+    /// an unavailable node.
+    pub(super) async fn admits(
+        &self,
+        node: &NodeClient,
+        cache: &mut SignerCache,
         reading: &Reading,
+        committed_ms: u64,
     ) -> Result<bool, ClientError> {
-        let stream = &reading.content.stream;
-        match self.0.get(stream) {
-            Some((issuer, _)) if *issuer == reading.issuer => return Ok(true),
-            Some((_, answered)) if answered.elapsed() < ENTRY_AGE_MAX => return Ok(false),
-            _ => {}
-        }
-        let query = TimeQuery { limit: Some(1), ..TimeQuery::default() };
-        let page = loop {
-            match node.readings_by_time(stream, &query).await {
+        loop {
+            match self.decide(node, cache, reading, committed_ms).await {
                 Err(error) if error.is_transient() => sleep(RETRY_PAUSE).await,
-                answer => break answer?,
+                verdict => return verdict,
             }
-        };
-        let Some(default) = page.issuer else { return Ok(false) };
-        let is_default = default == reading.issuer;
-        if !is_default {
-            let message = "readers do not receive this issuer: another one used the stream first";
-            tracing::warn!(stream, issuer = reading.issuer, default, "{message}");
         }
-        if self.0.len() >= STREAMS_MAX {
-            self.0.clear();
+    }
+
+    async fn decide(
+        &self,
+        node: &NodeClient,
+        cache: &mut SignerCache,
+        Reading { content, issuer, .. }: &Reading,
+        committed_ms: u64,
+    ) -> Result<bool, ClientError> {
+        let stream = &content.stream;
+        if *issuer == self.account.text(self.kind(node).await?) {
+            // The name may have meant another sensor until now.
+            cache.remove(stream);
+            return Ok(true);
         }
-        self.0.insert(stream.clone(), (default, Instant::now()));
-        Ok(is_default)
+        if let Some(verdict) = cache.verdict(stream, issuer, committed_ms) {
+            return Ok(verdict);
+        }
+        let empty_range = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
+        let page = self.page(node, stream, &empty_range).await?;
+        let is_admitted = cache.update(stream, issuer, committed_ms, Some(&page));
+        if !is_admitted {
+            let message =
+                "readers do not receive this issuer: the name means another sensor or none";
+            tracing::warn!(stream, issuer, default = page.issuer, "{message}");
+        }
+        Ok(is_admitted)
+    }
+
+    async fn page(
+        &self,
+        node: &NodeClient,
+        stream: &str,
+        query: &TimeQuery,
+    ) -> Result<TimePage, ClientError> {
+        node.readings_in(&self.scope(node, Some(stream)).await?, stream, query).await
+    }
+
+    async fn kind(&self, node: &NodeClient) -> Result<NetworkKind, ClientError> {
+        let ask = || async { node.tips().await.map(|tips| tips.kind) };
+        self.kind.get_or_try_init(ask).await.copied()
     }
 }

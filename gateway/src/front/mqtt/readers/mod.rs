@@ -27,6 +27,7 @@ use weft_client::host::{self, ClientError, NodeClient};
 use weft_durable::OpenFiles;
 
 use self::feed::FeedHandle;
+pub(crate) use self::issuers::OwnDevices;
 pub(super) use self::message::ReadingMessage;
 use super::packets::Connect;
 use crate::{config::AnonymousReaders, lock::lock, metrics::Metrics, upload::Refusal};
@@ -53,6 +54,7 @@ pub(super) enum Credential {
 /// Admits readers and shares the feeds between them.
 pub(crate) struct Readers {
     node: NodeClient,
+    own: Arc<OwnDevices>,
     anonymous: AnonymousReaders,
     metrics: Arc<Metrics>,
     slots: Semaphore,
@@ -61,12 +63,14 @@ pub(crate) struct Readers {
 
 impl Readers {
     pub(crate) fn new(
-        node: NodeClient,
+        node: &NodeClient,
+        own: OwnDevices,
         anonymous: AnonymousReaders,
         metrics: Arc<Metrics>,
     ) -> Self {
         Self {
-            node,
+            node: node.clone(),
+            own: Arc::new(own),
             anonymous,
             metrics,
             slots: Semaphore::new(OpenFiles::of_process().outgoing(READERS_MAX)),
@@ -112,7 +116,9 @@ impl Readers {
         if feeds.len() >= OpenFiles::of_process().outgoing(FEEDS_MAX) {
             return Err(UNAVAILABLE);
         }
-        let handle = Arc::new(FeedHandle::start(node, access, commit, self.metrics.clone()));
+        let handle =
+            FeedHandle::start(node, self.own.clone(), access, commit, self.metrics.clone());
+        let handle = Arc::new(handle);
         feeds.insert(credential, Arc::downgrade(&handle));
         Ok((handle, slot))
     }

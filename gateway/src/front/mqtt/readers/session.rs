@@ -11,7 +11,7 @@ use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},
 };
-use weft_client::host::StreamPattern;
+use weft_client::host::{ClientError, StreamPattern};
 use weft_tls::wait_until_set;
 
 use super::{
@@ -191,11 +191,16 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
         subscriptions: &[&Subscription],
         pattern: &StreamPattern,
     ) -> Result<(), SessionError> {
+        let Feed { node, own, .. } = self.feed;
+        let failed = |error: ClientError| SessionError::Disconnect(error.into());
+        let scope = own.scope(node, None).await.map_err(failed)?;
         let mut after = None;
         loop {
-            let page = self.feed.node.streams(Some(pattern), after.as_deref()).await;
-            let page = page.map_err(|error| SessionError::Disconnect(error.into()))?;
-            for last in page.streams.into_iter().filter_map(|stream| stream.last) {
+            let page = node.streams_in(&scope, Some(pattern), after.as_deref()).await;
+            let page = page.map_err(failed)?;
+            for stream in page.streams {
+                let last = own.last_reading(node, stream).await.map_err(failed)?;
+                let Some(last) = last else { continue };
                 let message =
                     Arc::new(ReadingMessage::new(&last.stream, &last.issuer, last.decoded));
                 // MQTT-3.3.1-6: an empty message clears the retained value.
