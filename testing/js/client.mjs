@@ -86,7 +86,8 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
   test("follows one issuer in order with a stream token, and resumes inside a body", async () => {
     const [own, other] = [await withKeyFile("order.key"), await withKeyFile("other.key")];
     const { token } = await weft("token new order --read order/* --config net/node0.toml");
-    const reader = new Client([await lossy(() => "request"), node.host], { token });
+    const key = "order.key";
+    const reader = new Client([await lossy(() => "request"), node.host], { token, key });
     const numbers = [...Array(1_240).keys()];
     const followed = take(reader.follow("order/*", { after: "0" }), numbers.length);
     await own.wait((await own.postMany("order/n", numbers.slice(0, 40)))[0].body);
@@ -104,12 +105,17 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     const all = reader.follow("order/n", { after: "0", issuer: "all" });
     assert.ok((await take(all, 41)).some((one) => one.value === -1));
     await eventually(async () => (await reader.read("order/n")).length === numbers.length);
+    const third = new Client(node.api, { key: await Key.generate() });
+    await assert.rejects(third.read("order/n"), { code: "ambiguous" });
+    await assert.rejects(third.follow("order/n", { after: "0" }).next(), { code: "ambiguous" });
+    assert.deepEqual(await third.read("order/*"), []);
+    await assert.rejects(third.read(`${await own.address()}/order/n`), /published no device/);
     /** @type {boolean[]} */
     const hasStart = [];
     const watched = new Client(await lossy((_, url) => {
       if (url?.startsWith("/v1/readings")) hasStart.push(url.includes("since="));
       return false;
-    }));
+    }), { key });
     const scanned = [];
     for await (const { value } of watched.scan("order/n", { since: 1.6e9, last: 1_100 })) {
       if (scanned.push(value) > 1) continue;

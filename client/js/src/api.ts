@@ -11,7 +11,19 @@ export interface NamedValue { name: string; value?: number; text?: string; unit?
 export interface Origin { stream: string; issuer: string; id: string; body: string }
 export interface RawContent { time: number; content_type: number; text?: string; data?: string }
 export interface Row extends RawContent { values: NamedValue[] }
-export interface ReadingsEvent extends Origin { commit: number; leaf: number; decoded: Row[] }
+export interface ReadingsEvent extends Origin {
+  commit: number;
+  leaf: number;
+  committed: number;
+  decoded: Row[];
+}
+export interface Signer { issuer: string; until?: number | null }
+export interface Resolution {
+  by: string;
+  owner?: string | null;
+  signers: Signer[];
+  other_issuers: number;
+}
 export interface FinalReading extends Origin, Row {}
 export interface LiveReading extends RawContent { batch: string; chunk: number; place: number }
 
@@ -29,12 +41,22 @@ export interface ReadingPage {
   next: string;
   more?: boolean;
   issuer?: string | null;
+  issuers?: { issuer: string }[];
   issuer_count?: number;
+  /** Missing at a node that does not resolve names. */
+  resolution?: Resolution;
   pruned_before?: number | null;
 }
 
 export interface StreamPage {
-  streams: { name: string; issuer: string; readings: number; last?: FinalReading | null }[];
+  streams: {
+    name: string;
+    issuer: string;
+    issuer_count: number;
+    resolution?: Resolution;
+    readings: number;
+    last?: FinalReading | null;
+  }[];
   next: string;
   more: boolean;
 }

@@ -8,6 +8,7 @@ import { PendingError, RefusedError, UsageError, hasCode } from "./errors.js";
 import { type FollowOptions, follow } from "./follow.js";
 import type { CallOptions } from "./http.js";
 import { Key } from "./key.js";
+import { type NameOptions, type Selection, select } from "./names.js";
 import { Nodes } from "./nodes.js";
 import { platform } from "./platform.js";
 import { Poster } from "./poster.js";
@@ -41,6 +42,7 @@ export class Client {
   private readonly nodes: Nodes;
   private readonly submitter: Submitter;
   private readonly poster: Poster;
+  private readonly isKeyNamed: boolean;
 
   /** @param nodes Addresses, tried in order. Default: `WEFT_NODE`, or a node on this machine. */
   constructor(nodes?: string | URL | readonly (string | URL)[], options: ClientOptions = {}) {
@@ -49,6 +51,7 @@ export class Client {
     const addresses = String(nodes ?? platform.variable("WEFT_NODE") ?? DEFAULT_NODES);
     this.nodes = new Nodes(addresses, token, retryMs);
     this.submitter = new Submitter(this.nodes, (signal) => this.poster.supplyKey(signal));
+    this.isKeyNamed = key !== undefined;
     let opened: Key | undefined;
     const open = async () => (opened ??= key instanceof Key ? key : await platform.openKey(key));
     this.poster = new Poster(this.nodes, this.submitter, open);
@@ -100,7 +103,10 @@ export class Client {
     return requireApplied(body, await this.submitter.settle(body, signal));
   }
 
-  /** Returns the final readings of a stream or of a pattern, sorted by time. */
+  /**
+   * Returns the final readings of a stream or of a pattern, sorted by time. `OWNER/DEVICE/STREAM`
+   * selects the device of an owner. An ambiguous name throws the code `ambiguous`.
+   */
   async read(stream: string, options: ReadOptions = {}): Promise<Reading[]> {
     const readings = [];
     for await (const reading of this.scan(stream, options)) readings.push(reading);
@@ -108,18 +114,20 @@ export class Client {
   }
 
   /** Yields the readings of `read` stream by stream, with one page in memory. */
-  scan(stream: string, options: ReadOptions = {}): AsyncGenerator<Reading, void> {
-    return scan(this.nodes, stream, options);
+  async *scan(stream: string, options: ReadOptions = {}): AsyncGenerator<Reading, void> {
+    yield* scan(this.nodes, await this.select(stream, options), options);
   }
 
   /** Yields each final reading once, in the order of the ledger, across failures of nodes. */
-  follow(stream: string, options: FollowOptions = {}): AsyncGenerator<FollowedReading, void> {
-    return follow(this.nodes, stream, options);
+  async *follow(
+    stream: string, options: FollowOptions = {},
+  ): AsyncGenerator<FollowedReading, void> {
+    yield* follow(this.nodes, await this.select(stream, options), options);
   }
 
   /** Lists streams. A pattern has `*` for any characters, or the levels `+` and `#` of MQTT. */
-  streams(pattern?: string, { signal }: CallOptions = {}): Promise<Stream[]> {
-    return listStreams(this.nodes, pattern, signal);
+  async streams(pattern = "*", { signal }: CallOptions = {}): Promise<Stream[]> {
+    return listStreams(this.nodes, await this.select(pattern, { signal }), signal);
   }
 
   /** Waits for the proof of a transaction or body. The bytes are a file for `weft verify`. */
@@ -145,6 +153,16 @@ export class Client {
   buy(offer: string, options: BuyOptions): AsyncGenerator<PaidReading, void> {
     if (!options?.token) throw new UsageError("buy needs a token; pass that of market.token");
     return buy(this.nodes.first, offer, options);
+  }
+
+  /** A reader needs no key, so none is created, and an unusable default key is no error. */
+  private async select(name: string, { issuer, signal }: NameOptions): Promise<Selection> {
+    if (!this.isKeyNamed && !platform.hasKey()) return select(name, issuer);
+    const caller = await this.address({ signal }).catch((error) => {
+      if (this.isKeyNamed || !(error instanceof UsageError)) throw error;
+      return undefined;
+    });
+    return select(name, issuer, caller);
   }
 }
 

@@ -2,44 +2,50 @@
 //
 // Invariant: a position names a commit, never a node's log, so it outlasts a crash and a failover.
 
-import type { Origin, ReadingPage, ReadingsEvent, Status } from "./api.js";
+import type { ReadingPage, ReadingsEvent, Signer, Status } from "./api.js";
 import { sleep } from "./backoff.js";
 import {
   RefusedError, UnreachableError, UsageError, type WeftError, describe, hasCode, isTransient,
 } from "./errors.js";
 import { parseEvents } from "./events.js";
-import { type CallOptions, type Chunks, type Request, parse } from "./http.js";
+import { type Chunks, type Request, parse } from "./http.js";
+import { type NameOptions, type Selection, checkIssuers } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type FollowedReading, toReading } from "./reading.js";
 import { call } from "./wasm.js";
 
-export interface FollowOptions extends CallOptions {
+export interface FollowOptions extends NameOptions {
   /** The cursor of a reading, or `"0"` for all stored readings. Default: new readings only. */
   after?: string;
-  /** An address, or `"all"`. Default: the account that posted to the stream first. */
-  issuer?: string;
   /** Reports a lost connection. The follower reconnects without a limit. */
   onDisconnect?: (error: WeftError) => void;
 }
 
 const RECONNECT_PAUSE_MS = 200;
 
-/** Streams whose default issuer is remembered. Beyond this number, the node is asked again. */
-const ISSUERS_MAX = 65_536;
+/** Streams whose signers are remembered. Beyond this number, the node is asked again. */
+const STREAMS_MAX = 65_536;
+
+/** Time for which an answer of the node admits an issuer. */
+const ADMITTED_MS = 60_000;
+
+/** Time for which it refuses the same issuer. Short, because an owner can name a new signer. */
+const REFUSED_MS = 2_000;
 
 export async function* follow(
-  nodes: Nodes, pattern: string, options: FollowOptions,
+  nodes: Nodes, selection: Selection, options: FollowOptions,
 ): AsyncGenerator<FollowedReading, void> {
-  const { issuer, signal, onDisconnect } = options;
+  const { signal, onDisconnect } = options;
+  const { name: pattern, issuer, caller } = selection;
   const stream = (await call("filter", { pattern })).hasWildcard ? undefined : pattern;
-  const isSelected = selector(nodes, pattern, options);
+  const isSelected = selector(nodes, selection, stream === undefined, options);
   const start = await findStart(nodes, options);
   let after = start.eventId;
   for (let node: Endpoint | undefined, events; ;) {
     try {
       // The ids of `certified` keep the position of a quiet stream ahead of pruning.
       const kinds = "readings,certified";
-      const query = { stream, kinds, after, issuer: issuer === "all" ? undefined : issuer };
+      const query = { stream, kinds, after, caller, issuer: issuer === "all" ? undefined : issuer };
       const request = { path: "/v1/events", query, waits: true, signal };
       [node, events] = await nodes.retry((next) => subscribe(next, request), signal);
       for await (const { event, id, data } of parseEvents(events)) {
@@ -77,18 +83,35 @@ async function findStart(nodes: Nodes, { after, signal }: FollowOptions) {
   return { commit, leaf, row, eventId: `0.${complete}.${leaf}` };
 }
 
-/** Returns the test for the two conditions that a node does not apply: pattern and first issuer. */
-function selector(nodes: Nodes, pattern: string, options: FollowOptions) {
-  const issuers = new Map<string, string>();
-  return async ({ stream, issuer }: Origin): Promise<boolean> => {
-    if (!issuers.has(stream)) {
-      if (!(await call("filter", { pattern, name: stream })).matches) return false;
-      if (options.issuer) return true;
-      const request = { path: "/v1/readings", query: { stream, last: 1 }, signal: options.signal };
-      if (issuers.size === ISSUERS_MAX) issuers.clear();
-      issuers.set(stream, (await nodes.json<ReadingPage>(request)).issuer ?? issuer);
-    }
-    return issuers.get(stream) === issuer;
+/** The answer of a node about one stream, and the issuer whose reading caused the request. */
+interface KnownSigners { signers: Signer[]; answeredAt: number; askedFor: string }
+
+/** Returns the test for what the feed of a node does not apply: a pattern, and a short name. */
+function selector(nodes: Nodes, selection: Selection, isPattern: boolean, options: FollowOptions) {
+  const { name: pattern, caller } = selection;
+  const streams = new Map<string, KnownSigners>();
+  async function lookUp(stream: string, issuer: string, earlier: Signer[]): Promise<Signer[]> {
+    const query = { stream, caller, last: 1 };
+    const request = { path: "/v1/readings", query, signal: options.signal };
+    const page = await nodes.json<ReadingPage>(request);
+    checkIssuers(stream, page, isPattern || earlier.length > 0, options);
+    // No stranger interrupts a follower by making the name ambiguous.
+    if (page.resolution?.by === "ambiguous") return earlier;
+    const signers = page.resolution?.signers ?? [];
+    return signers.length > 0 ? signers : [{ issuer: page.issuer ?? issuer }];
+  }
+  return async ({ stream, issuer, committed }: ReadingsEvent): Promise<boolean> => {
+    const known = streams.get(stream);
+    if (!known && !(await call("filter", { pattern, name: stream })).matches) return false;
+    if (selection.issuer) return true;
+    const counts = (one: Signer) => one.issuer === issuer && committed <= (one.until ?? Infinity);
+    const ageMs = performance.now() - (known?.answeredAt ?? 0);
+    if (known?.signers.some(counts) && ageMs < ADMITTED_MS) return true;
+    if (known?.askedFor === issuer && ageMs < REFUSED_MS) return false;
+    const signers = await lookUp(stream, issuer, known?.signers ?? []);
+    if (!known && streams.size === STREAMS_MAX) streams.clear();
+    streams.set(stream, { signers, answeredAt: performance.now(), askedFor: issuer });
+    return signers.some(counts);
   };
 }
 

@@ -9,6 +9,7 @@ export {
 export type { FollowOptions } from "./follow.js";
 export type { CallOptions } from "./http.js";
 export { Key } from "./key.js";
+export type { NameOptions, Omission } from "./names.js";
 export type { ReadOptions, Stream } from "./query.js";
 export type { Content, FollowedReading, Reading } from "./reading.js";
 export type { Applied, Posted } from "./submitter.js";

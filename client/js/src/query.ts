@@ -2,12 +2,13 @@
 
 import type { ReadingPage, StreamPage } from "./api.js";
 import { NotFoundError, UsageError } from "./errors.js";
-import type { CallOptions, Request } from "./http.js";
+import type { Request } from "./http.js";
+import { type NameOptions, type Selection, checkIssuers } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type Reading, toReading } from "./reading.js";
 import { call } from "./wasm.js";
 
-export interface ReadOptions extends CallOptions {
+export interface ReadOptions extends NameOptions {
   /** Start, inclusive: a date, a Unix time, RFC 3339, or a span before now such as `"1h"`. */
   since?: Date | number | string;
   /** End, exclusive. */
@@ -16,16 +17,17 @@ export interface ReadOptions extends CallOptions {
   last?: number;
   /** Selects the first reading of each interval of this length, for charts. */
   everyMs?: number;
-  /** An address, or `"all"`. Default: the account that posted to the stream first. */
-  issuer?: string;
   /** Accepts a range of which the node has deleted a part, instead of the error `pruned`. */
   partial?: boolean;
 }
 
-/** A stream, with the figures of the account that posted to it first. */
+/** A stream, with the figures of the sensor that its name means. */
 export interface Stream {
   name: string;
+  /** Empty if the name is ambiguous. */
   issuer: string;
+  /** Number of accounts whose readings are omitted. */
+  otherIssuers: number;
   /** Number of stored readings. */
   readings: number;
   last?: Reading;
@@ -34,19 +36,20 @@ export interface Stream {
 const PAGE_ITEMS = 1_000;
 
 export async function* scan(
-  nodes: Nodes, pattern: string, options: ReadOptions,
+  nodes: Nodes, selection: Selection, options: ReadOptions,
 ): AsyncGenerator<Reading, void> {
-  const { hasWildcard } = await call("filter", { pattern });
-  const streams = hasWildcard ? await listStreams(nodes, pattern, options.signal) : [];
+  const { hasWildcard } = await call("filter", { pattern: selection.name });
+  const all = { ...selection, issuer: undefined };
+  const streams = hasWildcard ? await listStreams(nodes, all, options.signal) : [];
   // A pattern without streams fails as an unknown name does.
-  if (streams.length === 0) yield* scanStream(nodes, pattern, options);
-  for (const { name } of streams) yield* scanStream(nodes, name, options);
+  if (streams.length === 0) yield* scanStream(nodes, selection, false, options);
+  for (const { name } of streams) yield* scanStream(nodes, { ...selection, name }, true, options);
 }
 
 async function* scanStream(
-  nodes: Nodes, stream: string, options: ReadOptions,
+  nodes: Nodes, { name: stream, issuer, caller }: Selection, isMatch: boolean, options: ReadOptions,
 ): AsyncGenerator<Reading, void> {
-  const { last, everyMs: every, issuer, partial, signal } = options;
+  const { last, everyMs: every, partial, signal } = options;
   const [since, until] = [options.since, options.until].map(toParameter);
   const range = { stream, since, until, last, every, issuer };
   let checked: Endpoint | undefined;
@@ -55,11 +58,14 @@ async function* scanStream(
   for (let after: string | undefined; ;) {
     // The cursor replaces the start: a span such as `1h` moves with the clock, past the cursor.
     const start = after ? { after, since: undefined } : {};
-    const query = { ...range, ...start, final: 1, limit: PAGE_ITEMS };
+    const query = { ...range, ...start, caller, final: 1, limit: PAGE_ITEMS };
     const page = await nodes.retry(async (node) => {
       const request = { path: "/v1/readings", query, signal };
       const page = await node.json<ReadingPage>(request);
-      if (page.pruned_before && !partial && node !== checked) await requireAll(node, range, signal);
+      if (page.pruned_before && !partial && node !== checked && hasSensor(page)) {
+        // The export of an older node refuses `caller`.
+        await requireAll(node, { ...range, caller: page.resolution && caller }, signal);
+      }
       checked = node;
       return page;
     }, signal);
@@ -67,29 +73,38 @@ async function* scanStream(
       const cause = `the stream ${JSON.stringify(stream)} has no final readings`;
       throw new NotFoundError("not_found", `${cause}; streams() lists the names`);
     }
+    if (after === undefined) checkIssuers(stream, page, isMatch, options);
     for (const item of page.readings.slice(0, remaining)) yield toReading(item, item);
     remaining -= page.readings.length;
     if (!page.more || remaining <= 0) return;
     after = page.next;
-    range.issuer ??= page.issuer ?? undefined;
+    // Another node can have other issuers, but has the same published names.
+    if (!page.resolution?.owner) range.issuer ??= page.issuer ?? undefined;
   }
 }
 
 export async function listStreams(
-  nodes: Nodes, pattern = "*", signal?: AbortSignal,
+  nodes: Nodes, { name: pattern, issuer, caller }: Selection, signal?: AbortSignal,
 ): Promise<Stream[]> {
   const { covering } = await call("filter", { pattern });
   const streams = [];
   for (let after: string | undefined; ;) {
-    const query = { pattern: covering, after };
+    const query = { pattern: covering, issuer, caller, after };
     const page: StreamPage = await nodes.json({ path: "/v1/streams", query, signal });
-    for (const { name, issuer, readings, last } of page.streams) {
+    for (const { name, issuer, issuer_count, resolution, readings, last } of page.streams) {
       if (!(await call("filter", { pattern, name })).matches) continue;
-      streams.push({ name, issuer, readings, last: last ? toReading(last, last) : undefined });
+      const otherIssuers = resolution?.other_issuers ?? issuer_count - 1;
+      const newest = last ? toReading(last, last) : undefined;
+      streams.push({ name, issuer, otherIssuers, readings, last: newest });
     }
     if (!page.more) return streams;
     after = page.next;
   }
+}
+
+/** False if the stream has only readings that are not selected, for which an export fails. */
+function hasSensor({ resolution, issuer_count }: ReadingPage): boolean {
+  return !resolution?.other_issuers || resolution.other_issuers !== issuer_count;
 }
 
 /** Lets the node decide whether a range is complete: its export refuses a pruned range. */

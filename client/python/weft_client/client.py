@@ -64,7 +64,9 @@ class Client(Requests):
 
         A time is a datetime, a span before now, or a text such as `2h` or `2026-12-15 14:00` (UTC).
         `until` is exclusive. `issuer` is an address, a label, a device or `all`; the default is the
-        account that posted first. `share` opens a private stream: `weft grant create` prints it.
+        key's own device, or else the oldest published name, or else the only issuer. Otherwise the
+        name is ambiguous, and the call fails with the code `ambiguous`. `OWNER/DEVICE/STREAM`
+        selects an owner. `share` opens a private stream: `weft grant create` prints it.
         """
         query = self._query("read", stream, since, until, last=last, issuer=issuer, share=share)
         return map(_items.reading, run(query))

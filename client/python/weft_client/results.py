@@ -55,7 +55,7 @@ class BoughtReading(Reading):
 
 @dataclass(frozen=True)
 class Stream:
-    """A stream, with the figures of the account that posted to it first."""
+    """A stream, with the figures of the sensor that its name means. Ambiguous without `issuer`."""
 
     name: str
     issuer: str

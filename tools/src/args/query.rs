@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use weft_core::tx::StreamName;
 use weft_sdk::{
     private::share::Share,
     query::{ALL_ISSUERS, Query, ReadOptions},
@@ -26,14 +25,14 @@ pub(crate) struct QueryArgs {
     /// Read and write times in the time zone of TZ or of this machine [default: UTC]
     #[arg(long)]
     pub(crate) local: bool,
-    /// Only readings posted by this address, label or device [default: your device, or the account
-    /// that posted to the stream first]
+    /// Only readings posted by this address, label or device [default: your device, the oldest
+    /// published name, or the only issuer]
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) issuer: Option<String>,
     /// Readings of all accounts that post to the stream
     #[arg(long, conflicts_with = "issuer")]
     pub(crate) all_issuers: bool,
-    /// Read the name as a pattern, even if a stream has exactly this name
+    /// Read the name as a pattern, even if a stream of yours has exactly this name
     #[arg(long)]
     pub(crate) pattern: bool,
     #[command(flatten)]
@@ -58,7 +57,7 @@ impl QueryArgs {
     /// Checks the arguments. `at` and `key` are further arguments of the command.
     pub(crate) async fn query(
         &self,
-        stream: StreamName,
+        stream: &str,
         at: Option<String>,
         key: Option<PathBuf>,
     ) -> Result<Query, Failure> {

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use weft_client::host::{TimeQuery, content::foreign};
-use weft_core::tx::StreamName;
 use weft_sdk::{files::labels::labelled, query::MergedQuery, text::values};
 
 use crate::{
@@ -14,14 +13,14 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Name of the stream, or a pattern such as 'hall/*', 'hall/+/temp' or 'hall/#'; `weft streams`
-    /// lists the names
-    #[arg(value_parser = StreamName::parse)]
-    stream: StreamName,
+    /// Name of the stream, OWNER/DEVICE/STREAM, or a pattern such as 'hall/*', 'hall/+/temp' or
+    /// 'hall/#'; `weft streams` lists the names
+    stream: String,
     /// The newest reading at or before this time, such as "2026-12-15 14:00"
     #[arg(long, value_name = "TIME", conflicts_with = "until", allow_hyphen_values = true)]
     at: Option<String>,
-    /// Key file that opens a private stream [default: ~/.config/weft/key]
+    /// Key file whose devices come first, and that opens a private stream [default:
+    /// ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     key: Option<PathBuf>,
     #[command(flatten)]
@@ -29,7 +28,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let mut query = args.query.query(args.stream, args.at, args.key).await?;
+    let mut query = args.query.query(&args.stream, args.at, args.key).await?;
     let TimeQuery { at, since, until, .. } = query.selection;
     if at.is_some() || (since.is_none() && until.is_none()) {
         query.selection.last.get_or_insert(1);

@@ -1,9 +1,11 @@
 //! `weft streams`: lists streams with their newest reading, rate and issuers.
 
+use std::path::PathBuf;
+
 use weft_client::host::{StreamFilter, StreamSummary};
 use weft_sdk::{
     files::labels::labelled,
-    query::streams::matching_page,
+    query::Selector,
     text::{date, values},
 };
 
@@ -16,17 +18,23 @@ const HEADER: [&str; 6] = ["STREAM", "LAST READING", "VALUE", "RATE", "READINGS"
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Pattern such as 'hall/*', 'hall/+/temp' or 'hall/#' [default: all streams]
-    pattern: Option<StreamFilter>,
+    /// Pattern such as 'hall/*', 'hall/+/temp', 'hall/#' or 'OWNER/hall/*' [default: all streams]
+    pattern: Option<String>,
+    /// Key file whose devices come first [default: ~/.config/weft/key]
+    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
+    key: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let (node, pattern, mut after) = (args.target.client()?, args.pattern.as_ref(), None::<String>);
+    let name = args.pattern.as_deref().unwrap_or("*");
+    let selector = Selector::new(&args.target.client()?, name, None, args.key.as_deref()).await?;
+    let pattern: StreamFilter = selector.name.parse().map_err(Failure::usage)?;
+    let mut after = None::<String>;
     let mut is_empty = true;
     loop {
-        let page = matching_page(&node, pattern, after.as_deref(), output.notes()).await?;
+        let page = selector.streams(&pattern, after.as_deref(), output.notes()).await?;
         if output.is_json() {
             page.streams.iter().try_for_each(|stream| output.value(stream))?;
         } else if !page.streams.is_empty() {
@@ -38,9 +46,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             continue;
         }
         if is_empty {
-            output.note(&pattern.map_or("note: this node has no streams".to_owned(), |pattern| {
-                format!("note: no stream matches '{pattern}'; * stands for any characters")
-            }));
+            output.note(&args.pattern.as_ref().map_or(
+                "note: this node has no streams".to_owned(),
+                |pattern| {
+                    format!("note: no stream matches '{pattern}'; * stands for any characters")
+                },
+            ));
         }
         if let Some(before) = page.pruned_before {
             output.note(&format!("note: this node deleted readings before {}", date(before)));
@@ -71,9 +82,11 @@ fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {
     if value.chars().count() > VALUE_CHARACTERS_MAX {
         value = value.chars().take(VALUE_CHARACTERS_MAX - 1).chain(['…']).collect();
     }
-    let issuer = match stream.issuer_count {
-        0 | 1 => labelled(&stream.issuer),
-        count => format!("{} and {} more", labelled(&stream.issuer), count - 1),
+    let others = stream.resolution.as_ref().map(|resolution| resolution.other_issuers);
+    let issuer = match others.unwrap_or(stream.issuer_count.saturating_sub(1)) {
+        0 => labelled(&stream.issuer),
+        count if stream.issuer.is_empty() => format!("ambiguous: {count} accounts"),
+        count => format!("{} and {count} more", labelled(&stream.issuer)),
     };
     [
         stream.name.clone(),

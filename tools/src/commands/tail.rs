@@ -6,6 +6,7 @@
 
 use std::{
     io::{self, IsTerminal as _},
+    path::PathBuf,
     pin::pin,
 };
 
@@ -13,17 +14,14 @@ use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::{
-    Cursor, EventFilter, NodeEvent, Reading, ReadingView,
+    Cursor, EventFilter, NodeClient, NodeEvent, Reading, ReadingView,
     content::{Decoded, senml},
 };
 use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
 use weft_sdk::{
+    devices::resolver::Issuer,
     files::labels,
-    query::{
-        issuers::{self, StreamIssuers},
-        select_issuer,
-        streams::select_pattern,
-    },
+    query::{ALL_ISSUERS, Selector, issuers::StreamIssuers},
     text::date,
 };
 
@@ -35,52 +33,51 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Name of the stream, or a pattern such as 'hall/*', 'hall/+/temp' or 'hall/#'
+    /// Name of the stream, OWNER/DEVICE/STREAM, or a pattern such as 'hall/*', 'hall/+/temp' or
+    /// 'hall/#'
     stream: String,
     /// Start after this cursor from earlier output of the same node; 0 = from the first stored
     /// reading [default: new readings only]
     #[arg(long, value_name = "CURSOR")]
     from: Option<Cursor>,
     /// Only readings posted by this address, label or device [default on a terminal: your device,
-    /// or the account that posted to the stream first]
+    /// the oldest published name, or the only issuer]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
     /// Readings of all accounts that post to the stream [default in a pipe and with --json]
     #[arg(long, conflicts_with = "issuer")]
     all_issuers: bool,
-    /// Read the name as a pattern, even if a stream has exactly this name
+    /// Read the name as a pattern, even if a stream of yours has exactly this name
     #[arg(long)]
     pattern: bool,
     /// Stop after this many readings; a batch is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
+    /// Key file whose devices come first [default: ~/.config/weft/key]
+    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
+    key: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client_after(args.from)?;
+    let selector = select(&node, &args, output).await?;
     if args.from == Some(Cursor(0))
-        && let (_, Some(before)) = issuers::look_up(&node, &args.stream).await
+        && let Ok(Some(before)) = selector.look_up(&selector.name).await.map(|it| it.pruned_before)
     {
         output.note(&format!("note: this node deleted readings before {}", date(before)));
     }
-    let is_selected = args.issuer.is_some() || args.all_issuers;
     // Programs receive the readings of all issuers, which is a released interface.
     let is_for_people = io::stdout().is_terminal() && !output.is_json();
-    let mut issuers = (!is_selected).then(|| StreamIssuers::new(is_for_people));
-    let pattern = select_pattern(&node, &args.stream, args.pattern, output.notes()).await;
-    let (issuer, prefix) = match select_issuer(&node, args.issuer.as_deref(), &args.stream).await {
-        // The node refuses an unknown name, with the released exit code.
-        Err(unknown) if unknown.kind() == Exit::Usage => {
-            output.note(&format!("note: {}", unknown.cause()));
-            (args.issuer.as_deref().map(labels::resolve).transpose()?, String::new())
-        }
-        selected => selected?,
-    };
+    let mut issuers = StreamIssuers::new(&selector, is_for_people || selector.issuer.is_some());
+    let pattern = selector.pattern(args.pattern, output.notes()).await;
+    if let Some(issuers) = issuers.as_mut().filter(|_| pattern.is_none()) {
+        issuers.begin(&selector.name).await?;
+    }
     let filter = EventFilter {
-        stream: pattern.is_none().then(|| args.stream.clone()),
-        issuer,
+        stream: pattern.is_none().then(|| selector.name.clone()),
+        issuer: selector.account(),
         after: args.from,
         ..EventFilter::default()
     };
@@ -92,14 +89,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         match followed? {
             NodeEvent::Reading(reading) => {
                 let name = &reading.content.stream;
-                if pattern
-                    .as_ref()
-                    .is_some_and(|it| !it.matches(name) || !name.starts_with(&prefix))
-                {
+                if pattern.as_ref().is_some_and(|it| !it.matches(name) || !selector.covers(name)) {
                     continue;
                 }
+                // A reading may lack its commit, so only the present signer counts.
                 if let Some(issuers) = &mut issuers
-                    && !issuers.admit(&node, name, &reading.issuer, output.notes()).await
+                    && !issuers.admit(name, &reading.issuer, u64::MAX, output.notes()).await
                 {
                     continue;
                 }
@@ -116,6 +111,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+async fn select(node: &NodeClient, args: &Args, output: Output) -> Result<Selector, Failure> {
+    let issuer = if args.all_issuers { Some(ALL_ISSUERS) } else { args.issuer.as_deref() };
+    let key = args.key.as_deref();
+    match (Selector::new(node, &args.stream, issuer, key).await, &args.issuer) {
+        // The node refuses an unknown name, with the released exit code.
+        (Err(unknown), Some(text)) if unknown.kind() == Exit::Usage => {
+            output.note(&format!("note: {}", unknown.cause()));
+            let issuer = Issuer::of_address(labels::resolve(text)?);
+            Ok(Selector::of_issuer(node, &args.stream, Some(issuer), key))
+        }
+        (selector, _) => Ok(selector?),
+    }
 }
 
 /// A reading as it is printed.

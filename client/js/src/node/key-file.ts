@@ -13,14 +13,22 @@ import { fileLock, syncFolder } from "./counter-file.js";
 /** A longer file is refused without being read. */
 const FILE_BYTES_MAX = 4_096;
 
+/** Whether `WEFT_KEY` names a key, or the default file exists. */
+export function hasKey(): boolean {
+  return Boolean(process.env.WEFT_KEY) || existsSync(defaultPath());
+}
+
+function defaultPath(): string {
+  return join(process.env.XDG_CONFIG_HOME || join(homedir(), ".config"), "weft", "key");
+}
+
 /** Opens a key file. Only the default file is created if it is missing. */
 export async function openKey(named = process.env.WEFT_KEY || undefined): Promise<Key> {
   // The message must not quote a secret that took the place of the path.
   if (named && (typeof named !== "string" || /^(agent|credential|pkcs11):|seed *=/.test(named))) {
     throw new UsageError("unsupported key: pass the path of a key file, or a Key");
   }
-  const config = process.env.XDG_CONFIG_HOME || join(homedir(), ".config");
-  const path = resolve(named?.replace(/^~(?=\/)/, homedir) ?? join(config, "weft", "key"));
+  const path = resolve(named?.replace(/^~(?=\/)/, homedir) ?? defaultPath());
   try {
     if (named === undefined && !existsSync(path)) await create(path);
     const content = await readPrivate(path);

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     Error,
-    query::{ALL_ISSUERS, issuers::StreamIssuers, select_issuer, streams::select_pattern},
+    query::{Selector, issuers::StreamIssuers},
 };
 
 /// The readings that a follower returns. The default selects new readings of one sensor.
@@ -24,7 +24,7 @@ use crate::{
 pub struct FollowOptions {
     /// Continues after this reading.
     pub after: Option<FollowCursor>,
-    /// An address, a label, a device, or [`ALL_ISSUERS`].
+    /// An address, a label, a device, or [`ALL_ISSUERS`](crate::ALL_ISSUERS).
     pub issuer: Option<String>,
 }
 
@@ -66,8 +66,7 @@ pub struct Follower {
     client: Client,
     feed: FinalFeed,
     pattern: Option<StreamFilter>,
-    /// The start of the streams of a selected device.
-    prefix: String,
+    selector: Selector,
     /// `None` if the caller has selected the issuers.
     issuers: Option<StreamIssuers>,
     after: Option<FollowCursor>,
@@ -77,26 +76,31 @@ pub struct Follower {
 
 impl Client {
     /// Follows a stream or a pattern. The follower misses no reading that is final later.
+    ///
+    /// Names mean the same sensors as in [`Client::read`], also after a change of their signer.
     pub async fn follow(&self, stream: &str, options: &FollowOptions) -> Result<Follower, Error> {
-        StreamName::parse(stream).map_err(Error::usage)?;
         let node = &self.node;
+        let selector = Selector::new(node, stream, options.issuer.as_deref(), self.key()).await?;
+        StreamName::parse(&selector.name).map_err(Error::usage)?;
         let first = match options.after {
             Some(cursor) => cursor.position,
             None => {
                 HistoryPosition::end_of(CommitIndex(node.status().await?.finality.committed)).next()
             }
         };
-        let pattern = select_pattern(node, stream, false, self.notes).await;
-        let named = options.issuer.as_deref().filter(|issuer| *issuer != ALL_ISSUERS);
-        let (issuer, prefix) = select_issuer(node, named, stream).await?;
-        let feed =
-            node.final_feed(pattern.is_none().then(|| stream.to_owned()), issuer, first).await?;
+        let pattern = selector.pattern(false, self.notes).await;
+        let single = pattern.is_none().then(|| selector.name.clone());
+        let mut issuers = StreamIssuers::new(&selector, true);
+        if let Some((issuers, stream)) = issuers.as_mut().zip(single.as_ref()) {
+            issuers.begin(stream).await?;
+        }
+        let feed = node.final_feed(single, selector.account(), first).await?;
         Ok(Follower {
             client: self.clone(),
             feed,
             pattern,
-            prefix,
-            issuers: options.issuer.is_none().then(|| StreamIssuers::new(true)),
+            selector,
+            issuers,
             after: options.after,
             ready: VecDeque::new(),
             has_warned: false,
@@ -121,14 +125,15 @@ impl Follower {
         }
     }
 
-    async fn admits(&mut self, FinalReadings { stream, issuer, .. }: &FinalReadings) -> bool {
+    async fn admits(&mut self, readings: &FinalReadings) -> bool {
+        let FinalReadings { stream, issuer, committed, .. } = readings;
         if self.pattern.as_ref().is_some_and(|pattern| !pattern.matches(stream))
-            || !stream.starts_with(&self.prefix)
+            || !self.selector.covers(stream)
         {
             return false;
         }
         let Some(issuers) = &mut self.issuers else { return true };
-        issuers.admit(&self.client.node, stream, issuer, self.client.notes).await
+        issuers.admit(stream, issuer, *committed, self.client.notes).await
     }
 
     fn queue(&mut self, readings: FinalReadings) {

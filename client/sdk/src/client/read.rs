@@ -3,13 +3,13 @@
 use std::mem;
 
 use weft_client::host::{FinalReading, StreamFilter, StreamSummary, content::Decoded};
-use weft_core::tx::{ContentType, StreamName};
+use weft_core::tx::ContentType;
 
 use super::Client;
 use crate::{
     Error, ErrorKind, Notes,
     argument::{KEY, SHARE},
-    query::{MergedQuery, Query, ReadOptions, streams::matching_page},
+    query::{MergedQuery, Query, ReadOptions, Selector},
 };
 
 /// The readings of a query, oldest first. It fetches them page by page.
@@ -26,13 +26,13 @@ pub struct Readings {
 impl Client {
     /// Lists the streams that match a pattern such as `hall/*`, or all streams.
     pub async fn streams(&self, pattern: Option<&str>) -> Result<Vec<StreamSummary>, Error> {
-        let pattern = pattern.map(str::parse::<StreamFilter>).transpose();
+        let selector = Selector::new(&self.node, pattern.unwrap_or("*"), None, self.key()).await?;
+        let pattern = selector.name.parse::<StreamFilter>();
         let pattern = pattern.map_err(|error| Error::usage(error).during("pattern"))?;
         let mut streams = Vec::new();
         let mut after = None::<String>;
         loop {
-            let page =
-                matching_page(&self.node, pattern.as_ref(), after.as_deref(), self.notes).await?;
+            let page = selector.streams(&pattern, after.as_deref(), self.notes).await?;
             streams.extend(page.streams);
             if !page.more {
                 return Ok(streams);
@@ -43,10 +43,13 @@ impl Client {
 
     /// Reads the final readings of a stream, or of a pattern such as `hall/*`.
     ///
+    /// `OWNER/DEVICE/STREAM` selects the device of one owner. A short name means the caller's own
+    /// device, or else the oldest published name, or else the only issuer. Otherwise the query
+    /// fails with the code `ambiguous`; a pattern omits such a stream, with a note.
+    ///
     /// The key of the owner, or one with a Grant, opens a private stream. A query that finds only
     /// readings which it cannot open fails with the code `sealed`.
     pub async fn read(&self, stream: &str, options: &ReadOptions) -> Result<Readings, Error> {
-        let stream = StreamName::parse(stream).map_err(Error::usage)?;
         let mut query =
             Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
         if options.at.is_some() {

@@ -1,7 +1,8 @@
 //! Name resolution: from `box-7` or `box-7/temp` to the device, the signing account and the stream.
 //!
 //! Invariant: a name resolves only through the registry of this machine, or through the published
-//! names of the user and of accounts that the user wrote. Two matches are an error.
+//! names of the user and of accounts that the user wrote. Two matches are an error. Payments and
+//! agreements depend on this, so a stranger's name never counts here, unlike in a query.
 
 use std::path::{Path, PathBuf};
 
@@ -39,6 +40,8 @@ pub struct Sensor {
     pub device: Option<AccountRef>,
     /// The gateway that signs plain readings of the device.
     pub gateway: Option<Address>,
+    /// The account that has published the name.
+    pub owner: Option<Address>,
 }
 
 /// A stream of one account.
@@ -50,32 +53,59 @@ pub struct Source {
     pub sensor: Option<Sensor>,
 }
 
-/// The value of `--issuer`.
+/// The value of `--issuer`, or the device of `OWNER/DEVICE/STREAM`.
+#[derive(Clone)]
 pub struct Issuer {
     pub address: String,
     /// If a gateway signs: the beginning of the streams of the device, such as `box-7/`.
     pub prefix: Option<String>,
+    /// The owner who has published the name. A node then also selects earlier signers.
+    pub owner: Option<String>,
+}
+
+impl Issuer {
+    /// All streams of one account.
+    pub const fn of_address(address: String) -> Self {
+        Self { address, prefix: None, owner: None }
+    }
 }
 
 /// Resolves `--issuer` for a stream or pattern. An address or a label needs no request.
-pub async fn issuer(node: &NodeClient, text: &str, stream: Option<&str>) -> Result<Issuer, Error> {
+pub async fn issuer(
+    node: &NodeClient,
+    text: &str,
+    stream: &str,
+    key: Option<&Path>,
+) -> Result<Issuer, Error> {
     if let Some(address) = labels::find(text)?.or_else(|| (text == "all").then(|| text.into())) {
-        return Ok(Issuer { address, prefix: None });
+        return Ok(Issuer::of_address(address));
     }
-    let resolver = Resolver::connect(node, None).await?;
+    let resolver = Resolver::connect(node, key).await?;
     let sensor = resolver.sensor(text).await?;
     let signer = resolver.signer(&sensor, stream).await?;
-    let prefix = (Some(signer) == sensor.gateway).then(|| format!("{}/", sensor.name));
-    Ok(Issuer { address: signer.text(resolver.kind), prefix })
+    Ok(if Some(signer) == sensor.gateway || sensor.has_stream(stream) {
+        sensor.issuer(signer, resolver.kind)
+    } else {
+        Issuer::of_address(signer.text(resolver.kind))
+    })
 }
 
-/// The signer of `stream`, if a device of the user has posted to it.
-pub async fn default_issuer(node: &NodeClient, stream: &str) -> Option<String> {
-    let name = stream.split_once('/')?.0.parse().ok()?;
-    let resolver = Resolver::connect(node, None).await.ok()?;
-    let sensor = resolver.find(&name).await.ok()??;
-    let (signer, _) = resolver.newest(&sensor.series(stream)).await.ok()??;
-    Some(signer.text(resolver.kind))
+/// Splits `OWNER/DEVICE/STREAM` into `DEVICE/STREAM` and its device; `None` for a short name. A
+/// label is an owner only if its account has published the device.
+pub async fn full_name<'a>(
+    node: &NodeClient,
+    text: &'a str,
+) -> Result<Option<(&'a str, Issuer)>, Error> {
+    let Some((first, stream)) = text.split_once('/') else { return Ok(None) };
+    let Some((name, _)) = stream.split_once('/') else { return Ok(None) };
+    let Some(owner) = labels::find(first)? else { return Ok(None) };
+    let resolver = Resolver::connect(node, None).await?;
+    let sensor = resolver.only(resolver.published(&resolver.parse(&owner)?, name).await?)?;
+    let Some(sensor) = sensor else {
+        return if owner == first { Err(unknown(&format!("{first}/{name}"))) } else { Ok(None) };
+    };
+    let signer = resolver.signer(&sensor, stream).await?;
+    Ok(Some((stream, sensor.issuer(signer, resolver.kind))))
 }
 
 /// The address of an address, a label or a device. The node validates all other text.
@@ -95,9 +125,15 @@ pub async fn account(node: &NodeClient, text: &str, key: Option<&Path>) -> Resul
 }
 
 impl Sensor {
-    fn published(PublishedName { name, device, signer, .. }: PublishedName) -> Option<Self> {
+    fn published(PublishedName { name, owner, device, signer, .. }: PublishedName) -> Option<Self> {
         let gateway = (signer != device.address).then_some(signer);
-        Some(Self { name: name.parse().ok()?, device: Some(device), gateway })
+        Some(Self { name: name.parse().ok()?, device: Some(device), gateway, owner: Some(owner) })
+    }
+
+    /// The streams `NAME/*` of the device.
+    fn issuer(&self, signer: Address, kind: NetworkKind) -> Issuer {
+        let owner = self.owner.map(|owner| owner.text(kind));
+        Issuer { address: signer.text(kind), prefix: Some(format!("{}/", self.name)), owner }
     }
 
     /// Whether `stream` begins with the name of the device.
@@ -210,7 +246,8 @@ impl Resolver {
         }
     }
 
-    /// Resolves `NAME/STREAM`, `OWNER/NAME/STREAM` or `ACCOUNT/STREAM`.
+    /// Resolves `NAME/STREAM`, `OWNER/NAME/STREAM` or `ACCOUNT/STREAM`. The stream of a device has
+    /// the signer of its record: the owner can post under the same name, as a seller does.
     pub async fn source(&self, text: &str) -> Result<Source, Error> {
         let (first, rest) =
             text.split_once('/').filter(|(_, rest)| !rest.is_empty()).ok_or_else(|| {
@@ -225,7 +262,7 @@ impl Resolver {
         // A device that signs by itself need not begin its streams with its name.
         let device = sensor.as_ref().and_then(|sensor| sensor.device).map(|device| device.address);
         series.extend(device.zip(stream.split_once('/').map(|(_, below)| below)));
-        series.extend(self.written(first)?.map(|account| (account, rest)));
+        series.extend(self.written(first)?.filter(|_| sensor.is_none()).map(|one| (one, rest)));
         let Some((issuer, stream)) = self.select(&series).await? else {
             return Err(sensor.map_or_else(|| unknown(text), |sensor| sensor.no_signer()));
         };
@@ -241,12 +278,16 @@ impl Resolver {
         }
     }
 
-    /// The account that signs `stream`. For a pattern or all streams: the usual signer.
-    async fn signer(&self, sensor: &Sensor, stream: Option<&str>) -> Result<Address, Error> {
+    /// The account that signs `stream`. For a pattern: the usual signer.
+    async fn signer(&self, sensor: &Sensor, stream: &str) -> Result<Address, Error> {
         let own = sensor.device.map(|device| device.address);
-        let signer = match (stream.filter(|stream| !stream.contains(['*', '#', '+'])), own) {
+        let signer = match (Some(stream).filter(|stream| !stream.contains(['*', '#', '+'])), own) {
             (Some(stream), _) => self.select(&sensor.series(stream)).await?.map(|(one, _)| one),
-            (None, Some(own)) if self.has_posted(&own, &sensor.name).await? => Some(own),
+            (None, Some(own))
+                if sensor.owner.is_none() && self.has_posted(&own, &sensor.name).await? =>
+            {
+                Some(own)
+            }
             (None, own) => sensor.gateway.or(own),
         };
         signer.ok_or_else(|| sensor.no_signer())
@@ -260,32 +301,24 @@ impl Resolver {
         Ok(page.streams.iter().flat_map(|stream| &stream.issuers).any(|one| one.issuer == account))
     }
 
-    /// The series with the newest reading, or else the first one.
+    /// The first series with a reading, or else the first one.
     async fn select<'a>(
         &self,
         series: &[(Address, &'a str)],
     ) -> Result<Option<(Address, &'a str)>, Error> {
-        let newest = if series.len() > 1 { self.newest(series).await? } else { None };
-        Ok(newest.or_else(|| series.first().copied()))
-    }
-
-    async fn newest<'a>(
-        &self,
-        series: &[(Address, &'a str)],
-    ) -> Result<Option<(Address, &'a str)>, Error> {
-        let mut newest = None;
-        for &(account, stream) in series {
+        for &(account, stream) in if series.len() > 1 { series } else { &[] } {
             let issuer = Some(account.text(self.kind));
             let query = TimeQuery { issuer, last: Some(1), ..TimeQuery::default() };
-            let commit = match self.node.readings_by_time(stream, &query).await {
-                Ok(page) => page.readings.last().map(|reading| reading.commit),
+            match self.node.readings_by_time(stream, &query).await {
+                Ok(page) if !page.readings.is_empty() => return Ok(Some((account, stream))),
                 // The reader token of the user need not open each of the streams.
-                Err(error) if error.problem().is_some() && !error.is_transient() => None,
-                Err(error) => return Err(error.into()),
-            };
-            newest = newest.max(commit.map(|commit| (commit, (account, stream))));
+                Err(error) if error.problem().is_none() || error.is_transient() => {
+                    return Err(error.into());
+                }
+                Ok(_) | Err(_) => {}
+            }
         }
-        Ok(newest.map(|(_, series)| series))
+        Ok(series.first().copied())
     }
 
     /// The account of an address or a label.
@@ -306,7 +339,7 @@ impl Resolver {
         let is_listed =
             Registry::load(&self.registry).is_ok_and(|all| all.devices.contains_key(name));
         let gateway = is_listed.then(|| gateway_account(&self.registry)).flatten();
-        let mut sensor = Sensor { name: name.clone(), device: None, gateway };
+        let mut sensor = Sensor { name: name.clone(), device: None, gateway, owner: None };
         let names = DeviceNames::load(&self.registry)?;
         let Some(claim) = names.claims().get(name) else { return Ok(is_listed.then_some(sensor)) };
         sensor.device =
@@ -335,6 +368,7 @@ impl Resolver {
         });
         let name = &first.name;
         Err(Error::usage(format!("{name} is ambiguous: it names {one} and {other}"))
+            .with_code(codes::AMBIGUOUS)
             .next(format!("write OWNER/{name}, or the address of the device")))
     }
 }

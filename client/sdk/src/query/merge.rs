@@ -1,15 +1,15 @@
 //! Stream patterns: runs one query per matching stream, and merges the readings by time.
 //!
-//! Invariant: each stream contributes the readings that its own name would select. The default
-//! issuer, `--last` and `--at` therefore apply per stream.
+//! Invariant: each stream contributes the readings that its own name would select. The sensor
+//! of the name, `--last` and `--at` therefore apply per stream.
 
 use std::{collections::BTreeMap, vec};
 
 use weft_client::host::{FinalReading, StreamFilter};
 use weft_core::tx::StreamName;
 
-use super::{PAGE_READINGS, Query, streams::matching_page};
-use crate::{Error, ErrorKind, Notes, argument::PATTERN};
+use super::{PAGE_READINGS, Query};
+use crate::{Error, ErrorKind, Notes};
 
 /// Maximum number of streams of a pattern. A wider pattern is refused.
 pub const STREAMS_MAX: usize = 10_000;
@@ -36,15 +36,15 @@ pub struct MergedQuery {
 impl MergedQuery {
     /// Finds the streams that the name in `query` stands for.
     pub async fn open(query: &Query, notes: Notes) -> Result<Self, Error> {
-        let names = match wildcard_filter(query.stream.as_str()) {
-            Some(filter) => list(query, &filter, query.is_forced_pattern, notes).await?,
+        let names = match query.selector.pattern(query.is_forced_pattern, notes).await {
+            Some(filter) => Some(list(query, &filter, notes).await?),
             None => None,
         };
         let is_pattern = names.is_some();
         let names = names.unwrap_or_else(|| vec![query.stream.clone()]);
         let limit = (BUFFERED_READINGS / names.len()).min(PAGE_READINGS.into()).try_into().ok();
         let start = |stream| {
-            let mut query = Query { stream, ..query.clone() };
+            let mut query = Query { stream, is_match: is_pattern, ..query.clone() };
             query.selection.limit = limit;
             (query, vec::IntoIter::default())
         };
@@ -83,28 +83,16 @@ pub fn wildcard_filter(name: &str) -> Option<StreamFilter> {
     name.parse().ok().filter(StreamFilter::has_wildcard)
 }
 
-/// Reports that a stream with wildcards in its name takes precedence over the pattern.
-pub fn note_exact_name(filter: &StreamFilter, notes: Notes) {
-    notes.note(&format!(
-        "note: selected the stream that is named '{filter}'; {PATTERN} selects all matches"
-    ));
-}
-
-/// Lists at least one stream. `None` if the filter stands for the stream with its exact name.
+/// Lists at least one stream.
 async fn list(
     query: &Query,
     filter: &StreamFilter,
-    is_forced: bool,
     notes: Notes,
-) -> Result<Option<Vec<StreamName>>, Error> {
+) -> Result<Vec<StreamName>, Error> {
     let (mut after, mut names) = (None::<String>, Vec::new());
     loop {
-        let page = matching_page(&query.node, Some(filter), after.as_deref(), notes).await?;
-        for stream in page.streams.iter().filter(|stream| stream.name.starts_with(&query.prefix)) {
-            if !is_forced && stream.name == filter.as_str() {
-                note_exact_name(filter, notes);
-                return Ok(None);
-            }
+        let page = query.selector.streams(filter, after.as_deref(), notes).await?;
+        for stream in &page.streams {
             names.push(StreamName::parse(&stream.name).map_err(Error::failed)?);
         }
         if names.len() > STREAMS_MAX {
@@ -120,5 +108,5 @@ async fn list(
         let cause = format!("no stream matches '{filter}'");
         return Err(Error::new(ErrorKind::NotFound, cause).next("list the names: weft streams"));
     }
-    Ok(Some(names))
+    Ok(names)
 }

@@ -4,7 +4,7 @@ pub mod issuers;
 mod merge;
 mod options;
 pub mod proof;
-pub mod streams;
+mod selector;
 
 use std::{
     path::PathBuf,
@@ -21,15 +21,15 @@ use weft_core::{time::Time, tx::StreamName};
 
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{self, AT, Argument, ISSUER, SINCE, UNTIL},
-    devices::resolver,
+    argument::{AT, Argument, SINCE, UNTIL},
     files::labels::labelled,
     private::page::PrivateAccess,
 };
 
 pub use self::{
-    merge::{MergedQuery, STREAMS_MAX, note_exact_name, wildcard_filter},
+    merge::{MergedQuery, STREAMS_MAX, wildcard_filter},
     options::{ALL_ISSUERS, ReadOptions},
+    selector::Selector,
 };
 
 /// Maximum number of readings in a page of a node.
@@ -44,15 +44,16 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A query and its progress.
 #[derive(Clone)]
 pub struct Query {
-    node: NodeClient,
+    selector: Selector,
+    /// The name or pattern, without an owner.
     pub stream: StreamName,
-    /// The start of all names that a pattern may select.
-    prefix: String,
     pub zone: TimeZone,
     pub selection: TimeQuery,
     pub private: PrivateAccess,
     /// Whether the name is a pattern, even if a stream has exactly this name.
     is_forced_pattern: bool,
+    /// Whether a pattern has selected the stream. An ambiguous name then causes only a note.
+    is_match: bool,
     received: usize,
     is_complete: bool,
 }
@@ -61,7 +62,7 @@ impl Query {
     /// Checks the options. `key` is that of the user.
     pub async fn new(
         node: NodeClient,
-        stream: StreamName,
+        name: &str,
         args: &ReadOptions,
         key: Option<PathBuf>,
     ) -> Result<Self, Error> {
@@ -70,14 +71,14 @@ impl Query {
             let time = text.map(|text| time_text::parse_past(text, now, &zone)).transpose();
             time.map_err(|error| Error::usage(error).during(argument))
         };
-        let (issuer, prefix) =
-            select_issuer(&node, args.issuer.as_deref(), stream.as_str()).await?;
+        let selector = Selector::new(&node, name, args.issuer.as_deref(), key.as_deref()).await?;
+        let stream = StreamName::parse(&selector.name).map_err(Error::usage)?;
         let selection = TimeQuery {
             at: parse(AT, args.at.as_deref())?,
             since: parse(SINCE, args.since.as_deref())?,
             until: parse(UNTIL, args.until.as_deref())?,
             last: args.last,
-            issuer,
+            issuer: selector.issuer.as_ref().map(|issuer| issuer.address.clone()),
             limit: Some(PAGE_READINGS),
             ..TimeQuery::default()
         };
@@ -91,13 +92,13 @@ impl Query {
         }
         let private = PrivateAccess { share: args.share.clone(), sealed: args.sealed, key };
         Ok(Self {
-            node,
+            selector,
             stream,
-            prefix,
             zone,
             selection,
             private,
             is_forced_pattern: args.pattern,
+            is_match: false,
             received: 0,
             is_complete: false,
         })
@@ -109,29 +110,15 @@ impl Query {
             return Ok(None);
         }
         if let Some(page) =
-            self.private.page(&self.node, &self.stream, &self.selection, notes).await?
+            self.private.page(&self.selector.node, &self.stream, &self.selection, notes).await?
         {
             self.is_complete = true;
             return Ok(Some(page));
         }
         let has_begun = self.selection.after.is_some();
-        let request =
-            async || self.node.readings_by_time(self.stream.as_str(), &self.selection).await;
+        let request = || self.selector.page(self.stream.as_str(), &self.selection);
         let mut page = retry(has_begun, notes, request).await?;
         if !has_begun {
-            // Another account can have posted under the name of the user's device first.
-            if page.issuer_count > 1
-                && self.selection.issuer.is_none()
-                && let Some(own) = resolver::default_issuer(&self.node, self.stream.as_str()).await
-                && page.issuer.as_ref() != Some(&own)
-            {
-                notes.note(&format!(
-                    "note: {} accounts post to {}, and that of your device is selected",
-                    page.issuer_count, self.stream
-                ));
-                self.selection.issuer = Some(own);
-                return Box::pin(self.next_page(notes)).await;
-            }
             self.check_issuers(&page, notes)?;
         }
         let wanted = self.selection.last.map_or(usize::MAX, |last| last as usize);
@@ -139,8 +126,7 @@ impl Query {
         self.received += page.readings.len();
         self.is_complete = !page.more || self.received == wanted;
         self.selection.after = Some(page.next.clone());
-        // Another node can have another default issuer.
-        self.selection.issuer = self.selection.issuer.take().or_else(|| page.issuer.clone());
+        self.selector.pin(&page);
         Ok(Some(page))
     }
 
@@ -156,7 +142,7 @@ impl Query {
 
     /// The URL of the tables that the node names. Only the user may decide to open it.
     pub async fn history_url(&self) -> Option<String> {
-        let status = self.node.status().await.ok()?;
+        let status = self.selector.node.status().await.ok()?;
         Some(foreign::line(status.more.get("history")?.as_str()?).to_string())
     }
 
@@ -167,38 +153,28 @@ impl Query {
             let cause = format!("unknown stream {stream}{}", pruning.unwrap_or_default());
             return Err(Error::new(ErrorKind::NotFound, cause).next("list the names: weft streams"));
         }
-        if count > 1 && self.selection.issuer.is_none() {
-            let mut note = format!(
-                "note: {count} accounts post to {stream}, and the first is selected; \
-                 select others with {ISSUER:#} or {}",
-                argument::ALL_ISSUERS
-            );
-            for one in &page.issuers {
-                let last = self.format(one.last_time);
-                let issuer = labelled(&one.issuer);
-                note += &format!("\n  {issuer}  readings: {}, newest: {last}", one.readings);
+        if page.is_ambiguous() {
+            let error = selector::ambiguity(stream.as_str(), page);
+            if !self.is_match {
+                return Err(error);
             }
-            notes.note(&note);
+            notes.note(&format!("note: omitted, because {error}"));
+            return Ok(());
+        }
+        let others = page.resolution.as_ref().map_or(count - 1, |it| it.other_issuers);
+        if let Some(issuer) = page.issuer.as_deref().filter(|_| others > 0)
+            && self.selector.needs_resolution()
+        {
+            notes.note(&format!(
+                "note: {stream} means the sensor for which {} signs, and other accounts post to \
+                 this name; {}{}",
+                labelled(issuer),
+                selector::selection_advice(),
+                selector::candidates(page)
+            ));
         }
         Ok(())
     }
-}
-
-/// Resolves an issuer to an address. A gateway signs for many devices, so a device also gives the
-/// start of the names of its streams.
-pub async fn select_issuer(
-    node: &NodeClient,
-    issuer: Option<&str>,
-    stream: &str,
-) -> Result<(Option<String>, String), Error> {
-    let Some(text) = issuer else { return Ok((None, String::new())) };
-    let issuer = resolver::issuer(node, text, Some(stream)).await?;
-    let prefix = issuer.prefix.unwrap_or_default();
-    if wildcard_filter(stream).is_none() && !stream.starts_with(&prefix) {
-        let cause = format!("{stream} is not a stream of the device {text}");
-        return Err(Error::usage(cause).next(format!("list its streams: weft streams '{prefix}*'")));
-    }
-    Ok((Some(issuer.address), prefix))
 }
 
 /// Repeats `request` while the node builds its index. A command that `has_begun` to receive pages

@@ -26,7 +26,7 @@ pub struct ReadOptions {
     pub share: Option<Share>,
     /// Selects the sealed batches of a private or paid stream, in place of their readings.
     pub sealed: bool,
-    /// Reads the name as a pattern, even if a stream has exactly this name.
+    /// Reads the name as a pattern, even if a stream of the caller has exactly this name.
     pub pattern: bool,
     /// Reads times in the time zone of this machine, in place of UTC.
     pub local: bool,

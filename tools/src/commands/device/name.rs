@@ -9,7 +9,6 @@ use weft_client::host::names::PublishedName;
 use weft_core::{
     address::Address,
     device::{AccountRef, Device},
-    digest::BodyId,
     tx::{GrantIssuance, GrantUpdate, Payload},
 };
 use weft_gateway::device::{Claim, DeviceName, Registry};
@@ -92,9 +91,17 @@ pub(super) fn require_owner(session: &Session, device: &Device) -> Result<(), Fa
         .next("select the key of the owner with --key"))
 }
 
-/// Ends a published name, which returns its bond.
-pub(super) async fn withdraw(session: &mut Session, grant: BodyId) -> Result<(), Failure> {
-    Ok(session.apply(Payload::GrantUpdate(GrantUpdate::Revoke([grant].into()))).await.map(drop)?)
+/// Ends statements about a name, which returns their bonds.
+pub(super) async fn withdraw(
+    session: &mut Session,
+    names: &[PublishedName],
+) -> Result<(), Failure> {
+    for part in names.chunks(GrantUpdate::GRANTS_MAX) {
+        let mut grants = Vec::from_iter(part.iter().map(|name| name.grant));
+        grants.sort_unstable();
+        session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(grants))).await?;
+    }
+    Ok(())
 }
 
 impl SignedBy {
@@ -148,12 +155,12 @@ impl Naming<'_> {
         let address = self.device.address.text(session.ledger.kind);
         let claim = Claim::new(address.clone(), self.device.generation);
         DeviceNames::add(registry, self.name.clone(), claim, output.notes())?;
-        match session.ledger.node.name_of(&address).await? {
-            Some(old) if old.name == self.name.as_str() && old.signer == self.signer => {
-                return Ok(());
-            }
-            Some(old) => withdraw(session, old.grant).await?,
-            None => {}
+        // Earlier Grants of the same name stay: they give its age, and the earlier signers.
+        let grants = session.ledger.node.name_grants(&address).await?.into_iter();
+        let (kept, renamed): (Vec<_>, _) = grants.partition(|old| old.name == self.name.as_str());
+        withdraw(session, &renamed).await?;
+        if kept.first().is_some_and(|newest| newest.signer == self.signer) {
+            return Ok(());
         }
         Ok(session.apply(self.payload()).await.map(drop)?)
     }

@@ -58,12 +58,12 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     if !args.yes && !output.confirm(&question) {
         return Err(Failure::usage("not confirmed").next("answer with y, or add --yes"));
     }
-    let name = session.ledger.node.name_of(&address).await?;
+    let names = session.ledger.node.name_grants(&address).await?;
     let applied = session.apply(update(&device, None, DeviceOperation::Retire)).await?;
     output.changed_device(&applied, "retired", &session.ledger, &device)?;
-    let Some(name) = name else { return Ok(()) };
-    withdraw(&mut session, name.grant).await.map_err(|failure| {
-        let next = format!("weft grant revoke {}", name.grant);
+    withdraw(&mut session, &names).await.map_err(|failure| {
+        let grants = Vec::from_iter(names.iter().map(|name| name.grant.to_string()));
+        let next = format!("weft grant revoke {}", grants.join(" "));
         failure.during("retired, but the bond of the name is still locked").next(next)
     })
 }

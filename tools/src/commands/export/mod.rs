@@ -20,7 +20,7 @@ use weft_client::host::{
     FinalReading,
     content::table::{self, CellStyle},
 };
-use weft_core::tx::{ContentType, StreamName};
+use weft_core::tx::ContentType;
 use weft_job::ExportedReading;
 use weft_sdk::{
     files::contexts,
@@ -43,10 +43,10 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Name of the stream, or a pattern such as 'hall/*', 'hall/+/temp' or 'hall/#'; `weft streams`
-    /// lists the names
-    #[arg(value_parser = StreamName::parse, required_unless_present = "to")]
-    stream: Option<StreamName>,
+    /// Name of the stream, OWNER/DEVICE/STREAM, or a pattern such as 'hall/*', 'hall/+/temp' or
+    /// 'hall/#'; `weft streams` lists the names
+    #[arg(required_unless_present = "to")]
+    stream: Option<String>,
     #[command(flatten)]
     query: QueryArgs,
     /// File to write; the endings .jsonl and .parquet select these formats [default: standard
@@ -148,10 +148,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-async fn write_file(stream: &StreamName, args: &Args, output: Output) -> Result<(), Failure> {
+async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {
     let format = Format::select(args, output)?;
     let key = args.source.key.clone().or_else(|| contexts::path("WEFT_KEY"));
-    let query = args.query.query(stream.clone(), None, key).await?;
+    let query = args.query.query(stream, None, key).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let failed = |error| destination.failure(&error);
     let style = match (args.raw, args.spreadsheet) {

@@ -50,11 +50,26 @@ fn finds_and_exports_readings_by_time() {
     let streams = node.run(&["streams", "hall/*"]).ok();
     assert!(streams.contains("temp=-0.5 Cel") && streams.contains("and 1 more"), "{streams}");
     let read = node.run(&["read", "hall/room", "--at", "2025-10-26 01:29"]);
-    assert!(read.err.contains("2 accounts post to hall/room"), "{read:?}");
+    assert!(read.err.contains("other accounts post to this name"), "{read:?}");
     assert_eq!(read.ok(), "2025-10-26T00:30:00.000Z  temp=21.4 Cel  hum=48  hum=49\n");
     assert!(node.run(&["read", "hall/room", "--all-issuers"]).ok().ends_with("  a\\nb\n"));
     check_formats(&node);
     check_refusals(&node);
+    check_ambiguity(&node);
+}
+
+/// A third account has posted neither to `hall/room` nor to the stream named `hall/*`.
+fn check_ambiguity(node: &SingleNode) {
+    run(node.nodes.dir(), &["key", "new", "third.key"]).ok();
+    node.await_final(&node.post(&["hall/*", "--data", "7", "--key", "other.key"])[0]);
+    let third = |args: &[&str]| node.run(&[args, &["--key", "third.key"]].concat());
+    third(&["read", "hall/room"]).fails(2, &["hall/room is ambiguous", "readings: 1"]);
+    assert!(third(&["streams", "hall/r*"]).ok().contains("ambiguous: 2 accounts"));
+    let matches = third(&["read", "hall/*"]);
+    assert!(matches.err.contains("omitted, because hall/room is ambiguous"), "{matches:?}");
+    assert!(matches.ok().ends_with("  hall/*  7\n"));
+    assert_eq!(node.run(&["read", "hall/*"]).ok().lines().count(), 2);
+    assert_eq!(node.download("hall/room").0, 409);
 }
 
 fn check_formats(node: &SingleNode) {

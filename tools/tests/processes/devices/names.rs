@@ -8,7 +8,7 @@ use std::{
 use serde_json::{Value, json};
 
 use super::{ACME, ANN, BOB, Dev};
-use crate::support::{DEADLINE, base_port};
+use crate::support::{DEADLINE, base_port, http, json};
 
 /// Selects an empty registry, as on another machine.
 const ELSEWHERE: &str = "--devices elsewhere/devices.toml";
@@ -23,6 +23,7 @@ fn a_plain_sensor_keeps_its_name_from_claim_to_sale() {
     let made = &dev.lines(&format!("device new box-7 --claim {ANN}"))[0];
     let [address, token] = ["address", "token"].map(|field| made[field].as_str().unwrap());
     ignore_impostor(&dev, address, token);
+    change_signer(&dev);
     replace(&dev, token);
     refuse_retirement(&dev);
 
@@ -82,6 +83,50 @@ fn ignore_impostor(dev: &Dev, address: &str, token: &str) {
         assert_eq!(dev.field(&format!("read box-7/temp{issuer}"), "text"), text, "{issuer}");
     }
     dev.run(&cold_chain("acme", "box-7/temp")).fails(2, &["box-7 is ambiguous"]);
+}
+
+/// The name keeps its age and its readings. The replaced signer no longer counts.
+fn change_signer(dev: &Dev) {
+    let gateway = dev.field("device show box-7", "signer");
+    let post = |text: &str, key: &str| {
+        let id = dev.field(&format!("post box-7/door --data {text} {key}"), "id");
+        while dev.lines(&format!("get {id}"))[0]["outcome"].is_null() {}
+    };
+    post("98", ACME);
+    dev.run(&format!("device name box-7 --signed-by bob {ANN}")).ok();
+    post("1", BOB);
+    dev.run(&format!("device name box-7 --signed-by {gateway} {ANN}")).ok();
+    post("97", BOB);
+
+    let [ann, acme] = [ANN, ACME].map(|key| dev.address(key));
+    let get = |query: &str| {
+        let address = dev.url.trim_start_matches("http://");
+        json(&http(address, "GET", &format!("/v1/readings?{query}"), "", "").unwrap().1)
+    };
+    let texts = |query: &str| {
+        let page = get(&format!("final=1&{query}"));
+        json!(Vec::from_iter(page["readings"].as_array().unwrap().iter().map(|it| &it["text"])))
+    };
+    for (query, text) in [
+        ("stream=box-7/door".to_owned(), "1"),
+        ("stream=box-7/door&issuer=box-7".to_owned(), "1"),
+        (format!("stream={ann}/box-7/door&caller={acme}"), "1"),
+        (format!("stream=box-7/door&caller={acme}"), "98"),
+        (format!("stream=box-7/door&owner={acme}"), "98"),
+        (format!("stream=box-7/door&issuer={acme}/box-7"), "98"),
+    ] {
+        assert_eq!(texts(&query), json!([text]), "{query}");
+    }
+    let resolution = &get("stream=box-7/door&last=1")["resolution"];
+    let found = json!([resolution["by"], resolution["owner"], resolution["other_issuers"]]);
+    assert_eq!(found, json!(["oldest_name", ann, 1]));
+    assert_eq!(get(&format!("stream={acme}/box-7/door"))["readings"].as_array().unwrap().len(), 1);
+    assert_eq!(get(&format!("stream={acme}/box-8/door"))["code"], "parameter");
+    for (command, text) in
+        [("read ann/box-7/door", "1"), ("tail acme/box-7/d* --from 0 --limit 1", "98")]
+    {
+        assert_eq!(dev.field(command, "text"), text, "{command}");
+    }
 }
 
 fn cold_chain(seller: &str, source: &str) -> String {
