@@ -41,8 +41,8 @@ export const deviceState = ({ enabled, reason }) => (enabled ? pill("good", "ena
  * The streams that the device signs, and those that its gateway signs under its name.
  * @param {NamedDevice} device
  */
-export async function streamsOf({ address, name, signer }) {
-  const forwarded = signer && signer !== address ? [{ issuer: signer, pattern: `${name}/*` }] : [];
+export async function streamsOf({ address, owner, name, signer }) {
+  const forwarded = signer && signer !== address ? [{ pattern: `${owner}/${name}/*` }] : [];
   const pages = await Promise.all([{ issuer: address }, ...forwarded].map(loadSensors));
   return pages.flatMap(({ sensors }) => sensors).sort(newestFirst);
 }

@@ -1,4 +1,4 @@
-// Issuer of the stream page. Any account can post to any stream name, so a page shows one issuer.
+// Issuer of the stream page. Any account can post to any stream name, so a page shows one sensor.
 
 import { el } from "./dom.js";
 import { nameForm } from "./names.js";
@@ -10,18 +10,24 @@ import { accountLink, accountName, whole } from "./words.js";
  * @param {(issuer: string) => void} select
  * @param {() => void} renamed
  */
-export function issuerControls({ issuer, issuers, issuer_count }, select, renamed) {
-  if (issuer === null) return [];
-  const addresses = [...new Set([...issuers.map((entry) => entry.issuer), issuer])];
+export function issuerControls({ issuer, issuers, issuer_count, resolution }, select, renamed) {
+  const { by, owner, other_issuers } = resolution;
+  if (issuer === null && !other_issuers) return [];
+  const addresses = [...new Set([...issuers.map((entry) => entry.issuer), issuer ?? []].flat())];
   const menu = el("select", { "aria-label": "Issuer", onchange: () => select(menu.value) },
-    addresses.map((address, index) => el("option", { value: address, selected: address === issuer },
-      `${accountName(address)}${index ? "" : " (first)"}`)));
+    issuer === null && el("option", { value: "", selected: true }, "Select an account"),
+    addresses.map((address) => el("option", { value: address, selected: address === issuer },
+      accountName(address))));
+  const shown = by === "ambiguous" ? "No owner has published the name."
+    : `The page shows only the ${owner ? "device of this owner" : "selected issuer"}.`;
+  const count = issuer_count > 1 ? `${whole(issuer_count)} accounts post` : "Another account posts";
   const unlisted = issuer_count > issuers.length
     ? ` The menu lists ${issuers.length}; issuer=ADDRESS in the URL selects any other.` : "";
   return [
-    el("div", { class: "row" }, "Issuer", addresses.length > 1 ? menu : accountLink(issuer),
-      el("details", {}, el("summary", {}, "Set a name"), nameForm(issuer, renamed))),
-    issuer_count > 1 && el("p", { class: "note" }, `${whole(issuer_count)} accounts post to this`
-      + ` stream name. The page shows only the selected issuer.${unlisted}`),
+    el("div", { class: "row" }, owner && ["Owner", accountLink(owner)],
+      "Issuer", issuer !== null && addresses.length === 1 ? accountLink(issuer) : menu,
+      issuer && el("details", {}, el("summary", {}, "Set a name"), nameForm(issuer, renamed))),
+    other_issuers > 0 && el("p", { class: "note" },
+      `${count} to this stream name. ${shown}${unlisted}`),
   ];
 }

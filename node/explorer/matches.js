@@ -3,6 +3,7 @@
 import { el, empty, replace, table } from "./dom.js";
 import { growingTable, loadList } from "./lists.js";
 import { isDenied, json, status } from "./node.js";
+import { splitOwner } from "./readings.js";
 import { accountLink, short, streamLink } from "./words.js";
 
 /** @typedef {{kind: string, label: string, href: string, isExact: boolean, by?: string}} Match */
@@ -84,9 +85,11 @@ async function findStreams(text) {
   /** @type {(pattern: string) => Promise<{streams: any[], more: boolean}>} */
   const load = (pattern) =>
     json(`/v1/streams?limit=${STREAMS_MAX}&pattern=${encodeURIComponent(pattern)}`);
+  const { stream, issuer: device } = splitOwner(text);
   const exact = await load(text);
-  const { streams, more } = exact.streams.length ? exact : await load(`*${text}*`);
+  const { streams, more } = exact.streams.length || device ? exact : await load(`*${text}*`);
   return { more, matches: streams.map(({ name, issuer }) => ({
-    kind: "stream", label: name, href: streamLink(name).hash, by: issuer, isExact: name === text,
+    kind: "stream", label: name, href: streamLink(name, device).hash, by: issuer || undefined,
+    isExact: name === stream,
   })) };
 }

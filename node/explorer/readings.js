@@ -6,6 +6,7 @@ import { json } from "./node.js";
  * @typedef {import("./values.js").Decoded & {stream: string, issuer: string, id: string}} Reading
  * @typedef {{issuer: string, readings: number, first_time: number, last_time: number}} Issuer
  * @typedef {{stream: string, issuer?: string, since?: number, until?: number}} Selection
+ * @typedef {{by: string, owner: string | null, other_issuers: number}} Resolution
  * @typedef {Selection & {order?: string, every?: number}} Query
  */
 /**
@@ -13,6 +14,7 @@ import { json } from "./node.js";
  * @property {Reading[]} readings
  * @property {boolean} more
  * @property {string | null} issuer
+ * @property {Resolution} resolution the sensor that the name means
  * @property {Issuer[]} issuers
  * @property {number} issuer_count
  * @property {number | null} pruned_before
@@ -25,6 +27,17 @@ const POINTS_MAX = 500;
 export const NEWEST_COUNT = 20;
 /** Largest page of the API. */
 const PAGE_MAX = 1000;
+
+/**
+ * Splits `OWNER/DEVICE/STREAM` into the stream and the issuer `OWNER/DEVICE`.
+ * @param {string} text
+ * @returns {Selection}
+ */
+export function splitOwner(text) {
+  const [first, device, ...below] = text.split("/");
+  if (!below.length || !/^t?weft1[a-z0-9]{58,}$/i.test(first)) return { stream: text };
+  return { stream: [device, ...below].join("/"), issuer: `${first}/${device}` };
+}
 
 /** @param {object} query its undefined members are left out */
 export const parametersOf = (query) =>

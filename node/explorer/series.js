@@ -135,7 +135,8 @@ function caption(field, points, every) {
  * @param {Series} series
  * @returns {[string, string]}
  */
-function emptyCause({ issuer, issuers, issuer_count, pruned_before }) {
+function emptyCause({ issuer, issuers, issuer_count, resolution, pruned_before }) {
+  if (resolution.by === "ambiguous") return ["This name is ambiguous", "Select an issuer above."];
   if (issuer_count === 0) {
     return [pruned_before === null ? "No readings yet" : "No readings at this node",
       "Check the name under Streams. New readings appear here automatically."];

@@ -1,4 +1,4 @@
-// Stream page: the final readings of one issuer in a time range. The URL contains the selection.
+// Stream page: the final readings of one sensor in a time range. The URL contains the selection.
 //
 // The page polls instead of subscribing to events, so its cost is bounded at any rate of readings.
 
@@ -7,7 +7,7 @@ import { el, refresh, replace } from "./dom.js";
 import { issuerControls } from "./issuers.js";
 import { isDenied, often } from "./node.js";
 import { parseRange, rangeControls } from "./range.js";
-import { extend, loadNewest, loadRange } from "./readings.js";
+import { extend, loadNewest, loadRange, splitOwner } from "./readings.js";
 import { SeriesView } from "./series.js";
 import { prunedNotice } from "./streams.js";
 import { age } from "./words.js";
@@ -56,7 +56,9 @@ class StreamPage {
    * @param {(error: unknown) => void} fail
    */
   constructor(name, query, fail) {
-    this.#name = name;
+    const { stream, issuer } = splitOwner(name);
+    if (issuer) query.set("issuer", issuer);
+    this.#name = stream;
     this.#query = query;
     this.#fail = fail;
     // A chart never mixes issuers.
@@ -69,7 +71,7 @@ class StreamPage {
     }
     this.#view.plot.append(el("div", {}, this.#download.button), this.#download.message);
     this.elements = [
-      el("div", { class: "title" }, el("h1", {}, name), this.#state),
+      el("div", { class: "title" }, el("h1", {}, stream), this.#state),
       this.#issuers,
       el("section", { class: "panel", "aria-label": "Chart" },
         el("header", { class: "range" }, rangeControls(range, (changes) => this.#select(changes))),
@@ -144,8 +146,11 @@ class StreamPage {
   /** @returns {import("./readings.js").Selection} */
   #shownSelection() {
     const { preset, since, until } = parseRange(this.#query);
+    const owner = this.#series?.resolution.owner;
+    // The address of the present signer would omit the readings of earlier signers.
+    const named = owner && (this.#query.get("issuer") ?? `${owner}/${this.#name.split("/")[0]}`);
     return {
-      stream: this.#name, issuer: this.#series?.issuer ?? undefined, until,
+      stream: this.#name, issuer: named ?? this.#series?.issuer ?? undefined, until,
       since: preset === "newest" ? this.#series?.readings[0].time : since,
     };
   }

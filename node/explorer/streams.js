@@ -11,7 +11,7 @@ import { accountLink, moment, number, streamLink, whole } from "./words.js";
  * @typedef {object} Stream
  * @property {string} name
  * @property {string} issuer
- * @property {number} issuer_count
+ * @property {import("./readings.js").Resolution} resolution
  * @property {number} readings
  * @property {number | null} per_minute
  * @property {import("./readings.js").Reading | null} last
@@ -20,7 +20,7 @@ import { accountLink, moment, number, streamLink, whole } from "./words.js";
 const PAGE = 50;
 const POLL_MS = 3000;
 const COLUMNS = [["Stream", "wide"], ["Newest reading", "wide"], ["Age", ""], ["Rate", "number"],
-  ["Readings", "number"], ["Issuer", "", "The account that posted to the stream first"]];
+  ["Readings", "number"], ["Issuer", "", "The signer of the published name, or the only issuer"]];
 
 /**
  * Shows the view, and returns the function that ends its updates.
@@ -74,14 +74,15 @@ function noStreams(filter, more) {
 
 /** @param {Stream} stream */
 function row(stream) {
-  const { name, issuer, issuer_count, readings, per_minute, last } = stream;
+  const { name, issuer, resolution: { other_issuers }, readings, per_minute, last } = stream;
   return [
     streamLink(name),
-    last ? valueList(last, 3) : "deleted",
+    last ? valueList(last, 3) : (readings ? "deleted" : "–"),
     last ? lastHeard({ ...stream, last }) : "–",
     per_minute === null ? "–" : rate(per_minute),
     whole(readings),
-    [accountLink(issuer), issuer_count > 1 && ` and ${whole(issuer_count - 1)} more`],
+    issuer ? [accountLink(issuer), other_issuers > 0 && ` and ${whole(other_issuers)} more`]
+      : `ambiguous: ${whole(other_issuers)} accounts`,
   ];
 }
 

@@ -94,7 +94,7 @@ export const accountLink = (address, start = 11, end = 6) => address && (nameOf(
   ? el("a", { href: `#/account/${address}`, title: address }, nameOf(address))
   : link("account", address, start, end));
 
-/** A link to the readings of `issuer`, or to those of the first issuer. */
+/** A link to the readings of `issuer`, or to those of the sensor that the name means. */
 export const streamLink = (name, issuer) =>
   el("a", { href: `#/stream/${encodeURIComponent(name)}${issuer ? `?issuer=${issuer}` : ""}` },
     name);

@@ -123,7 +123,7 @@ def check_list(screen: Screen) -> None:
     """The list shows values, filters by name, and links to the stream."""
     page = screen.page
     page.get_by_role("link", name="Streams", exact=True).click()
-    expect(rows(page, "Streams")).to_have_count(4)
+    expect(rows(page, "Streams")).to_have_count(5)
     screen.done("quiet-streams")
     page.get_by_label("Name or pattern").fill("room")
     press(page, "Filter")
@@ -180,11 +180,12 @@ def check_range(screen: Screen, network: QuietNetwork) -> None:
 
 
 def check_issuers(screen: Screen) -> None:
-    """A second issuer has its own page, and a name that survives a reload."""
+    """An ambiguous name selects no issuer. Each issuer has a page, and a name that lasts."""
     page = screen.page
-    screen.open(ROOM)
+    screen.open("stream/shed%2Fair")
     expect_text(page, "2 accounts post to this stream name")
-    page.get_by_label("Issuer").select_option(index=1)
+    expect_text(page, "This name is ambiguous")
+    page.get_by_label("Issuer").select_option(index=2)
     expect(rows(page, "Newest readings")).to_have_text([re.compile("temp 99")])
     page.get_by_text("Set a name").click()
     page.get_by_label("Name in this browser").fill("Eve's sensor")

@@ -66,7 +66,8 @@ class QuietNetwork:
             for name, unit, value in (("temp", "Cel", temperature(index)), ("hum", "%RH", 48))
         ]
         self.post_senml("hall/room", room)
-        self.post("hall/room", "--data", '{"temp":99}', key="eve.key")
+        self.post("shed/air", "--data", '{"temp":4}')
+        self.post("shed/air", "--data", '{"temp":99}', key="eve.key")
         for note in NOTES:
             self.post(LONG_NAME, "--data", note)
         self.post(LONG_NAME, "--data", "binary", "--content-type", "raw")
