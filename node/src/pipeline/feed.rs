@@ -64,7 +64,8 @@ pub(crate) struct Attachment {
     pub(crate) first_of_body: bool,
     /// Whether the body is known to be authentic. The next commits can authorise a further key.
     pub(crate) is_authentic: bool,
-    /// Whether the network is known to admit the body. The next commits can add a member.
+    /// Whether the network is known to admit the body, and no other transaction has its sequence.
+    /// The next commits can add a member.
     pub(crate) is_admitted: bool,
     pub(crate) tx: Arc<Verified>,
 }

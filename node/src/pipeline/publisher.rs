@@ -95,6 +95,13 @@ impl Publisher {
         Archive::new(&*self.store).admits(&tx.transaction().body, &[tx.id()], config, time)
     }
 
+    /// Whether another transaction has used the sequence.
+    fn is_outrun(&self, tx: &Verified) -> bool {
+        let body = &tx.transaction().body;
+        let consumer = Archive::new(&*self.store).consumer(&body.issuer, body.sequence);
+        consumer.is_some_and(|consumer| consumer != tx.id())
+    }
+
     fn count_sent(&self, message: &ToNet) {
         match message {
             ToNet::Send { message, .. } | ToNet::Ask { message, .. } => self.metrics.sent(message),
@@ -124,7 +131,7 @@ impl Publisher {
                         && Archive::new(&*self.store)
                             .authenticate(&tx.transaction().body, &[id])
                             .is_some();
-                    let is_admitted = is_authentic && self.admits(&tx);
+                    let is_admitted = is_authentic && self.admits(&tx) && !self.is_outrun(&tx);
                     self.feed.publish(Attachment {
                         position,
                         at,

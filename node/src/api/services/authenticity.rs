@@ -16,7 +16,7 @@ use weft_core::{
     address::Address,
     authenticity::Authentic,
     codec::Decode as _,
-    digest::BodyId,
+    digest::{BodyId, TxId},
     machine::{Archive, LogEntry, Status},
     outcome::Outcome,
     tx::{Body, Payload, SealedBody},
@@ -49,8 +49,8 @@ struct WaitState {
 }
 
 impl ListFilter {
-    /// Checks the body of a log entry for a list. `None` for a foreign body, and for one that a
-    /// network for members refuses.
+    /// Checks the body of a log entry for a list. `None` for a foreign body, and for one that
+    /// the ledger refuses.
     pub(crate) fn check<'b>(
         &self,
         store: &dyn Store,
@@ -59,8 +59,13 @@ impl ListFilter {
         body: &'b Body,
     ) -> Result<Option<Authentic<'b>>, Undecided> {
         let archive = Archive::new(store);
-        let is_ordered = archive.verdict(&entry.id).is_some();
+        let verdict = archive.verdict(&entry.id);
+        let is_ordered = verdict.is_some();
         let attachments = store.attachments(&entry.body);
+        let is_applied = verdict.is_some_and(|it| it.outcome == Outcome::Applied);
+        if !is_applied && is_refused(store, entry, body, &attachments) {
+            return Ok(None);
+        }
         let (_, time) = status.committed;
         let is_admitted = archive.admits(body, &attachments, &status.epoch.current.config, time);
         match archive.authenticate(body, &attachments) {
@@ -83,6 +88,22 @@ impl ListFilter {
             state.running.get_or_insert_with(|| (Instant::now(), end));
         }
         position >= state.released
+    }
+}
+
+/// Whether the ledger has refused a body, or has given its sequence to another body.
+fn is_refused(store: &dyn Store, entry: &LogEntry, body: &Body, attachments: &[TxId]) -> bool {
+    let archive = Archive::new(store);
+    let is_refusal = |id: &TxId| {
+        archive
+            .verdict(id)
+            .is_some_and(|it| !it.outcome.is_void() && it.outcome != Outcome::Applied)
+    };
+    // First, because a commit between the two reads can give a further attachment `seq_used`.
+    let has_refusal = attachments.iter().any(is_refusal);
+    match archive.consumer(&body.issuer, body.sequence) {
+        Some(id) => is_refusal(&id) || store.entry(&id).is_some_and(|it| it.body != entry.body),
+        None => has_refusal,
     }
 }
 
