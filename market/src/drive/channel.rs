@@ -2,7 +2,7 @@
 //!
 //! Invariant: the secret of the pay chain and the signed body are on disk before the body is sent.
 //! A crash at any point therefore leads to one channel: the buyer sends the stored body again, and
-//! the ledger applies it once.
+//! the ledger applies it once. Only an outcome of the ledger removes the stored body.
 
 use std::time::Duration;
 
@@ -31,6 +31,18 @@ use crate::{
 
 /// Default time to the expiry. A buyer that stops gets its deposit back after it, and the grace.
 const LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Outcomes after which the opening of a channel can never take effect.
+pub(super) const FINAL_REFUSALS: &[&str] = &[
+    "insufficient",
+    "no_offer",
+    "offer_differs",
+    "bad_expiry",
+    "small_deposit",
+    "not_allowed",
+    "expired",
+    "seq_used",
+];
 
 /// Settings of a new channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,8 +139,10 @@ pub async fn open_channel(
             Err(LedgerError::Refused { code: "no_channel".to_owned(), cause }.into())
         }
         (None, Err(error)) => {
-            // The ledger rejected the channel, so no deposit is locked and no record is needed.
-            blocking(records, move |records| records.remove_rejected(&purchase)).await?;
+            // After any other error the deposit can be locked, and the next run needs the secret.
+            if error.has_code_in(FINAL_REFUSALS) {
+                blocking(records, move |records| records.remove_rejected(&purchase)).await?;
+            }
             Err(error.into())
         }
     }

@@ -16,7 +16,7 @@ use weft_core::{
 
 use super::{
     chain_seed::ChainSeed,
-    channel::{BuyerChannel, OpenError, blocking},
+    channel::{BuyerChannel, FINAL_REFUSALS, OpenError, blocking},
     ledger::Ledger,
     retry::{post_sealed, retry_transient},
 };
@@ -24,6 +24,10 @@ use crate::{
     ledger::{covers, worth},
     store::{BuyerRecords, StoredChannel},
 };
+
+/// Refusals of a stored opening that last while its key does not count. Its record stays, and the
+/// buyer can open another channel.
+const KEY_REFUSALS: &[&str] = &["bad_key", "unknown_key", "not_member"];
 
 /// Earlier purchases from one offer.
 pub struct PurchaseHistory {
@@ -55,9 +59,14 @@ impl ChannelSurvey {
         let stored = blocking(records, move |records| records.channels_of(&offer)).await?;
         let mut found = Vec::new();
         for stored in stored.into_iter().filter(|stored| stored.payer == ledger.account()) {
-            if let Some(channel) = find(ledger, &stored).await? {
-                found.push((channel, stored.purchase.map(|purchase| purchase.secret)));
-                continue;
+            match find(ledger, &stored).await {
+                Ok(Some(channel)) => {
+                    found.push((channel, stored.purchase.map(|purchase| purchase.secret)));
+                    continue;
+                }
+                Ok(None) => {}
+                Err(OpenError::Ledger(error)) if error.has_code_in(KEY_REFUSALS) => continue,
+                Err(error) => return Err(error),
             }
             let claimed = retry_transient(|| ledger.settled_ticks(stored.id)).await?;
             blocking(records, move |records| records.settle(&stored, claimed, is_per_chunk))
@@ -135,18 +144,25 @@ pub async fn resume_channel(
 }
 
 /// Looks up a stored channel, and sends its opening again if that can still take effect. `None` if
-/// the channel is settled or was rejected.
+/// the channel is settled or was rejected. Fails if the opening has no outcome.
 async fn find(ledger: &dyn Ledger, stored: &StoredChannel) -> Result<Option<Channel>, OpenError> {
     let look_up = || retry_transient(|| ledger.channel(stored.id));
     let mut found = look_up().await?;
     if found.is_none()
         && let Some(purchase) = &stored.purchase
     {
+        let mut posted = Ok(());
         if retry_transient(|| ledger.committed(Time::ZERO)).await? < stored.terms.expiry {
-            // A refusal does not show that an earlier attempt had no effect.
-            let _ = post_sealed(ledger, &purchase.sealed).await;
+            posted = post_sealed(ledger, &purchase.sealed).await;
         }
+        // A refusal does not show that an earlier attempt had no effect.
         found = look_up().await?;
+        if let Err(error) = posted
+            && found.is_none()
+            && !error.has_code_in(FINAL_REFUSALS)
+        {
+            return Err(error.into());
+        }
     }
     Ok(found.map(|found| found.channel))
 }
