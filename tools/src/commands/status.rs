@@ -1,7 +1,7 @@
 //! `weft status`: shows the state of a node and its peers.
 
 use serde_json::{Value, json};
-use weft_client::host::{Peer, Status};
+use weft_client::host::{Peer, ReadinessCheck, Status};
 
 use crate::{
     failure::Failure, output::Output, print::retention::RetentionStatus, target::Target,
@@ -23,20 +23,33 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let status = node.status().await?;
     let peers = node.peers().await?;
-    output.show(&json!({ "status": status, "peers": peers }), || text(&status, &peers))
+    // A proxy may pass only the routes below /v1.
+    let checks = node.readiness().await.map(|readiness| readiness.checks).ok();
+    let failed = checks.map(|checks| Vec::from_iter(checks.into_iter().filter(|check| !check.ok)));
+    let value = json!({ "status": status, "peers": peers, "failed_checks": failed });
+    output.show(&value, || text(&status, &peers, failed.as_deref()))
 }
 
-fn text(status: &Status, peers: &[Peer]) -> String {
+fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> String {
     let Status { node, version, network, label, position, tips, .. } = status;
     let seconds = status.uptime_ms / 1_000;
     let (hours, minutes) = (seconds / 3_600, seconds / 60 % 60);
-    let syncing = if status.syncing { "syncing" } else { "up to date" };
+    let syncing = match failed {
+        _ if status.syncing => "syncing",
+        Some([]) => "up to date",
+        Some(_) => "not ready",
+        None => "health unknown: /readyz does not answer",
+    };
     let mut text = format!(
         "node       {node}\nversion    {version}\nnetwork    {network} ({label:?})\n\
          running    {hours} h {minutes} min {} s, {syncing}\n\
          DAG        position {position}, {tips} tips\n",
         seconds % 60,
     );
+    for ReadinessCheck { name, detail, .. } in failed.unwrap_or_default() {
+        let detail = detail.as_deref().unwrap_or("no detail");
+        text.push_str(&format!("health     check {name} fails: {detail}\n"));
+    }
     text.push_str(&finality(status));
     for (name, value) in &status.more {
         // Nodes also report `throughput` under its earlier name.
