@@ -129,6 +129,7 @@ class ClientTest(unittest.TestCase):
             post = weft.AsyncClient(self.net.url, key=FUNDED).post("cancelled", 2)
             self.assertRaises(asyncio.TimeoutError, asyncio.run, asyncio.wait_for(post, 0.2))
         self.client.post("cancelled", 3)
+        self.client.flush()
         self.assertEqual(self.followed("cancelled", 1)[0].value, 3)
 
     def test_payment_and_proof(self) -> None:
@@ -136,7 +137,18 @@ class ClientTest(unittest.TestCase):
         weft.create_key("~/payee.key")
         payee, faucet = self.net.client("~/payee.key"), self.net.client("weft-dev/faucet.key")
         amount = faucet.balance() // 2 + 1
-        proof = faucet.proof(faucet.send(payee.address(), amount, reference="rent"))
+        paid = faucet.send(payee.address(), amount, reference="rent", once="May")
+        self.assertEqual(faucet.send(payee.address(), amount, once="May"), paid)
+        self.assertRaises(weft.UsageError, faucet.send, payee.address(), 1, once="May")
+        with self.assertRaises(weft.RefusedError) as refused:
+            faucet.send(payee.address(), amount, once="June")
+        self.assertEqual(refused.exception.result, "refused")
+        hasty = weft.Client(self.net.url, key="weft-dev/faucet.key", timeout=0)
+        with self.assertRaises(weft.RefusedError) as late:
+            hasty.send(faucet.address(), 1, once="July")
+        self.assertEqual(late.exception.result, "open")
+        self.assertEqual(faucet.send(faucet.address(), 1, once="July").body, late.exception.body)
+        proof = faucet.proof(paid)
         self.assertEqual(payee.balance(), amount)
         Path("rent.proof").write_bytes(proof)
         self.net.weft.run("verify", "rent.proof", "--committee", "weft-dev/genesis.toml").ok()

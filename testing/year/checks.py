@@ -172,4 +172,6 @@ def check_accounts(plant: Plant, random: Random) -> None:
     for key in (OWNER, CUSTOMER, BANK, plant.record.sleepers.pop()):
         plant.weft.run("send", receiver, "1", "--key", key, *at_any_node()).ok()
     plant.record.customer_funds -= 1
+    if not plant.pay_first_invoice(*at_any_node()):
+        raise StepError("the invoice of the first day was paid again")
     plant.weft.run("post", "notes", "--data", "1", "--key", COLLEAGUE, *at_any_node()).ok()

@@ -52,6 +52,7 @@ def _open_accounts(plant: Plant, sleepers: int) -> None:
         weft.run("send", record.addresses[key], str(SLEEPER_FUNDS), "--key", BANK).ok()
         # The first transaction of an account is the only one that carries its key.
         weft.run("send", record.addresses[BANK], "1", "--key", key).ok()
+    plant.pay_first_invoice()
 
 
 def _add_devices(plant: Plant) -> None:

@@ -162,6 +162,11 @@ class Plant:
         newest = self.record.sent[PRIVATE][-1]
         poll("the reader", lambda: newest in self.reader.texts(), PATIENCE)
 
+    def pay_first_invoice(self, *place: str) -> bool:
+        """Pays under the same id each time. Returns whether the command reported a repeat."""
+        payment = ("send", self.record.addresses["net/faucet.key"], "1", "--once", "first invoice")
+        return "repeat" in self.weft.value(*payment, "--key", BANK, *place)
+
     def start_billing(self) -> None:
         """Starts an agreement on the meter, for the longest time that the ledger allows."""
         terms = ("--price", str(KWH_PRICE), "--unit", "kWh", "--rated", "9.8", "--until", "350d")

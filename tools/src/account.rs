@@ -34,6 +34,18 @@ impl AccountArgs {
         Ok(())
     }
 
+    /// Reports the transactions that the selected key has left open.
+    pub(crate) async fn report_open(
+        &self,
+        node: &NodeClient,
+        output: Output,
+    ) -> Result<(), Failure> {
+        if self.address.is_none() {
+            account::report_open(self.key.as_deref(), node, output.notes()).await?;
+        }
+        Ok(())
+    }
+
     /// The address in the form of the network of `node`.
     pub(crate) async fn address(&self, node: &NodeClient) -> Result<String, Failure> {
         match &self.address {

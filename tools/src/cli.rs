@@ -6,6 +6,7 @@ use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use weft_sdk::{devices::names::nearby_registry, files::contexts};
 
 use crate::{
+    args::once::Once,
     commands::{
         address, agree, backup, balance, bench, clock, committee, completions, config, context,
         dev, device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init,
@@ -119,13 +120,13 @@ pub(crate) enum Command {
     /// Show the balance of an account
     Balance(balance::Args),
     /// Pay an amount to an address and wait until the payment is final
-    Send(send::Args),
+    Send(Once<send::Args>),
     /// Replace the key of an account and wait until the change is final
     Rotate(rotate::Args),
     /// List the transactions of an account with their outcomes
     History(history::Args),
     /// Get test money from the faucet of a test network
-    Faucet(faucet::Args),
+    Faucet(Once<faucet::Args>),
     /// Download a file that proves to others, offline, that a transaction is final
     Proof(proof::Args),
     /// Verify such a proof file, a saved agreement or a trace file, offline

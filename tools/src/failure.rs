@@ -95,7 +95,11 @@ impl Failure {
             Exit::NotProven => weft_job::Exit::NotProven,
             _ => weft_job::Exit::Failed,
         };
-        exit.report(self.cause(), self.next_step(), json)
+        let code = self.code().map(|code| ("code", code.to_owned()));
+        let result = self.0.result().map(|result| ("result", result.name().to_owned()));
+        let body = self.0.body().map(|body| ("body", body.to_string()));
+        let fields = Vec::from_iter([code, result, body].into_iter().flatten());
+        exit.report_with(self.cause(), self.next_step(), &fields, json)
     }
 }
 

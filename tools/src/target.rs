@@ -4,6 +4,7 @@ use std::{
     fmt,
     net::{Ipv4Addr, Ipv6Addr},
     path::PathBuf,
+    time::Duration,
 };
 
 use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
@@ -28,6 +29,10 @@ pub struct Target {
     /// Reader token, if the node requires one; prefer the variable, which other users cannot see
     #[arg(long, global = true, value_name = "TOKEN", env = "WEFT_TOKEN", hide_env_values = true)]
     pub(crate) token: Option<String>,
+    /// Seconds to wait for the outcome of a signed transaction, which is then reported as open
+    /// [default: 60; 5 for `weft post`]
+    #[arg(long, global = true, value_name = "SECONDS", value_parser = parse_timeout)]
+    pub(crate) timeout: Option<Duration>,
 }
 
 impl Target {
@@ -41,6 +46,7 @@ impl Target {
         let mut settings = Settings::default().with_nodes(&self.node);
         settings.token.clone_from(&self.token);
         settings.ca_file.clone_from(&self.ca);
+        settings.timeout = self.timeout;
         settings
     }
 
@@ -68,6 +74,12 @@ impl Target {
             _ => Ok(node),
         }
     }
+}
+
+fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
+    let seconds = text.strip_suffix('s').unwrap_or(text).parse().ok();
+    let timeout = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    timeout.ok_or("write a number of seconds, such as 10 or 0.5")
 }
 
 /// A client for the node that runs on this machine with `config`.

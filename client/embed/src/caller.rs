@@ -10,7 +10,7 @@ use tokio::{
     sync::{Notify, mpsc},
 };
 use weft_client::host::content::foreign;
-use weft_sdk::{Error, Note, Notes, key_source};
+use weft_sdk::{ChangeResult, Error, Note, Notes, key_source};
 
 /// Size of a request: a group of the longest readings, with a margin. A longer one is refused.
 const REQUEST_BYTES_MAX: u64 = 64 << 20;
@@ -43,7 +43,13 @@ enum Reply<'a, T = ()> {
     Note(&'a str),
     Confirm(()),
     End(()),
-    Error { exit: u8, code: Option<&'a str>, message: String },
+    Error {
+        exit: u8,
+        code: Option<&'a str>,
+        message: String,
+        result: Option<&'a str>,
+        body: Option<String>,
+    },
 }
 
 /// Answers the request on `socket` with `run`, until the program closes its end.
@@ -103,7 +109,13 @@ impl Caller {
 
 impl<'a> Reply<'a> {
     fn error(error: &'a Error) -> Self {
-        Self::Error { exit: error.kind() as u8, code: error.code(), message: error.to_string() }
+        Self::Error {
+            exit: error.kind() as u8,
+            code: error.code(),
+            message: error.to_string(),
+            result: error.result().map(ChangeResult::name),
+            body: error.body().map(|body| body.to_string()),
+        }
     }
 }
 

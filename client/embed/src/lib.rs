@@ -6,7 +6,7 @@
 //! ```text
 //! program   {"settings": {..}, "call": {"read": {..}}}
 //! library   {"item": ..}  {"note": ..}  {"confirm": null}    the program confirms with one byte
-//! library   {"end": null}  or  {"error": {"exit", "code", "message"}}
+//! library   {"end": null}  or  {"error": {"exit", "code", "message", "result", "body"}}
 //! ```
 //!
 //! Invariant: closing the socket cancels the call, which is as safe as killing a command.
@@ -39,6 +39,8 @@ const STACK_BYTES: usize = 8 << 20;
 struct Request {
     settings: Settings,
     call: Call,
+    /// The id under which a repeat of the call moves no money again.
+    once: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -48,6 +50,7 @@ enum Call {
     Balance { account: Option<String> },
     Buy(buy::Args),
     CreateKey { path: PathBuf },
+    Flush {},
     Follow(read::FollowArgs),
     Genesis {},
     Offers { stream: Option<String> },
@@ -71,13 +74,22 @@ pub fn serve(socket: UnixStream) -> io::Result<()> {
     thread.spawn(|| runtime.block_on(caller::answer(socket, run))).map(drop)
 }
 
-async fn run(Request { settings, call }: Request, caller: &Caller) -> Result<(), Error> {
+async fn run(Request { settings, call, once }: Request, caller: &Caller) -> Result<(), Error> {
+    let call = dispatch(settings, call, caller);
+    match once {
+        Some(id) => weft_sdk::once(&id, call).await,
+        None => call.await,
+    }
+}
+
+async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(), Error> {
     let client = || client::find(settings);
     match call {
         Call::Address {} => caller.item(client()?.address().await?).await,
         Call::Balance { account } => caller.item(wallet::balance(&client()?, account).await?).await,
         Call::Buy(args) => buy::buy(&client()?, args, caller).await,
         Call::CreateKey { path } => caller.item(wallet::create_key(&path)?).await,
+        Call::Flush {} => client()?.flush().await,
         Call::Follow(args) => read::follow(&client()?, args, caller).await,
         Call::Genesis {} => caller.item(proofs::genesis(&client()?).await?).await,
         Call::Offers { stream } => caller.item(client()?.offers(stream.as_deref()).await?).await,

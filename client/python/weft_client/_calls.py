@@ -28,9 +28,10 @@ _ERRORS = {2: UsageError, 3: UnreachableError, 4: RefusedError, 5: NotFoundError
 
 
 def request(settings: Mapping[str, object], name: str, **arguments: object) -> bytes:
-    """Encodes a call."""
+    """Encodes a call. The argument `once` applies to each call that moves money."""
     try:
-        line = {"settings": settings, "call": {name: arguments}}
+        once = arguments.pop("once", None)
+        line = {"settings": settings, "call": {name: arguments}, "once": once}
         return json.dumps(line, default=plain, allow_nan=False).encode() + b"\n"
     except (TypeError, ValueError) as error:
         raise UsageError(f"invalid argument of {name}: {error}") from None
@@ -102,6 +103,8 @@ class _Call:
             elif kind == "error":
                 error = _ERRORS.get(value["exit"], WeftError)(value["message"])
                 error.code = value["code"] or error.code
+                error.result = value["result"]
+                error.body = value["body"]
                 raise error
             else:
                 self.has_ended = True

@@ -22,18 +22,21 @@ class Requests:
         key: FilePath | None = None,
         token: str | None = None,
         ca_file: FilePath | None = None,
+        timeout: float | None = None,
     ) -> None:
         """Connects with the first call. Several `nodes` of one network are tried in order.
 
         `key` is a key file or URI of the command line, and `token` a reader token. The defaults are
         those of `weft`: the `WEFT_` variables, then the context, then a node on this machine and
-        `~/.config/weft/key`, which is created when first needed.
+        `~/.config/weft/key`, which is created when first needed. `timeout` is the time in seconds
+        from a signature until a change without an outcome is reported as open; the default is 60.
         """
         self._settings = {
             "nodes": nodes if nodes is None or isinstance(nodes, str) else ",".join(nodes),
             "key": expand_home(key),
             "token": token,
             "ca_file": expand_home(ca_file),
+            "timeout": timeout,
         }
 
     def _request(self, name: str, **arguments: object) -> bytes:

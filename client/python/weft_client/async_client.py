@@ -61,6 +61,11 @@ class AsyncClient(Requests):
                         posted.append(_items.posted(item))
         return posted
 
+    async def flush(self) -> None:
+        """Waits until all posted readings took effect. Raises for a refused or an open one."""
+        async with self._queues().posts:
+            await self._collect(self._request("flush"))
+
     async def read(
         self,
         stream: str,
@@ -126,10 +131,12 @@ class AsyncClient(Requests):
         [item] = await self._collect(self._request("balance", account=account))
         return int(item)
 
-    async def send(self, to: str, amount: int, *, reference: str = "") -> Posted:
+    async def send(
+        self, to: str, amount: int, *, reference: str = "", once: str | None = None
+    ) -> Posted:
         """Pays base units to an address or a label. Returns once the payment took effect."""
         [item] = await self._collect(
-            self._request("send", to=to, amount=str(amount), reference=reference)
+            self._request("send", to=to, amount=str(amount), reference=reference, once=once)
         )
         return _items.posted(item)
 

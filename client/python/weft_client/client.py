@@ -50,6 +50,14 @@ class Client(Requests):
                 posted.extend(map(_items.posted, run(self._request("post", **group))))
         return posted
 
+    def flush(self) -> None:
+        """Waits until all readings that this process posted with these settings took effect.
+
+        Raises `RefusedError` for a reading that the ledger refused, and with the code `late` for
+        one that is still open. Without this call, a later post logs the refusal.
+        """
+        list(run(self._request("flush")))
+
     def read(
         self,
         stream: str,
@@ -126,12 +134,14 @@ class Client(Requests):
         [item] = run(self._request("balance", account=account))
         return int(item)
 
-    def send(self, to: str, amount: int, *, reference: str = "") -> Posted:
+    def send(self, to: str, amount: int, *, reference: str = "", once: str | None = None) -> Posted:
         """Pays base units to an address or a label. Returns once the payment took effect.
 
-        An interrupted payment can still take effect within 10 minutes.
+        An interrupted payment can still take effect within 10 minutes. `once` is your own id for
+        the payment: a repeat with that id and key file pays nothing, and gives the first result.
         """
-        [item] = run(self._request("send", to=to, amount=str(amount), reference=reference))
+        line = self._request("send", to=to, amount=str(amount), reference=reference, once=once)
+        [item] = run(line)
         return _items.posted(item)
 
     def proof(self, subject: str | Posted | Reading) -> bytes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Literal
 
 from .results import Posted
 
@@ -12,6 +13,14 @@ class WeftError(Exception):
 
     code: str = "failed"
     """The code of the node's API or of the ledger's outcome; otherwise that of the class."""
+    result: Literal["applied", "refused", "open"] | None = None
+    """The state of the call's signed body; None if the call failed before a node got a body.
+
+    An open body may have taken effect, or still can: repeat the call only with the same `once`.
+    A refused body never takes effect. An applied body did, and a later step failed.
+    """
+    body: str | None = None
+    """The id of that body."""
     posted: Sequence[Posted] = ()
     """The readings of `post_many` that a node acknowledged before the error."""
 
@@ -29,7 +38,7 @@ class UnreachableError(WeftError):
 
 
 class RefusedError(WeftError):
-    """The node or the ledger refused. With the code `late`, a payment may still take effect."""
+    """The node or the ledger refused. If `result` is `open`, the body can still take effect."""
 
     code = "refused"
 

@@ -34,6 +34,7 @@ pub const KEY: Argument = Argument::new("key", "--key FILE");
 pub const LISTEN: Argument = Argument::new("listen", "--listen HOST:PORT");
 pub const MAX_SPEND: Argument = Argument::new("max_spend", "--max AMOUNT");
 pub const NODES: Argument = Argument::new("nodes", "--node URL");
+pub const ONCE: Argument = Argument::new("once", "--once ID");
 pub const PATTERN: Argument = Argument::new("pattern", "--pattern");
 pub const READ: Argument = Argument::new("read", "--read PATTERN");
 pub const SHARE: Argument = Argument::new("share", "--share SHARE");

@@ -8,6 +8,7 @@ use weft_client::{
     DraftError,
     host::{ClientError, PostError, codes, content::foreign, network::TrustError},
 };
+use weft_core::digest::BodyId;
 use weft_keys::{
     BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
 };
@@ -25,12 +26,35 @@ pub enum ErrorKind {
     Usage = 2,
     /// No node, gateway or seller answered.
     Unreachable = 3,
-    /// The node or the ledger refused, or the outcome is still open.
+    /// The node or the ledger refused, or the outcome is still open: see [`Error::result`].
     Refused = 4,
     /// The stream, transaction, device or offer does not exist.
     NotFound = 5,
     /// A proof is invalid.
     NotProven = 6,
+}
+
+/// The state of the signed body of a failed call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ChangeResult {
+    /// The body took effect, and a later step failed.
+    Applied,
+    /// The body can never take effect.
+    Refused,
+    /// The body may have taken effect, or still can. Repeat the call only under [`crate::once`].
+    Open,
+}
+
+impl ChangeResult {
+    /// The name in JSON and in the other languages: `applied`, `refused` or `open`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Applied => "applied",
+            Self::Refused => "refused",
+            Self::Open => "open",
+        }
+    }
 }
 
 /// The error of each call of this library.
@@ -40,12 +64,13 @@ pub struct Error {
     cause: String,
     next: Option<String>,
     code: Option<Box<str>>,
+    change: Option<(BodyId, ChangeResult)>,
 }
 
 impl Error {
     /// Creates an error without a next step.
     pub fn new(kind: ErrorKind, cause: impl Display) -> Self {
-        Self { kind, cause: cause.to_string(), next: None, code: None }
+        Self { kind, cause: cause.to_string(), next: None, code: None, change: None }
     }
 
     /// Creates an error of the kind [`ErrorKind::Failed`].
@@ -74,6 +99,40 @@ impl Error {
     #[must_use]
     pub fn with_code(self, code: &str) -> Self {
         Self { code: Some(code.into()), ..self }
+    }
+
+    /// The error of a signed body without a known outcome.
+    pub(crate) fn open(body: BodyId, why: &str) -> Self {
+        Self::new(ErrorKind::Refused, format!("transaction {body} is open: {why}")).left_open(body)
+    }
+
+    /// Marks this error as one of a signed body without a known outcome.
+    pub(crate) fn left_open(self, body: BodyId) -> Self {
+        Self { kind: ErrorKind::Refused, ..self }
+            .with_code("late")
+            .with_result(body, ChangeResult::Open)
+            .next(format!("check with `weft get {body}` before you repeat the command"))
+    }
+
+    /// The body that the cause of [`Self::open`] or of [`ClientError::Late`] names. The released
+    /// errors of the market have room for a text only.
+    pub(crate) fn open_body(cause: &str) -> Option<BodyId> {
+        let (body, rest) = cause.strip_prefix("transaction ")?.split_once(' ')?;
+        body.parse().ok().filter(|_| rest.starts_with("is "))
+    }
+
+    pub(crate) fn with_result(self, body: BodyId, result: ChangeResult) -> Self {
+        Self { change: Some((body, result)), ..self }
+    }
+
+    /// The state of the call's signed body. `None` if the call failed before a node got a body.
+    pub fn result(&self) -> Option<ChangeResult> {
+        self.change.map(|(_, result)| result)
+    }
+
+    /// The id of the body of [`Self::result`].
+    pub fn body(&self) -> Option<BodyId> {
+        self.change.map(|(body, _)| body)
     }
 
     /// The kind.
@@ -119,10 +178,7 @@ impl From<ClientError> for Error {
             ClientError::Refused(problem) if problem.status == 404 => ErrorKind::NotFound,
             ClientError::Refused(_) | ClientError::Late { .. } => ErrorKind::Refused,
         };
-        let code = match &error {
-            ClientError::Late { .. } => Some("late".into()),
-            _ => error.problem().map(|problem| problem.code.as_str().into()),
-        };
+        let code = error.problem().map(|problem| problem.code.as_str().into());
         let failure = Self { code, ..Self::new(kind, &error) };
         match (&error, error.next_step()) {
             // A TLS error has a next step of its own, and no local node has an https address.
@@ -138,9 +194,7 @@ impl From<ClientError> for Error {
             (ClientError::Scheme { .. }, _) => {
                 failure.next("create a key with `weft key new --scheme SCHEME FILE`")
             }
-            (ClientError::Late { body, .. }, _) => {
-                failure.next(format!("check with `weft get {body}` before you repeat the command"))
-            }
+            (ClientError::Late { body, .. }, _) => failure.left_open(*body),
             (_, Some(next)) => failure.next(next),
             (_, None) => failure,
         }

@@ -51,11 +51,11 @@ pub use self::{
         BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor, FollowOptions,
         FollowedReading, Follower, Measurement, NewGrant, Readings, Settings, Transfer,
     },
-    error::{Error, ErrorKind},
+    error::{ChangeResult, Error, ErrorKind},
     grants::{GivenGrant, SharedStreams},
     market::sale::{Sale, SaleEvent, SaleSummary, SellOptions},
     notes::{Note, Notes},
     private::share::Share,
     query::{ALL_ISSUERS, ReadOptions},
-    session::Applied,
+    session::{Applied, once::once},
 };

@@ -14,6 +14,8 @@ async fn each_call_can_be_spawned_and_reports_a_missing_node() {
             client.balance().await.err(),
             client.post("hall/temp", 21.4).await.err(),
             client.send(&Transfer::new("box-7", 1)).await.err(),
+            weft_sdk::once("7", client.send(&Transfer::new("box-7", 1))).await.err(),
+            client.flush().await.and(client.balance().await).err(),
             client.streams(None).await.err(),
             client.offers(None).await.err(),
             async { client.read("a", &ReadOptions::last(1)).await?.collect().await }.await.err(),

@@ -22,6 +22,7 @@ mod market;
 mod names;
 mod network;
 mod opened;
+mod outcome_timeout;
 mod streams;
 
 use std::{sync::Arc, time::Duration};
@@ -69,6 +70,7 @@ pub struct NodeClient {
     /// Index of the only node that this clone uses.
     pinned: Option<usize>,
     authorization: Option<HeaderValue>,
+    outcome_timeout: Option<Duration>,
 }
 
 impl NodeClient {
@@ -85,7 +87,7 @@ impl NodeClient {
     /// Creates a client that also trusts certificates of these authorities.
     pub fn with_authorities(url: &str, authorities: Authorities) -> Result<Self, ClientError> {
         let nodes = Arc::new(NodeList::parse(url, &authorities)?);
-        Ok(Self { nodes, pinned: None, authorization: None })
+        Ok(Self { nodes, pinned: None, authorization: None, outcome_timeout: None })
     }
 
     /// URL of the current node.

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use weft_formats::foreign;
 
 /// Exit codes other than 0.
@@ -25,10 +25,23 @@ pub enum Exit {
 impl Exit {
     /// Prints an error with its next step to standard error, and returns the exit code.
     pub fn report(self, cause: &str, next: Option<&str>, json: bool) -> ExitCode {
+        self.report_with(cause, next, &[], json)
+    }
+
+    /// Like [`Self::report`]. The error in JSON has further `fields`.
+    pub fn report_with(
+        self,
+        cause: &str,
+        next: Option<&str>,
+        fields: &[(&str, String)],
+        json: bool,
+    ) -> ExitCode {
         let code = self as u8;
         let text = match next {
             _ if json => {
-                json!({ "error": { "exit": code, "cause": cause, "next": next } }).to_string()
+                let known = [("exit", json!(code)), ("cause", json!(cause)), ("next", json!(next))];
+                let more = fields.iter().map(|(name, value)| (*name, json!(value)));
+                json!({ "error": Value::from_iter(known.into_iter().chain(more)) }).to_string()
             }
             Some(next) => format!("error: {cause}\n  next: {next}"),
             None => format!("error: {cause}"),

@@ -2,6 +2,7 @@
 
 pub(crate) mod gateway;
 pub(crate) mod market;
+pub(crate) mod once;
 pub(crate) mod query;
 
 use std::env;

@@ -24,6 +24,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let account = node.account(&args.account.address(&node).await?).await?;
+    args.account.report_open(&node, output).await?;
     let locked = match node.locks(&account.address).await {
         // An older node lacks the route.
         Err(error) if error.has_code(codes::NOT_FOUND) => None,

@@ -9,7 +9,11 @@ use std::{
     time::Duration,
 };
 
-use weft_sdk::{account::Account, session::payment::Payment, text::parse_amount};
+use weft_sdk::{
+    account::Account,
+    session::{journal::Journal, payment::Payment},
+    text::parse_amount,
+};
 
 use crate::{
     account::AccountArgs,
@@ -61,7 +65,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let address = args.account.address(&node).await?;
     // The lock of the account also protects the file of payments.
     let mut account = Account::open(Some(&args.faucet_key), output.notes())?;
+    // The limit does not apply to the repeat of a payment.
+    let tips = node.tips().await?;
+    let journal = Journal::new(account.stem(), tips.genesis, account.address().text(tips.kind));
+    let is_repeat = journal.recall()?;
     if args.wait
+        && !is_repeat
         && let Some(seconds) = Payments::open(account.stem()).pause(&address, now_ms())
     {
         output.note(&format!("waiting {seconds} s, because {address} has just got test money"));
@@ -72,7 +81,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     let mut payments = Payments::open(account.stem());
     let now = now_ms();
-    if let Some(seconds) = payments.pause(&address, now) {
+    if let Some(seconds) = payments.pause(&address, now).filter(|_| !is_repeat) {
         let cause = format!("{address} got test money less than a minute ago");
         return Err(Failure::new(Exit::Refused, cause)
             .next(format!("retry in {seconds} s, or use `weft send` with another account")));

@@ -40,6 +40,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let address = args.account.address(&node).await?;
+    args.account.report_open(&node, output).await?;
     if args.received {
         let fetch = async |after, size| node.received(&address, after, size).await;
         list(&args, fetch, received_line, output).await

@@ -10,7 +10,7 @@ use weft_client::host::Attach;
 use weft_core::{keys::Sign as _, time::Time};
 use weft_sdk::{
     account::Account,
-    session::{Pending, key_check::must_be_unused, last_commit},
+    session::{change, expiry, journal::Journal, key_check::must_be_unused, last_commit},
 };
 
 use crate::{failure::Failure, output::Output, target::Target, time::now_ms};
@@ -41,6 +41,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let kind = node.tips().await?.kind;
     must_be_unused(&next, &node, kind).await?;
     let beacon = last_commit(&node).await;
+    let expires = expiry(&node).await;
     let poster = account.poster(node, Attach::Here).await?;
     if poster.next_sequence().await.registers() {
         let cause =
@@ -50,18 +51,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         );
     }
     next.keep_address(&args.to, kind)?;
-    let posted = poster.post_draft(|builder, sequence| {
+    Journal::of(account.stem(), &poster).copy_to(&Journal::of(next.stem(), &poster))?;
+    let sealed = poster.seal_draft(|builder, sequence| {
         let draft = builder.rotation(sequence, next.key())?;
-        Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon))
+        Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon).expires(expires))
     });
-    let pending = Pending::post(&mut account, &poster, posted).await;
+    let sealed = sealed.await?;
     // Commands with the new key continue with this sequence number at any node.
     next.remember(&poster).await?;
-    let mut pending = pending?;
+    let mut applied = change::apply(&mut account, &poster, sealed).await?;
     let (key, address) = (next.key().public_key().id(), poster.address());
-    pending.describe(json!({ "account": address, "key": key.to_string() }));
-    let commit = pending.settle().await?;
-    output.show(&pending.value, || {
-        format!("{}\nkey {key} signs for {address}, final in commit {commit}", pending.posted.id)
+    applied.describe(json!({ "account": address, "key": key.to_string() }));
+    output.show(&applied.value, || {
+        format!("{}\nkey {key} signs for {address}, final in commit {}", applied.id, applied.commit)
     })
 }

@@ -15,7 +15,7 @@ use weft_core::{
 use weft_sdk::{
     account::{Account, address_of},
     key_source,
-    session::Pending,
+    session::change,
     text::date,
 };
 
@@ -60,12 +60,13 @@ impl GovernorKey {
     ) -> Result<(BodyId, u64), Failure> {
         let mut account = Account::open(Some(&self.file), output.notes())?;
         let poster = account.poster(node.clone(), Attach::Here).await?;
-        let posted = poster.post_draft(|builder, sequence| {
+        let sealed = poster.seal_draft(|builder, sequence| {
             Ok(builder.payload(sequence, payload.clone())?.time(machine_time()))
         });
-        let mut pending = Pending::post(&mut account, &poster, posted).await?;
+        let applied = change::apply(&mut account, &poster, sealed.await?).await;
         let next = "check `weft committee` and `weft network proposals` before you repeat this";
-        Ok((pending.posted.body, pending.settle().await.map_err(|failure| failure.next(next))?))
+        let applied = applied.map_err(|failure| failure.next(next))?;
+        Ok((applied.body, applied.commit))
     }
 }
 

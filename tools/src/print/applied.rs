@@ -54,8 +54,9 @@ impl Output {
     pub(crate) fn paid(self, payment: &Payment<'_>, paid: &Applied) -> Result<(), Failure> {
         let Applied { id, commit, value, .. } = paid;
         let to = labelled(payment.to);
+        let sent = if paid.is_repeat { "already sent" } else { "sent" };
         self.show(value, || {
-            format!("{id}\nsent {} to {to}, final in commit {commit}", payment.amount)
+            format!("{id}\n{sent} {} to {to}, final in commit {commit}", payment.amount)
         })
     }
 }

@@ -37,7 +37,12 @@ use weft_core::{
 use weft_keys::{Key, Location, Seed};
 
 use self::lock::{LOCK_PAUSE, note_wait, open_counts, overwrite, try_lock, wait_for_lock};
-use crate::{Error, Notes, argument::KEY, key_source};
+use crate::{
+    Error, Notes,
+    argument::{KEY, ONCE},
+    key_source,
+    session::journal::Journal,
+};
 
 /// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
 const NETWORKS_MAX: usize = 64;
@@ -59,6 +64,22 @@ pub fn address_for(uri: &Path, key: &Key) -> Result<Address, Error> {
         }
     }
     Ok(key.account().unwrap_or(Address::of(id)))
+}
+
+/// Reports the bodies that the key `named` has left open, for a command that posts nothing.
+pub async fn report_open(
+    named: Option<&Path>,
+    node: &NodeClient,
+    notes: Notes,
+) -> Result<(), Error> {
+    let uri = named.map_or_else(default_key_file, |path| Ok(path.to_owned()))?;
+    let key = key_source::open(&uri)?;
+    if let Some(stem) = key_source::stem(&uri, &key).ok().filter(|stem| Journal::exists(stem)) {
+        let tips = node.tips().await?;
+        let address = address_for(&uri, &key)?.text(tips.kind);
+        Journal::new(&stem, tips.genesis, address).report(node, notes, false).await;
+    }
+    Ok(())
 }
 
 /// Content of `KEYFILE.account`, for a key that is not the first of its account.
@@ -235,10 +256,13 @@ impl Account {
         self.address
     }
 
-    /// Returns a poster for this account at `node`.
+    /// Returns a poster for this account at `node`, after a report of the bodies left open.
     pub async fn poster(&mut self, node: NodeClient, attach: Attach) -> Result<Poster, Error> {
         let key = Arc::clone(&self.key);
         let poster = Poster::open_for(self.address, node.clone(), key, attach).await?;
+        let journal = Journal::of(&self.stem, &poster);
+        journal.report(&node, self.notes, true).await;
+        journal.recall()?;
         let counted = self.read_counts().remove(&poster.genesis().to_string());
         // Older nodes reported such a sequence after a foreign body.
         let counted = counted.filter(|next| *next < Sequence::LIMIT);
@@ -254,16 +278,33 @@ impl Account {
         Ok(poster)
     }
 
-    /// Stores the next sequence number of `poster`, durably.
-    pub async fn remember(&mut self, poster: &Poster) -> Result<(), Error> {
-        self.reserve(poster, 0).await
+    /// Runs `write`, which stores a signed body. Unless the body `has_id`, a failure is a warning.
+    pub(crate) fn keep(
+        &self,
+        has_id: bool,
+        write: impl FnOnce() -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        // Without the lock, two calls could both find the id unused.
+        let locked = self.counts.as_ref().ok_or_else(|| {
+            Error::failed(format!("cannot write to the folder of {}", self.stem.display()))
+        });
+        match locked.and_then(|_| write()) {
+            Err(error) if has_id => Err(error
+                .during(format!("nothing was sent, because {ONCE} needs a record beside the key"))
+                .next("make that folder writable, or copy the key to a writable one")),
+            Err(error) if self.counts.is_some() => {
+                let cause = error.cause();
+                self.notes.note(&format!("warning: no later call can report this one: {cause}"));
+                Ok(())
+            }
+            _ => Ok(()),
+        }
     }
 
-    /// Stores the number after the next `count` bodies of `poster`, before any of them is sent. A
-    /// registration keeps its number free until a node accepts it.
-    pub async fn reserve(&mut self, poster: &Poster, count: u64) -> Result<(), Error> {
-        let first = poster.next_sequence().await;
-        let next = if first.registers() { first.0 } else { first.0.saturating_add(count) };
+    /// Stores the next sequence number of `poster`, durably. A registration keeps its number free
+    /// until a node accepts it.
+    pub async fn remember(&mut self, poster: &Poster) -> Result<(), Error> {
+        let next = poster.next_sequence().await.0;
         let mut counts = self.read_counts();
         if counts.len() >= NETWORKS_MAX {
             counts.clear();

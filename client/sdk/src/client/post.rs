@@ -17,7 +17,9 @@ use crate::{
     clock::{CorrectedClock, clock_correction, now_ms},
     content::{Destination, Item},
     session::{
+        change::FINAL_TIME,
         key_check::require_in_force,
+        readings::ReadingOutcomes,
         sender::{Link, Member, Sender},
     },
 };
@@ -90,10 +92,18 @@ pub(super) struct PostState {
     link: Option<Link>,
     clock: CorrectedClock,
     corrected_at_ms: u64,
+    /// The account of the last post.
+    address: String,
+    outcomes: ReadingOutcomes,
+    /// Refused readings that a note has reported.
+    noted: u64,
 }
 
 impl Client {
     /// Posts a reading, and returns once a node has stored it.
+    ///
+    /// The ledger can still refuse the reading. A later post reports that in a note, and
+    /// [`Self::flush`] as an error.
     pub async fn post(
         &self,
         stream: &str,
@@ -113,6 +123,16 @@ impl Client {
         posted: &mut Vec<Posted>,
     ) -> Result<(), Error> {
         self.post_numbered(stream, readings, 1, posted).await
+    }
+
+    /// Waits until all readings of this client took effect.
+    ///
+    /// Fails if the ledger has refused a reading since the last such error. Fails with the code
+    /// `late` if a reading is open after [`Settings::timeout`](crate::Settings::timeout).
+    pub async fn flush(&self) -> Result<(), Error> {
+        let PostState { address, outcomes, noted, .. } = &mut *self.posts.lock().await;
+        *noted = 0;
+        outcomes.wait(&self.node, address, FINAL_TIME).await
     }
 
     /// As [`Self::post_many`]. Errors count the readings from `first` on.
@@ -143,8 +163,16 @@ impl Client {
         };
         let mut sender = Sender::new(&account, &poster, &self.node, &mut report);
         sender.link = state.link.take();
-        let sent = sender.post_next(&mut account, &members).await;
-        state.link = sender.link;
+        let PostState { link, address, outcomes, noted, .. } = &mut *state;
+        *address = poster.address();
+        let earlier = outcomes.check_if_due(&self.node, address);
+        let (sent, ()) = tokio::join!(sender.post_next(&mut account, &members), earlier);
+        *link = sender.link;
+        outcomes.absorb(sender.outcomes);
+        if let Some(refusal) = outcomes.refusal().filter(|_| outcomes.refused_count() > *noted) {
+            *noted = outcomes.refused_count();
+            self.notes.note(&format!("warning: {refusal}"));
+        }
         sent.and(account.remember(&poster).await)
     }
 }

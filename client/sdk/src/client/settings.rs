@@ -1,8 +1,8 @@
 //! Settings of a client. Variables and the context fill the gaps, as for a command.
 
-use std::{env, fmt, path::PathBuf};
+use std::{env, fmt, path::PathBuf, time::Duration};
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de::Error as _};
 use weft_client::host::{Authorities, DEFAULT_NODES, NodeClient};
 
 use crate::{Error, files::contexts};
@@ -22,6 +22,10 @@ pub struct Settings {
     pub token: Option<String>,
     /// A PEM file with additional trusted certificate authorities.
     pub ca_file: Option<PathBuf>,
+    /// The time from a signature until a change without an outcome is reported as open. By default,
+    /// a body is sent for up to 30 s, and its outcome is awaited for 60 s.
+    #[serde(default, deserialize_with = "seconds")]
+    pub timeout: Option<Duration>,
 }
 
 impl Settings {
@@ -37,6 +41,12 @@ impl Settings {
         Self { key: Some(key.into()), ..self }
     }
 
+    /// Sets [`Self::timeout`].
+    #[must_use]
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout: Some(timeout), ..self }
+    }
+
     /// Fills the gaps from the variables and the context.
     pub fn complete(self) -> Result<Self, Error> {
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
@@ -46,6 +56,7 @@ impl Settings {
             key: self.key.or_else(|| contexts::path("WEFT_KEY")),
             token: self.token.or_else(|| variable("WEFT_TOKEN")),
             ca_file: self.ca_file.or_else(|| contexts::path("WEFT_CA_FILE")),
+            timeout: self.timeout,
         })
     }
 
@@ -61,11 +72,17 @@ impl Settings {
     pub fn node_client(&self) -> Result<NodeClient, Error> {
         let urls = self.nodes.as_deref().unwrap_or(DEFAULT_NODES);
         let node = NodeClient::with_authorities(urls, self.authorities()?)?;
+        let node = node.with_outcome_timeout(self.timeout);
         Ok(match self.token.as_deref() {
             None | Some("") => node,
             Some(token) => node.with_token(token),
         })
     }
+}
+
+fn seconds<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Duration>, D::Error> {
+    let timeout = Option::<f64>::deserialize(from)?.map(Duration::try_from_secs_f64).transpose();
+    timeout.map_err(|_| D::Error::custom("timeout: pass 0 or more seconds"))
 }
 
 /// Omits the token, and the key, whose URI can contain a PIN.

@@ -61,6 +61,9 @@ impl Client {
     }
 
     /// Pays, and returns once the payment took effect.
+    ///
+    /// After an error, [`Error::result`] tells whether the payment is refused or open. Under
+    /// [`once`](crate::once), the call can be repeated in each case.
     pub async fn send(&self, transfer: &Transfer) -> Result<Applied, Error> {
         let to = &resolver::account(&self.node, &transfer.to, self.key()).await?;
         let payment = Payment { to, amount: transfer.amount, reference: &transfer.reference };

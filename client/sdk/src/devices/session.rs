@@ -24,7 +24,7 @@ use crate::{
     account::Account,
     files::labels,
     network::{UPGRADE_STEP, fetch_started},
-    session::{Applied, LIFETIME, Pending, funds::Funds},
+    session::{Applied, LIFETIME, change, funds::Funds, once},
 };
 
 /// Read access to the devices of a network.
@@ -149,7 +149,8 @@ impl Session {
         }
         let notes = weft_core::tx::Output { to: self.account.address(), amount: Amount(1) };
         let transfer = Transfer::new(vec![notes], Default::default()).map_err(Error::failed)?;
-        self.apply(Payload::Transfer(transfer)).await.map(drop)
+        // The id of the call is not that of this payment.
+        once::track(None, self.apply(Payload::Transfer(transfer))).await.map(drop)
     }
 
     /// States and checks the costs of a command with several payloads, or with a question.
@@ -164,11 +165,15 @@ impl Session {
     }
 
     /// Signs the payload that `payload` creates for the next sequence, after a check of its costs.
+    /// A repeated call gets the body of the first one.
     pub async fn seal(
         &self,
         payload: impl Fn(Sequence) -> Result<Payload, KeyError>,
     ) -> Result<SealedBody, Error> {
         let planned = payload(self.poster.next_sequence().await).map_err(Error::failed)?;
+        if let Some(sealed) = change::signed_before(&self.account, &self.poster, &planned)? {
+            return Ok(sealed);
+        }
         self.funds.check(&planned).await?;
         let now = machine_time();
         let expires = now.max(self.ledger.time) + LIFETIME;
@@ -180,13 +185,14 @@ impl Session {
 
     /// Posts a body of [`Self::seal`] and waits until it took effect.
     pub async fn send(&mut self, sealed: &SealedBody) -> Result<Applied, Error> {
-        let post = self.poster.send(sealed);
-        let mut pending = Pending::post(&mut self.account, &self.poster, post).await?;
-        let commit = pending.settle().await?;
-        let applied = pending.into_applied(commit);
+        let applied = change::apply(&mut self.account, &self.poster, sealed.clone()).await?;
         if applied.sequence.registers() {
-            // The poster would attach the registration again before its next body.
-            self.poster = self.account.poster(self.ledger.node.clone(), Attach::Here).await?;
+            // The poster would attach the registration again before its next body, which is no
+            // reason to fail after the change took effect.
+            let poster = self.account.poster(self.ledger.node.clone(), Attach::Here).await;
+            if let Ok(poster) = poster {
+                self.poster = poster;
+            }
         }
         Ok(applied)
     }

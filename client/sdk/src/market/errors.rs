@@ -9,8 +9,12 @@ use weft_market::{
 
 use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{
-    Error, ErrorKind,
+    ChangeResult, Error, ErrorKind,
     argument::{DIRECTORY, EXPOSURE, KEY, LISTEN, MAX_SPEND, NODES},
+    session::{
+        change::refused_body,
+        shared_key::{INVALID_CALL, LOCAL_FAILURE},
+    },
 };
 
 impl From<MarketError> for Error {
@@ -48,16 +52,31 @@ impl From<MarketError> for Error {
 }
 
 fn from_ledger(error: &LedgerError) -> Error {
+    if let Some(body) = Error::open_body(&error.to_string()) {
+        let open = Error::failed(error).left_open(body);
+        return match error {
+            LedgerError::Refused { code, .. } => open.with_code(code),
+            LedgerError::Passing { .. } => open,
+        };
+    }
     let LedgerError::Refused { code, .. } = error else {
         return Error::new(ErrorKind::Unreachable, error)
             .next("check that the node is running, and repeat the command to resume");
     };
+    match code.as_str() {
+        INVALID_CALL => return Error::usage(error).with_code(code),
+        LOCAL_FAILURE => return Error::failed(error),
+        _ => {}
+    }
     if code == codes::NOT_PROVEN {
         return Error::new(ErrorKind::NotProven, error)
             .with_code(code)
             .next(format!("the chunk was not paid; use another node of the network: {NODES:#}"));
     }
-    let failure = Error::new(ErrorKind::Refused, error).with_code(code);
+    let mut failure = Error::new(ErrorKind::Refused, error).with_code(code);
+    if let Some(body) = refused_body(failure.cause()) {
+        failure = failure.with_result(body, ChangeResult::Refused);
+    }
     match code.as_str() {
         "insufficient" => {
             failure.next("check `weft balance`; `weft faucet` funds an account on a dev network")

@@ -12,7 +12,10 @@ use weft_core::{
     units::Amount,
 };
 
-use super::costs::{Cost, Payer};
+use super::{
+    costs::{Cost, Payer},
+    once,
+};
 use crate::{Error, ErrorKind, Notes, text::grouped};
 
 /// Time in which a node executes a payment that another node has reported.
@@ -55,7 +58,8 @@ impl Funds {
             index.map(|index| costs.remove(index)).is_none()
         });
         let total = Amount(costs.iter().map(|cost| cost.amount.0).fold(0, u64::saturating_add));
-        if total == Amount::ZERO {
+        // The first call has paid these costs.
+        if total == Amount::ZERO || once::is_repeat() {
             return Ok(());
         }
         costs.iter().for_each(|cost| self.notes.note(&cost.to_string()));

@@ -1,10 +1,25 @@
 //! Payments: one transfer to one address.
 
 use serde_json::json;
-use weft_client::host::{Attach, NodeClient, Poster};
-use weft_core::{address::Address, keys::Sign as _, time::Time, tx::Output as Paid, units::Amount};
+use weft_client::{
+    Builder,
+    host::{Attach, ClientError, NodeClient, Poster},
+};
+use weft_core::{
+    address::Address,
+    keys::Sign as _,
+    time::Time,
+    tx::{Output as Paid, SealedBody},
+    units::{Amount, Sequence},
+};
 
-use super::{Applied, LIFETIME, Pending, key_check::require_in_force, last_commit};
+use super::{
+    Applied,
+    change::{Change, signed_before},
+    expiry,
+    key_check::require_in_force,
+    last_commit,
+};
 use crate::{Error, ErrorKind, account::Account, clock::now_ms};
 
 /// A transfer to one address.
@@ -24,25 +39,39 @@ impl Payment<'_> {
     ) -> Result<Applied, Error> {
         let kind = node.tips().await?.kind;
         let to = Address::parse(self.to, kind).map_err(Error::usage)?;
+        let poster = account.poster(node, Attach::Here).await?;
+        let outputs = vec![Paid { to, amount: Amount(self.amount) }];
+        let builder = Builder::new(poster.network(), poster.issuer());
+        let planned = builder.transfer(Sequence::ZERO, outputs.clone(), self.reference);
+        let planned = planned.map_err(ClientError::from)?;
+        let sealed = match signed_before(account, &poster, &planned.body().payload)? {
+            Some(sealed) => sealed,
+            None => self.seal(account, &poster, outputs).await?,
+        };
+        let mut change = Change::post(account, &poster, sealed).await?;
+        let mut paid = if waits { change.settle(&poster).await? } else { change.acknowledged()? };
+        let amount = self.amount.to_string();
+        paid.describe(json!({ "from": poster.address(), "to": self.to, "amount": amount }));
+        Ok(paid)
+    }
+
+    async fn seal(
+        &self,
+        account: &Account,
+        poster: &Poster,
+        outputs: Vec<Paid>,
+    ) -> Result<SealedBody, Error> {
+        let node = poster.node();
         // Refers to the last commit, so the proof of the transfer has a lower bound for its time.
-        let beacon = last_commit(&node).await;
-        let poster = account.poster(node.clone(), Attach::Here).await?;
-        self.check_supply(&node, &poster).await?;
-        require_in_force(&node, &poster.address(), account.key().public_key().id()).await?;
-        let ledger_time = node.commit(None).await.map_or(0, |commit| commit.time);
-        let expires = Time::from_millis(now_ms().max(ledger_time)) + LIFETIME;
-        let posted = poster.post_draft(|builder, sequence| {
-            let outputs = vec![Paid { to, amount: Amount(self.amount) }];
-            let draft = builder.transfer(sequence, outputs, self.reference)?;
+        let beacon = last_commit(node).await;
+        self.check_supply(node, poster).await?;
+        require_in_force(node, &poster.address(), account.key().public_key().id()).await?;
+        let expires = expiry(node).await;
+        let sealed = poster.seal_draft(|builder, sequence| {
+            let draft = builder.transfer(sequence, outputs.clone(), self.reference)?;
             Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon).expires(expires))
         });
-        let mut pending = Pending::post(account, &poster, posted).await?;
-        pending.describe(json!({
-            "from": poster.address(), "to": self.to, "amount": self.amount.to_string(),
-            "state": "attached",
-        }));
-        let commit = if waits { pending.settle().await? } else { 0 };
-        Ok(pending.into_applied(commit))
+        Ok(sealed.await?)
     }
 
     /// Refuses an amount above the total supply before it consumes a sequence number. A balance

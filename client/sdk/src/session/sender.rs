@@ -13,12 +13,21 @@ use weft_client::{
     Builder,
     host::{Chain, ClientError, NewReading, NodeClient, Posted, Poster},
 };
-use weft_core::{digest::TxId, keys::Sign, tx::SealedBody, units::Sequence};
+use weft_core::{
+    digest::{BodyId, TxId},
+    keys::Sign,
+    tx::SealedBody,
+    units::Sequence,
+};
 
-use crate::{Error, account::Account};
+use super::{finding::declined, readings::ReadingOutcomes};
+use crate::{ChangeResult, Error, account::Account};
 
 /// Pause after which a new chain begins. The last reading is long ordered, and may be pruned.
 const LINK_AGE_MAX: Duration = Duration::from_secs(30);
+
+/// Pause after which the node is asked for the next sequence: another machine may have the key.
+const IDLE_TIME: Duration = Duration::from_millis(100);
 
 /// A reading with its place in the input, for error messages.
 pub struct Member {
@@ -43,6 +52,8 @@ pub struct Sender<'a> {
     pub count: u64,
     pub link: Option<Link>,
     pub node: &'a NodeClient,
+    pub outcomes: ReadingOutcomes,
+    idle_since: Instant,
     builder: Builder,
     key: Arc<dyn Sign>,
     report: Report<'a>,
@@ -58,7 +69,9 @@ impl<'a> Sender<'a> {
         let key = account.signer();
         let builder =
             Builder::new(poster.network(), account.address()).signed_by(key.public_key().id());
-        Self { poster, count: 0, link: None, node, builder, key, report }
+        let outcomes = ReadingOutcomes::default();
+        let idle_since = Instant::now();
+        Self { poster, count: 0, link: None, node, outcomes, idle_since, builder, key, report }
     }
 
     /// Posts readings under the next sequence numbers, which `account` stores first.
@@ -80,6 +93,11 @@ impl<'a> Sender<'a> {
     /// Reserves up to `wanted` sequence numbers; returns the first one and their count. The reading
     /// that registers the account is alone, and keeps its number free until a node accepts it.
     pub async fn reserve(&self, wanted: usize) -> (Sequence, usize) {
+        if self.idle_since.elapsed() > IDLE_TIME
+            && let Ok(account) = self.node.account(&self.poster.address()).await
+        {
+            self.poster.count_from(Sequence(account.next)).await;
+        }
         let first = self.poster.next_sequence().await;
         if first.registers() {
             return (first, 1);
@@ -99,9 +117,10 @@ impl<'a> Sender<'a> {
         self.link.take_if(|link| link.acknowledged.elapsed() > LINK_AGE_MAX);
         let bodies = self.seal(first, members).await?;
         let mut done = 0;
-        while let Some(member) = members.get(done) {
+        while let Some((member, sealed)) = members.get(done).zip(bodies.get(done)) {
             let sent = self.send(bodies.split_at(done).1, is_resumed).await;
-            let sent = sent.map_err(|error| Error::from(error).during(&member.place))?;
+            let sent = sent
+                .map_err(|error| unacknowledged(error, sealed.body.id()).during(&member.place))?;
             if sent.is_empty() {
                 self.poster.count_from(Sequence(first.0.saturating_add(done as u64 + 1))).await;
                 done += 1;
@@ -111,11 +130,14 @@ impl<'a> Sender<'a> {
                 let (id, acknowledged) = (posted.id, Instant::now());
                 self.link =
                     bodies.get(done).cloned().map(|sealed| Link { id, sealed, acknowledged });
+                self.outcomes.insert(&posted);
                 (self.report)(&posted)?;
                 self.count += 1;
                 done += 1;
             }
         }
+        self.outcomes.check_if_due(self.node, &self.poster.address()).await;
+        self.idle_since = Instant::now();
         Ok(())
     }
 
@@ -162,5 +184,20 @@ impl<'a> Sender<'a> {
         let sealed: Result<_, _> =
             tokio::task::spawn_blocking(seal).await.map_err(Error::failed)?;
         Ok(sealed.map_err(ClientError::from)?)
+    }
+}
+
+/// The error of a signed reading, which is open unless the node itself has declined it.
+fn unacknowledged(error: ClientError, body: BodyId) -> Error {
+    match &error {
+        _ if declined(&error).is_some() => error.into(),
+        // These errors keep their kind, their code and their next step.
+        ClientError::Unreachable { .. } | ClientError::NotANode { .. } => {
+            Error::from(error).with_result(body, ChangeResult::Open)
+        }
+        ClientError::Refused(problem) if problem.status != 404 => {
+            Error::from(error).with_result(body, ChangeResult::Open)
+        }
+        _ => Error::from(error).left_open(body),
     }
 }

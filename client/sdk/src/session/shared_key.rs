@@ -1,15 +1,25 @@
 //! Shared key: a command that runs for long locks its key only while it signs one body.
 //!
 //! Invariant: the next sequence is read after the lock is taken, and stored before its release.
+//! Each body other than a batch is a [`Change`]; the seller's store keeps the batches.
 
-use std::sync::Arc;
+use std::{
+    collections::VecDeque,
+    sync::{self, Arc, MutexGuard, PoisonError},
+};
 
 use tokio::{sync::Mutex, time::sleep};
 use weft_client::host::{Poster, market::SealGuard};
-use weft_core::tx::{Payload, SealedBody};
+use weft_core::{
+    digest::BodyId,
+    tx::{Payload, SealedBody},
+};
 use weft_market::drive::{LedgerError, LedgerFuture};
 
-use super::funds::Funds;
+use super::{
+    change::{Change, signed_before},
+    funds::Funds,
+};
 use crate::{
     Error, ErrorKind, Notes,
     account::{Account, lock::LOCK_PAUSE},
@@ -18,9 +28,19 @@ use crate::{
 /// Tries after which a note explains the wait.
 const QUIET_TRIES: u64 = 500;
 
+/// Codes of failures before a body is sent: an id that stands for another call, and all others.
+pub(crate) const INVALID_CALL: &str = "id_used";
+pub(crate) const LOCAL_FAILURE: &str = "failed";
+
+/// Changes in flight. Beyond, the ledger interface follows the oldest one without the journal.
+const CHANGES_MAX: usize = 1_024;
+
+type SharedChange = Arc<Mutex<Change>>;
+
 /// The account of a market command, which checks the funds and locks the key for each signature.
 pub struct SharedKey {
     state: Mutex<KeyState>,
+    changes: sync::Mutex<VecDeque<(BodyId, SharedChange)>>,
     poster: Arc<Poster>,
     funds: Funds,
     notes: Notes,
@@ -35,7 +55,8 @@ struct KeyState {
 impl SharedKey {
     /// The key stays locked until [`Self::share`].
     pub fn new(account: Account, poster: Arc<Poster>, funds: Funds, notes: Notes) -> Self {
-        Self { state: Mutex::new(KeyState { account, is_shared: false }), poster, funds, notes }
+        let state = Mutex::new(KeyState { account, is_shared: false });
+        Self { state, changes: sync::Mutex::default(), poster, funds, notes }
     }
 
     /// Lets other commands use the key. A registration must be final before: it stores no sequence.
@@ -57,6 +78,55 @@ impl SharedKey {
         }
         Ok(())
     }
+
+    async fn seal(
+        &self,
+        account: &mut Account,
+        payload: &Payload,
+        seal: LedgerFuture<'_, SealedBody>,
+    ) -> Result<SealedBody, LedgerError> {
+        let sealed = match signed_before(account, &self.poster, payload) {
+            Ok(Some(sealed)) => sealed,
+            Ok(None) => seal.await?,
+            Err(error) => return Err(local(&error)),
+        };
+        if payload.reading().is_some() {
+            account.remember(&self.poster).await?;
+            return Ok(sealed);
+        }
+        let change = Change::store(account, &self.poster, sealed.clone()).await;
+        let change = change.map_err(|error| local(&error))?;
+        let mut changes = self.changes();
+        changes.truncate(CHANGES_MAX - 1);
+        changes.push_front((change.body(), Arc::new(Mutex::new(change))));
+        Ok(sealed)
+    }
+
+    fn changes(&self) -> MutexGuard<'_, VecDeque<(BodyId, SharedChange)>> {
+        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn find(&self, body: BodyId) -> Option<SharedChange> {
+        self.changes().iter().find(|(id, _)| *id == body).map(|(_, change)| change.clone())
+    }
+
+    /// Converts the error of a change. Sellers and buyers wait on for a late body, unless the
+    /// caller has set a timeout.
+    fn convert(&self, body: BodyId, error: &Error) -> LedgerError {
+        let code = error.code().unwrap_or("client");
+        let cause = error.cause().to_owned();
+        if code == "late" && self.poster.node().outcome_timeout().is_none() {
+            return LedgerError::Passing { cause, retry_after: None };
+        }
+        self.changes().retain(|(id, _)| *id != body);
+        LedgerError::Refused { code: code.to_owned(), cause }
+    }
+}
+
+/// Converts a failure on this machine, before which nothing was sent.
+fn local(error: &Error) -> LedgerError {
+    let code = if error.kind() == ErrorKind::Usage { INVALID_CALL } else { LOCAL_FAILURE };
+    LedgerError::Refused { code: code.to_owned(), cause: error.to_string() }
 }
 
 impl SealGuard for SharedKey {
@@ -71,14 +141,30 @@ impl SealGuard for SharedKey {
             if *is_shared {
                 self.lock(account).await?;
             }
-            let sealed = seal.await;
-            let stored = account.remember(&self.poster).await;
+            let sealed = self.seal(account, payload, seal).await;
             if *is_shared {
                 account.unlock()?;
             }
-            stored?;
             sealed
         })
+    }
+
+    fn send(&self, body: BodyId) -> Option<LedgerFuture<'_, ()>> {
+        let change = self.find(body)?;
+        Some(Box::pin(async move {
+            let sent = change.lock().await.send(&self.poster).await;
+            sent.map_err(|error| self.convert(body, &error))
+        }))
+    }
+
+    fn finish(&self, body: BodyId) -> Option<LedgerFuture<'_, u64>> {
+        let change = self.find(body)?;
+        Some(Box::pin(async move {
+            let applied = change.lock().await.settle(&self.poster).await;
+            let applied = applied.map_err(|error| self.convert(body, &error))?;
+            self.changes().retain(|(id, _)| *id != body);
+            Ok(applied.commit)
+        }))
     }
 }
 

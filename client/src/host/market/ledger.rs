@@ -20,7 +20,7 @@ use weft_core::{
     epoch::Trust,
     genesis::Genesis,
     market::objects::{Channel, Listing},
-    time::Time,
+    time::{Span, Time},
     tx::{Data, NetworkId, Offer, Payload, SealedBody, Transaction},
     units::{Amount, Sequence},
 };
@@ -34,6 +34,9 @@ use crate::host::{ClientError, FinalOutcome, NodeClient, Poster, machine_time};
 
 /// Timeout for a final outcome.
 const FINAL_TIME: Duration = Duration::from_secs(60);
+
+/// Time for which an added deposit can take effect, so that a lost body does not stay open.
+const TOP_UP_LIFETIME: Span = Span::from_secs(600);
 
 /// Interval and time limit of polls for a new commit.
 const COMMIT_POLL: Duration = Duration::from_millis(500);
@@ -63,6 +66,16 @@ pub trait SealGuard: Send + Sync {
         payload: &'a Payload,
         seal: LedgerFuture<'a, SealedBody>,
     ) -> LedgerFuture<'a, SealedBody>;
+
+    /// Sends a body that the guard follows itself. `None` leaves the body to the ledger.
+    fn send(&self, _body: BodyId) -> Option<LedgerFuture<'_, ()>> {
+        None
+    }
+
+    /// Waits until such a body took effect, and returns the index of its commit.
+    fn finish(&self, _body: BodyId) -> Option<LedgerFuture<'_, u64>> {
+        None
+    }
 }
 
 impl HttpLedger {
@@ -167,6 +180,20 @@ impl HttpLedger {
         Ok(body.and_then(|body| Some((body.issuer, body.payload.reading()?.clone()))))
     }
 
+    async fn await_commit(&self, body: BodyId) -> Result<u64, LedgerError> {
+        match self.poster.finish(body, FINAL_TIME).await.map_err(ledger_error)? {
+            FinalOutcome::Expired => {
+                Err(refused("expired", "the body expired before it was ordered"))
+            }
+            FinalOutcome::Outcome(fate) => match fate.outcome {
+                Some(outcome) if !outcome.is_applied() => {
+                    Err(refused(&outcome.code, &outcome.detail))
+                }
+                _ => Ok(fate.commit.unwrap_or_default()),
+            },
+        }
+    }
+
     async fn next_commit(&self, last: Time) -> Result<Time, LedgerError> {
         let end = Instant::now() + COMMIT_TIME;
         loop {
@@ -197,9 +224,14 @@ impl Ledger for HttpLedger {
                 let account = self.node.account(&self.poster.address()).await;
                 self.poster.count_from(Sequence(account.map_err(ledger_error)?.next)).await;
             }
+            let mut expires = Time::ZERO;
+            if matches!(&payload, Payload::ChannelTopUp(more) if more.amount > Amount::ZERO) {
+                let ledger_time = self.node.status().await.map_err(ledger_error)?.finality.time;
+                expires = machine_time().max(Time::from_millis(ledger_time)) + TOP_UP_LIFETIME;
+            }
             let sealed = self.poster.seal_draft(|builder, sequence| {
                 let draft = builder.payload(sequence, payload.clone())?;
-                Ok(draft.time(machine_time()))
+                Ok(draft.time(machine_time()).expires(expires))
             });
             let seal = async { sealed.await.map_err(|error| ledger_error(error.error)) };
             match &self.guard {
@@ -210,22 +242,21 @@ impl Ledger for HttpLedger {
     }
 
     fn send<'a>(&'a self, sealed: &'a SealedBody) -> LedgerFuture<'a, ()> {
-        Box::pin(async move { self.poster.send(sealed).await.map(drop).map_err(ledger_error) })
+        let guarded = self.guard.as_ref().and_then(|guard| guard.send(sealed.body.id()));
+        guarded.unwrap_or_else(|| {
+            Box::pin(async move { self.poster.send(sealed).await.map(drop).map_err(ledger_error) })
+        })
     }
 
     fn finish(&self, body: BodyId) -> LedgerFuture<'_, ()> {
         Box::pin(async move {
-            match self.poster.finish(body, FINAL_TIME).await.map_err(ledger_error)? {
-                FinalOutcome::Expired => {
-                    Err(refused("expired", "the body expired before it was ordered"))
-                }
-                FinalOutcome::Outcome(fate) => match fate.outcome {
-                    Some(outcome) if !outcome.is_applied() => {
-                        Err(refused(&outcome.code, &outcome.detail))
-                    }
-                    _ => Ok(()),
-                },
-            }
+            let commit = match self.guard.as_ref().and_then(|guard| guard.finish(body)) {
+                Some(guarded) => guarded.await?,
+                None => self.await_commit(body).await?,
+            };
+            // A node without this commit cannot show that the new object is absent.
+            self.newest_commit.fetch_max(commit, Ordering::Relaxed);
+            Ok(())
         })
     }
 

@@ -47,7 +47,7 @@ impl Poster {
             let known = match timeout(patience, self.node.settled(body)).await {
                 Ok(Ok(known)) => known,
                 Ok(Err(error)) if !error.is_transient() => {
-                    self.resend_after_failover(body, error).await?;
+                    self.resend_missing(body, error).await?;
                     continue;
                 }
                 Ok(Err(_)) => {
@@ -59,7 +59,7 @@ impl Poster {
                     Ok(known) => known,
                     Err(error) if error.is_transient() => continue,
                     Err(error) => {
-                        self.resend_after_failover(body, error).await?;
+                        self.resend_missing(body, error).await?;
                         continue;
                     }
                 },
@@ -80,13 +80,10 @@ impl Poster {
         }
     }
 
-    /// Sends a body again that the next node has not received. Returns any other `error`.
-    async fn resend_after_failover(
-        &self,
-        body: BodyId,
-        error: ClientError,
-    ) -> Result<(), ClientError> {
-        let is_missing = self.node.can_fail_over() && status(&error) == Some(404);
+    /// Sends a body again that the node lacks, as the next one after a failover or one behind a
+    /// balancer can. Returns any other `error`.
+    async fn resend_missing(&self, body: BodyId, error: ClientError) -> Result<(), ClientError> {
+        let is_missing = status(&error) == Some(404);
         let Some(sealed) = self.sent.find(body).filter(|_| is_missing) else { return Err(error) };
         // A pruned body may have taken effect; sent again, it would get the outcome `seq_used`.
         if error.has_code(codes::PRUNED)
@@ -94,7 +91,9 @@ impl Poster {
         {
             return Err(error);
         }
-        self.send_again(&sealed).await
+        self.send_again(&sealed).await?;
+        sleep(POLL_PAUSE).await;
+        Ok(())
     }
 
     /// Attaches the body of a transaction again, here or at the node.

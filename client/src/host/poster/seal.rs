@@ -1,14 +1,28 @@
 //! Signing without sending: for programs that must store a signed body before it is sent.
 
-use weft_core::{address::Address, tx::SealedBody, units::Sequence};
+use weft_core::{
+    address::{Address, NetworkKind},
+    tx::SealedBody,
+    units::Sequence,
+};
 
 use super::{PostError, Poster};
-use crate::{Builder, Draft, DraftError};
+use crate::{Builder, Draft, DraftError, host::NodeClient};
 
 impl Poster {
     /// Returns the account that issues the bodies.
     pub const fn issuer(&self) -> Address {
         self.builder.issuer()
+    }
+
+    /// Returns the client of the node.
+    pub const fn node(&self) -> &NodeClient {
+        &self.node
+    }
+
+    /// Returns the kind of the node's network.
+    pub const fn kind(&self) -> NetworkKind {
+        self.kind
     }
 
     /// Signs the body that `draft` creates for the next sequence, without sending it.

@@ -42,7 +42,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
          --sensor {sensor}/box-7/temp --arbiter {arbiter}"
     );
     let Action::New(proposal) = announce(&proposal, BUYER) else { unreachable!("the line is new") };
-    let id = short(propose::run(&proposal, &signer_of(BUYER), output).await?);
+    let id = short(propose::run(&proposal.args, &signer_of(BUYER), output).await?);
     let readings = TEMPERATURES.map(|degrees| (format!("report {id} {degrees}"), SENSOR));
     for (line, key) in [(format!("accept {id} --yes"), SELLER)].into_iter().chain(readings) {
         Box::pin(execute(announce(&line, key), &signer_of(key), output)).await?;

@@ -37,7 +37,7 @@ mod watch;
 
 use weft_sdk::ids::prefix::parse_prefix;
 
-use crate::{devices::SignerArgs, failure::Failure, output::Output};
+use crate::{args::once::Once, devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("key", |key| key.global(true)))]
@@ -53,7 +53,7 @@ enum Action {
     /// List the templates
     Templates,
     /// Propose an agreement, and lock your deposit
-    New(Box<propose::Args>),
+    New(Box<Once<propose::Args>>),
     /// Run an agreement on old readings and let its time pass; posts nothing
     Try(Box<trial::Args>),
     /// Show a proposal, and accept it after a confirmation
@@ -76,7 +76,7 @@ enum Action {
     /// As a party or an arbiter, vote to end an agreement
     Settle(settle::Args),
     /// As a party, add to your deposit
-    TopUp(top_up::Args),
+    TopUp(Once<top_up::Args>),
     /// As a tenant, decrypt the door code with the key that the landlord stated
     DoorCode(door_code::Args),
     /// Download all steps with their proof, for `weft verify`
@@ -104,7 +104,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 async fn execute(action: Action, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     match action {
         Action::Templates => show::templates(output),
-        Action::New(args) => propose::run(&args, signer, output).await.map(drop),
+        Action::New(args) => {
+            args.run(async |args| propose::run(&args, signer, output).await.map(drop)).await
+        }
         Action::Try(args) => trial::run(&args, signer, output).await,
         Action::Accept(args) => accept::run(&args, signer, output).await,
         Action::Show(args) => show::run(&args, signer, output).await,
@@ -114,7 +116,9 @@ async fn execute(action: Action, signer: &SignerArgs, output: Output) -> Result<
         Action::Say(args) => say::run(&args, signer, output).await,
         Action::Evidence(args) => evidence::run(&args, signer, output).await,
         Action::Settle(args) => settle::run(&args, signer, output).await,
-        Action::TopUp(args) => top_up::run(&args, signer, output).await,
+        Action::TopUp(args) => {
+            args.run(async |args| top_up::run(&args, signer, output).await).await
+        }
         Action::DoorCode(args) => door_code::run(&args, signer, output).await,
         Action::Save(args) => save::run(&args, signer, output).await,
         Action::Build(args) => build::run(&args, output),

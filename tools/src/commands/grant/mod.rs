@@ -16,6 +16,7 @@ use weft_sdk::{
 };
 
 use crate::{
+    args::once::Once,
     devices::{RegistryArgs, SignerArgs, revoke, view},
     failure::Failure,
     output::Output,
@@ -32,11 +33,11 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Action {
     /// Ask the owner of a device for access; the request closes after 30 days
-    Request(give::RequestArgs),
+    Request(Once<give::RequestArgs>),
     /// Approve a request
     Approve(give::ApproveArgs),
     /// Give access to a device without a request
-    Create(give::CreateArgs),
+    Create(Once<give::CreateArgs>),
     /// List the grants and requests from and to your account
     List(SignerArgs),
     /// End grants, or reject or withdraw requests; their bonds return
@@ -67,9 +68,13 @@ enum Action {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let registry = args.registry.devices.as_path();
     match args.action {
-        Action::Request(args) => give::request(registry, args, output).await,
+        Action::Request(args) => {
+            args.run(async |args| give::request(registry, args, output).await).await
+        }
         Action::Approve(args) => give::approve(registry, args, output).await,
-        Action::Create(args) => give::create(registry, args, output).await,
+        Action::Create(args) => {
+            args.run(async |args| give::create(registry, args, output).await).await
+        }
         Action::Read(args) => read::run(registry, args, output).await,
         Action::Receipts(args) => receipts::run(registry, args, output).await,
         Action::List(signer) => list(registry, &signer, output).await,

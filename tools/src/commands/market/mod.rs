@@ -19,7 +19,7 @@ use clap::Subcommand;
 use weft_core::{market::terms::WITHDRAW_DELAY, units::Amount};
 use weft_market::drive::ChannelSettings;
 
-use crate::{failure::Failure, output::Output};
+use crate::{args::once::Once, failure::Failure, output::Output};
 
 use reading_row::ReadingRow;
 
@@ -58,7 +58,7 @@ enum Command {
     #[command(about = withdraw_about())]
     Withdraw(channel_actions::WithdrawArgs),
     /// Buyer: increase the deposit of a channel
-    TopUp(channel_actions::TopUpArgs),
+    TopUp(Once<channel_actions::TopUpArgs>),
 }
 
 /// Description of `withdraw`, with the delay for channels that `buy` opens.
@@ -80,6 +80,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Command::Claim(args) => channel_actions::claim(args, output).await,
         Command::Close(args) => channel_actions::close(args, output).await,
         Command::Withdraw(args) => channel_actions::withdraw(args, output).await,
-        Command::TopUp(args) => channel_actions::top_up(args, output).await,
+        Command::TopUp(args) => {
+            args.run(async |args| channel_actions::top_up(args, output).await).await
+        }
     }
 }

@@ -23,9 +23,9 @@ use crate::{failure::Failure, import::file::ReadingFile, output::Output};
 const GROUP_MAX: usize = 256;
 
 /// Import of one file.
-pub(super) struct Importer<'a> {
+pub(super) struct Importer<'a, 's> {
     pub(super) account: &'a mut Account,
-    pub(super) sender: Sender<'a>,
+    pub(super) sender: &'a mut Sender<'s>,
     pub(super) overlap: Overlap<'a>,
     pub(super) destination: Destination<'a>,
     pub(super) output: Output,
@@ -33,7 +33,7 @@ pub(super) struct Importer<'a> {
     pub(super) is_unwritten: bool,
 }
 
-impl Importer<'_> {
+impl Importer<'_, '_> {
     /// Posts all readings of `file` that earlier commands did not post.
     pub(super) async fn run(mut self, import: Import, file: &ReadingFile) -> Result<(), Failure> {
         let mut journal = Journal::open(self.account.stem());

@@ -4,19 +4,20 @@
 //! the stream has.
 //!
 //! Invariant: ids are printed in the order of the readings, each after the node has stored its
-//! reading. The first error ends the command.
+//! reading. The first error ends the command, and so does a reading that the ledger refused.
 
 mod import;
 mod journal;
 mod overlap;
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, time::Duration};
 
 use clap::ArgGroup;
 use futures_util::StreamExt as _;
 use serde_json::json;
 use weft_client::host::{Attach, Posted, Poster};
 use weft_core::{
+    digest::KeyId,
     keys::Sign as _,
     tx::{ContentType, StreamName},
 };
@@ -30,9 +31,13 @@ use weft_sdk::{
     },
 };
 
-use self::{import::Importer, journal::Import, overlap::Overlap};
+use self::{
+    import::Importer,
+    journal::{Import, Journal},
+    overlap::Overlap,
+};
 use crate::{
-    failure::{Exit, Failure},
+    failure::Failure,
     import::{
         file::Form,
         options::FormatOptions,
@@ -44,6 +49,9 @@ use crate::{
 
 /// Readings of a pipe that are sent together: the node syncs them to disk at once.
 const CHUNK_MAX: usize = 64;
+
+/// Default time to wait for the outcomes, at the end.
+const OUTCOME_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -115,6 +123,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         |posted: &Posted| show(posted, &args.stream, output).map_err(|failure| failure.0);
     let mut sender = Sender::new(&account, &poster, &node, &mut report);
     let overlap = Overlap::new(&node, &poster, destination, &args.options.time, output).await;
+    let import = matches!(source, Source::File(_)).then(|| import_name(&args, &poster));
     let posted = match source {
         Source::Stream(items) => {
             let overlap = (args.csv.is_some() || args.lines.is_some()).then_some(overlap);
@@ -127,6 +136,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         Source::File(file) => {
             let account = &mut account;
+            let sender = &mut sender;
             let importer =
                 Importer { account, sender, overlap, destination, output, is_unwritten: false };
             importer.run(import_name(&args, &poster), &file).await
@@ -134,9 +144,38 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     account.remember(&poster).await?;
     posted?;
+    // Other commands can use the key during the wait.
+    drop(account);
+    conclude(&args, &mut sender, key, import, output).await
+}
+
+/// Waits for the outcomes. A refused reading fails the command, and an open one gives a warning.
+async fn conclude(
+    args: &Args,
+    sender: &mut Sender<'_>,
+    key: KeyId,
+    import: Option<Import>,
+    output: Output,
+) -> Result<(), Failure> {
+    let node = sender.node;
+    let address = sender.poster.address();
+    let Err(failure) = sender.outcomes.wait(node, &address, OUTCOME_TIME).await else {
+        return Ok(());
+    };
+    if failure.code() != Some("late") {
+        if let Some(import) = import {
+            // The next command must compare the rows with the stream.
+            let account = Account::open(args.key.as_deref(), output.notes())?;
+            Journal::open(account.stem()).forget(&import).map_err(Failure::failed)?;
+        }
+        return Err(failure.into());
+    }
+    let body = failure.body().map(|body| body.to_string());
+    let fields = [("result", json!("open")), ("body", json!(body))];
+    output.note_with(&format!("warning: {failure}"), &fields);
     // The key can change during a long input. A lost connection takes no acknowledgement back.
-    match key_check::require_in_force(&node, &address, key).await {
-        Err(failure) if failure.kind() == Exit::Refused => Err(failure.into()),
+    match key_check::require_in_force(node, &address, key).await {
+        Err(failure) if failure.code() == Some("bad_key") => Err(failure.into()),
         _ => Ok(()),
     }
 }
@@ -198,6 +237,9 @@ async fn post_all(
         let collected = collect.await;
         sender.post_next(account, &members).await?;
         collected?;
+        if let Some(refusal) = sender.outcomes.refusal() {
+            return Err(refusal.into());
+        }
     }
     note_skipped(skipped, output);
     Ok(())

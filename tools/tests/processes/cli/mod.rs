@@ -9,5 +9,6 @@ mod imports;
 mod labels;
 mod posts;
 mod queries;
+mod results;
 mod shows;
 mod value;

@@ -1,0 +1,292 @@
+//! Changes: stores a signed body, sends it, and waits until it is applied, refused or open.
+//!
+//! Invariant: each try sends the same body, so a change takes effect at most once.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::{Instant, sleep, timeout_at};
+use weft_client::host::{ClientError, FinalOutcome, Poster};
+use weft_core::{
+    digest::{BodyId, TxId},
+    tx::{Payload, SealedBody},
+    units::Sequence,
+};
+
+use super::{
+    Applied,
+    finding::{Finding, Settled, declined, inspect, is_conclusive, is_missing},
+    journal::{Journal, Record},
+    once,
+};
+use crate::{ChangeResult, Error, ErrorKind, account::Account, argument::ONCE, text::date};
+
+/// Default time to wait for an outcome, from the acknowledgement on.
+pub const FINAL_TIME: Duration = Duration::from_secs(60);
+
+/// Pause before a failed step is repeated.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Equal answers after which a lagging node or a fault of a proxy is no explanation.
+const TRIES: u32 = 3;
+
+/// A signed body that is in the journal of its key.
+pub struct Change {
+    journal: Journal,
+    record: Record,
+    /// Whether an earlier call signed the body.
+    is_repeat: bool,
+    /// The transaction that a node has acknowledged.
+    id: Option<TxId>,
+    /// End of all tries, if the caller has set a timeout.
+    deadline: Option<Instant>,
+}
+
+/// The body that an earlier call with the same id has signed in the place of `payload`.
+pub fn signed_before(
+    account: &Account,
+    poster: &Poster,
+    payload: &Payload,
+) -> Result<Option<SealedBody>, Error> {
+    let Some(summary) = once::summary(payload, poster.kind()) else { return Ok(None) };
+    let Some(record) = Journal::of(account.stem(), poster).find()? else { return Ok(None) };
+    if record.summary.as_ref() == Some(&summary) {
+        return Ok(Some(record.sealed));
+    }
+    once::record(None);
+    let id = record.once.unwrap_or_default();
+    let first = record.summary.unwrap_or_default();
+    Err(Error::usage(format!("the id {id:?} stands for the {first}, not for the {summary}"))
+        .with_code("id_used")
+        .next(format!("pass another id to {ONCE}")))
+}
+
+/// The body that the cause of a refusal names; the counterpart of [`Error::open_body`].
+pub(crate) fn refused_body(cause: &str) -> Option<BodyId> {
+    cause.strip_prefix("transaction ")?.split_once(" had no effect: ")?.0.parse().ok()
+}
+
+/// Posts a body of `poster`, and waits until it took effect.
+pub async fn apply(
+    account: &mut Account,
+    poster: &Poster,
+    sealed: SealedBody,
+) -> Result<Applied, Error> {
+    Change::post(account, poster, sealed).await?.settle(poster).await
+}
+
+impl Change {
+    /// Stores and sends a body. Returns once a node has the body on disk, or its result is known.
+    pub async fn post(
+        account: &mut Account,
+        poster: &Poster,
+        sealed: SealedBody,
+    ) -> Result<Self, Error> {
+        let sequence = sealed.body.sequence;
+        let mut change = Self::store(account, poster, sealed).await?;
+        change.send(poster).await?;
+        if sequence.registers() && change.record.settled.is_none() {
+            poster.count_from(Sequence(1)).await;
+            // The node knows this number too, and the failure is not one of the change.
+            let _ = account.remember(poster).await;
+        }
+        Ok(change)
+    }
+
+    /// Writes the next sequence and the body to disk. Without a call id, a key in a read-only
+    /// folder can still post.
+    pub(super) async fn store(
+        account: &mut Account,
+        poster: &Poster,
+        sealed: SealedBody,
+    ) -> Result<Self, Error> {
+        account.remember(poster).await?;
+        let journal = Journal::of(account.stem(), poster);
+        let summary = once::summary(&sealed.body.payload, poster.kind());
+        let id = once::id().filter(|_| summary.is_some());
+        let earlier = if id.is_some() { journal.find()? } else { None };
+        let is_repeat = earlier.is_some();
+        let record = earlier.unwrap_or_else(|| Record::new(sealed, summary, id));
+        if !is_repeat {
+            journal.require_room()?;
+            account.keep(record.once.is_some(), || journal.store(&record))?;
+        }
+        record.announce();
+        let deadline = poster.node().outcome_timeout().map(|time| Instant::now() + time);
+        Ok(Self { journal, record, is_repeat, id: None, deadline })
+    }
+
+    pub(super) async fn send(&mut self, poster: &Poster) -> Result<(), Error> {
+        let mut trouble = None;
+        let deadline = self.deadline;
+        let sent = self.submit(poster, &mut trouble);
+        let sent = match deadline {
+            Some(deadline) => timeout_at(deadline, sent).await.ok(),
+            None => Some(sent.await),
+        };
+        sent.unwrap_or_else(|| Err(self.late(trouble)))
+    }
+
+    /// Waits until the body took effect.
+    pub async fn settle(&mut self, poster: &Poster) -> Result<Applied, Error> {
+        if self.record.settled.is_none() {
+            let deadline = self.deadline.unwrap_or_else(|| Instant::now() + FINAL_TIME);
+            let mut trouble = None;
+            let followed = timeout_at(deadline, self.follow(poster, &mut trouble)).await;
+            self.close(followed.map_err(|_| self.late(trouble))??);
+        }
+        self.acknowledged()
+    }
+
+    /// The transaction as far as it is known. Without an outcome, the commit is 0.
+    pub fn acknowledged(&self) -> Result<Applied, Error> {
+        let settled = self.record.settled.as_ref();
+        let id = settled.and_then(|settled| settled.id.as_ref()?.parse().ok()).or(self.id);
+        let body = self.body();
+        if let Some(refusal) = settled.and_then(Settled::refusal) {
+            let cause = format!("transaction {body} had no effect: {}", refusal.detail);
+            let again = self.record.once.as_ref().map(|_| format!("; try again with a new {ONCE}"));
+            return Err(Error::new(ErrorKind::Refused, cause)
+                .with_code(&refusal.code)
+                .with_result(body, ChangeResult::Refused)
+                .next(format!(
+                    "check `weft balance` and `weft history`{}",
+                    again.unwrap_or_default()
+                )));
+        }
+        let id = id.ok_or_else(|| self.late(None))?;
+        let sequence = self.record.sealed.body.sequence;
+        let status = settled.map(|settled| settled.status.clone()).unwrap_or_default();
+        let value =
+            json!({ "id": id.to_string(), "body": body.to_string(), "sequence": sequence.0 });
+        let commit = status.commit.unwrap_or_default();
+        let mut applied = Applied { id, body, sequence, commit, is_repeat: self.is_repeat, value };
+        applied.describe(json!(status));
+        if self.is_repeat {
+            applied.describe(json!({ "repeat": true }));
+        }
+        Ok(applied)
+    }
+
+    pub(super) fn body(&self) -> BodyId {
+        self.record.sealed.body.id()
+    }
+
+    async fn submit(
+        &mut self,
+        poster: &Poster,
+        trouble: &mut Option<ClientError>,
+    ) -> Result<(), Error> {
+        if self.is_repeat && self.record.settled.is_none() {
+            match self.inspect(poster).await {
+                Ok(Finding::Settled(settled)) => self.close(settled),
+                // Another attachment would only get a misleading outcome.
+                Ok(Finding::Pruned) => return Err(self.pruned()),
+                _ => {}
+            }
+        }
+        let mut tries = 0;
+        while self.record.settled.is_none() && self.id.is_none() {
+            let error = match poster.send(&self.record.sealed).await {
+                Ok(posted) => {
+                    self.id = Some(posted.id);
+                    break;
+                }
+                Err(error) => error,
+            };
+            // An earlier try may have arrived, whatever the last answer is.
+            if let Ok(known) = poster.node().body(self.body()).await {
+                self.id = Some(known.id);
+                break;
+            }
+            if let Some(problem) = declined(&error) {
+                let declined = self.revocable(&problem.code, &problem.to_string());
+                return Err(match Error::from(error).next_step() {
+                    Some(next) => declined.next(next),
+                    None => declined,
+                });
+            }
+            tries += 1;
+            // The poster has retried a transient error already.
+            if self.deadline.is_none() && (error.is_transient() || tries == TRIES) {
+                return Err(self.late(Some(error)));
+            }
+            *trouble = Some(error);
+            sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Repeats each failed request, so the caller must limit the time.
+    async fn follow(
+        &self,
+        poster: &Poster,
+        trouble: &mut Option<ClientError>,
+    ) -> Result<Settled, Error> {
+        let mut pruned = 0;
+        loop {
+            *trouble = match poster.finish(self.body(), FINAL_TIME).await {
+                Ok(FinalOutcome::Outcome(status)) if is_conclusive(&status) => {
+                    return Ok(Settled::of(self.id, *status));
+                }
+                Ok(_) | Err(ClientError::Late { .. }) => None,
+                Err(error) => Some(error),
+            };
+            match self.inspect(poster).await {
+                Ok(Finding::Settled(settled)) => return Ok(settled),
+                Ok(Finding::Revocable(outcome)) => {
+                    return Err(self.revocable(&outcome.code, &outcome.detail));
+                }
+                Ok(Finding::Pruned) if pruned == TRIES => return Err(self.pruned()),
+                Ok(Finding::Pruned) => pruned += 1,
+                Ok(Finding::Open) if trouble.as_ref().is_some_and(is_missing) => {
+                    *trouble = poster.send(&self.record.sealed).await.err();
+                }
+                Ok(Finding::Open) => {}
+                Err(error) => *trouble = Some(error),
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    async fn inspect(&self, poster: &Poster) -> Result<Finding, ClientError> {
+        inspect(poster.node(), &poster.address(), &self.record.sealed.body, !self.is_repeat).await
+    }
+
+    fn close(&mut self, settled: Settled) {
+        self.record.settled = Some(settled);
+        self.journal.close(&self.record);
+        self.record.announce();
+    }
+
+    fn late(&self, trouble: Option<ClientError>) -> Error {
+        let why = trouble.map_or("it is not final in time".to_owned(), |error| error.to_string());
+        self.open("late", &format!("{why}; it can take effect {}", self.until()))
+    }
+
+    fn pruned(&self) -> Error {
+        self.open("pruned", "the node has deleted its outcome, and it may have taken effect")
+            .next(format!("ask an archive node with `weft get {}`", self.body()))
+    }
+
+    fn revocable(&self, code: &str, detail: &str) -> Error {
+        let until = self.until();
+        let why = format!("it had no effect so far, but can be submitted again {until}: {detail}");
+        self.open(code, &why)
+    }
+
+    fn open(&self, code: &str, why: &str) -> Error {
+        let error = Error::open(self.body(), why).with_code(code);
+        match self.record.once {
+            Some(_) => error.next(format!("repeat with the same {ONCE}, which pays at most once")),
+            None => error,
+        }
+    }
+
+    fn until(&self) -> String {
+        match self.record.sealed.body.expires.as_millis() {
+            0 => "at any time".to_owned(),
+            expires => format!("until {}", date(expires)),
+        }
+    }
+}

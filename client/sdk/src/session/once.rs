@@ -1,0 +1,134 @@
+//! Call ids: a repeated call finds the body of the first one, and so moves no money again.
+//!
+//! The id belongs to the task, so an operation needs no parameter for it: each one signs through a
+//! session. A repeat is recognised by its summary, because times and sequences of bodies differ.
+
+use std::cell::Cell;
+
+use weft_core::{
+    address::NetworkKind,
+    codec::Encode,
+    digest::{BodyId, Hasher},
+    tx::{CallInput, GrantIssuance, GrantRequest, Payload},
+    units::Amount,
+};
+
+use crate::{ChangeResult, Error, argument::ONCE, text::hex};
+
+/// Length of an id, which names a file.
+const ID_BYTES_MAX: usize = 64;
+
+tokio::task_local! {
+    static CALL: Call;
+}
+
+struct Call {
+    id: Option<String>,
+    /// The body that moves the money of this call, with its state.
+    change: Cell<Option<(BodyId, ChangeResult)>>,
+}
+
+/// Runs a call that moves money, so that a repeat with the same `id` and key file moves none.
+///
+/// The repeat returns the result of the first call, and waits for it if that is open. It fails if
+/// it has another receiver or amount. An id has 1 to 64 bytes, and stands for one payment, top-up,
+/// Grant or proposal of an agreement. It is remembered beside the key for at least 90 days. Tasks
+/// that `call` spawns do not have the id.
+///
+/// ```no_run
+/// # async fn pay(client: weft_sdk::Client) -> Result<(), weft_sdk::Error> {
+/// let transfer = weft_sdk::Transfer::new("shop", 7_000);
+/// weft_sdk::once("invoice 2041", client.send(&transfer)).await?;
+/// # Ok(())
+/// # }
+/// ```
+pub async fn once<T>(id: &str, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    track(Some(id), call).await
+}
+
+/// Runs a call with at most one body that moves money. An error of a later step, such as the
+/// display of the new state, gets the result of that body.
+pub async fn track<T>(
+    id: Option<&str>,
+    call: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    if let Some(id) = id.filter(|id| !(1..=ID_BYTES_MAX).contains(&id.len())) {
+        return Err(Error::usage(format!("the id of {ONCE} has {} bytes", id.len()))
+            .next(format!("pass 1 to {ID_BYTES_MAX} bytes, such as the number of the invoice")));
+    }
+    let state = Call { id: id.map(str::to_owned), change: Cell::default() };
+    let call = Box::pin(call);
+    CALL.scope(state, async { call.await.map_err(add_result) }).await
+}
+
+fn add_result(error: Error) -> Error {
+    match CALL.with(|call| call.change.get()).filter(|_| error.result().is_none()) {
+        Some((body, result @ ChangeResult::Applied)) => error
+            .during(format!("transaction {body} took effect, but a later step failed"))
+            .next(format!("do not repeat it; `weft get {body}` shows it"))
+            .with_result(body, result),
+        Some((body, result)) => error.with_result(body, result),
+        None => error,
+    }
+}
+
+/// The id of the running call.
+pub(super) fn id() -> Option<String> {
+    CALL.try_with(|call| call.id.clone()).ok().flatten()
+}
+
+/// Whether the body of the call's id is signed already. Checks of the ledger's state then mislead.
+pub fn is_repeat() -> bool {
+    CALL.try_with(|call| call.id.is_some() && call.change.get().is_some()).unwrap_or(false)
+}
+
+/// Records the state of the body that moves the money of the running call.
+pub(super) fn record(change: Option<(BodyId, ChangeResult)>) {
+    // A call without `track` has no state.
+    let _ = CALL.try_with(|call| call.change.set(change));
+}
+
+/// Names receivers and amounts of a payload that moves money on request. `None` for other payloads.
+///
+/// The texts are stored and compared, also by the TypeScript package: do not change them.
+pub(super) fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
+    let list = |parts: Vec<String>| parts.join(", ");
+    Some(match payload {
+        Payload::Transfer(transfer) => {
+            let outputs = transfer.outputs().iter();
+            let outputs = outputs.map(|one| format!("{} to {}", one.amount.0, one.to.text(kind)));
+            format!("payment of {}", list(outputs.collect()))
+        }
+        Payload::ChannelTopUp(more) if more.amount > Amount::ZERO => {
+            format!("top-up of {} for channel {}", more.amount.0, more.channel)
+        }
+        Payload::AgreementTopUp(more) => {
+            format!("top-up of {} for agreement {}", more.amount.0, more.agreement)
+        }
+        Payload::AgreementProposal(proposal) => {
+            let parties = proposal.spec.parties.iter();
+            let deposits =
+                parties.map(|one| format!("{} of {}", one.deposit.0, one.address.text(kind)));
+            let deposits = list(deposits.collect());
+            format!("proposal of module {} with the deposits {deposits}", proposal.spec.module)
+        }
+        Payload::AgreementCall(call) if call.input == CallInput::Acceptance => {
+            format!("acceptance of agreement {}", call.agreement)
+        }
+        Payload::DevicePurchase(purchase) => {
+            format!("purchase of {} for {}", purchase.device.text(kind), purchase.limit.0)
+        }
+        Payload::GrantRequest(request) => {
+            let rights = GrantRequest { expiry: None, ..(**request).clone() };
+            format!("request of rights {}", digest(&rights))
+        }
+        Payload::GrantIssuance(issuance) if let GrantIssuance::New { rights, .. } = &**issuance => {
+            format!("Grant of rights {}", digest(rights))
+        }
+        _ => return None,
+    })
+}
+
+fn digest(rights: &impl Encode) -> String {
+    hex(&Hasher::personal(b"weft.onc").chain(&rights.to_bytes()).finish())
+}
