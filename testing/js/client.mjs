@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { after, describe, test } from "node:test";
 
@@ -50,6 +50,7 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     const posts = sent.map((value, at) => own.post("kind/a b", value, { time: time + at }));
     const [first] = await Promise.all(posts);
     assert.equal(await own.address(), (await weft("address")).address);
+    await own.flush();
     await eventually(async () => (await own.streams("kind/#"))[0]?.readings === sent.length);
     const read = await own.read("kind/+", { since: "1h" });
     assert.deepEqual(read.map((one) => one.data ?? one.values), [
@@ -150,7 +151,26 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     await weft(`send ${to} 100 --key net/faucet.key`);
     await payer.wait(lost.body);
     assert.equal(await payee.balance(), amount + 111n);
-    await assert.rejects(patient.send(to, 2n ** 64n - 1n), { code: "insufficient" });
+    const refused = { code: "insufficient", result: "refused" };
+    await assert.rejects(patient.send(to, 2n ** 64n - 1n), refused);
+
+    // The commands and this package share the ids of a key file.
+    losses.push("request");
+    const open = await payer.send(to, 1_000, { once: "Nr. 7" }).catch((error) => error);
+    assert.equal(open.result, "open");
+    const command = start(program, [
+      "--json", "send", to, "1000", "--key", "net/faucet.key", "--once", "Nr. 7",
+    ]);
+    await command.next(`"body":"${open.body}"`);
+    assert.equal((await patient.send(to, 1_000n, { once: "Nr. 7" })).body, open.body);
+    await assert.rejects(patient.send(to, 999, { once: "Nr. 7" }), { code: "id_used" });
+    const { id } = await patient.send(to, 2_000, { once: "8" });
+    assert.equal((await weft(`send ${to} 2000 --key net/faucet.key --once 8`)).id, id);
+    await assert.rejects(payee.send(to, 1, { once: "9" }), UsageError);
+    assert.equal(await payee.balance(), amount + 3_111n);
+    const cut = await lossy((_, url) => Boolean(url?.includes("wait=")) && "request");
+    const hasty = new Client(cut, { key: "net/faucet.key", timeout: 300 });
+    await assert.rejects(hasty.send(to, 1), /no outcome within 300 ms/);
   });
 
   test("each failure of a payment that a node got is a PendingError", async () => {
@@ -174,6 +194,27 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
         await assert.rejects(payer.wait(failed.body), { code: "insufficient" });
       }
     }
+  });
+
+  test("flush reports a reading that lost its sequence", async () => {
+    const own = await withKeyFile("first.key");
+    await own.post("twice", 1);
+    copyFileSync("first.key", "copy.key");
+    let isDue = true;
+    const slow = await listen(createServer(async (asked, answer) => {
+      const { method, headers } = asked;
+      if (method === "POST" && isDue) {
+        isDue = false;
+        await own.post("twice", 2);
+        await own.flush();
+      }
+      asked.pipe(request(node.api + asked.url, { method, headers }, (response) => {
+        response.pipe(answer.writeHead(response.statusCode ?? 502, response.headers));
+      }));
+    }));
+    const copy = new Client(slow, { key: "copy.key" });
+    const { body } = await copy.post("twice", 3);
+    await assert.rejects(copy.flush(), { code: "seq_used", result: "refused", body });
   });
 
   test("waits for the lock of a command, and signs with a rotated key", async () => {

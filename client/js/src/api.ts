@@ -2,10 +2,8 @@
 
 export interface Problem { status: number; code: string; detail: string; retry_after_ms?: number }
 export interface Outcome { code: string; detail: string }
-export interface Account { balance: string; key: string; next: number; registered: boolean }
-export interface Status { finality: { committed: number } }
+export interface Status { finality: { committed: number; time: number } }
 export interface Commit { time: number; reference: string }
-export interface BodyStatus { commit: number; outcome?: Outcome; stale?: boolean }
 export interface SubmittedBodies { submitted: { id: string }[]; refused?: Problem }
 export interface NamedValue { name: string; value?: number; text?: string; unit?: string }
 export interface Origin { stream: string; issuer: string; id: string; body: string }
@@ -26,6 +24,28 @@ export interface Resolution {
 }
 export interface FinalReading extends Origin, Row {}
 export interface LiveReading extends RawContent { batch: string; chunk: number; place: number }
+
+export interface Account {
+  balance: string;
+  key: string;
+  next: number;
+  registered: boolean;
+  consumed: number;
+  gaps: { first: number; end: number }[];
+  commit: number;
+}
+
+export interface BodyStatus {
+  id: string;
+  state: string;
+  commit: number;
+  leaf?: number;
+  outcome?: Outcome;
+  stale?: boolean;
+  winner?: string;
+}
+
+export interface HistoryPage { bodies: (BodyStatus & { body: string; sequence: number })[] }
 
 export interface Tips {
   genesis: string;

@@ -29,6 +29,31 @@ export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   await abortable(elapsed, signal).finally(() => clearTimeout(timer));
 }
 
+/** A signal that follows the caller's, and also aborts `ms` after `start`. Call `end` at last. */
+export class TimeLimit {
+  private readonly controller = new AbortController();
+  readonly signal = this.controller.signal;
+  private timer?: ReturnType<typeof setTimeout>;
+  private readonly follow = () => this.controller.abort(this.outer?.reason);
+
+  constructor(private readonly ms: number | undefined, private readonly outer?: AbortSignal) {
+    if (outer?.aborted) this.follow();
+    outer?.addEventListener("abort", this.follow);
+  }
+
+  start(): void {
+    if (this.ms === undefined) return;
+    const abort = () => this.controller.abort(new Error(`no outcome within ${this.ms} ms`));
+    // A longer delay would overflow, and run at once.
+    this.timer ??= setTimeout(abort, Math.min(this.ms, 2 ** 31 - 1));
+  }
+
+  end(): void {
+    clearTimeout(this.timer);
+    this.outer?.removeEventListener("abort", this.follow);
+  }
+}
+
 /** Waits for `work` or for `signal`. The work itself continues. */
 export function abortable<T>(work: Promise<T>, signal?: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -1,18 +1,20 @@
 // Client: the calls of a program, for one network and one key.
 
-import type { Account, Outcome } from "./api.js";
+import type { Account } from "./api.js";
 import { Backoff } from "./backoff.js";
 import { type BuyOptions, type PaidReading, buy } from "./buy.js";
 import { type PostOptions, type Value, draftReading, draftTransfer } from "./draft.js";
-import { PendingError, RefusedError, UsageError, hasCode } from "./errors.js";
+import { UsageError, hasCode } from "./errors.js";
 import { type FollowOptions, follow } from "./follow.js";
 import type { CallOptions } from "./http.js";
 import { Key } from "./key.js";
 import { type NameOptions, type Selection, select } from "./names.js";
 import { Nodes } from "./nodes.js";
+import { Payments } from "./payments.js";
 import { platform } from "./platform.js";
 import { Poster } from "./poster.js";
 import { type ReadOptions, type Stream, listStreams, scan } from "./query.js";
+import { ReadingOutcomes } from "./reading-outcomes.js";
 import type { FollowedReading, Reading } from "./reading.js";
 import { type Applied, type Posted, Submitter } from "./submitter.js";
 
@@ -23,11 +25,21 @@ export interface ClientOptions {
   token?: string;
   /** Time after which no further retry begins. Default 30,000. */
   retryMs?: number;
+  /**
+   * Time in ms from a signature until a payment without an outcome is reported as open; also the
+   * limit of `wait` and `flush`. Default: as long as the retries last, and 60,000 for `flush`.
+   */
+  timeout?: number;
 }
 
 export interface SendOptions extends CallOptions {
   /** Text for the receiver, at most 64 bytes. */
   reference?: string;
+  /**
+   * Your own id for the payment, of at most 64 bytes. A repeat with the same id and key file pays
+   * nothing, and gives the first result. Needs a key file.
+   */
+  once?: string;
 }
 
 export interface ProofOptions extends CallOptions {
@@ -40,21 +52,25 @@ const DEFAULT_NODES = "127.0.0.1:14265,127.0.0.1:4811";
 /** Client of one network. A client holds no lock between calls, and needs no closing. */
 export class Client {
   private readonly nodes: Nodes;
-  private readonly submitter: Submitter;
   private readonly poster: Poster;
   private readonly isKeyNamed: boolean;
+  private readonly payments: Payments;
+  private readonly outcomes: ReadingOutcomes;
 
   /** @param nodes Addresses, tried in order. Default: `WEFT_NODE`, or a node on this machine. */
   constructor(nodes?: string | URL | readonly (string | URL)[], options: ClientOptions = {}) {
-    const { key, token = platform.variable("WEFT_TOKEN"), retryMs = 30_000 } = options;
+    const { key, token = platform.variable("WEFT_TOKEN"), retryMs = 30_000, timeout } = options;
     if (!(retryMs >= 0)) throw new UsageError(`invalid retryMs ${retryMs}; pass 0 or more`);
+    if (!((timeout ?? 0) >= 0)) throw new UsageError(`invalid timeout ${timeout}; pass 0 or more`);
     const addresses = String(nodes ?? platform.variable("WEFT_NODE") ?? DEFAULT_NODES);
     this.nodes = new Nodes(addresses, token, retryMs);
-    this.submitter = new Submitter(this.nodes, (signal) => this.poster.supplyKey(signal));
     this.isKeyNamed = key !== undefined;
+    const submitter = new Submitter(this.nodes, (signal) => this.poster.supplyKey(signal));
     let opened: Key | undefined;
     const open = async () => (opened ??= key instanceof Key ? key : await platform.openKey(key));
-    this.poster = new Poster(this.nodes, this.submitter, open);
+    this.outcomes = new ReadingOutcomes(this.nodes, timeout);
+    this.poster = new Poster(this.nodes, submitter, this.outcomes, open);
+    this.payments = new Payments(this.nodes, submitter, this.poster, timeout);
   }
 
   /** Returns the address of the key's account. */
@@ -84,23 +100,28 @@ export class Client {
   }
 
   /**
+   * Waits until all acknowledged readings of this client took effect. Throws a `RefusedError` for a
+   * refused reading, of which later posts only warn, and a `PendingError` for an open one.
+   */
+  flush({ signal }: CallOptions = {}): Promise<void> {
+    return this.outcomes.wait(signal);
+  }
+
+  /**
    * Pays base units to an address, and returns once the payment took effect. While the payment can
-   * still take effect, each failure is a `PendingError`, also an abort.
+   * still take effect, each error has the `result` "open", also that of an abort.
    */
   async send(
-    to: string, amount: bigint | number | string, { reference = "", signal }: SendOptions = {},
+    to: string, amount: bigint | number | string, options: SendOptions = {},
   ): Promise<Posted & Applied> {
-    const draft = await draftTransfer(this.nodes, { to, amount, reference }, signal);
-    const posted = await this.poster.postPayment(draft, signal);
-    const settled = await this.submitter.settle(posted.body, signal).catch((error) => {
-      throw error instanceof PendingError ? error : new PendingError(posted.body, error);
-    });
-    return { ...posted, ...requireApplied(posted.body, settled) };
+    const { reference = "", once, signal } = options;
+    const payment = await draftTransfer(this.nodes, { to, amount, reference }, signal);
+    return this.payments.send(payment, once, signal);
   }
 
   /** Waits until a body took effect. Another outcome throws a `RefusedError` with its code. */
-  async wait(body: string, { signal }: CallOptions = {}): Promise<Applied> {
-    return requireApplied(body, await this.submitter.settle(body, signal));
+  wait(body: string, { signal }: CallOptions = {}): Promise<Applied> {
+    return this.payments.wait(body, signal);
   }
 
   /**
@@ -164,9 +185,4 @@ export class Client {
     });
     return select(name, issuer, caller);
   }
-}
-
-function requireApplied(body: string, { commit, outcome }: { commit: number; outcome: Outcome }) {
-  if (outcome.code === "applied") return { body, commit };
-  throw new RefusedError(outcome.code, `body ${body} had no effect: ${outcome.detail}`);
 }

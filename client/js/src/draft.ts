@@ -17,6 +17,13 @@ export interface PostOptions extends CallOptions {
   type?: "text" | "raw" | "json" | "cbor" | "senml-json" | "senml-cbor";
 }
 
+export interface Payment {
+  draft: string;
+  expires: number;
+  /** Amount and receiver, in the words of the Rust library, which compares them. */
+  summary: string;
+}
+
 /** Time for which a payment can take effect, as for `weft send`. */
 const PAYMENT_LIFETIME_MS = 600_000;
 
@@ -33,7 +40,7 @@ export async function draftTransfer(
   nodes: Nodes,
   { to, amount, reference }: { to: string; amount: bigint | number | string; reference: string },
   signal?: AbortSignal,
-): Promise<string> {
+): Promise<Payment> {
   if (typeof amount === "number" && !Number.isSafeInteger(amount)) {
     throw new UsageError(`the amount ${amount} is no exact integer; pass base units as a bigint`);
   }
@@ -44,7 +51,9 @@ export async function draftTransfer(
   const time = Date.now();
   const expires = Math.max(time, commit?.time ?? 0) + PAYMENT_LIFETIME_MS;
   const beacon = commit?.reference;
-  return call("transfer", { to, prefix, amount: String(amount), reference, time, expires, beacon });
+  const fields = { to, prefix, amount: String(amount), reference, time, expires, beacon };
+  const draft = await call("transfer", fields);
+  return { draft, expires, summary: `payment of ${BigInt(amount)} to ${to.trim().toLowerCase()}` };
 }
 
 function encode(value: Value): [type: string, content: Bytes] {

@@ -1,8 +1,17 @@
 // Errors. Programs act on the class and on `code`; the message is for people.
 
+import type { Outcome } from "./api.js";
+
+/** An open body may have taken effect, or still can. A refused body never takes effect. */
+export type ChangeResult = "refused" | "open";
+
 /** Base of all errors of this package. An aborted call throws the reason of its signal instead. */
 export class WeftError extends Error {
   override name = "WeftError";
+  /** The state of the call's signed body. Missing if the call failed before a node got a body. */
+  declare result?: ChangeResult;
+  /** The id of that body. */
+  declare readonly body?: string;
 
   /** @param code The code of the API or of the ledger's outcome, where one exists. */
   constructor(readonly code: string, message: string, options?: { cause?: unknown }) {
@@ -32,8 +41,9 @@ export class UnreachableError extends WeftError {
 /** A signed body may still take effect. Call `Client.wait(body)`: a new call would sign another. */
 export class PendingError extends WeftError {
   override name = "PendingError";
+  override result: ChangeResult = "open";
 
-  constructor(readonly body: string, cause: unknown) {
+  constructor(override readonly body: string, cause: unknown) {
     const next = "call wait() with this id before you post or send again";
     super("late", `body ${body} has no known outcome: ${describe(cause)}; ${next}`, { cause });
   }
@@ -67,6 +77,19 @@ export class ProofError extends WeftError {
   constructor(cause: string) {
     super("invalid_proof", `invalid proof: ${cause}; do not rely on its content`);
   }
+}
+
+/** The error for a body with another outcome than `applied`, or that a node has declined. */
+export function withoutEffect(body: string, { code, detail }: Outcome, result: ChangeResult) {
+  const yet = result === "open" ? " so far, but can be submitted again until it expires" : "";
+  const error = new RefusedError(code, `body ${body} had no effect${yet}: ${detail}`);
+  return Object.assign(error, { body, result });
+}
+
+/** Whether a node itself has declined a request. A proxy sends no code. */
+export function isDeclined(error: unknown): error is RefusedError {
+  if (!(error instanceof RefusedError) || error.code === "refused") return false;
+  return error.status !== 404 && (error.status ?? 0) < 500;
 }
 
 /** Whether a retry can help. */

@@ -2,12 +2,15 @@
 
 import { type Bytes, randomBytes, toHex } from "./bytes.js";
 import { type KeyLock, localLock } from "./counter.js";
+import type { Journal } from "./journal.js";
 import { call } from "./wasm.js";
 
 /** A key in memory. In Node.js, prefer the path of a key file, which processes can share. */
 export class Key {
   /** @internal */
   lock: KeyLock;
+  /** @internal Opens the journal of an account on a network. Only a key file has journals. */
+  journal?: (genesis: string, address: string) => Journal;
 
   private constructor(
     /** Id of the public key. */

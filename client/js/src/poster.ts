@@ -8,18 +8,27 @@ import { abortable } from "./backoff.js";
 import { fromHex } from "./bytes.js";
 import type { Counter } from "./counter.js";
 import { PendingError, RefusedError, UsageError, isTransient } from "./errors.js";
+import { type Journal, reportOpen } from "./journal.js";
 import type { Key } from "./key.js";
 import type { Nodes } from "./nodes.js";
+import type { ReadingOutcomes } from "./reading-outcomes.js";
 import type { Posted, Submitter } from "./submitter.js";
-import { type Signer, call } from "./wasm.js";
+import { type Sealed, type Signer, call } from "./wasm.js";
 
 interface Job {
   draft: string;
   signal?: AbortSignal;
-  /** Gets the body id before the body leaves. */
-  onSigned?: (body: string) => void;
   resolve(posted: Posted): void;
   reject(error: unknown): void;
+}
+
+/** An account whose key is locked. */
+export interface LockedAccount {
+  address: string;
+  /** Missing for a key without a file. */
+  journal?: Journal;
+  /** Stores the next sequence, and signs the drafts. */
+  sign(drafts: string[]): Promise<Sealed[]>;
 }
 
 /** Bodies per lock and request. So many of the longest bodies fit into the node's 1 MiB. */
@@ -32,10 +41,12 @@ export class Poster {
   private readonly queue: Job[] = [];
   private queueBytes = 0;
   private isDraining = false;
+  private hasReported = false;
 
   constructor(
     private readonly nodes: Nodes,
     private readonly submitter: Submitter,
+    private readonly outcomes: ReadingOutcomes,
     private readonly key: () => Promise<Key>,
   ) {}
 
@@ -61,15 +72,26 @@ export class Poster {
     return abortable(this.enqueue(draft, signal), signal);
   }
 
-  /** As `post`, but an abort after the signature throws a `PendingError`. */
-  async postPayment(draft: string, signal?: AbortSignal): Promise<Posted> {
-    this.requireRoom();
-    let signed: string | undefined;
-    try {
-      return await abortable(this.enqueue(draft, signal, (body) => (signed = body)), signal);
-    } catch (error) {
-      throw signed && signal?.aborted ? new PendingError(signed, error) : error;
-    }
+  /** Runs `work` under the lock of the key. `reports`: first warns of bodies left open. */
+  async lock(
+    work: (account: LockedAccount) => Promise<void>, reports: boolean, signal?: AbortSignal,
+  ): Promise<void> {
+    signal?.throwIfAborted();
+    const key = await this.key();
+    const { genesis, network } = await this.nodes.network(signal);
+    const address = await this.address(signal);
+    const signer = { key: key.secret(), address, network };
+    const journal = key.journal?.(genesis, address);
+    await key.lock(genesis, async (counter) => {
+      if (journal && reports) await reportOpen(journal, this.nodes, address, signal);
+      this.hasReported = true;
+      const sign = async (drafts: string[]) => {
+        const first = await this.nextSequence(key, signer, counter, signal);
+        await counter.store(first + drafts.length);
+        return call("seal", { signer, first, drafts });
+      };
+      await work({ address, journal, sign });
+    }, signal);
   }
 
   postAll(drafts: string[], signal?: AbortSignal): Promise<Posted[]> {
@@ -83,9 +105,9 @@ export class Poster {
     }
   }
 
-  private enqueue(draft: string, signal?: AbortSignal, onSigned?: Job["onSigned"]) {
+  private enqueue(draft: string, signal?: AbortSignal) {
     return new Promise<Posted>((resolve, reject) => {
-      this.queue.push({ draft, signal, onSigned, resolve, reject });
+      this.queue.push({ draft, signal, resolve, reject });
       this.queueBytes += draft.length;
       if (!this.isDraining) void this.drain();
     });
@@ -98,15 +120,7 @@ export class Poster {
       const end = this.queue.findIndex((job, at) => at === BATCH_MAX || job.signal !== signal);
       const jobs = this.take(end < 0 ? BATCH_MAX : end);
       try {
-        signal?.throwIfAborted();
-        const key = await this.key();
-        const { genesis, network } = await this.nodes.network(signal);
-        const signer = { key: key.secret(), address: await this.address(signal), network };
-        await key.lock(genesis, async (counter) => {
-          const first = await this.nextSequence(key, signer, counter, signal);
-          await counter.store(first + jobs.length);
-          await this.send(jobs, signer, first, signal);
-        }, signal);
+        await this.lock((account) => this.send(jobs, account, signal), !this.hasReported, signal);
       } catch (error) {
         // The waiting posts would fail too, each batch after its own timeout.
         const waiting = signal?.aborted ? [] : this.take(Infinity);
@@ -149,11 +163,12 @@ export class Poster {
     return next;
   }
 
-  private async send(jobs: Job[], signer: Signer, first: number, signal?: AbortSignal) {
-    const bodies = await call("seal", { signer, first, drafts: jobs.map(({ draft }) => draft) });
-    bodies.forEach(({ body }, at) => jobs[at]?.onSigned?.(body));
+  private async send(jobs: Job[], { address, sign }: LockedAccount, signal?: AbortSignal) {
+    const bodies = await sign(jobs.map(({ draft }) => draft));
+    const first = bodies[0]?.sequence ?? 0;
     try {
       for await (const posted of this.submitter.submit(bodies, signal)) {
+        this.outcomes.add(address, posted);
         jobs[posted.sequence - first]?.resolve(posted);
       }
     } catch (error) {

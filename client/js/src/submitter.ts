@@ -5,7 +5,7 @@
 import type { BodyStatus, Outcome, SubmittedBodies, Tips } from "./api.js";
 import { Backoff, sleep } from "./backoff.js";
 import { fromHex, randomBytes, toHex } from "./bytes.js";
-import { NotFoundError, PendingError, RefusedError, hasCode, isTransient } from "./errors.js";
+import { NotFoundError, PendingError, hasCode, isDeclined, isTransient } from "./errors.js";
 import { refusal } from "./http.js";
 import type { Nodes } from "./nodes.js";
 import { type Sealed, type Transaction, call } from "./wasm.js";
@@ -50,10 +50,15 @@ export class Submitter {
     return this.unanswered.has(sealed);
   }
 
-  /** Submits bodies in their order, and yields each acknowledgement. */
-  async *submit(bodies: Sealed[], signal?: AbortSignal): AsyncGenerator<Posted, void> {
+  /** Keeps bodies, so that `settle` can send them to a node that lacks them. */
+  keep(bodies: Sealed[]): void {
     this.kept.push(...bodies.filter((sealed) => !this.kept.includes(sealed)));
     this.kept.splice(0, this.kept.length - KEPT_MAX);
+  }
+
+  /** Submits bodies in their order, and yields each acknowledgement. */
+  async *submit(bodies: Sealed[], signal?: AbortSignal): AsyncGenerator<Posted, void> {
+    this.keep(bodies);
     const open = [...bodies];
     let chain: Transaction[] = [];
     let backoff: Backoff | undefined;
@@ -95,7 +100,7 @@ export class Submitter {
   }
 
   /** Waits until no further attachment can change the outcome of a body. */
-  async settle(body: string, signal?: AbortSignal): Promise<{ commit: number; outcome: Outcome }> {
+  async settle(body: string, signal?: AbortSignal): Promise<BodyStatus & { outcome: Outcome }> {
     const backoff = new Backoff(this.nodes.patienceMs, signal);
     const sealed = this.kept.find((kept) => kept.body === body);
     const path = `/v1/bodies/${encodeURIComponent(body)}`;
@@ -112,7 +117,7 @@ export class Submitter {
           throw new NotFoundError("pruned", `${cause}; ask an archive node`);
         }
         if (status?.outcome && await call("isSettled", status.outcome.code)) {
-          return { commit: status.commit, outcome: status.outcome };
+          return { ...status, outcome: status.outcome };
         }
         const late = new PendingError(body, "the network did not order the body in time");
         if (!isFirst) await backoff.pause(late);
@@ -157,8 +162,7 @@ export class Submitter {
         if (refused && submitted.length === 0) throw refusal(refused);
         return submitted;
       } catch (error) {
-        const isRefused = error instanceof RefusedError && (error.status ?? 0) < 500;
-        if (!isRefused) for (const sealed of bodies) this.unanswered.add(sealed);
+        if (!isDeclined(error)) for (const sealed of bodies) this.unanswered.add(sealed);
         throw error;
       }
     }, signal);

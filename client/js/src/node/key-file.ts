@@ -9,6 +9,7 @@ import { dirname, join, resolve } from "node:path";
 import { UsageError, describe, hasCode } from "../errors.js";
 import { Key } from "../key.js";
 import { fileLock, syncFolder } from "./counter-file.js";
+import { FileJournal } from "./journal-folder.js";
 
 /** A longer file is refused without being read. */
 const FILE_BYTES_MAX = 4_096;
@@ -34,6 +35,7 @@ export async function openKey(named = process.env.WEFT_KEY || undefined): Promis
     const content = await readPrivate(path);
     const key = await Key.from(content, await rotatedAccount(path, await Key.from(content)));
     key.lock = fileLock(`${path}.next`);
+    key.journal = (genesis, address) => new FileJournal(path, genesis, address);
     return key;
   } catch (error) {
     const next = hasCode(error, "ENOENT") ? "; create one with `weft key new FILE`" : "";
