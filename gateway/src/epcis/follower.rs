@@ -8,7 +8,6 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::{
-    net::lookup_host,
     sync::watch,
     task::JoinSet,
     time::{sleep, timeout},
@@ -226,9 +225,8 @@ impl SourceReader {
         let key = self.open_key().await?;
         let socket = self.prover.context.socket.get_or_try_init(BuyerEndpoint::open).await;
         let socket = socket.map_err(|error| unreachable(error.to_string()))?;
-        // The socket of a reader has an IPv4 address.
-        let address = lookup_host(host).await.into_iter().flatten().find(|one| one.is_ipv4());
-        let address = address.ok_or_else(|| unreachable(format!("{host} has no IPv4 address")))?;
+        let address = BuyerEndpoint::resolve(host).await;
+        let address = address.ok_or_else(|| unreachable(format!("{host} has no IP address")))?;
         let query = Query::Chunks(ChunkQuery { grant, stream: stream.clone(), next, follow: true });
         let (peer, request) =
             (PeerAddress { id: endpoint, address }, Request { account, device, query });

@@ -2,7 +2,6 @@
 
 use std::{net::Ipv4Addr, path::Path, sync::Arc};
 
-use tokio::net::lookup_host;
 use weft_client::host::{
     FixedPeer, NodeClient, codes,
     market::{BatchProver, BuyerEndpoint, MarketError},
@@ -140,12 +139,10 @@ impl From<AccessClientError> for Error {
 
 /// Looks up the address of an endpoint.
 pub async fn resolve_endpoint(peer: &FixedPeer) -> Result<PeerAddress, Error> {
-    let found = lookup_host(format!("{}:{}", peer.host, peer.port)).await;
-    // The socket of a reader has an IPv4 address.
-    let address =
-        found.into_iter().flatten().find(|address| address.is_ipv4()).ok_or_else(|| {
-            Error::new(ErrorKind::Unreachable, format!("found no IPv4 address of {}", peer.host))
-                .next("check the host of the gateway")
-        })?;
+    let found = BuyerEndpoint::resolve(&format!("{}:{}", peer.host, peer.port)).await;
+    let address = found.ok_or_else(|| {
+        Error::new(ErrorKind::Unreachable, format!("found no IP address of {}", peer.host))
+            .next("check the host of the gateway")
+    })?;
     Ok(PeerAddress { id: peer.id, address })
 }

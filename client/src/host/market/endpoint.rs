@@ -1,10 +1,11 @@
 //! QUIC endpoints of buyers and sellers, with certificates of node keys.
 
 use std::{
-    net::{Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     sync::Arc,
 };
 
+use tokio::{net::lookup_host, sync::OnceCell};
 use weft_core::{digest::NodeId, message::PeerAddress};
 use weft_market::drive::{Dial, DialError, DialFuture};
 use weft_net::{AlpnEndpoint, AlpnListener, Identity, NetConfig};
@@ -15,27 +16,54 @@ use super::MarketError;
 #[derive(Debug)]
 pub struct BuyerEndpoint {
     door: AlpnEndpoint,
+    /// Opened for the first IPv6 address, because many machines lack IPv6.
+    door_ipv6: OnceCell<AlpnEndpoint>,
 }
 
 impl BuyerEndpoint {
     /// Opens a socket on any free port, with a new key. The buyer is identified by its account, not
     /// by this key.
     pub async fn open() -> Result<Arc<Self>, MarketError> {
-        let identity = Identity::from_seed(super::random_secret()?)?;
-        let listen = (Ipv4Addr::UNSPECIFIED, 0).into();
-        let config = NetConfig { listen, ..NetConfig::default() };
-        let (door, _guests) = AlpnEndpoint::open(config, &identity, weft_market::ALPN).await?;
-        Ok(Arc::new(Self { door }))
+        let door = open_door(Ipv4Addr::UNSPECIFIED.into()).await?;
+        Ok(Arc::new(Self { door, door_ipv6: OnceCell::new() }))
+    }
+
+    /// Looks up `HOST:PORT`. Prefers an address to which this machine has a route, and then IPv4.
+    pub async fn resolve(place: &str) -> Option<SocketAddr> {
+        let found = lookup_host(place).await.ok()?;
+        found.min_by_key(|address| (!has_route(*address), address.is_ipv6()))
+    }
+
+    async fn door_for(&self, address: SocketAddr) -> Result<&AlpnEndpoint, MarketError> {
+        if address.is_ipv4() {
+            return Ok(&self.door);
+        }
+        self.door_ipv6.get_or_try_init(|| open_door(Ipv6Addr::UNSPECIFIED.into())).await
     }
 }
 
 impl Dial for BuyerEndpoint {
     fn dial(&self, id: NodeId, address: SocketAddr) -> DialFuture<'_> {
         Box::pin(async move {
-            let dialled = self.door.dial(PeerAddress { id, address }).await;
-            dialled.map_err(|error| DialError { address, cause: error.to_string() })
+            let failed = |cause| DialError { address, cause };
+            let door = self.door_for(address).await.map_err(|error| failed(error.to_string()))?;
+            door.dial(PeerAddress { id, address }).await.map_err(|error| failed(error.to_string()))
         })
     }
+}
+
+async fn open_door(any: IpAddr) -> Result<AlpnEndpoint, MarketError> {
+    let identity = Identity::from_seed(super::random_secret()?)?;
+    let config = NetConfig { listen: (any, 0).into(), ..NetConfig::default() };
+    let (door, _guests) = AlpnEndpoint::open(config, &identity, weft_market::ALPN).await?;
+    Ok(door)
+}
+
+/// Asks the routing table; the connection of a UDP socket sends no packet.
+fn has_route(address: SocketAddr) -> bool {
+    let any: IpAddr =
+        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    UdpSocket::bind((any, 0)).and_then(|socket| socket.connect(address)).is_ok()
 }
 
 /// Endpoint on which a seller accepts buyers.
