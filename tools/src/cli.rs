@@ -113,7 +113,7 @@ pub(crate) enum Command {
     Get(get::Args),
     /// Show the address of an account
     Address(address::Args),
-    /// Save --node, --key and --devices under a name, in place of flags on each line
+    /// Save --node, --key, --devices and your host under a name, in place of flags on each line
     Context(context::Args),
     /// Give names to addresses, on this machine
     Label(label::Args),
@@ -174,4 +174,54 @@ fn with_defaults(command: clap::Command) -> clap::Command {
         Some(value) => argument.default_value(value),
         None => argument,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Flags with a value in the context, and the variables by which [`with_defaults`] finds them.
+    const SAVED: [(&str, &str); 4] = [
+        ("node", "WEFT_NODE"),
+        ("key", "WEFT_KEY"),
+        ("devices", "WEFT_DEVICES"),
+        ("ca", "WEFT_CA_FILE"),
+    ];
+
+    /// Flags that select the key of a node, a gateway or a device instead of the user's.
+    const OTHER_KEYS: [&str; 8] = [
+        "node --key",
+        "clock accept --key",
+        "committee recover --key",
+        "gateway --key",
+        "backup gateway --key",
+        "device pair --key",
+        "device login --key",
+        "trace follow --key",
+    ];
+
+    /// Flags whose command reads the context itself.
+    const OWN_DEFAULTS: [&str; 3] = ["init --ca", "gateway --devices", "backup gateway --devices"];
+
+    fn without_context(command: &clap::Command, path: &str) -> Vec<String> {
+        let own = command.get_arguments().filter_map(|argument| {
+            let (flag, variable) =
+                SAVED.iter().find(|(flag, _)| argument.get_long() == Some(flag))?;
+            argument
+                .get_env()
+                .is_none_or(|read| read != *variable)
+                .then(|| format!("{path}--{flag}"))
+        });
+        let below = command.get_subcommands().filter(|below| below.get_name() != "context");
+        let below =
+            below.flat_map(|below| without_context(below, &format!("{path}{} ", below.get_name())));
+        own.chain(below).collect()
+    }
+
+    #[test]
+    fn each_command_honours_the_context() {
+        let mut flags = without_context(&Cli::command(), "");
+        flags.retain(|flag| !OTHER_KEYS.iter().chain(&OWN_DEFAULTS).any(|known| known == flag));
+        assert_eq!(flags, [""; 0], "give the flag its variable");
+    }
 }

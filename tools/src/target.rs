@@ -8,10 +8,11 @@ use std::{
 };
 
 use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
+use weft_core::address::NetworkKind;
 use weft_node::Config;
-use weft_sdk::Settings;
+use weft_sdk::{Settings, addresses::remembered_kind, advertise::Advertiser};
 
-use crate::failure::Failure;
+use crate::{failure::Failure, output::Output};
 
 /// API port of node 0 of `weft dev` and `weft init` unless it is taken. The other nodes follow.
 pub(crate) const API_PORT: u16 = 14_265;
@@ -48,6 +49,12 @@ impl Target {
         settings.ca_file.clone_from(&self.ca);
         settings.timeout = self.timeout;
         settings
+    }
+
+    /// The source of addresses for partners, for a command that makes no request.
+    pub(crate) fn advertiser(&self, output: Output) -> Result<Advertiser, Failure> {
+        let kind = remembered_kind(&self.settings()).unwrap_or(NetworkKind::Test);
+        Ok(Advertiser::saved(&self.client()?, kind, output.notes())?)
     }
 
     /// The checked arguments, for `weft-data`.

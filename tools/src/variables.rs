@@ -1,7 +1,7 @@
 //! Warning about environment variables that look like settings of Weft but have no effect.
 
 use clap::{Command, CommandFactory as _};
-use weft_sdk::files::contexts;
+use weft_sdk::{advertise, files::contexts};
 
 use crate::{args::environment, cli::Cli, output::Output};
 
@@ -17,8 +17,9 @@ pub(crate) fn warn_about_unknown(output: Output) {
     for (name, _) in environment() {
         // The configuration validates names with `__`.
         let is_setting = name.starts_with("WEFT_") && !name.contains("__");
-        let is_secret = [WEBHOOK_SECRET, TARGET_PASSWORD].contains(&name.as_str());
-        if is_setting && !is_secret && name != contexts::VARIABLE && !reads(&command, &name) {
+        let without_flag =
+            [WEBHOOK_SECRET, TARGET_PASSWORD, contexts::VARIABLE, advertise::VARIABLE];
+        if is_setting && !without_flag.contains(&name.as_str()) && !reads(&command, &name) {
             output.note(&format!(
                 "warning: unknown environment variable {name} is ignored; settings have two \
                  underscores between section and key, as in WEFT_API__LISTEN"

@@ -14,7 +14,10 @@ use weft_keys::{
 };
 use weft_registry::RegistryError;
 
-use crate::argument::{NODES, TOKEN};
+use crate::{
+    addresses::{OTHER_FORM, is_about_other_form},
+    argument::{NODES, TOKEN},
+};
 
 /// The kind of an error. Its number is the exit code of the program `weft`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -190,6 +193,9 @@ impl From<ClientError> for Error {
             )),
             (ClientError::Refused(problem), _) if problem.code == codes::UNAUTHORIZED => {
                 failure.next(format!("set WEFT_TOKEN or {TOKEN}; `weft token new` creates a token"))
+            }
+            (ClientError::Refused(problem), _) if is_about_other_form(&problem.detail) => {
+                failure.next(OTHER_FORM)
             }
             (ClientError::Scheme { .. }, _) => {
                 failure.next("create a key with `weft key new --scheme SCHEME FILE`")

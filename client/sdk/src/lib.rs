@@ -8,6 +8,10 @@ mod notes;
 #[doc(hidden)]
 pub mod account;
 #[doc(hidden)]
+pub mod addresses;
+#[doc(hidden)]
+pub mod advertise;
+#[doc(hidden)]
 pub mod agreements;
 #[doc(hidden)]
 pub mod argument;

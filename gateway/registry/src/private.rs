@@ -7,7 +7,7 @@
 use std::{
     collections::BTreeSet,
     fmt,
-    net::SocketAddr,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -41,13 +41,15 @@ pub struct PrivateDevices {
 pub struct EndpointSeed(pub [u8; 32]);
 
 impl PrivateDevices {
+    /// The default of [`Self::listen`].
+    pub const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4884);
+
     /// Creates settings without devices, with a new key and the address `127.0.0.1:4884`. `None` if
     /// the system has no random source.
     pub fn generate() -> Option<Self> {
         let mut seed = [0; 32];
         rand::fill(&mut seed).ok()?;
-        let listen = SocketAddr::from(([127, 0, 0, 1], 4884));
-        Some(Self { listen, seed: EndpointSeed(seed), devices: BTreeSet::new() })
+        Some(Self { listen: Self::LISTEN, seed: EndpointSeed(seed), devices: BTreeSet::new() })
     }
 
     /// Returns the path of the file beside `registry`.

@@ -1,26 +1,33 @@
-//! `weft address`: prints the address of a key's account. Needs no node.
+//! `weft address`: prints the address of a key's account. Also works without a node.
 
 use std::path::PathBuf;
 
 use serde_json::json;
 use weft_core::address::NetworkKind;
-use weft_sdk::account::address_of;
+use weft_sdk::{account::address_of, addresses::selected_kind};
 
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Key file of the account [default: ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     key: Option<PathBuf>,
-    /// Write the address as on public networks, with weft1; test networks write the same address
-    /// with tweft1
+    /// Write the address as on public networks, with weft1 [default: as on the selected network;
+    /// without one as on test networks, with tweft1]
     #[arg(long)]
     public: bool,
+    #[command(flatten)]
+    target: Target,
 }
 
-pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let kind = if args.public { NetworkKind::Public } else { NetworkKind::Test };
-    let address = address_of(args.key.as_deref())?.text(kind);
+pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    let address = address_of(args.key.as_deref())?;
+    let kind = if args.public {
+        NetworkKind::Public
+    } else {
+        selected_kind(&args.target.settings(), output.notes()).await?.unwrap_or(NetworkKind::Test)
+    };
+    let address = address.text(kind);
     output.show(&json!({ "address": address }), || address.clone())
 }

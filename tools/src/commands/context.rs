@@ -1,11 +1,16 @@
-//! `weft context`: saves, selects and lists contexts. Needs no node.
+//! `weft context`: saves, selects and lists contexts. Also works without a node.
 
 use std::path::PathBuf;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde_json::json;
 use weft_client::host::{Authorities, NodeClient};
+use weft_core::address::NetworkKind;
 use weft_gateway::device::Registry;
 use weft_sdk::{
+    Settings,
+    addresses::ask_kind,
+    advertise::Host,
     files::{
         contexts::{Context, Contexts, VARIABLE},
         labels,
@@ -17,7 +22,8 @@ use crate::{failure::Failure, output::Output};
 
 const AFTER_HELP: &str = "\
 A flag or its variable wins over the context. WEFT_CONTEXT=NAME selects a context in one terminal.
-`weft node` and `weft gateway` use their settings, and no context.";
+`weft gateway` takes node, registry and authorities from the context unless its settings name them.
+`weft node` uses no context.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
@@ -77,25 +83,28 @@ struct Values {
     /// Device token of your company
     #[arg(long, value_name = "TOKEN")]
     company_token: Option<String>,
+    /// Name or IP address at which partners reach this machine, for shares and offers; '' removes
+    /// it. WEFT_ADVERTISE wins
+    #[arg(long, value_name = "HOST", value_parser = parse_host)]
+    advertise: Option<String>,
+    /// Kind of the network, which selects the form of addresses [default: as the node reports]
+    #[arg(
+        long,
+        value_name = "KIND",
+        value_parser = PossibleValuesParser::new(["public", "test"])
+            .map(|name| if name == "public" { NetworkKind::Public } else { NetworkKind::Test }),
+    )]
+    network: Option<NetworkKind>,
 }
 
-pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
+fn parse_host(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() { Ok(String::new()) } else { Ok(text.parse::<Host>()?.to_string()) }
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.action {
         Action::Save { name, values } => {
-            let Context { node, key, devices, ca, company, company_token } = check(values)?;
-            Contexts::update(|all| {
-                let old = all.contexts.remove(&name).unwrap_or_default();
-                let new = Context {
-                    node: node.or(old.node),
-                    key: key.or(old.key),
-                    devices: devices.or(old.devices),
-                    ca: ca.or(old.ca),
-                    company: company.or(old.company),
-                    company_token: company_token.or(old.company_token),
-                };
-                all.contexts.insert(name.clone(), new);
-                Ok(())
-            })?;
+            save(&name, check(values)?, output).await?;
             select(Some(&name), output)
         }
         Action::Use { name, .. } => select(name.as_deref(), output),
@@ -118,15 +127,50 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
 }
 
+async fn save(name: &str, given: Context, output: Output) -> Result<(), Failure> {
+    let mut reported = None;
+    if given.node.is_some() && given.network.is_none() {
+        let mut settings = Settings::default();
+        settings.nodes.clone_from(&given.node);
+        let old = Contexts::load()?.contexts.remove(name).unwrap_or_default();
+        settings.ca_file = given.ca.clone().or(old.ca);
+        reported = ask_kind(&settings).await?;
+    }
+    let host = given.advertise.as_deref().and_then(|text| text.parse::<Host>().ok());
+    if host.is_some_and(|host| host.is_local()) {
+        output.note("warning: partners on other machines cannot reach a loopback address");
+    }
+    Ok(Contexts::update(|all| {
+        let old = all.contexts.remove(name).unwrap_or_default();
+        let network = match reported {
+            // A context of a test network stays readable for older programs.
+            Some(kind) => Some(kind).filter(|kind| *kind == NetworkKind::Public),
+            None => given.network.or(old.network),
+        };
+        let new = Context {
+            node: given.node.or(old.node),
+            key: given.key.or(old.key),
+            devices: given.devices.or(old.devices),
+            ca: given.ca.or(old.ca),
+            company: given.company.or(old.company),
+            company_token: given.company_token.or(old.company_token),
+            advertise: given.advertise.or(old.advertise).filter(|host| !host.is_empty()),
+            network,
+        };
+        all.contexts.insert(name.to_owned(), new);
+        Ok(())
+    })?)
+}
+
 /// Validates the values, and makes them independent of the current folder.
 fn check(values: Values) -> Result<Context, Failure> {
-    let Values { node, key, devices, ca, company, company_token } = values;
+    let Values { node, key, devices, ca, company, company_token, advertise, network } = values;
     company.as_deref().map(NodeClient::new).transpose()?;
     node.as_deref().map(NodeClient::new).transpose()?;
     key.as_deref().map(key_source::open).transpose()?;
     devices.as_deref().map(Registry::load).transpose()?;
     ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
-    Ok(Context { node, key, devices, ca, company, company_token }.absolute()?)
+    Ok(Context { node, key, devices, ca, company, company_token, advertise, network }.absolute()?)
 }
 
 fn select(name: Option<&str>, output: Output) -> Result<(), Failure> {
@@ -146,16 +190,18 @@ fn select(name: Option<&str>, output: Output) -> Result<(), Failure> {
 }
 
 fn show(all: &Contexts, name: &str, output: Output) -> Result<(), Failure> {
-    let Context { node, key, devices, ca, company, .. } = all.named(name)?;
+    let Context { node, key, devices, ca, company, advertise, network, .. } = all.named(name)?;
     let is_active = all.active_name().as_deref() == Some(name);
     let value = json!({
         "context": name, "active": is_active, "node": node, "key": key, "devices": devices,
-        "ca": ca, "company": company,
+        "ca": ca, "company": company, "advertise": advertise, "network": network,
     });
     output.show(&value, || {
-        let line = |flag| Some(format!("\n  {flag:<8} {}", value.get(flag)?.as_str()?));
+        let line = |flag| Some(format!("\n  {flag:<9} {}", value.get(flag)?.as_str()?));
         let lines = String::from_iter(
-            ["node", "key", "devices", "ca", "company"].into_iter().filter_map(line),
+            ["node", "key", "devices", "ca", "company", "advertise", "network"]
+                .into_iter()
+                .filter_map(line),
         );
         format!("{name}{}{lines}", if is_active { " (in use)" } else { "" })
     })

@@ -6,6 +6,7 @@
 mod batch;
 mod claim;
 mod company;
+mod endpoint;
 mod entry;
 mod history;
 mod list;
@@ -65,6 +66,8 @@ enum Action {
         /// Name of the device
         name: DeviceName,
     },
+    /// Show or change the endpoint at which the gateway serves the readers of private devices
+    Endpoint(endpoint::Args),
     /// Send the readings of a stream to an agreement, until the agreement ends
     Report(report::Args),
     /// Let new hardware continue the streams of a device, with a new token and key
@@ -108,6 +111,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Token { name } => {
             entry::show_token(&file, &name, &entry::replace_token(&file, &name)?, None, output)
         }
+        Action::Endpoint(args) => endpoint::run(&file, &args, output),
         Action::Report(args) => report::run(&file, args, output).await,
         Action::Claim(args) => claim::run(&file, args, output).await,
         Action::Pair(args) => pair::run(args, output).await,

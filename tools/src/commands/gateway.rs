@@ -1,8 +1,9 @@
 //! `weft gateway`: runs a gateway until it gets a shutdown signal.
 //!
 //! Invariant: the only line on standard output is printed when all listeners are open, and contains
-//! their addresses. All acknowledged messages are on disk when the command returns. The command
-//! ends by itself, with exit code 1, only if the gateway cannot recover without a restart.
+//! their addresses and whether a node answers. All acknowledged messages are on disk when the
+//! command returns. The command ends by itself, with exit code 1, only if the gateway cannot
+//! recover without a restart.
 
 use std::{
     path::PathBuf,
@@ -14,9 +15,16 @@ use std::{
 };
 
 use serde_json::json;
+use weft_client::host::FixedPeer;
+use weft_core::address::NetworkKind;
 use weft_gateway::{Addresses, Config, GatewayFiles, config::SealMode};
 use weft_node::config::LogConfig;
-use weft_sdk::devices::private::ensure_endpoint;
+use weft_sdk::{
+    Settings,
+    addresses::remembered_kind,
+    advertise::{Advertiser, PROBE_TIME, without_login},
+    devices::private::ensure_endpoint,
+};
 
 use crate::{
     failure::Failure,
@@ -51,7 +59,7 @@ fn after_help() -> String {
 #[command(after_help = after_help())]
 pub(crate) struct Args {
     /// API address of the node to post through; several, separated by commas, fail over [default:
-    /// 127.0.0.1:14265, then 127.0.0.1:4811]
+    /// that of the context, or 127.0.0.1:14265, then 127.0.0.1:4811]
     #[arg(long, value_name = "URL", env = "WEFT_NODE")]
     node: Option<String>,
     #[command(flatten)]
@@ -76,22 +84,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     // Before a missing file is created anew.
     files.check()?;
-    let is_fleet = config.queue.seal == SealMode::Fleet;
-    let fleet = is_fleet.then(|| ensure_endpoint(&config.gateway.devices_file)).transpose()?;
+    let mut settings = Settings::default().with_nodes(&config.gateway.node);
+    settings.ca_file = Some(config.gateway.ca_file.clone()).filter(|file| *file != PathBuf::new());
+    let fleet = fleet_endpoint(&config, &settings, output).await?;
     let mut ended = pin!(shutdown_signal());
     let is_stopping = Arc::new(AtomicBool::new(false));
     let gateway = open(config, is_stopping.clone(), output).await?;
     program::warn_if_unoptimised(output);
-    let addresses = gateway.addresses();
-    let mut value = ready(addresses);
-    if let (Some(fields), Some(endpoint)) = (value.as_object_mut(), &fleet) {
-        fields.insert("fleet".to_owned(), json!(endpoint));
-    }
-    let printed = output.show(&value, || {
-        let Addresses { mqtt, http, coap, .. } = addresses;
-        let fleet = fleet.map(|endpoint| format!(", fleet {endpoint}")).unwrap_or_default();
-        format!("ready: MQTT {mqtt}, HTTP {http}, CoAP {coap}{fleet}")
-    });
+    let printed = show_ready(gateway.addresses(), fleet, &settings, output).await;
     let asked = match &printed {
         Err(_) => Ok(()),
         Ok(()) => tokio::select! {
@@ -106,4 +106,51 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     is_stopping.store(true, Ordering::Relaxed);
     gateway.shutdown().await;
     printed.and(asked)
+}
+
+/// The endpoint for the readers of a fleet gateway.
+async fn fleet_endpoint(
+    config: &Config,
+    settings: &Settings,
+    output: Output,
+) -> Result<Option<FixedPeer>, Failure> {
+    if config.queue.seal != SealMode::Fleet {
+        return Ok(None);
+    }
+    let kind = remembered_kind(settings).unwrap_or(NetworkKind::Test);
+    let advertiser = Advertiser::saved(&settings.node_client()?, kind, output.notes())?;
+    let socket = ensure_endpoint(&config.gateway.devices_file, &advertiser).await?;
+    Ok(Some(advertiser.reader_endpoint(socket)))
+}
+
+async fn show_ready(
+    addresses: Addresses,
+    fleet: Option<FixedPeer>,
+    settings: &Settings,
+    output: Output,
+) -> Result<(), Failure> {
+    let client = settings.node_client()?;
+    let answers = client.genesis_of_each(PROBE_TIME).await;
+    let node = answers.iter().find_map(|(url, genesis)| genesis.map(|_| without_login(url)));
+    if node.is_none() {
+        let urls = Vec::from_iter(answers.iter().map(|(url, _)| without_login(url))).join(" or ");
+        output.note(&format!(
+            "warning: no node answers at {urls}, so messages stay in the queue; start the node, or \
+             select one with --node URL"
+        ));
+    }
+    let mut value = ready(addresses);
+    if let Some(fields) = value.as_object_mut() {
+        fields.insert("node".to_owned(), json!(node));
+        fields.extend(fleet.as_ref().map(|endpoint| ("fleet".to_owned(), json!(endpoint))));
+    }
+    output.show(&value, || {
+        let Addresses { mqtt, http, coap, .. } = addresses;
+        let fleet = fleet.map(|endpoint| format!(", fleet {endpoint}")).unwrap_or_default();
+        let listeners = format!("MQTT {mqtt}, HTTP {http}, CoAP {coap}{fleet}");
+        match node {
+            Some(url) => format!("ready: {listeners}, node {url}"),
+            None => format!("ready without a node: {listeners}"),
+        }
+    })
 }

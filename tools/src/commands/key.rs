@@ -20,7 +20,9 @@ use weft_core::{
 };
 use weft_keys::{Key, Location};
 use weft_sdk::{
+    Settings,
     account::{address_for, default_key_file, is_taken},
+    addresses::selected_kind,
     key_source,
 };
 
@@ -87,15 +89,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 return Err(Failure::usage(format!("the name {} is taken", taken.display()))
                     .next("name a new file with --public"));
             }
+            let kind = network_kind(output).await?;
             let key = weft_keys::create(&file, scheme)?;
             public
                 .iter()
                 .try_for_each(|public| public_key_file::store(key.public_key(), public))?;
-            show(&key, &file, false, output)
+            show(&key, &file, kind, false, output)
         }
         Action::Show { secret, file } => {
             let file = file.map_or_else(default_key_file, Ok)?;
-            show(&*key_source::open(&file)?, &file, secret, output)
+            let key = key_source::open(&file)?;
+            show(&key, &file, network_kind(output).await?, secret, output)
         }
         Action::Public { file, out } => {
             if out.is_none() && !Location::of(&file).is_file() {
@@ -116,10 +120,22 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-fn show(key: &Key, file: &Path, secret: bool, output: Output) -> Result<(), Failure> {
+async fn network_kind(output: Output) -> Result<NetworkKind, Failure> {
+    let kind = selected_kind(&Settings::default().complete()?, output.notes()).await?;
+    Ok(kind.unwrap_or(NetworkKind::Test))
+}
+
+fn show(
+    key: &Key,
+    file: &Path,
+    kind: NetworkKind,
+    secret: bool,
+    output: Output,
+) -> Result<(), Failure> {
     let id = key.public_key().id();
     let address = address_for(file, key)?;
-    let (test, public) = (address.text(NetworkKind::Test), address.text(NetworkKind::Public));
+    let public = address.text(NetworkKind::Public);
+    let address = address.text(kind);
     let scheme = key.public_key().scheme().name();
     let file = file.display().to_string();
     if secret && key.seed().is_none() {
@@ -132,7 +148,7 @@ fn show(key: &Key, file: &Path, secret: bool, output: Output) -> Result<(), Fail
     // A node id has the size of a seed and prints as hexadecimal digits.
     let secret = key.seed().filter(|_| secret).map(|seed| NodeId(seed.bytes).to_string());
     let mut value = json!({
-        "file": file, "scheme": scheme, "key": id.to_string(), "address": test,
+        "file": file, "scheme": scheme, "key": id.to_string(), "address": address,
         "public_address": public,
     });
     if let (Some(secret), Some(fields)) = (&secret, value.as_object_mut()) {
@@ -140,9 +156,13 @@ fn show(key: &Key, file: &Path, secret: bool, output: Output) -> Result<(), Fail
     }
     output.show(&value, || {
         let secret = secret.map_or_else(String::new, |secret| format!("\nseed      {secret}"));
+        let other = match kind {
+            NetworkKind::Test => format!("\n          {public} (on a public network)"),
+            NetworkKind::Public => String::new(),
+        };
         format!(
-            "file      {file}\nscheme    {scheme}\nkey       {id}\naddress   {test}\n\
-             \x20         {public} (on a public network){secret}"
+            "file      {file}\nscheme    {scheme}\nkey       {id}\naddress   {address}\
+             {other}{secret}"
         )
     })
 }

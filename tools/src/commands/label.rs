@@ -1,9 +1,10 @@
-//! `weft label`: edits and lists the address book. Needs no node.
+//! `weft label`: edits and lists the address book. Also works without a node.
 
 use serde_json::json;
 use weft_core::address::{Address, NetworkKind};
 use weft_sdk::{
-    Error,
+    Error, Settings,
+    addresses::{OTHER_FORM, selected_kind},
     files::labels::{self, Labels},
 };
 
@@ -45,14 +46,18 @@ fn parse_address(text: &str) -> Result<String, String> {
     Address::parse(text, kind).map(|address| address.text(kind)).map_err(|error| error.to_string())
 }
 
-pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let show = |verb: &str, name: &str, address: &str| {
         let value = json!({ "label": name, "address": address });
         output.show(&value, || format!("{verb}{name:<12}  {address}"))
     };
     match args.action {
         Action::Add { name, address } => {
+            let kind = selected_kind(&Settings::default().complete()?, output.notes()).await?;
             labels::update(|labels| add(labels, &name, &address))?;
+            if let Some(Err(error)) = kind.map(|kind| Address::parse(&address, kind)) {
+                output.note(&format!("warning: the label {name} has an {error}; {OTHER_FORM}"));
+            }
             show("added ", &name, &address)
         }
         Action::Remove { name } => {

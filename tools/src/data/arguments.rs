@@ -9,7 +9,7 @@ use weft_node::config::FixedPeer;
 use weft_sdk::{
     account::{address_of, default_key_file},
     devices::Resolver,
-    files::{contexts, text_file},
+    files::text_file,
     ids::{IdKind, ShortId},
     private::gateway::resolve_endpoint,
 };
@@ -42,7 +42,7 @@ pub(crate) struct SourceArgs {
     #[arg(long, value_name = "ID@HOST:PORT")]
     gateway: Option<FixedPeer>,
     /// Key file of the gateway, or of the account that has the grant [default: ~/.config/weft/key]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     pub(crate) key: Option<PathBuf>,
     /// Id of a grant to read; for fleet chunks, one of the gateway for all devices
     #[arg(long, value_name = "ID", requires = "gateway")]
@@ -99,11 +99,7 @@ impl SourceArgs {
             }
             None => FLEET_DEVICE,
         };
-        let file = self
-            .key
-            .clone()
-            .or(contexts::active()?.key.clone())
-            .map_or_else(default_key_file, Ok)?;
+        let file = self.key.clone().map_or_else(default_key_file, Ok)?;
         let account = address_of(Some(&file))?;
         let endpoint = resolve_endpoint(gateway).await?;
         Ok(SealedStream {

@@ -13,7 +13,7 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
-use weft_sdk::{devices::Session, files::text_file, text::hex};
+use weft_sdk::{Error, addresses, devices::Session, files::text_file, text::hex};
 
 use crate::{failure::Failure, import::text::lines, output::Output};
 
@@ -72,12 +72,12 @@ pub(crate) fn read_entries(file: &Path, kind: NetworkKind) -> Result<Vec<BatchEn
             continue;
         }
         let invalid = |cause: String| {
-            Failure::usage(format!("{}, line {number}: {cause}", file.display()))
+            Error::usage(format!("{}, line {number}: {cause}", file.display()))
                 .next("begin each line with another address")
         };
-        let device = Address::parse(text, kind).map_err(|error| invalid(error.to_string()))?;
+        let device = addresses::parse(text, kind, |error| invalid(error.to_string()))?;
         if !seen.insert(device) {
-            return Err(invalid("the address is listed twice".to_owned()));
+            return Err(invalid("the address is listed twice".to_owned()).into());
         }
         let mut salt = [0; 16];
         getrandom::fill(&mut salt)

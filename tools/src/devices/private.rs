@@ -17,12 +17,12 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) private: bool,
     /// UDP address on which the gateway serves the readers of all private devices [default:
-    /// unchanged, at first 127.0.0.1:4884]
+    /// unchanged; at first 127.0.0.1:4884, and all interfaces with an advertised host]
     #[arg(long, value_name = "ADDRESS:PORT", requires = "private", value_parser = parse_listen)]
-    listen: Option<SocketAddr>,
+    pub(crate) listen: Option<SocketAddr>,
 }
 
-fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
+pub(crate) fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
     let address = text.parse().ok().filter(|address: &SocketAddr| address.port() != 0);
     address.ok_or("expected an IP address with a port other than 0, such as 0.0.0.0:4884")
 }

@@ -19,18 +19,24 @@ use weft_node::{
     config::{ConfigError, InForce, explain},
 };
 use weft_sdk::{
+    Settings,
     devices::names::{GATEWAY_FILE, nearby_registry},
+    files::contexts,
     key_source,
 };
 
 use crate::{
     args::{environment, parse_setting},
     failure::Failure,
+    files::platform::canonical_path,
     output::Output,
 };
 
 /// Prefix of environment variables with settings of a gateway.
 const ENVIRONMENT_PREFIX: &str = "WEFT_GATEWAY_";
+
+/// The setting with the registry.
+const DEVICES: &str = "gateway.devices_file";
 
 /// Arguments by which a gateway finds its files.
 #[derive(Debug, clap::Args)]
@@ -57,15 +63,25 @@ impl FileArgs {
     pub(crate) fn load(&self, node: Option<&str>, output: Output) -> Result<Config, Failure> {
         let flags = [
             ("gateway.node", node),
-            ("gateway.devices_file", self.devices.as_deref()),
+            (DEVICES, self.devices.as_deref()),
             ("gateway.data_dir", self.data_dir.as_deref()),
             ("gateway.key_file", self.key.as_deref()),
         ];
         let given = flags.into_iter().filter_map(|(key, value)| Some(Setting::new(key, value?)));
         let given = Vec::from_iter(given.chain(self.set.iter().cloned()));
-        let (_, mut config) = load(self.config.as_deref(), &given)?;
+        let (settings, mut config) = load(self.config.as_deref(), &given)?;
         if self.devices.is_none() {
             follow_device_commands(&mut config, output);
+        }
+        if origin(&settings, DEVICES).is_none()
+            && let Some(saved) = contexts::path("WEFT_DEVICES")
+            && canonical_path(&saved).ok() != canonical_path(&config.gateway.devices_file).ok()
+        {
+            output.note(&format!(
+                "warning: the gateway reads the registry of this folder, but commands change {}; \
+                 select one with --devices",
+                saved.display()
+            ));
         }
         Ok(config)
     }
@@ -77,17 +93,54 @@ impl From<FilesError> for Failure {
     }
 }
 
-/// Loads and checks the settings of a gateway.
+/// Loads and checks the settings of a gateway. The context is their lowest layer.
 pub(crate) fn load(
     file: Option<&Path>,
     given: &[Setting],
-) -> Result<(Vec<InForce>, Config), ConfigError> {
-    let (settings, config) = explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), given)?;
+) -> Result<(Vec<InForce>, Config), Failure> {
+    let (own, _) = explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), given)?;
+    let inherited = inherited(&own)?;
+    let given = [given, &inherited].concat();
+    let (mut settings, config) =
+        explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), &given)?;
+    for setting in &mut settings {
+        if inherited.iter().any(|one| one.key == key_of(setting)) {
+            setting.origin = Some("the context or its variable".to_owned());
+        }
+    }
     config.check().map_err(|(key, actual, rule)| ConfigError::Rule { key, actual, rule })?;
     let Some((key, cause)) = path_problem(&config) else { return Ok((settings, config)) };
-    let setting = settings.into_iter().find(|it| format!("{}.{}", it.section, it.name) == key);
-    let origin = setting.and_then(|it| it.origin).unwrap_or_else(|| "the defaults".to_owned());
-    Err(ConfigError::Value { key: key.to_owned(), origin, cause })
+    let origin = origin(&settings, key).unwrap_or("the defaults").to_owned();
+    Err(ConfigError::Value { key: key.to_owned(), origin, cause }.into())
+}
+
+/// The values of the context for settings that have their default. The key of the context is that
+/// of a person, so a gateway never takes it. A registry in this folder stays in use.
+fn inherited(own: &[InForce]) -> Result<Vec<Setting>, Failure> {
+    let is_open = |key| origin(own, key).is_none();
+    let lacks_registry = is_open(DEVICES) && !Config::default().gateway.devices_file.exists();
+    let saved = match Settings::default().complete() {
+        // A gateway that needs nothing of an unreadable context starts.
+        Err(_) if !is_open("gateway.node") && !lacks_registry => return Ok(Vec::new()),
+        saved => saved?,
+    };
+    let text = |path: PathBuf| path.display().to_string();
+    let values = [
+        ("gateway.node", saved.nodes),
+        ("gateway.ca_file", saved.ca_file.map(text)),
+        (DEVICES, contexts::path("WEFT_DEVICES").filter(|_| lacks_registry).map(text)),
+    ];
+    let open = values.into_iter().filter(|(key, _)| is_open(*key));
+    Ok(Vec::from_iter(open.filter_map(|(key, value)| Some(Setting::new(key, value?)))))
+}
+
+fn key_of(setting: &InForce) -> String {
+    format!("{}.{}", setting.section, setting.name)
+}
+
+/// The layer that sets `key`; `None` for a default.
+fn origin<'a>(settings: &'a [InForce], key: &str) -> Option<&'a str> {
+    settings.iter().find(|setting| key_of(setting) == key)?.origin.as_deref()
 }
 
 /// Returns the first setting whose path cannot work, with the cause.
@@ -186,7 +239,7 @@ mod tests {
             ("gateway.key_file", " ", "empty"),
             ("gateway.devices_file", "src", "src is a folder"),
         ] {
-            let error = load(None, &[Setting::new(key, path)]).unwrap_err().to_string();
+            let error = load(None, &[Setting::new(key, path)]).unwrap_err().cause().to_owned();
             assert!(error.contains(key) && error.contains(cause), "{error}");
         }
         assert!(load(None, &[Setting::new("gateway.data_dir", "new/queue")]).is_ok());

@@ -33,7 +33,7 @@ fn becomes_ready(dir: &Path, name: &str) {
     BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
     child.kill().unwrap();
     child.wait().unwrap();
-    assert!(line.starts_with("ready: "), "{name}: {line:?}");
+    assert!(line.starts_with("ready"), "{name}: {line:?}");
 }
 
 #[test]

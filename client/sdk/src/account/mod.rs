@@ -152,7 +152,9 @@ pub fn named_or_default_key(named: Option<&Path>, notes: Notes) -> Result<PathBu
     if named.is_none() && !path.exists() {
         let seed = Seed::generate(Scheme::MlDsa44)?;
         seed.store(&path)?;
-        let address = Address::of(seed.key()?.public_key().id()).text(NetworkKind::Test);
+        let address = Address::of(seed.key()?.public_key().id());
+        let kind = crate::addresses::remembered_kind(&crate::Settings::default().complete()?);
+        let address = kind.map_or("(see `weft address`)".to_owned(), |kind| address.text(kind));
         let path = path.display();
         notes.note(&format!(
             "created a key in {path} for your new account {address}; keep the file: a lost \

@@ -7,6 +7,7 @@ use super::Client;
 use crate::{
     Applied, Error, GivenGrant,
     account::address_of,
+    advertise::Advertiser,
     argument::{parse_optional, parse_required},
     devices::{Ledger, Session, names::default_registry, parse_expiry, parse_pattern},
     grants::{self, GrantDraft, parse_digest, select_actions},
@@ -91,8 +92,11 @@ impl Client {
     pub async fn grant(&self, grant: &NewGrant) -> Result<GivenGrant, Error> {
         let draft = grant.check()?;
         let ledger = self.grant_ledger().await?;
+        let host = self.settings.advertise.as_deref();
+        let advertiser = Advertiser::new(host, &self.node, ledger.kind, self.notes)?;
         let _turn = self.posts.lock().await;
-        draft.give(&mut Session::open(ledger, self.key()).await?, &default_registry()).await
+        let mut session = Session::open(ledger, self.key()).await?;
+        draft.give(&mut session, &default_registry(), &advertiser).await
     }
 
     /// Lists the Grants and requests from and to the key's account.

@@ -20,8 +20,9 @@ impl Client {
     /// A sale with the directory and the terms of an earlier one continues its offer and channels.
     pub async fn sell(&self, stream: &str, options: &SellOptions) -> Result<Sale, Error> {
         let market = self.market(&options.directory);
+        let host = self.settings.advertise.as_deref();
         let _turn = self.posts.lock().await;
-        Sale::open(stream, options, (&default_registry(), true), &market, self.notes).await
+        Sale::open(stream, options, (&default_registry(), true), &market, host, self.notes).await
     }
 
     /// Ends an own offer by its id, or all own offers of a stream by its name. Their bonds return.

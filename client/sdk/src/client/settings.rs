@@ -5,7 +5,7 @@ use std::{env, fmt, path::PathBuf, time::Duration};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use weft_client::host::{Authorities, DEFAULT_NODES, NodeClient};
 
-use crate::{Error, files::contexts};
+use crate::{Error, advertise, files::contexts};
 
 /// The nodes and the key of a [`Client`](crate::Client).
 ///
@@ -26,6 +26,8 @@ pub struct Settings {
     /// a body is sent for up to 30 s, and its outcome is awaited for 60 s.
     #[serde(default, deserialize_with = "seconds")]
     pub timeout: Option<Duration>,
+    /// The name or IP address at which partners reach this machine. Shares and offers contain it.
+    pub advertise: Option<String>,
 }
 
 impl Settings {
@@ -57,6 +59,7 @@ impl Settings {
             token: self.token.or_else(|| variable("WEFT_TOKEN")),
             ca_file: self.ca_file.or_else(|| contexts::path("WEFT_CA_FILE")),
             timeout: self.timeout,
+            advertise: self.advertise.or(advertise::saved_host()?),
         })
     }
 

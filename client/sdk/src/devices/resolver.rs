@@ -328,7 +328,7 @@ impl Resolver {
     }
 
     fn parse(&self, address: &str) -> Result<Address, Error> {
-        Address::parse(address, self.kind).map_err(|error| {
+        crate::addresses::parse(address, self.kind, |error| {
             Error::usage(format!("{address:?} is no name, label or address: {error}"))
                 .next("copy the address again")
         })

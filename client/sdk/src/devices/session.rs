@@ -22,6 +22,8 @@ use super::{
 use crate::{
     Error, ErrorKind, Notes,
     account::Account,
+    addresses,
+    advertise::Advertiser,
     files::labels,
     network::{UPGRADE_STEP, fetch_started},
     session::{Applied, LIFETIME, change, funds::Funds, once},
@@ -80,10 +82,15 @@ impl Ledger {
     /// Parses an address, the name of a claimed device, or a label.
     pub fn address(&self, text: &str) -> Result<Address, Error> {
         let resolved = resolve_offline(self.names.address(text).unwrap_or(text))?;
-        Address::parse(&resolved, self.kind).map_err(|error| {
+        addresses::parse(&resolved, self.kind, |error| {
             Error::usage(format!("{text:?} is no name, label or address: {error}"))
                 .next("`weft device list` lists your devices, and `weft label` your labels")
         })
+    }
+
+    /// The source of addresses for partners, with the host of the variable or the context.
+    pub fn advertiser(&self) -> Result<Advertiser, Error> {
+        Advertiser::saved(&self.node, self.kind, self.notes)
     }
 
     pub fn resolver(&self) -> Resolver {

@@ -12,6 +12,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use weft_core::address::NetworkKind;
 use weft_keys::Location;
 
 use super::settings_file::SettingsFile;
@@ -31,7 +32,8 @@ pub struct Contexts {
     pub contexts: BTreeMap<String, Context>,
 }
 
-/// Saved values. Paths are absolute.
+/// Saved values. Paths are absolute. The file omits unset values, because older programs refuse
+/// unknown keys.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Context {
@@ -47,6 +49,10 @@ pub struct Context {
     pub company: Option<String>,
     /// Device token of your company
     pub company_token: Option<String>,
+    /// Name or IP address at which partners reach this machine
+    pub advertise: Option<String>,
+    /// Kind of the network of `node`, for commands that run without a node
+    pub network: Option<NetworkKind>,
 }
 
 /// The context of this process; without values if none is selected.
@@ -107,5 +113,18 @@ impl Context {
             "WEFT_CA_FILE" => self.ca.as_ref().map(AsRef::as_ref),
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sample_is_read_and_written_without_unset_keys() {
+        let text = include_str!("../../../../testing/compat/files/contexts.toml");
+        let all: Contexts = toml::from_str(text).unwrap();
+        assert_eq!(all.named("dairy").unwrap().network, Some(NetworkKind::Public));
+        assert_eq!(toml::to_string(&all).unwrap(), text);
     }
 }

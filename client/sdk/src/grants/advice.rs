@@ -13,7 +13,9 @@ use weft_core::{
 use weft_registry::DeviceName;
 
 use super::SharedStreams;
-use crate::{Share, argument::READ, devices::Ledger, private::access::known_gateway};
+use crate::{
+    Share, advertise::Advertiser, argument::READ, devices::Ledger, private::access::known_gateway,
+};
 
 /// Warns if `scope` matches no stream of `device`. The device may post such a stream later.
 pub async fn warn_of_no_match(
@@ -62,6 +64,7 @@ pub async fn warn_of_no_match(
 pub async fn shared_streams(
     ledger: &Ledger,
     registry: &Path,
+    advertiser: &Advertiser,
     grant: BodyId,
     rights: &Rights,
 ) -> Option<SharedStreams> {
@@ -72,7 +75,10 @@ pub async fn shared_streams(
     };
     let prefix = format!("{name}/");
     let streams = if scope.matches(&prefix) { format!("{prefix}*") } else { scope.to_string() };
-    let gateway = known_gateway(registry, &name).ok()?.filter(|_| streams.starts_with(&prefix))?;
+    if !streams.starts_with(&prefix) {
+        return None;
+    }
+    let gateway = known_gateway(registry, &name, advertiser).ok()??;
     let share = Share { grant: format!("{:.16}", grant.to_string()).parse().ok(), gateway };
     Some(SharedStreams { streams, share })
 }

@@ -16,6 +16,7 @@ use weft_core::{
 
 use crate::{
     Applied, Error, Share,
+    advertise::Advertiser,
     devices::{Ledger, PAGE, Session, for_each},
     ids::{IdKind, ShortId},
 };
@@ -61,7 +62,12 @@ pub struct GrantDraft {
 
 impl GrantDraft {
     /// Posts the Grant, and waits until it took effect.
-    pub async fn give(self, session: &mut Session, registry: &Path) -> Result<GivenGrant, Error> {
+    pub async fn give(
+        self,
+        session: &mut Session,
+        registry: &Path,
+        advertiser: &Advertiser,
+    ) -> Result<GivenGrant, Error> {
         let ledger = &session.ledger;
         let receiver = match self.to.as_str() {
             "anyone" => Receiver::Anyone,
@@ -86,7 +92,9 @@ impl GrantDraft {
         rights.may_delegate = self.may_delegate;
         let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
         let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
-        let shared = advice::shared_streams(&session.ledger, registry, applied.body, &rights).await;
+        let shared =
+            advice::shared_streams(&session.ledger, registry, advertiser, applied.body, &rights)
+                .await;
         Ok(GivenGrant { id: applied.body, expiry, shared, applied })
     }
 }

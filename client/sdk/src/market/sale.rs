@@ -5,7 +5,7 @@
 
 use std::{
     future::pending,
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -19,7 +19,7 @@ use tokio::sync::{
     broadcast::{Receiver, error::RecvError},
 };
 use weft_client::host::{
-    market::{HttpLedger, SaleSettings, SellerEndpoint, StreamSale},
+    market::{HttpLedger, SaleSettings, StreamSale},
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -43,7 +43,8 @@ use super::{
 };
 use crate::{
     Error, Measurement, Notes, Share,
-    argument::{ADVERTISE, parse_optional},
+    advertise::Advertiser,
+    argument::parse_optional,
     clock::{CorrectedClock, clock_correction},
     content::guess,
     private::chunks::ChunkReader,
@@ -82,9 +83,10 @@ pub struct SellOptions {
     pub sample: Option<u16>,
     /// The minimum age of sample readings, in seconds. The default is 60.
     pub sample_delay_s: u32,
-    /// The UDP address for connections from buyers. The default is `127.0.0.1:4812`.
-    pub listen: SocketAddr,
-    /// Up to four public addresses, if they differ from [`Self::listen`].
+    /// The UDP address for connections from buyers. The default is `127.0.0.1:4812`, and all
+    /// interfaces with [`Settings::advertise`](crate::Settings::advertise).
+    pub listen: Option<SocketAddr>,
+    /// Up to four public addresses. The default is that advertised host, or else the socket.
     pub advertise: Vec<SocketAddr>,
     /// The lifetime of the offer, from 1 to 365 days. The default is 30.
     pub days: u16,
@@ -103,6 +105,7 @@ pub struct Sale {
     inputs: Mutex<Option<(Receiver<SellerServiceEvent>, Option<ChunkReader>)>>,
     clock: Mutex<CorrectedClock>,
     has_ended: AtomicBool,
+    advertiser: Advertiser,
     notes: Notes,
 }
 
@@ -163,7 +166,7 @@ impl SellOptions {
             every_s: 1,
             sample: None,
             sample_delay_s: 60,
-            listen: (Ipv4Addr::LOCALHOST, 4812).into(),
+            listen: None,
             advertise: Vec::new(),
             days: 30,
             keep_mib: 1_024,
@@ -185,15 +188,6 @@ impl SellOptions {
         Ok(())
     }
 
-    /// The addresses that the offer publishes. An empty list stands for the address of the socket.
-    fn published_addresses(&self) -> Result<Vec<SocketAddr>, Error> {
-        if self.listen.ip().is_unspecified() && self.advertise.is_empty() {
-            let cause = format!("buyers cannot connect to the unspecified address {}", self.listen);
-            return Err(Error::usage(cause).next(format!("name a public address: {ADVERTISE:#}")));
-        }
-        Ok(self.advertise.clone())
-    }
-
     fn settings(&self, stream: &str, is_private: bool) -> SaleSettings {
         let defaults = SaleSettings::per_reading(stream, self.price);
         // Repeated samples would disclose a whole private stream.
@@ -213,18 +207,20 @@ impl SellOptions {
 
 impl Sale {
     /// Lists the offer, or continues that of the directory of `market`. `source` is the registry of
-    /// devices, and whether the caller has readings of its own.
+    /// devices, and whether the caller has readings of its own. `host` is the advertised host.
     #[doc(hidden)]
     pub async fn open(
         name: &str,
         options: &SellOptions,
         source: (&Path, bool),
         market: &MarketContext,
+        host: Option<&str>,
         notes: Notes,
     ) -> Result<Self, Error> {
         let name = StreamName::parse(name).map_err(Error::usage)?;
         options.check()?;
-        let addresses = options.published_addresses()?;
+        let advertiser =
+            Advertiser::new(host, &market.node, market.node.tips().await?.kind, notes)?;
         let private = select_source(&name, options, source, market, notes).await?;
         let reader = match &private {
             Some(source) => Some(source.connect().await?),
@@ -233,7 +229,7 @@ impl Sale {
         let context = market.open(notes).await?;
         let clock = clock_correction(&market.node, notes).await.into();
         let seed = market.endpoint_seed()?;
-        let endpoint = SellerEndpoint::open(options.listen, addresses, seed).await?;
+        let endpoint = advertiser.open_seller(options.listen, &options.advertise, seed).await?;
         let settings = options.settings(name.as_str(), private.is_some());
         let ledger = context.ledger;
         let stream =
@@ -243,12 +239,26 @@ impl Sale {
         private.iter().try_for_each(|source| source.continue_at(stream.start()))?;
         report_blinding(&stream, notes);
         let inputs = Mutex::new(Some((stream.events(), reader)));
-        Ok(Self { stream, ledger, private, inputs, clock, has_ended: false.into(), notes })
+        Ok(Self {
+            stream,
+            ledger,
+            private,
+            inputs,
+            clock,
+            has_ended: false.into(),
+            advertiser,
+            notes,
+        })
     }
 
     /// The id of the offer, which buyers need.
     pub const fn offer(&self) -> BodyId {
         self.listing().id
+    }
+
+    #[doc(hidden)]
+    pub const fn advertiser(&self) -> &Advertiser {
+        &self.advertiser
     }
 
     #[doc(hidden)]

@@ -26,8 +26,9 @@ use super::{
 use crate::{
     Error, ErrorKind, Notes,
     account::{address_of, open_unlocked},
+    advertise::Advertiser,
     argument::{KEY, SHARE},
-    devices::{PAGE, Resolver, for_each, names::DeviceNames},
+    devices::{PAGE, Resolver, for_each, names::DeviceNames, private::socket},
     ids::{IdKind, ShortId},
 };
 
@@ -50,10 +51,14 @@ pub struct StreamAccess {
     notes: Notes,
 }
 
-/// The endpoint for the readers of the device `name`, if this machine knows the device as private.
-pub fn known_gateway(registry: &Path, name: &DeviceName) -> Result<Option<FixedPeer>, Error> {
+/// The endpoint for partners who read the device `name`, if this machine knows it as private.
+pub fn known_gateway(
+    registry: &Path,
+    name: &DeviceName,
+    advertiser: &Advertiser,
+) -> Result<Option<FixedPeer>, Error> {
     if is_private(registry, name) {
-        return local_endpoint(registry).map(Some);
+        return Ok(Some(advertiser.reader_endpoint(socket(registry)?)));
     }
     Ok(SavedShare::find(name.as_str())?.map(|share| share.gateway))
 }

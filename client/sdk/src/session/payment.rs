@@ -6,7 +6,6 @@ use weft_client::{
     host::{Attach, ClientError, NodeClient, Poster},
 };
 use weft_core::{
-    address::Address,
     keys::Sign as _,
     time::Time,
     tx::{Output as Paid, SealedBody},
@@ -20,7 +19,7 @@ use super::{
     key_check::require_in_force,
     last_commit,
 };
-use crate::{Error, ErrorKind, account::Account, clock::now_ms};
+use crate::{Error, ErrorKind, account::Account, addresses, clock::now_ms};
 
 /// A transfer to one address.
 pub struct Payment<'a> {
@@ -38,7 +37,7 @@ impl Payment<'_> {
         waits: bool,
     ) -> Result<Applied, Error> {
         let kind = node.tips().await?.kind;
-        let to = Address::parse(self.to, kind).map_err(Error::usage)?;
+        let to = addresses::parse(self.to, kind, Error::usage)?;
         let poster = account.poster(node, Attach::Here).await?;
         let outputs = vec![Paid { to, amount: Amount(self.amount) }];
         let builder = Builder::new(poster.network(), poster.issuer());

@@ -4,7 +4,10 @@ use std::path::Path;
 
 use weft_client::host::NodeClient;
 use weft_gateway::device::{DeviceName, Token};
-use weft_sdk::files::contexts::{Context, Contexts, VARIABLE};
+use weft_sdk::{
+    addresses::remembered_kind,
+    files::contexts::{self, Context, Contexts, VARIABLE},
+};
 
 use super::pairing::{DEFAULT_GATEWAY, gateway_failure};
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
@@ -47,6 +50,8 @@ impl CompanyArgs {
             ca: node.ca,
             company,
             company_token: None,
+            advertise: contexts::active()?.advertise.clone(),
+            network: remembered_kind(&signer.target.settings()),
         };
         Ok(context.absolute().map(Some)?)
     }

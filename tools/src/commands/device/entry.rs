@@ -8,7 +8,7 @@ use clap::{ArgGroup, builder::Resettable};
 use weft_gateway::device::{Device, DeviceName, Quota, Registrar, Registry};
 use weft_sdk::devices::{
     names::{DEV_REGISTRY, DeviceNames},
-    private::Credential,
+    private::{Credential, advertised_listen, socket},
 };
 
 use super::{
@@ -66,12 +66,17 @@ pub(super) async fn add(file: &Path, mut args: NewArgs, output: Output) -> Resul
         (args.claim, args.batch, args.private.private) = (true, true, true);
     }
     let (name, usual) = (&args.name, Quota::default());
+    let mut advertiser = args.signer.target.advertiser(output)?;
     // The claim comes first: a refused claim leaves no entry whose token nobody has seen.
     if args.claim {
         args.check_new(&Registry::load(file)?)?;
         let mut session = args.signer.open(Some(file), output).await?;
+        advertiser = session.ledger.advertiser()?;
         let gateway = args.signed_by.account(file, &session.ledger).await?;
         plain::claim(file, name, gateway, &mut session, output).await?;
+    }
+    if args.private.private && args.private.listen.is_none() {
+        args.private.listen = advertised_listen(file, &advertiser).await?;
     }
     let quota = Quota {
         messages_per_day: args.messages.unwrap_or(usual.messages_per_day),
@@ -93,7 +98,16 @@ pub(super) async fn add(file: &Path, mut args: NewArgs, output: Output) -> Resul
         context.as_ref().and_then(|one| one.company.as_deref()),
         output,
     )?;
-    context.map_or(Ok(()), |context| company::save(name, context, &token.token, output))
+    if args.private.private {
+        // Warns if partners cannot reach the printed endpoint.
+        advertiser.reader_endpoint(socket(file)?);
+    }
+    let Some(context) = context else { return Ok(()) };
+    if let Some(url) = context.company.as_deref().and_then(|url| advertiser.url(url)) {
+        output
+            .note(&format!("other machines use {url}, if http.listen of the gateway admits them"));
+    }
+    company::save(name, context, &token.token, output)
 }
 
 impl NewArgs {

@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::{host::LoginError, peer::PeerError};
-use weft_core::address::Address;
 use weft_sdk::{
+    Error,
     account::address_of,
+    addresses,
     files::{committee_file, labels},
     key_source,
 };
@@ -33,8 +34,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let trust = committee_file::load(&args.committee)?;
-    let account = Address::parse(&labels::resolve(&args.account)?, trust.kind);
-    let account = account.map_err(Failure::usage)?;
+    let account = addresses::parse(&labels::resolve(&args.account)?, trust.kind, Error::usage)?;
     let (key, device) = (key_source::open(&args.key)?, address_of(Some(&args.key))?);
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).map_err(Failure::failed)?;

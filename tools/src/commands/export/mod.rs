@@ -22,10 +22,7 @@ use weft_client::host::{
 };
 use weft_core::tx::ContentType;
 use weft_job::ExportedReading;
-use weft_sdk::{
-    files::contexts,
-    query::{MergedQuery, Query},
-};
+use weft_sdk::query::{MergedQuery, Query};
 
 use self::{
     parquet::Parquet,
@@ -150,8 +147,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {
     let format = Format::select(args, output)?;
-    let key = args.source.key.clone().or_else(|| contexts::path("WEFT_KEY"));
-    let query = args.query.query(stream, None, key).await?;
+    let query = args.query.query(stream, None, args.source.key.clone()).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let failed = |error| destination.failure(&error);
     let style = match (args.raw, args.spreadsheet) {

@@ -7,8 +7,11 @@ use weft_client::{
     host::{machine_time, time_text::parse_span},
     offline::{FirmwarePolicy, Freshness, Manifest, OfflineError, ReleaseName},
 };
-use weft_core::{address::Address, time::Span};
-use weft_sdk::files::{committee_file, labels};
+use weft_core::time::Span;
+use weft_sdk::{
+    Error, addresses,
+    files::{committee_file, labels},
+};
 
 use super::{image::read_parts, manifest};
 use crate::{
@@ -39,8 +42,10 @@ pub(super) struct Args {
 
 pub(super) fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut trust = committee_file::load(&args.committee)?;
-    let manufacturer = Address::parse(&labels::resolve(&args.manufacturer)?, trust.kind)
-        .map_err(|error| Failure::usage(error).during("--manufacturer"))?;
+    let manufacturer =
+        addresses::parse(&labels::resolve(&args.manufacturer)?, trust.kind, |error| {
+            Error::usage(error).during("--manufacturer")
+        })?;
     let bytes = manifest::read(&args.manifest)?;
     let manifest = Manifest::from_bytes(&bytes).map_err(|error| refusal(&error.into()))?;
     let policy = FirmwarePolicy { manufacturer, installed: args.installed };

@@ -153,14 +153,15 @@ pub(super) async fn approve(
     output: Output,
 ) -> Result<(), Failure> {
     let mut session = args.signer.open(Some(registry), output).await?;
+    let advertiser = session.ledger.advertiser()?;
     let request = args.request.resolve(&session.ledger.node, IdKind::Grant).await?;
     let requested = session.ledger.node.grant(request).await?;
     let expiry = args.until.or(requested.decoded().expiry);
     let approval = GrantIssuance::Approval { request, expiry };
     let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
     let rights = &requested.decoded().rights;
-    let shared = shared_streams(&session.ledger, registry, request, rights).await;
-    let line = shared.map(|shared| reader_line(&session.ledger, &shared));
+    let shared = shared_streams(&session.ledger, registry, &advertiser, request, rights).await;
+    let line = reader_line(&session.ledger.node, &advertiser, shared).await;
     show_shared(applied, "approved", (request, expiry), line, output)
 }
 
@@ -175,7 +176,8 @@ pub(super) async fn create(
     let CreateArgs { device, to, delegate: may_delegate, parent, .. } = args;
     let draft =
         GrantDraft { to, device, actions, scope, purpose, terms, until, may_delegate, parent };
-    let given = draft.give(&mut session, registry).await?;
-    let line = given.shared.map(|shared| reader_line(&session.ledger, &shared));
+    let advertiser = session.ledger.advertiser()?;
+    let given = draft.give(&mut session, registry, &advertiser).await?;
+    let line = reader_line(&session.ledger.node, &advertiser, given.shared).await;
     show_shared(given.applied, "granted", (given.id, given.expiry), line, output)
 }

@@ -128,7 +128,7 @@ impl FounderArgs {
         for (text, amount) in &self.fund {
             let address = Address::parse(&labels::resolve(text)?, kind).map_err(|error| {
                 Failure::usage(format!("--fund {text}: {error}"))
-                    .next("`weft key show` prints both addresses; weft1 belongs to --production")
+                    .next("weft1 belongs to --production; `weft address --public` prints that form")
             })?;
             if accounts.insert(address, Amount(*amount)).is_some() {
                 return Err(Failure::usage(format!("--fund names {text} twice"))
@@ -144,7 +144,7 @@ impl Founder<'_> {
     fn config(&self, mut config: Config, all: &[Self]) -> Config {
         let peer = |one: &Self| FixedPeer {
             id: NodeId::from(one.key.id()),
-            host: one.host.name.clone(),
+            host: one.host.name.to_string(),
             port: one.host.port,
         };
         config.p2p.peers = all.iter().filter(|one| one.key != self.key).map(peer).collect();

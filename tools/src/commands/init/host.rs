@@ -7,19 +7,19 @@ use std::{
 };
 
 use weft_node::Config;
+use weft_sdk::advertise;
 
 /// The place at which peers reach a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Host {
-    /// Name in lower case, or IP address; IPv6 in brackets.
-    pub(super) name: String,
+    pub(super) name: advertise::Host,
     /// UDP port.
     pub(super) port: u16,
 }
 
 impl Host {
     pub(super) fn is_ipv6(&self) -> bool {
-        self.name.starts_with('[')
+        self.name.is_ipv6()
     }
 
     /// The address on which the node listens, with IPv6 if any node needs that.
@@ -44,18 +44,7 @@ impl FromStr for Host {
             Some((name, port)) => (name, port.parse().ok().filter(|port| *port > 0).ok_or(RULE)?),
             None => (text, Config::default().p2p.listen.port()),
         };
-        let is_name = name.contains(|c: char| c.is_ascii_alphabetic())
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
-        let name = match ip(name) {
-            Some(ip) if ip.is_unspecified() => {
-                return Err("expected an address that peers can reach");
-            }
-            Some(IpAddr::V6(ip)) => format!("[{ip}]"),
-            Some(ip) => ip.to_string(),
-            None if is_name => name.to_ascii_lowercase(),
-            None => return Err(RULE),
-        };
-        Ok(Self { name, port })
+        Ok(Self { name: name.parse()?, port })
     }
 }
 

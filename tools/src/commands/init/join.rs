@@ -15,6 +15,7 @@ use weft_core::{
 };
 use weft_keys::Seed;
 use weft_node::{Config, Setting, config::FixedPeer, genesis_file};
+use weft_sdk::files::contexts;
 
 use crate::{
     args::parse_setting,
@@ -105,7 +106,8 @@ async fn load_genesis(args: &JoinArgs, source: &str, output: Output) -> Result<G
         return genesis_file::load(Path::new(source))
             .map_err(|error| Failure::from(error).next(next));
     }
-    let trusted = args.ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
+    let ca = args.ca.clone().or_else(|| contexts::path("WEFT_CA_FILE"));
+    let trusted = ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
     let fetched =
         NodeClient::with_authorities(source, trusted.unwrap_or_default())?.genesis().await;
     let genesis = fetched.map_err(|error| {

@@ -9,6 +9,7 @@ use clap::{ArgGroup, value_parser};
 use futures_util::StreamExt as _;
 use serde_json::json;
 use tokio::time::interval;
+use weft_client::host::NodeClient;
 use weft_core::{
     market::terms::{Unit, offer_bond},
     tx::{ContentType, StreamName},
@@ -16,6 +17,7 @@ use weft_core::{
 };
 use weft_sdk::{
     Measurement, Sale, SaleEvent, SaleSummary, SellOptions, Share,
+    advertise::saved_host,
     content::parse_content_type,
     market::sale::{DAYS_MAX, parse_unit},
 };
@@ -94,10 +96,12 @@ pub(crate) struct Args {
     /// Minimum age of sample readings, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     sample_delay: u32,
-    /// UDP address for connections from buyers
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:4812")]
-    listen: SocketAddr,
-    /// Public addresses of this seller, if they differ from --listen; up to four, comma-separated
+    /// UDP address for connections from buyers [default: 127.0.0.1:4812, and all interfaces with an
+    /// advertised host]
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<SocketAddr>,
+    /// Public addresses of this seller; up to four, comma-separated [default: the advertised host
+    /// of the context, or --listen]
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     advertise: Vec<SocketAddr>,
     /// Lifetime of the offer, in days: 1 to 365. The command then ends, and its next run lists a
@@ -125,11 +129,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let market = args.context.check()?;
     let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
     let source = (args.registry.devices.as_path(), names_input || has_input());
-    let sale = Sale::open(&args.stream, &args.options(), source, &market, output.notes()).await?;
+    let host = saved_host()?;
+    let sale =
+        Sale::open(&args.stream, &args.options(), source, &market, host.as_deref(), output.notes())
+            .await?;
     if !sale.is_private() && !names_input {
         output.note("reading standard input; --from-stream NAME sells a private stream");
     }
-    show_offer(&sale, output)?;
+    show_offer(&sale, &market.node, output).await?;
     let publishing = async {
         if !sale.is_private() {
             publish(&args, &sale, output).await?;
@@ -180,14 +187,17 @@ impl Args {
     }
 }
 
-fn show_offer(sale: &Sale, output: Output) -> Result<(), Failure> {
+async fn show_offer(sale: &Sale, node: &NodeClient, output: Output) -> Result<(), Failure> {
     let id = sale.offer();
     let offer = &sale.listing().offer;
     let has_history = sale.is_private();
-    let weft = std::env::args().next().unwrap_or_else(|| "weft".to_owned());
+    // The path of this program is valid only on this machine.
+    let path = std::env::args().next().filter(|_| !sale.advertiser().is_real());
+    let weft = path.unwrap_or_else(|| "weft".to_owned());
     let (max, from) =
         (offer.price.0.saturating_mul(10).max(1_000), if has_history { " --from 0" } else { "" });
     let buy = format!("{weft} market buy {id} --max {max}{from}");
+    let buy = sale.advertiser().with_node(node, &buy).await;
     let value = json!({ "event": "open", "offer": id.to_string(), "stream": offer.stream.as_str(),
         "price": offer.price.to_string(), "unit": offer.unit.name(),
         "endpoint": offer.endpoint.to_string(), "addresses": offer.addresses, "buy": buy });

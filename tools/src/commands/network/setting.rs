@@ -10,7 +10,7 @@ use weft_core::{
     params::{Params, RoundTime, WORK_BITS_MAX},
     units::Amount,
 };
-use weft_sdk::{files::labels, network::UPGRADE_STEP};
+use weft_sdk::{Error, addresses, files::labels, network::UPGRADE_STEP};
 
 use crate::failure::{Exit, Failure};
 
@@ -141,10 +141,10 @@ fn members(
     if text == "all" {
         return Ok(None);
     }
-    Address::parse(&labels::resolve(text)?, kind).map(Some).map_err(|error| {
-        Failure::usage(format!("invalid organisation {text:?}: {error}"))
+    Ok(Some(addresses::parse(&labels::resolve(text)?, kind, |error| {
+        Error::usage(format!("invalid organisation {text:?}: {error}"))
             .next("write an address, a label, or `all`")
-    })
+    })?))
 }
 
 fn governors(
@@ -161,13 +161,13 @@ fn governors(
     let mut accounts = Vec::new();
     for name in names {
         let invalid = |cause: String| {
-            Failure::usage(format!("invalid governor {name:?}: {cause}"))
+            Error::usage(format!("invalid governor {name:?}: {cause}"))
                 .next("list each address or label once, or write `validators`")
         };
-        let account = Address::parse(&labels::resolve(name)?, kind);
-        let account = account.map_err(|error| invalid(error.to_string()))?;
+        let account =
+            addresses::parse(&labels::resolve(name)?, kind, |error| invalid(error.to_string()))?;
         if accounts.contains(&account) {
-            return Err(invalid("the account is listed twice".to_owned()));
+            return Err(invalid("the account is listed twice".to_owned()).into());
         }
         accounts.push(account);
     }

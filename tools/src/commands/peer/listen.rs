@@ -18,7 +18,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     device::Actions,
 };
-use weft_sdk::files::labels::labelled;
+use weft_sdk::{advertise::Advertiser, files::labels::labelled};
 
 use super::{HandshakeArgs, files::CredentialsFile, handler, mdns::Daemon, uri};
 use crate::{
@@ -35,13 +35,9 @@ const PROGRAMS_MAX: usize = 16;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// IP address and UDP port
-    #[arg(
-        long,
-        value_name = "ADDRESS",
-        default_value_t = SocketAddr::from((Ipv4Addr::UNSPECIFIED, uri::PORT)),
-    )]
-    listen: SocketAddr,
+    /// IP address and UDP port [default: 0.0.0.0:4814, with IPv6 if the advertised host needs it]
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<SocketAddr>,
     /// Run `PROGRAM command|read NAME` for each request, with its data as input, and reply with the
     /// output [default: only print commands, and decline reads]
     #[arg(long, value_name = "PROGRAM")]
@@ -65,10 +61,16 @@ struct Server {
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let file = args.handshake.device.load()?;
     let (local, address, kind) = (args.handshake.local_peer(&file)?, file.address, file.trust.kind);
-    let mut listener = PeerListener::bind(args.listen).await?;
+    let advertiser = Advertiser::offline(kind, output.notes())?;
+    let listen = match args.listen {
+        Some(listen) => listen,
+        None => advertiser.listen((Ipv4Addr::UNSPECIFIED, uri::PORT).into()).await,
+    };
+    let mut listener = PeerListener::bind(listen).await?;
     let (account, socket) = (address.text(kind), listener.local_addr()?);
     let _announcement = args.mdns.then(|| Daemon::announce(&account, socket)).transpose()?;
-    let uri = format!("weft:{account}@{socket}");
+    let (host, port) = advertiser.place("device", socket, |_| "omit --listen".to_owned());
+    let uri = format!("weft:{account}@{host}:{port}");
     output.show(&json!({ "event": "ready", "uri": uri }), || format!("listening  {uri}"))?;
 
     let programs = Semaphore::new(PROGRAMS_MAX);

@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use tokio::net::lookup_host;
 use weft_client::host::{NodeClient, TimeQuery};
 use weft_core::address::{Address, NetworkKind};
-use weft_sdk::devices::names;
+use weft_sdk::{Error, addresses, devices::names};
 
 use crate::failure::{Exit, Failure};
 
@@ -24,8 +24,8 @@ pub(super) fn parse(text: &str, kind: NetworkKind) -> Result<(Address, Option<&s
     let rest = text.split_once(':').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("weft"));
     let rest = rest.map_or(text, |(_, rest)| rest.trim_start_matches("//"));
     let (account, endpoints) = rest.split_once('@').map_or((rest, None), |(a, b)| (a, Some(b)));
-    let address = Address::parse(&names::resolve_offline(account)?, kind).map_err(|error| {
-        Failure::usage(format!("{account:?} is no label or address: {error}"))
+    let address = addresses::parse(&names::resolve_offline(account)?, kind, |error| {
+        Error::usage(format!("{account:?} is no label or address: {error}"))
             .next("write weft:ADDRESS@HOST:PORT, as `weft peer listen` prints it")
     })?;
     Ok((address, endpoints))

@@ -18,7 +18,8 @@ use weft_core::{
 use weft_gateway::device::{DeviceName, Partner, Source, TraceSettings};
 use weft_sdk::{
     account::address_of,
-    devices::{Session, names::READER_KEYS, parse_expiry},
+    advertise::quote,
+    devices::{Session, names::READER_KEYS, parse_expiry, private::socket},
     key_source,
     private::gateway::local_endpoint,
 };
@@ -62,16 +63,25 @@ pub(super) async fn run(registry: &Path, args: &Args, output: Output) -> Result<
         .or_else(|| Partner::generate(company))
         .ok_or_else(|| Failure::failed("cannot get random bytes from the system"))?;
     let mut session = args.signer.open(Some(registry), output).await?;
+    let advertiser = session.ledger.advertiser()?;
     let reader = match &args.to {
         Some(account) => account.clone(),
         None => address_of(Some(&args.create_reader_key(registry)?))?.text(session.ledger.kind),
     };
     let grant = args.grant(&mut session, &partner, &reader).await?.to_string();
     partner.grant = Some(grant.clone());
-    let (stream, gateway) = (partner.stream.clone(), local_endpoint(registry)?.to_string());
+    let stream = partner.stream.clone();
+    let gateway = match args.to {
+        Some(_) => advertiser.reader_endpoint(socket(registry)?).to_string(),
+        None => local_endpoint(registry)?.to_string(),
+    };
     change(registry, company, |own| Ok(own.partners.insert(name.clone(), partner)))?;
-    let line =
-        format!("weft trace follow {name} {company} --grant {grant:.16} --gateway {gateway}");
+    let endpoint = quote(&gateway);
+    let mut line =
+        format!("weft trace follow {name} {company} --grant {grant:.16} --gateway {endpoint}");
+    if args.to.is_some() && advertiser.is_real() {
+        line = advertiser.with_node(&session.ledger.node, &line).await;
+    }
     let value = json!({
         "company": company, "partner": name, "stream": stream, "grant": grant, "gateway": gateway,
         "follow": args.to.is_some().then_some(&line),
