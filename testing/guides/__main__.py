@@ -22,7 +22,7 @@ RELEASE_S = 3
 def main() -> int:
     """Returns 0 if all pages pass, 1 if a page fails, and 2 if the pages cannot run."""
     args = _arguments()
-    if args.isolated:
+    if args.isolated or args.namespaces:
         isolation.start_loopback()
     elif isolation.has_namespaces():
         os.execvp("unshare", [*isolation.UNSHARE, sys.executable, "-u", *sys.argv, "--isolated"])
@@ -40,7 +40,7 @@ def _check_all(args: argparse.Namespace, shared: Path | None) -> int:
         if ports := _taken_ports(text):
             print(f"cannot run {name}: ports {ports} are in use; stop the programs that use them")
             return 2
-        failed += not _check(name, text, args.program.absolute().parent, args.verbose, shared)
+        failed += not _check(name, text, args, shared)
     print(f"{len(args.pages) - failed} of {len(args.pages)} pages passed")
     return 1 if failed else 0
 
@@ -52,6 +52,9 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("pages", nargs="*", default=names, help="names of pages (default: all)")
     parser.add_argument("--verbose", action="store_true", help="print the output of each block")
     parser.add_argument("--one-network", action="store_true", help="keep the folder of `weft dev`")
+    parser.add_argument(
+        "--namespaces", action="store_true", help="run each partner in the namespace of its name"
+    )
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     args = parser.parse_args()
     if args.program.name != "weft" or not args.program.is_file():
@@ -71,11 +74,13 @@ def _taken_ports(text: str) -> list[int]:
     return taken
 
 
-def _check(name: str, text: str, programs: Path, verbose: bool, shared: Path | None) -> bool:
+def _check(name: str, text: str, args: argparse.Namespace, shared: Path | None) -> bool:
     start = time.monotonic()
     try:
         blocks = parse(text)
-        run_page(blocks, programs, verbose, shared=shared if shares_network(blocks) else None)
+        programs = args.program.absolute().parent
+        shared = shared if shares_network(blocks) else None
+        run_page(blocks, programs, args.verbose, shared=shared, namespaces=args.namespaces)
     except PageError as error:
         print(f"{name:<28} FAILED\ndocs/guide/{name}.md:{error.line}: {error}")
         return False

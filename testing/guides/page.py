@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 DIRECTIVE = re.compile(r"<!-- test: *(\S+) *(.*?) *-->")
-DIRECTIVES = ("alone", "background", "dev", "example", "file", "repository", "retry", "skip")
+DIRECTIVES = ("alone", "at", "background", "dev", "example", "file", "repository", "retry", "skip")
 PLAIN_DEV = re.compile(r"^weft dev( --quiet)? *(#|$)", re.MULTILINE)
 EXIT_CODE = re.compile(r"\s#.*\bexit code (\d+)")
 # These programs change the machine outside of the page's folder.
@@ -122,7 +122,7 @@ def _check(block: Block) -> None:
     for name, argument in block.directives.items():
         if name not in DIRECTIVES:
             raise PageError(block.line, f"unknown directive {name}; use {', '.join(DIRECTIVES)}")
-        if name in ("alone", "file", "skip") and not argument:
+        if name in ("alone", "at", "file", "skip") and not argument:
             raise PageError(block.line, f"the directive {name} needs an argument")
     if block.language in OTHER_SHELLS:
         raise PageError(block.line, "name the language: sh for commands, text for output")

@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 from page import Block, Command, PageError, first_missing
+from partners import Clipboard
 from terminal import TIMEOUT_S, Terminal
 
 REPOSITORY = Path(__file__).resolve().parents[2]
@@ -25,20 +26,32 @@ def run_page(
     verbose: bool = False,
     timeout_s: float = TIMEOUT_S,
     shared: Path | None = None,
+    namespaces: bool = False,
 ) -> None:
     """Runs the blocks in `shared` or a fresh folder. Raises `PageError` at the first fault."""
-    with tempfile.TemporaryDirectory(prefix="weft-guide-") as name:
-        folder = Path(name)
-        with contextlib.closing(Terminal(shared or folder, programs, timeout_s)) as terminal:
-            steps = (step for block in blocks for step in _expand(block))
-            for index, step in enumerate(steps):
-                log, start = folder / f"{index}.log", time.monotonic()
-                try:
-                    _run_with_retries(terminal, step, log)
-                except PageError as error:
-                    raise PageError(error.line, f"{error}\n{_tail(log)}") from None
-                if verbose:
-                    print(f"line {step.line}, {time.monotonic() - start:.1f} s\n{_tail(log)}")
+    with tempfile.TemporaryDirectory(prefix="weft-guide-") as name, contextlib.ExitStack() as stack:
+        folder, clipboard = Path(name), Clipboard()
+        terminals: dict[str, Terminal] = {}
+        logs: list[tuple[str, Path]] = []
+        steps = ((block.directives.get("at", ""), s) for block in blocks for s in _expand(block))
+        for partner, step in steps:
+            if partner not in terminals:
+                own, namespace = (shared or folder) / partner, partner if namespaces else ""
+                terminals[partner] = Terminal(own, programs, timeout_s, namespace)
+                stack.callback(terminals[partner].close)
+            commands = list(step.commands())
+            if partner:
+                others = (log.read_text(errors="replace") for who, log in logs if who != partner)
+                printed = "".join(others)
+                commands = [clipboard.fill(command, printed) for command in commands]
+            log, start = folder / f"{len(logs)}.log", time.monotonic()
+            logs.append((partner, log))
+            try:
+                _run_with_retries(terminals[partner], step, commands, log)
+            except PageError as error:
+                raise PageError(error.line, f"{error}\n{_tail(log)}") from None
+            if verbose:
+                print(f"line {step.line}, {time.monotonic() - start:.1f} s\n{_tail(log)}")
 
 
 def _expand(block: Block) -> list[Block]:
@@ -63,9 +76,9 @@ def _expand(block: Block) -> list[Block]:
     return steps
 
 
-def _run_with_retries(terminal: Terminal, block: Block, log: Path) -> None:
+def _run_with_retries(terminal: Terminal, block: Block, commands: list[Command], log: Path) -> None:
     log.touch()
-    commands, deadline = list(block.commands()), time.monotonic() + terminal.timeout_s
+    deadline = time.monotonic() + terminal.timeout_s
     while True:
         try:
             _run(terminal, block, commands, log)

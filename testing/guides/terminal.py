@@ -23,15 +23,19 @@ KILLED = (128 + signal.SIGKILL, 128 + signal.SIGTERM)
 class Terminal:
     """A shell with its own process group. `close` ends all its processes."""
 
-    def __init__(self, folder: Path, programs: Path, timeout_s: float = TIMEOUT_S) -> None:
+    def __init__(
+        self, folder: Path, programs: Path, timeout_s: float = TIMEOUT_S, namespace: str = ""
+    ) -> None:
+        """A shell in the network namespace `dairy` has the variable `DAIRY=dairy.test`."""
         self.timeout_s = timeout_s
         # Background commands that may still run, by process id.
         self._jobs: dict[str, tuple[Command, Path]] = {}
         self.last_job = ""
         for name in ("home", "work"):
-            (folder / name).mkdir(exist_ok=True)
+            (folder / name).mkdir(parents=True, exist_ok=True)
+        host = ["ip", "netns", "exec", namespace, "env", f"{namespace.upper()}={namespace}.test"]
         self._bash = subprocess.Popen(
-            ["bash", "--norc"],
+            [*(host if namespace else []), "bash", "--norc"],
             bufsize=0,
             cwd=folder / "work",
             env=_environment(folder / "home", programs),

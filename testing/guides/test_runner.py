@@ -39,6 +39,15 @@ class RunnerTest(unittest.TestCase):
         with mock.patch.dict(os.environ, WEFT_NODE="inherited"):
             _run(page)
 
+    def test_partners_share_only_printed_text(self) -> None:
+        """Each partner has its own shell and folder, and pastes lines, ids and addresses."""
+        weft = 'weft() { echo "ran $*"; }\n'
+        _run(
+            _block("A=1; touch f; echo weft1a; echo 'run `weft go 77`'; echo weft x -y", "", "at a")
+            + _block(f"{weft}echo $A $(ls) weft1…\nweft x …", "weft1a\nran x -y", "at b")
+            + _block("weft go 5be1…\nweft show 5be1…", "ran go 77\nran show 77", "at b")
+        )
+
     def test_faults_name_their_line(self) -> None:
         """Wrong exit codes, output and markup."""
         for page, line, cause in [
@@ -49,6 +58,7 @@ class RunnerTest(unittest.TestCase):
             (_block("true  # exit code 6"), 2, "exit code 0 instead of 6"),
             (_block("(exit 3) &", "ready"), 2, "exit code 3"),
             (_block("echo 1000", "100"), 1, "lacks this line: 100"),
+            (_block("weft read …", directive="at a"), 3, "no partner has printed"),
             (_block("exit"), 2, "ended the shell"),
             (_block("echo 'open"), 2, "incomplete"),
             (_block("true", directive="skip"), 2, "needs an argument"),

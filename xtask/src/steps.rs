@@ -93,7 +93,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("npm", "TypeScript programs outlast kills, and run in Chromium", suites::js),
     release("history", "real engines and servers read tables and messages", suites::history),
     release("all-guides", "the commands of all guides work", guides::all_step),
-    release("operators", "four operators start a network on four hosts", suites::operators),
+    release("operators", "four operators, and two partners, on their own hosts", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
     release("full-year", "four validators and their users run for a year", year::full_step),
     release("package", "all packages work, also those for ARM", suites::package),

@@ -54,7 +54,10 @@ pub(crate) fn openapi(shell: &Shell) -> Result<Passed> {
 }
 
 pub(crate) fn operators(shell: &Shell) -> Result<Passed> {
-    run(shell, "operators")
+    run(shell, "operators")?;
+    let weft = shell.root().join("target/release/weft").display().to_string();
+    shell.run(&Command::new("sh testing/operators/partners.sh").env("WEFT", &weft))?;
+    Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
 }
 
 pub(crate) fn package(shell: &Shell) -> Result<Passed> {
