@@ -23,8 +23,12 @@ pub const ADVERTISE: Argument = Argument::new("advertise", "--advertise HOST:POR
 pub const ALL_ISSUERS: Argument = Argument::new("issuer=\"all\"", "--all-issuers");
 pub const AT: Argument = Argument::new("at", "--at TIME");
 pub const CONTENT_TYPE: Argument = Argument::new("content_type", "--content-type raw");
+pub const DECIDE_BY: Argument = Argument::new("decide_by", "--decide-by TIME");
+pub const DEVICE: Argument = Argument::new("devices", "--device ADDRESS");
 pub const DIRECTORY: Argument = Argument::new("directory", "--dir DIR");
 pub const EXPOSURE: Argument = Argument::new("exposure", "--exposure AMOUNT");
+pub const FIELD: Argument = Argument::new("fields", "--field PATH");
+pub const FIELD_UNIT: Argument = Argument::new("field_units", "--field-unit UNIT");
 pub const FIRST_CHUNK: Argument = Argument::new("first_chunk", "--from CHUNK");
 pub const FROM_STREAM: Argument = Argument::new("from_stream", "--from-stream NAME");
 pub const GATEWAY: Argument = Argument::new("gateway", "--gateway ID@HOST:PORT");
@@ -32,16 +36,29 @@ pub const GRANT: Argument = Argument::new("grant", "--grant ID");
 pub const ISSUER: Argument = Argument::new("issuer", "--issuer ADDRESS");
 pub const KEY: Argument = Argument::new("key", "--key FILE");
 pub const LISTEN: Argument = Argument::new("listen", "--listen HOST:PORT");
+pub const MAX: Argument = Argument::new("max", "--max");
 pub const MAX_SPEND: Argument = Argument::new("max_spend", "--max AMOUNT");
+pub const MIN: Argument = Argument::new("min", "--min");
 pub const NODES: Argument = Argument::new("nodes", "--node URL");
+pub const OFFLINE: Argument = Argument::new("offline", "--offline");
 pub const ONCE: Argument = Argument::new("once", "--once ID");
 pub const PATTERN: Argument = Argument::new("pattern", "--pattern");
+pub const PAY: Argument = Argument::new("pay", "--pay");
 pub const READ: Argument = Argument::new("read", "--read PATTERN");
+pub const REFUND: Argument = Argument::new("refund", "--refund");
+pub const SENSOR: Argument = Argument::new("sensors", "--sensor DEVICE/STREAM");
 pub const SHARE: Argument = Argument::new("share", "--share SHARE");
 pub const SINCE: Argument = Argument::new("since", "--since TIME");
+pub const START_AT_LOADING: Argument = Argument::new("start_at_loading", "--start-at-loading");
+pub const STREAM: Argument = Argument::new("stream", "--stream STREAM");
 pub const TIME: Argument = Argument::new("time", "--time TIME");
+pub const TO: Argument = Argument::new("to", "--to ADDRESS");
 pub const TOKEN: Argument = Argument::new("token", "--token TOKEN");
+pub const TRANSFER: Argument = Argument::new("transfer", "--transfer");
+pub const UNCHECKED: Argument = Argument::new("unchecked", "--unchecked");
+pub const UNIT: Argument = Argument::new("unit", "--unit UNIT");
 pub const UNTIL: Argument = Argument::new("until", "--until TIME");
+pub const VOTERS: Argument = Argument::new("voters", "--voters FILE");
 
 /// Lets all texts of this process name flags. A command line calls this at its start.
 pub fn use_flags() {

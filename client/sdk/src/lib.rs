@@ -51,9 +51,21 @@ pub use weft_client::host::{
 pub use weft_core::{digest::BodyId, market::terms::Unit, time::Time, tx::ContentType};
 
 pub use self::{
+    agreements::{
+        propose::Proposal,
+        settle::Settlement,
+        step_text::StepLine,
+        summary::{
+            AgreementChange, AgreementParty, AgreementResult, AgreementSource, AgreementStatus,
+            AgreementSummary, ListedAgreement, PledgedDevice, ProposedAgreement,
+        },
+        tally::{SourceTally, Tally},
+        terms::Terms,
+    },
     client::{
-        BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor, FollowOptions,
-        FollowedReading, Follower, Measurement, NewGrant, Readings, Settings, Transfer,
+        AcceptOptions, BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor,
+        FollowOptions, FollowedReading, Follower, Measurement, NewGrant, Readings, Settings,
+        Transfer,
     },
     error::{ChangeResult, Error, ErrorKind},
     grants::{GivenGrant, SharedStreams},

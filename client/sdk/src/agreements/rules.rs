@@ -17,6 +17,7 @@ use weft_core::{
 use weft_templates::{SourceRules, Template};
 use weft_vm::{Entry, Module};
 
+use super::summary::AgreementResult;
 use crate::{Error, ErrorKind};
 
 /// A loaded module.
@@ -82,7 +83,7 @@ impl Rules {
 
     /// The same as JSON; null before the end.
     pub fn result_value(&self, agreement: &Agreement) -> Value {
-        json!(self.result(agreement).map(|(code, text)| json!({ "code": code, "text": text })))
+        json!(AgreementResult::of(self, agreement))
     }
 
     /// The rules of a template for the source with this index.

@@ -24,12 +24,14 @@ pub struct StepLine {
     pub time: u64,
     /// One word, such as `reading`, `paid` or `ended`.
     pub kind: &'static str,
+    /// The event or the effect, for people.
     pub text: String,
 }
 
 impl StepLine {
     /// The line that stands for the steps `numbers`. Its time is the start of the agreement, or
     /// else the deadline of the proposal.
+    #[doc(hidden)]
     pub fn pruned(numbers: &Range<u64>, agreement: &Agreement) -> Self {
         let time = agreement.start.unwrap_or(agreement.spec.deadline);
         let text = format!("{}; an archive node has all steps", missing_text(numbers));

@@ -1,6 +1,5 @@
 //! Overview of an agreement, as text and as JSON: parties, sources, terms, state and warnings.
 
-use serde_json::{Value, json};
 use weft_client::host::derived::DerivedStream;
 use weft_core::{
     address::{Address, NetworkKind},
@@ -14,6 +13,10 @@ use weft_templates::{Needs, Template};
 use super::{
     rules::{Rules, clean},
     source::GatewaySensor,
+    summary::{
+        AgreementParty, AgreementResult, AgreementSource, AgreementStatus, AgreementSummary,
+        PledgedDevice,
+    },
 };
 use crate::{
     Error,
@@ -60,44 +63,59 @@ impl<'a> Overview<'a> {
         })
     }
 
-    pub fn value(&self) -> Value {
-        let (agreement @ Agreement { spec, .. }, rules) = (self.agreement, self.rules);
+    pub fn summary(&self) -> AgreementSummary {
+        let agreement @ Agreement { spec, .. } = self.agreement;
         let text = |address: &Address| address.text(self.kind);
         let parties = (0..).zip(&spec.parties).zip(&agreement.deposits);
-        let parties = parties.map(|((index, party), remaining)| {
-            json!({
-                "role": rules.role(Member::Party(index)), "address": text(&party.address),
-                "accepted": remaining.is_some(), "deposit": party.deposit.to_string(),
-                "remaining": remaining.unwrap_or_default().to_string(),
-            })
+        let parties = parties.map(|((index, party), remaining)| AgreementParty {
+            role: self.rules.role(Member::Party(index)),
+            address: text(&party.address),
+            accepted: remaining.is_some(),
+            deposit: party.deposit.0,
+            remaining: remaining.unwrap_or_default().0,
         });
-        let sources = spec.sources.iter().enumerate().map(|(index, source)| {
-            let device = self.devices.get(index).map(Option::as_ref);
-            let origin = device.flatten().and_then(|device| device.origin.as_ref());
-            json!({
-                "account": text(&source.account), "stream": source.stream.as_str(),
-                "key_holder": device.map(|device| text(&key_holder(source, device))),
-                "manufacturer": origin.map(|origin| text(&origin.manufacturer)),
-                "model": origin.map(|origin| origin.model.as_str()),
-            })
-        });
+        let sources = spec.sources.iter().enumerate();
         let devices = spec.devices.iter();
-        let devices =
-            devices.map(|one| json!({ "address": text(&one.device), "party": one.party }));
-        json!({
-            "agreement": agreement.id.to_string(), "module": spec.module.to_string(),
-            "template": rules.template.map(|template| template.name),
-            "status": status_name(agreement),
-            "result": rules.result_value(agreement),
-            "deadline": spec.deadline.as_millis(), "start": agreement.start.map(Time::as_millis),
-            "end": spec.end.as_millis(), "steps": agreement.steps,
-            "timers": spec.timers, "timers_left": agreement.timers_left,
-            "bond": agreement.bond.to_string(), "parties": Vec::from_iter(parties),
-            "sources": Vec::from_iter(sources), "devices": Vec::from_iter(devices),
-            "arbiters": Vec::from_iter(spec.arbiters.iter().map(text)),
-            "arbiters_required": spec.arbiters_required, "votes": self.voters(),
-            "terms": self.terms(), "module_state": self.state(), "warnings": self.warnings(),
-        })
+        AgreementSummary {
+            id: agreement.id,
+            module: spec.module.to_string(),
+            template: self.rules.template.map(|template| template.name),
+            status: AgreementStatus::of(agreement),
+            result: AgreementResult::of(self.rules, agreement),
+            deadline: spec.deadline.as_millis(),
+            start: agreement.start.map(Time::as_millis),
+            end: spec.end.as_millis(),
+            steps: agreement.steps,
+            timers: spec.timers,
+            timers_left: agreement.timers_left,
+            bond: agreement.bond.0,
+            parties: parties.collect(),
+            sources: sources.map(|(index, source)| self.source_summary(index, source)).collect(),
+            devices: devices
+                .map(|one| PledgedDevice { address: text(&one.device), party: one.party })
+                .collect(),
+            arbiters: spec.arbiters.iter().map(text).collect(),
+            arbiters_required: spec.arbiters_required,
+            votes: self.voters(),
+            terms: self.terms(),
+            module_state: self.state(),
+            warnings: self.warnings(),
+            readings: None,
+            text: self.text(),
+        }
+    }
+
+    fn source_summary(&self, index: usize, source: &Source) -> AgreementSource {
+        let text = |address: &Address| address.text(self.kind);
+        let device = self.devices.get(index).map(Option::as_ref);
+        let origin = device.flatten().and_then(|device| device.origin.as_ref());
+        AgreementSource {
+            account: text(&source.account),
+            stream: source.stream.to_string(),
+            key_holder: device.map(|device| text(&key_holder(source, device))),
+            manufacturer: origin.map(|origin| text(&origin.manufacturer)),
+            model: origin.map(|origin| origin.model.as_str().to_owned()),
+        }
     }
 
     /// All lines below the line with the id.
@@ -207,7 +225,7 @@ impl<'a> Overview<'a> {
         (self.rules.template?.needs)(&self.proposal?.spec.terms, start.as_millis()).ok()
     }
 
-    fn warnings(&self) -> Vec<String> {
+    pub(super) fn warnings(&self) -> Vec<String> {
         let Some(template) = self.rules.template else {
             let text = "the module is no template of this program, and its text can be false; \
                         check its source code";
@@ -239,15 +257,6 @@ impl<'a> Overview<'a> {
 
     fn named(&self, address: &Address) -> String {
         labelled(&address.text(self.kind))
-    }
-}
-
-/// `proposed`, `active` or `ended`.
-pub const fn status_name(agreement: &Agreement) -> &'static str {
-    match agreement.status {
-        Status::Proposed => "proposed",
-        Status::Active => "active",
-        Status::Ended { .. } => "ended",
     }
 }
 

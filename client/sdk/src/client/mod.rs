@@ -1,5 +1,6 @@
 //! Client: the nodes and the key of an application, with one method per operation.
 
+mod agreements;
 mod buy;
 mod follow;
 mod grants;
@@ -16,6 +17,7 @@ use weft_client::host::NodeClient;
 
 use self::post::PostState;
 pub use self::{
+    agreements::AcceptOptions,
     buy::{BoughtReading, BoughtStream, BuyOptions},
     follow::{FollowCursor, FollowOptions, FollowedReading, Follower},
     grants::NewGrant,

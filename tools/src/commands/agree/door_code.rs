@@ -1,34 +1,28 @@
-//! Door codes of `rental-deposit`: encrypted for the tenant, and decrypted by the stated key.
-//!
-//! The file of the tenant is a sealed batch and its ciphertext, in hexadecimal. The chunk has a
-//! random second reading, because the batch contains the digest of the chunk and codes are short.
-//!
-//! Invariant: both files are on disk before the proposal is posted.
+//! `weft agree door-code`: decrypts a door code with the key that the landlord stated.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use serde_json::json;
 use weft_client::host::codes;
 use weft_core::{
     agreement::{Action, Event},
-    codec::{Decode as _, Encode as _},
-    market::batch::{Chunk, Reading, SealLevel, SealedBatch},
-    time::Time,
-    tx::ContentType,
+    codec::Decode as _,
+    market::batch::SealedBatch,
 };
-use weft_market::seal::{self, StreamSecret};
+use weft_market::seal;
 use weft_sdk::{
-    account::{beside, is_taken},
-    agreements::{rules::clean, step_text::missing_text},
-    files::{private_file, text_file},
-    text::hex,
+    agreements::{
+        rules::clean,
+        step_text::missing_text,
+        stored_steps::{self, Stored},
+    },
+    files::text_file,
 };
 
 use super::{
     AgreementId,
     session::{connect, find},
-    stored_steps::{self, Stored},
 };
 use crate::{
     devices::SignerArgs,
@@ -36,62 +30,12 @@ use crate::{
     output::Output,
 };
 
-/// Maximum length of a door code, in bytes.
-const CODE_BYTES_MAX: usize = 1_024;
-
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     #[command(flatten)]
     agreement: AgreementId,
     /// The file FILE.sealed, from the landlord
     file: PathBuf,
-}
-
-/// An encrypted door code with its key.
-pub(super) struct SealedCode {
-    pub(super) key: [u8; 32],
-    sealed: Vec<u8>,
-    /// The file with the plain code.
-    file: PathBuf,
-}
-
-impl SealedCode {
-    /// Encrypts the code in `file` with a new key.
-    pub(super) fn new(file: &Path) -> Result<Self, Failure> {
-        let code = text_file::load(file, "a door code", |text| {
-            let code = text.trim_start_matches('\u{feff}').trim();
-            let fits = (1..=CODE_BYTES_MAX).contains(&code.len());
-            fits.then(|| code.into()).ok_or(format!("expected 1 to {CODE_BYTES_MAX} bytes"))
-        })?;
-        let mut random = [[0; 32]; 2];
-        getrandom::fill(random.as_flattened_mut())
-            .map_err(|error| Failure::failed(format!("cannot get random bytes: {error}")))?;
-        let [secret, salt] = random;
-        let reading = |bytes| Reading { time: Time::ZERO, content_type: ContentType::RAW, bytes };
-        let chunk =
-            Chunk::new(vec![reading(code), reading(salt.into())]).map_err(Failure::usage)?;
-        let secret = StreamSecret::new(secret);
-        let sealed = seal::seal(&secret, 0, SealLevel::Batch, &chunk);
-        let sealed = [sealed.batch.to_bytes(), sealed.ciphertext.into()].concat();
-        Ok(Self { key: secret.key(0), sealed, file: file.to_owned() })
-    }
-
-    /// Writes `FILE.key` and `FILE.sealed`. An earlier agreement may need existing files.
-    pub(super) fn store(&self, output: Output) -> Result<(), Failure> {
-        let [key, sealed] = [".key", ".sealed"].map(|ending| beside(&self.file, ending));
-        if is_taken(&key) {
-            return Err(Failure::usage(format!("{} already exists", key.display()))
-                .next("give the file with the door code another name for each agreement"));
-        }
-        text_file::create(&sealed, &format!("{}\n", hex(&self.sealed)))?;
-        private_file::replace(&key, &format!("{}\n", hex(&self.key)))?;
-        let (key, sealed) = (key.display(), sealed.display());
-        output.note(&format!(
-            "send {sealed} to the tenant only; at the start of the lease, run \
-             `weft agree say ID key $(cat {key})`"
-        ));
-        Ok(())
-    }
 }
 
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
@@ -114,7 +58,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
                 }
             }
         }
-        Ok(())
+        Ok::<_, Failure>(())
     })
     .await?;
     let key = key.ok_or_else(|| {

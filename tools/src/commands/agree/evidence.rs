@@ -25,14 +25,17 @@ use weft_core::{
     tx::{Body, CallInput, ContentType, Data, StreamName},
 };
 use weft_sdk::{
-    agreements::source::carries,
+    agreements::{session::AgreementSession, source::carries},
     content::parse_content_type,
     devices::PAGE,
     ids::{IdKind, ShortId},
     query::retry,
 };
 
-use super::{AgreementId, session::AgreementSession};
+use super::{
+    AgreementId,
+    session::{open, show_change},
+};
 use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
@@ -87,7 +90,7 @@ type Chunks = BTreeMap<BodyId, Vec<Reading>>;
 
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let chunks = args.chunks.as_deref().map(read_chunks).transpose()?.unwrap_or_default();
-    let mut open = AgreementSession::open(&args.agreement.id, signer, output).await?;
+    let mut open = open(&args.agreement.id, signer, output).await?;
     let transactions = match args.transactions.as_slice() {
         [] => find_transactions(args, &open, output).await?,
         named => {
@@ -180,9 +183,8 @@ async fn present(
     if is_same && step.effects.is_empty() {
         return Ok(false);
     }
-    open.call(CallInput::Evidence(evidence.into()), step.declared_fuel(), output)
-        .await
-        .map(|()| true)
+    let change = open.call(CallInput::Evidence(evidence.into()), step.declared_fuel()).await?;
+    show_change(&change, output).map(|()| true)
 }
 
 /// The chunk that the evidence needs, if its reading is a sealed batch.

@@ -1,23 +1,14 @@
 //! `weft agree`: agreements, whose module decides about deposits and devices by sensor data.
 //!
-//! ```text
-//! rules, step_text, view     a module with its texts; lines of a step; overview of an agreement
-//! terms, draft               flags in user units, and the proposal that they give
-//! field, probe, tally        the value of a source, its test, and the counted readings
-//! session                    finds an agreement, posts a payload, prints the resulting steps
-//! ```
-//! Invariant: each event runs locally before it is posted. The ledger stores no reason for a
-//! rejection, and a body must declare its fuel.
+//! The rules are in `weft_sdk::agreements`. The commands parse their arguments, and print.
 
 mod accept;
 mod build;
 mod demo;
 mod door_code;
-mod draft;
 mod evidence;
 mod field;
 mod module_terms;
-mod probe;
 mod propose;
 mod publish;
 mod reading_file;
@@ -27,9 +18,6 @@ mod say;
 mod session;
 mod settle;
 mod show;
-mod stored_steps;
-mod tally;
-mod term_values;
 mod terms;
 mod top_up;
 mod trial;

@@ -8,9 +8,10 @@ use weft_core::{
     digest::ModuleId,
     time::Time,
 };
+use weft_sdk::agreements::{draft::Draft, rules::Rules, term_values::parse_time};
 
-use super::{publish::read_code, terms::parse_time};
-use crate::failure::Failure;
+use super::{publish::read_code, session::connect};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ModuleArgs {
@@ -23,35 +24,44 @@ pub(super) struct ModuleArgs {
     terms: Vec<String>,
     /// Deposits of the parties in their order, yours first [default: 0]
     #[arg(long, value_name = "AMOUNT")]
-    pub(super) deposit: Vec<u64>,
+    deposit: Vec<u64>,
     /// Time at which all remaining deposits return: 2027-06-30, or a span such as 90d
     #[arg(long, value_name = "TIME")]
-    pub(super) end: String,
+    end: String,
     /// Maximum number of timer events
     #[arg(long, value_name = "COUNT", default_value_t = TIMERS_MAX)]
-    pub(super) timers: u8,
+    timers: u8,
     /// Maximum length of the state [default: its length after the start]
     #[arg(long, value_name = "BYTES")]
     #[arg(value_parser = clap::value_parser!(u16).range(..=STATE_BYTES_MAX as i64))]
-    pub(super) state_limit: Option<u16>,
-}
-
-/// The place of a module.
-pub(super) enum ModuleSource {
-    Ledger(ModuleId),
-    Code(Vec<u8>),
+    state_limit: Option<u16>,
 }
 
 impl ModuleArgs {
-    pub(super) fn source(&self) -> Result<ModuleSource, Failure> {
-        match self.module.parse() {
-            Ok(id) => Ok(ModuleSource::Ledger(id)),
-            Err(_) => read_code(Path::new(&self.module)).map(ModuleSource::Code),
-        }
+    /// The draft at `now`. Only a module id needs the node of `signer`.
+    pub(super) async fn draft(
+        &self,
+        now: Time,
+        signer: &SignerArgs,
+        output: Output,
+    ) -> Result<Draft, Failure> {
+        let terms = self.encode(now)?;
+        let end = Time::from_millis(parse_time(&self.end, now)?);
+        let mut code = None;
+        let rules = match self.module.parse::<ModuleId>() {
+            Ok(id) => Rules::fetch(&connect(signer, output).await?.node, &id).await?,
+            Err(_) => Rules::compile(code.insert(read_code(Path::new(&self.module))?))?,
+        };
+        let mut draft = Draft::of_module(rules, terms, now, end);
+        draft.code = code;
+        draft.deposits.clone_from(&self.deposit);
+        draft.state_limit = self.state_limit;
+        draft.timers = self.timers;
+        Ok(draft)
     }
 
     /// The terms, encoded as `record!` does.
-    pub(super) fn encode(&self, now: Time) -> Result<Vec<u8>, Failure> {
+    fn encode(&self, now: Time) -> Result<Vec<u8>, Failure> {
         let mut bytes = Vec::new();
         for field in &self.terms {
             let encoded = match field.trim().split_once('=') {

@@ -6,16 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_core::{
-    agreement::CODE_BYTES_MAX,
-    time::Time,
-    tx::{ModulePublication, Payload},
-    units::Amount,
-};
+use weft_core::{agreement::CODE_BYTES_MAX, time::Time, units::Amount};
 use weft_sdk::{
-    agreements::rules::Rules,
-    devices::{Session, parse_expiry},
-    session::Applied,
+    agreements::{propose::publish, rules::Rules},
+    devices::parse_expiry,
     text::{grouped, minute},
 };
 
@@ -45,19 +39,6 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         fields.push(("bond", bond.to_string()));
     }
     output.applied(&applied, "published", &text, &fields)
-}
-
-pub(super) async fn publish(
-    code: Vec<u8>,
-    expiry: Time,
-    session: &mut Session,
-) -> Result<Applied, Failure> {
-    let publication =
-        Payload::ModulePublication(ModulePublication { expiry, code: code.into() }.into());
-    session.announce(std::slice::from_ref(&publication)).await?;
-    session.register().await?;
-    let applied = session.apply(publication).await;
-    Ok(applied.map_err(|failure| failure.during("publication of the module"))?)
 }
 
 /// Reads a compiled module.

@@ -10,9 +10,8 @@ use serde_json::value::RawValue;
 use weft_client::host::content::unit;
 use weft_core::{market::batch::Reading, params::PAYLOAD_BYTES_MAX};
 use weft_gateway::derived::FieldError;
-use weft_sdk::content::guess;
+use weft_sdk::{agreements::field::Selection, content::guess};
 
-use super::field::Selection;
 use crate::{
     failure::Failure,
     import::{options::FormatOptions, source::timed_rows},

@@ -2,22 +2,22 @@
 
 use serde_json::json;
 use weft_client::host::NodeClient;
-use weft_core::{
-    agreement::{Agreement, Member},
-    digest::ModuleId,
-};
-use weft_sdk::agreements::{
-    rules::{Rules, role_in, template_of},
-    step_text::StepLine,
-    view::{Overview, status_name},
+use weft_core::{agreement::Agreement, digest::ModuleId};
+use weft_sdk::{
+    ListedAgreement,
+    agreements::{
+        rules::Rules,
+        session::{apply, missing_step},
+        step_text::StepLine,
+        stored_steps::{self, Stored},
+        summary::{self, summarize},
+    },
 };
 use weft_templates::TEMPLATES;
 
 use super::{
     AgreementId,
-    session::{apply, connect, fetch_proposal, find, missing_step},
-    stored_steps::{self, Stored},
-    tally::Tally,
+    session::{connect, find},
 };
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
@@ -50,27 +50,14 @@ pub(super) async fn list(
 ) -> Result<(), Failure> {
     let ledger = connect(signer, output).await?;
     let account = account.map_or_else(|| signer.address(), |text| Ok(ledger.address(text)?))?;
-    let agreements = ledger.node.agreements_of(&account).await?;
+    let agreements = summary::list(&account, &ledger).await?;
     if agreements.is_empty() {
         output.note(&format!("no agreement names {}", ledger.named(&account)));
     }
     for agreement in &agreements {
-        let (id, spec, status) = (agreement.id, &agreement.spec, status_name(agreement));
-        let template = template_of(&spec.module);
-        let role = match spec.member(&account) {
-            Member::Other if spec.devices.iter().any(|one| one.device == account) => {
-                "device".into()
-            }
-            Member::Other => "source".into(),
-            member => role_in(template, member),
-        };
-        let name = template.map(|template| template.name);
-        let value = json!({
-            "agreement": id.to_string(), "status": status, "module": spec.module.to_string(),
-            "template": name, "role": role, "end": spec.end.as_millis(),
-        });
-        let name = name.unwrap_or("no template");
-        output.show(&value, || format!("{id}  {status:<8}  {name:<14}  {role}"))?;
+        let ListedAgreement { id, status, template, role, .. } = agreement;
+        let name = template.unwrap_or("no template");
+        output.show(agreement, || format!("{id}  {status:<8}  {name:<14}  {role}"))?;
     }
     Ok(())
 }
@@ -78,32 +65,12 @@ pub(super) async fn list(
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let ledger = connect(signer, output).await?;
     let agreement = find(&args.agreement.id, signer, &ledger).await?;
-    let (node, id) = (&ledger.node, &agreement.id);
-    let rules = Rules::fetch(node, &agreement.spec.module).await?;
     if args.steps {
-        return show_steps(node, &rules, &agreement, output).await;
+        let rules = Rules::fetch(&ledger.node, &agreement.spec.module).await?;
+        return show_steps(&ledger.node, &rules, &agreement, output).await;
     }
-    let proposal = match agreement.has_ended() {
-        true => fetch_proposal(node, id).await.map(Some).unwrap_or_else(|failure| {
-            output.note(&format!("note: cannot show the terms: {}", failure.cause()));
-            None
-        }),
-        false => None,
-    };
-    let mut overview = Overview::fetch(&rules, &agreement, &ledger).await?;
-    overview.proposal = overview.proposal.or(proposal.as_ref().map(|(proposal, _)| proposal));
-    let (mut value, mut text) = (overview.value(), format!("agreement  {id}\n{}", overview.text()));
-    let spec = &overview.proposal.unwrap_or(&agreement).spec;
-    match Tally::fetch(&rules, spec, &agreement, &ledger).await {
-        Ok(tally) => {
-            text += &tally.text();
-            if let Some(fields) = value.as_object_mut() {
-                fields.insert("readings".to_owned(), json!(tally));
-            }
-        }
-        Err(failure) => output.note(&format!("note: cannot count readings: {}", failure.cause())),
-    }
-    output.show(&value, || text)
+    let summary = summarize(&agreement, &ledger).await?;
+    output.show(&summary, || format!("agreement  {}\n{}", summary.id, summary.text))
 }
 
 /// Prints the steps that the node has, and one line for each range of pruned steps.

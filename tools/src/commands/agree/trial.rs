@@ -17,7 +17,10 @@ use weft_core::{
 use weft_gateway::derived::Field;
 use weft_sdk::{
     agreements::{
+        draft::{Accounts, Draft},
+        field::Selection,
         rules::{LocalStep, Rules},
+        session::require_open,
         step_text::StepLine,
         view::table,
     },
@@ -25,10 +28,9 @@ use weft_sdk::{
 };
 
 use super::{
-    draft::{Accounts, Draft},
-    field::{FieldArgs, Selection},
+    field::FieldArgs,
     reading_file::FileFormat,
-    session::{connect, find, require_open},
+    session::{connect, find},
     terms::TermsArgs,
 };
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
@@ -84,11 +86,12 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
             (rules, agreement, ledger.time, files)
         }
         (None, Some(terms)) => {
-            let field = |index| Field::new("", None, terms.unit(index));
+            let named = terms.template()?;
+            let field = |index| Field::new("", None, named.as_ref().and_then(|it| it.unit(index)));
             let files =
                 args.read(|index| Selection { field: field(index), origin: None }, output)?;
             let now = first(&files).unwrap_or_else(machine_time);
-            let draft = Draft::new(terms, (now, 0, NetworkKind::Test), signer, output).await?;
+            let draft = terms.draft((now, 0, NetworkKind::Test), signer, output).await?;
             let (proposal, _) = draft.propose(placeholders(&draft, files.len()))?;
             (draft.rules, proposal, now, files)
         }
@@ -113,9 +116,9 @@ impl Args {
     ) -> Result<Vec<Vec<Reading>>, Failure> {
         let read = |(index, file): (usize, &PathBuf)| {
             let mut selection = of_terms(index);
-            if self.fields.is_given() {
+            if self.fields.fields().is_given() {
                 let unit = selection.field.unit.as_deref();
-                selection.field = self.fields.field(index, self.readings.len(), unit)?;
+                selection.field = self.fields.fields().field(index, self.readings.len(), unit)?;
                 selection.origin.get_or_insert_with(|| "value".to_owned());
             }
             self.format.read(file, &selection, output)

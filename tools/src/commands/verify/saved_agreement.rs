@@ -118,7 +118,8 @@ fn show(
     let (agreement, kind, now) = (proven.agreement, trust.kind, proven.time);
     let (proposal, devices) = (*proposal, Vec::new());
     let overview = Overview { rules, agreement, proposal, devices, sensors: Vec::new(), kind, now };
-    let (commit, calls, mut value) = (proven.commit, proven.invocations.len(), overview.value());
+    let (commit, calls, mut value) =
+        (proven.commit, proven.invocations.len(), json!(overview.summary()));
     let verdict = json!({
         "ok": true, "commit": commit.0, "commit_time": now.as_millis(), "invocations": calls,
         "lines": lines, "missing_steps": missing,

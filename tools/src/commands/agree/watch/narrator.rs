@@ -9,12 +9,13 @@ use weft_core::{
     agreement::Agreement,
     digest::{BodyId, ModuleId},
 };
-use weft_sdk::agreements::{rules::Rules, step_text::StepLine};
-
-use crate::{
-    commands::agree::session::{fetch, fetch_proposal, replay},
-    failure::Failure,
+use weft_sdk::agreements::{
+    rules::Rules,
+    session::{fetch, fetch_proposal, replay},
+    step_text::StepLine,
 };
+
+use crate::failure::Failure;
 
 /// Cached agreements and modules. A full cache is emptied.
 const AGREEMENTS_MAX: usize = 16_384;

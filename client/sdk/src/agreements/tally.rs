@@ -12,52 +12,52 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
-use weft_sdk::{
-    agreements::{
-        rules::{Rules, clean},
-        source::sent_readings,
-        step_text::measured,
-        view::table,
-    },
-    devices::Ledger,
-};
 use weft_templates::SourceRules;
 
 use super::{
     field::Selection,
+    rules::{Rules, clean},
     session::{STEP_PATIENCE, missing_step},
+    source::sent_readings,
+    step_text::measured,
+    view::table,
 };
-use crate::failure::Failure;
+use crate::{Error, argument::OFFLINE, devices::Ledger};
 
 /// Number of the newest steps, and of the newest readings of a stream, that `show` examines.
 const EXAMINED_MAX: u16 = 1_000;
 
-/// The tally of an agreement. The names of the fields are part of the interface.
-#[derive(Serialize)]
-pub(super) struct Tally {
-    sources: Vec<SourceTally>,
+/// The counted and the ignored readings of an agreement.
+// The names of the fields are part of the interface.
+#[derive(Clone, Debug, Serialize)]
+pub struct Tally {
+    /// One entry for each source of a template that has started.
+    pub sources: Vec<SourceTally>,
     /// The first examined step.
-    from_step: u64,
+    pub from_step: u64,
     #[serde(skip)]
     period: Period,
 }
 
 /// The times in which readings count.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 struct Period {
     /// `None` before the loading.
     start: Option<Time>,
     arrival: Option<Time>,
 }
 
-#[derive(Serialize)]
-struct SourceTally {
-    stream: String,
-    counted: u64,
+/// The readings of one source.
+#[derive(Clone, Debug, Serialize)]
+pub struct SourceTally {
+    /// The stream of the source.
+    pub stream: String,
+    /// The number of readings that count.
+    pub counted: u64,
     /// Numbers of readings by cause.
-    ignored: BTreeMap<String, u64>,
+    pub ignored: BTreeMap<String, u64>,
     /// Steps in which a meter jumped.
-    jumps: u64,
+    pub jumps: u64,
     #[serde(skip)]
     rules: SourceRules,
     /// Times of the readings in the steps.
@@ -72,7 +72,7 @@ impl Tally {
         spec: &Spec,
         agreement: &Agreement,
         ledger: &Ledger,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Error> {
         let sources = spec.sources.iter().enumerate().map_while(|(index, source)| {
             let (stream, rules) = (source.stream.to_string(), rules.of_source(spec, index)?);
             let (ignored, times) = Default::default();
@@ -161,7 +161,7 @@ impl SourceTally {
             (period.arrival.is_some_and(|arrival| time > arrival), "measured after the arrival"),
             (ms > self.rules.until, "measured after the deadline"),
             (ms > last, "the clock of the sensor is ahead"),
-            (ms < first, "posted over 24 hours late, and the terms lack --offline"),
+            (ms < first, &format!("posted over 24 hours late, and the terms lack {OFFLINE}")),
             (number.is_none(), "not one number in the unit of the terms"),
             (!self.times.insert(time), "the same time as an earlier reading"),
         ];

@@ -6,10 +6,10 @@ use weft_client::host::{NodeClient, codes};
 use weft_core::agreement::{Agreement, Step};
 
 use super::session::{STEP_PATIENCE, missing_step};
-use crate::failure::Failure;
+use crate::Error;
 
 /// Entry in the course of an agreement.
-pub(super) enum Stored {
+pub enum Stored {
     /// The numbers of steps that the node lacks.
     Pruned(Range<u64>),
     /// A step with its number.
@@ -17,28 +17,30 @@ pub(super) enum Stored {
 }
 
 /// Visits all steps that `agreement` counts, in order.
-pub(super) async fn visit(
+pub async fn visit<E: From<Error>>(
     node: &NodeClient,
     agreement: &Agreement,
-    mut visitor: impl FnMut(Stored) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    mut visitor: impl FnMut(Stored) -> Result<(), E>,
+) -> Result<(), E> {
     let (id, count, mut next) = (&agreement.id, agreement.steps, 0);
     while next < count {
         let from = next;
         match node.agreement_steps(id, from, Some(STEP_PATIENCE)).await {
             Err(error) if error.has_code(codes::PRUNED) => {
-                next = node.next_stored_step(id, from + 1).await?.min(count);
+                next = node.next_stored_step(id, from + 1).await.map_err(Error::from)?.min(count);
                 visitor(Stored::Pruned(from..next))?;
             }
             page => {
-                for (number, step) in page?.into_iter().take_while(|(number, _)| *number < count) {
+                for (number, step) in
+                    page.map_err(Error::from)?.into_iter().take_while(|(number, _)| *number < count)
+                {
                     next += 1;
                     visitor(Stored::Step(number, step.into()))?;
                 }
             }
         }
         if next == from {
-            return Err(missing_step(from));
+            return Err(missing_step(from).into());
         }
     }
     Ok(())

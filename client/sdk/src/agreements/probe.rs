@@ -6,27 +6,24 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use tokio::time::timeout;
-use weft_client::host::{TimeQuery, content::Decoded};
+use weft_client::host::{TimeQuery, content::Decoded, derived::DerivedStream};
 use weft_core::{
     agreement::{Agreement, Source, Status},
     device::DeviceState,
     tx::{ContentType, StreamName},
 };
-use weft_gateway::derived::DerivedStream;
-use weft_sdk::{
-    agreements::{
-        rules::{Rules, clean},
-        source::{GatewaySensor, sent_readings},
-    },
+
+use super::{
+    field::Selection,
+    rules::{Rules, clean},
+    source::{GatewaySensor, sent_readings},
+};
+use crate::{
+    Error, ErrorKind,
+    argument::{FIELD, SENSOR, START_AT_LOADING, UNCHECKED},
     devices::Ledger,
     ids::prefix::short,
     private::page::PrivateAccess,
-};
-
-use super::field::Selection;
-use crate::{
-    failure::{Exit, Failure},
-    output::Output,
 };
 
 /// Number of tested readings. A sensor can send its fields in separate messages.
@@ -36,13 +33,6 @@ const LISTED_MAX: usize = 20;
 /// Time for the readings of a private stream, after which the source stays untested.
 const OPENING_TIME: Duration = Duration::from_secs(10);
 
-#[derive(Debug, clap::Args)]
-pub(super) struct ProbeArgs {
-    /// Continue although a source would not count now
-    #[arg(long, global = true)]
-    unchecked: bool,
-}
-
 struct Probe<'a> {
     rules: &'a Rules,
     agreement: &'a Agreement,
@@ -50,33 +40,35 @@ struct Probe<'a> {
     source: &'a Source,
     selection: Selection,
     ledger: &'a Ledger,
+    warnings: Vec<String>,
 }
 
-impl ProbeArgs {
-    /// Prints the result for each source.
-    pub(super) async fn run(
-        &self,
-        rules: &Rules,
-        agreement: &Agreement,
-        ledger: &Ledger,
-        output: Output,
-    ) -> Result<(), Failure> {
-        for (index, source) in agreement.spec.sources.iter().enumerate() {
-            let selection = Selection::of(rules, &agreement.spec, index);
-            let probe = Probe { rules, agreement, index, source, selection, ledger };
-            for result in [probe.check_device().await, probe.check_readings(output).await] {
-                match result {
-                    Err(failure) if self.unchecked => probe.warn(failure.cause()),
-                    result => result?,
-                }
+/// Reports the result for each source as notes, and returns the warnings. With `is_unchecked`, a
+/// refusal is a warning too.
+pub(super) async fn probe_sources(
+    rules: &Rules,
+    agreement: &Agreement,
+    ledger: &Ledger,
+    is_unchecked: bool,
+) -> Result<Vec<String>, Error> {
+    let mut all = Vec::new();
+    for (index, source) in agreement.spec.sources.iter().enumerate() {
+        let selection = Selection::of(rules, &agreement.spec, index);
+        let warnings = Vec::new();
+        let mut probe = Probe { rules, agreement, index, source, selection, ledger, warnings };
+        for result in [probe.check_device().await, probe.check_readings().await] {
+            match result {
+                Err(failure) if is_unchecked => probe.warn(failure.cause()),
+                result => result?,
             }
         }
-        Ok(())
+        all.append(&mut probe.warnings);
     }
+    Ok(all)
 }
 
 impl Probe<'_> {
-    async fn check_device(&self) -> Result<(), Failure> {
+    async fn check_device(&mut self) -> Result<(), Error> {
         let Self { agreement, source, ledger, .. } = *self;
         let sensor = GatewaySensor::find(source, &agreement.spec, ledger).await;
         let own = ledger.claimed_device(&source.account).await?;
@@ -101,7 +93,7 @@ impl Probe<'_> {
     }
 
     /// A gateway reports a stream to one agreement.
-    async fn check_free(&self, sensor: &GatewaySensor) -> Result<(), Failure> {
+    async fn check_free(&self, sensor: &GatewaySensor) -> Result<(), Error> {
         let others = self.ledger.node.agreements_of(&self.source.account).await?;
         let taken = others.iter().find(|other| {
             other.id != self.agreement.id
@@ -111,17 +103,17 @@ impl Probe<'_> {
         });
         let Some(other) = taken else { return Ok(()) };
         let cause = format!("its gateway reports it to agreement {}", short(other.id));
-        Err(self.refuse(&cause, "propose again, with --field"))
+        Err(self.refuse(&cause, &format!("propose again, with {FIELD}")))
     }
 
-    async fn check_readings(&self, output: Output) -> Result<(), Failure> {
+    async fn check_readings(&mut self) -> Result<(), Error> {
         let query = TimeQuery { last: Some(TESTED_MAX), ..TimeQuery::default() };
         let (stream, readings) = sent_readings(self.source, query, self.ledger).await?;
         let is_derived = self.selection.origin.is_some();
         let is_sealed = |reading: &Decoded| reading.content_type == ContentType::SEALED_BATCH.0;
         match readings.last().map(is_sealed) {
             None => return self.check_silent(&stream).await,
-            Some(true) if is_derived => return self.check_private(&stream, output).await,
+            Some(true) if is_derived => return self.check_private(&stream).await,
             Some(true) => self.warn(&format!("{stream} is private, and counts only as evidence")),
             Some(false) if is_derived || self.rules.template.is_some() => {
                 return self.check_values(&stream, &readings);
@@ -131,8 +123,8 @@ impl Probe<'_> {
         Ok(())
     }
 
-    async fn check_private(&self, stream: &str, output: Output) -> Result<(), Failure> {
-        let Some(readings) = self.open_private(stream, output).await else {
+    async fn check_private(&mut self, stream: &str) -> Result<(), Error> {
+        let Some(readings) = self.open_private(stream).await else {
             self.warn(&format!(
                 "{stream} is private, so the field is not tested; its values become public"
             ));
@@ -143,12 +135,12 @@ impl Probe<'_> {
     }
 
     /// The newest readings of a private stream, if its gateway releases them to the user.
-    async fn open_private(&self, stream: &str, output: Output) -> Option<Vec<Decoded>> {
+    async fn open_private(&self, stream: &str) -> Option<Vec<Decoded>> {
         let (ledger, stream) = (self.ledger, StreamName::parse(stream).ok()?);
         let issuer = Some(self.source.account.text(ledger.kind));
         let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
         let private = PrivateAccess::of_key(ledger.resolver().into_key());
-        let page = Box::pin(private.page(&ledger.node, &stream, &query, output.notes()));
+        let page = Box::pin(private.page(&ledger.node, &stream, &query, ledger.notes));
         let readings = timeout(OPENING_TIME, page).await.ok()?.ok()??.readings;
         (!readings.is_empty()).then(|| readings.into_iter().map(|one| one.decoded).collect())
     }
@@ -166,12 +158,12 @@ impl Probe<'_> {
         (!names.is_empty()).then_some(names)
     }
 
-    async fn check_silent(&self, stream: &str) -> Result<(), Failure> {
+    async fn check_silent(&mut self, stream: &str) -> Result<(), Error> {
         let named = self.ledger.resolver().sensor_at(&self.source.account).await?;
         if let Some(sensor) = named.filter(|sensor| sensor.gateway.is_some())
             && stream.starts_with(&format!("{}/", sensor.name))
         {
-            let next = format!("propose again, with --sensor {stream}");
+            let next = format!("propose again, with {SENSOR} {stream}");
             return Err(self.refuse("a gateway signs the readings of this device", &next));
         }
         let siblings = self.sibling_streams(stream).await;
@@ -191,7 +183,7 @@ impl Probe<'_> {
         Ok(())
     }
 
-    fn check_values(&self, stream: &str, readings: &[Decoded]) -> Result<(), Failure> {
+    fn check_values(&mut self, stream: &str, readings: &[Decoded]) -> Result<(), Error> {
         let numbers = readings.iter().rev().map(|reading| (reading, self.number(stream, reading)));
         let Some((reading, number)) = numbers.min_by_key(|(_, number)| number.is_err()) else {
             return Ok(());
@@ -210,7 +202,9 @@ impl Probe<'_> {
         if self.selection.origin.is_none()
             && reading.text.as_ref().is_some_and(|it| it.contains('{'))
         {
-            self.warn("without --field, each message with one number counts, whatever its name");
+            self.warn(&format!(
+                "without {FIELD}, each message with one number counts, whatever its name"
+            ));
         }
         self.check_limits(number);
         Ok(())
@@ -231,7 +225,7 @@ impl Probe<'_> {
         number.map(in_units).ok_or_else(|| "the content is not one number in the unit".to_owned())
     }
 
-    fn check_limits(&self, number: f64) {
+    fn check_limits(&mut self, number: f64) {
         let spec = &self.agreement.spec;
         let (min, max) = self.rules.template.map(|one| one.limits(&spec.terms)).unwrap_or_default();
         let is_outside = min.is_some_and(|min| number < in_units(min))
@@ -241,23 +235,25 @@ impl Probe<'_> {
         {
             self.warn(&format!(
                 "{number} is outside of the limits, and the trip starts at the acceptance; \
-                 a proposal with --start-at-loading waits for the seller"
+                 a proposal with {START_AT_LOADING} waits for the seller"
             ));
         }
     }
 
-    fn warn(&self, text: &str) {
+    fn warn(&mut self, text: &str) {
         self.ledger.notes.note(&format!("warning    {}", clean(text)));
+        self.warnings.push(clean(text));
     }
 
-    fn refuse(&self, cause: &str, next: &str) -> Failure {
+    fn refuse(&self, cause: &str, next: &str) -> Error {
         let cause = format!("the source {} would never count: {cause}", self.source.stream);
         refusal(&cause, next)
     }
 }
 
-fn refusal(cause: &str, next: &str) -> Failure {
-    Failure::new(Exit::Refused, clean(cause)).next(clean(next) + "; or add --unchecked")
+fn refusal(cause: &str, next: &str) -> Error {
+    Error::new(ErrorKind::Refused, clean(cause))
+        .next(format!("{}; or add {UNCHECKED}", clean(next)))
 }
 
 /// Whether two names differ only by case, by one missing letter, or by two swapped letters. Streams
@@ -278,7 +274,7 @@ fn number_names(reading: &Decoded) -> BTreeSet<&str> {
 fn field_advice(readings: &[Decoded]) -> String {
     let names = BTreeSet::from_iter(readings.iter().flat_map(number_names));
     let names = Vec::from_iter(names.into_iter().take(LISTED_MAX)).join(", ");
-    format!("propose with --field and one of the numbers [{names}]")
+    format!("propose with {FIELD} and one of the numbers [{names}]")
 }
 
 /// Whether two JSON objects have numbers under different names.

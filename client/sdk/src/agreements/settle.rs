@@ -1,0 +1,108 @@
+//! Settlement: a vote for payments and transfers that end an agreement without its module.
+
+use weft_core::{
+    agreement::{Action, EFFECTS_MAX, Effect, InvalidStep, VOTE_LIFETIME},
+    codec::Encode as _,
+    epoch::PROTOCOL_CORRECTIONS,
+    time::Time,
+    tx::{AgreementSettlement, AgreementVote, Payload},
+    units::Amount,
+};
+
+use super::{
+    accept::refusal, rules::LocalStep, session::AgreementSession, summary::AgreementChange,
+};
+use crate::{
+    Error,
+    argument::{PAY, REFUND, TRANSFER, parse_optional},
+    devices::parse_expiry,
+    text::parse_amount,
+};
+
+/// A vote to end an agreement. It needs effects, [`Self::refund`] or [`Self::withdraw`].
+///
+/// All parties, or the required arbiters, must vote for the same effects. The remaining deposits
+/// then return. A party is a role such as `buyer`, or a number from 0.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Settlement {
+    /// Payments from deposits, such as `buyer:seller:60000`.
+    pub pay: Vec<String>,
+    /// New owners of the pledged devices, such as `0:buyer`.
+    pub transfer: Vec<String>,
+    /// Only returns all deposits, which also cancels a proposal.
+    pub refund: bool,
+    /// The end of the vote: a span from now, or a time in UTC. The default is 24 hours.
+    pub until: Option<String>,
+    /// Withdraws the earlier vote of the account.
+    pub withdraw: bool,
+}
+
+impl AgreementSession {
+    /// Casts or withdraws the vote of the account.
+    pub async fn settle(&mut self, vote: &Settlement) -> Result<AgreementChange, Error> {
+        let effects = parse_effects(vote, self)?;
+        if u8::from(!effects.is_empty()) + u8::from(vote.refund) + u8::from(vote.withdraw) != 1 {
+            return Err(Error::usage("a vote has either effects, or a refund, or is withdrawn")
+                .next("select one of the three"));
+        }
+        let member = self.agreement.spec.member(&self.session.account.address());
+        let action = Action::Vote { member, effects: effects.clone() };
+        LocalStep::take(&self.agreement, self.now(), action).map_err(|error| match error {
+            InvalidStep::Member => refusal("only an arbiter or a party that has accepted can vote"),
+            InvalidStep::Status => {
+                refusal(&format!("before the start, only a party can vote, for {REFUND}"))
+            }
+            other => refusal(&other.to_string()),
+        })?;
+        let settlement = AgreementSettlement { agreement: self.agreement.id, effects };
+        self.post(vote_payload(vote, settlement, self)?).await
+    }
+}
+
+fn vote_payload(
+    vote: &Settlement,
+    settlement: AgreementSettlement,
+    open: &AgreementSession,
+) -> Result<Payload, Error> {
+    if let Err(too_old) = open.session.ledger.require("votes that end", PROTOCOL_CORRECTIONS) {
+        let is_plain = !vote.withdraw && vote.until.is_none();
+        return is_plain.then(|| Payload::AgreementSettlement(settlement.into())).ok_or(too_old);
+    }
+    let until = parse_optional("until", vote.until.as_deref(), parse_expiry)?;
+    let (expiry, deposits) = if vote.withdraw {
+        (Time::ZERO, Vec::new())
+    } else {
+        let deposits = open.agreement.deposits.iter().map(|left| left.unwrap_or_default());
+        (until.unwrap_or(open.now() + VOTE_LIFETIME), deposits.collect())
+    };
+    Ok(Payload::AgreementVote(AgreementVote { settlement, expiry, deposits }.into()))
+}
+
+fn parse_effects(vote: &Settlement, open: &AgreementSession) -> Result<Vec<Effect>, Error> {
+    let party = |text| open.rules.parse_party(text, &open.agreement.spec);
+    let invalid = |text: &str| {
+        Error::usage(format!("invalid effect {text:?}"))
+            .next(format!("write {PAY} buyer:seller:60000 or {TRANSFER} 0:buyer"))
+    };
+    let mut effects = Vec::new();
+    for text in &vote.pay {
+        let [from, to, amount] = *Vec::from_iter(text.split(':')) else {
+            return Err(invalid(text));
+        };
+        let amount = Amount(parse_amount(amount).map_err(|_| invalid(text))?);
+        effects.push(Effect::Pay { from: party(from)?, to: party(to)?, amount });
+    }
+    for text in &vote.transfer {
+        let (device, to) = text.split_once(':').ok_or_else(|| invalid(text))?;
+        let device = device.parse().map_err(|_| invalid(text))?;
+        effects.push(Effect::Transfer { device, to: party(to)? });
+    }
+    if effects.len() > EFFECTS_MAX {
+        let cause = format!("the settlement has {} effects", effects.len());
+        return Err(Error::usage(cause).next(format!("write at most {EFFECTS_MAX}")));
+    }
+    // Votes are equal only if their effects have the same order.
+    effects.sort_by_key(Effect::to_bytes);
+    Ok(effects)
+}

@@ -1,0 +1,59 @@
+//! Statements, whose meaning the module defines, and the proof of a voter in a ballot.
+
+use weft_core::{address::Address, agreement::STATEMENT_BYTES_MAX, commit::merkle, tx::CallInput};
+use weft_templates::{Record as _, ballot};
+
+use super::{session::AgreementSession, summary::AgreementChange, terms::sort_voters};
+use crate::{
+    Error, ErrorKind,
+    argument::{KEY, VOTERS},
+    text::hex,
+};
+
+impl AgreementSession {
+    /// Makes a statement. `voters` is the list of a ballot, which gives the proof for a vote.
+    pub async fn say(
+        &mut self,
+        mut text: String,
+        voters: Option<Vec<Address>>,
+    ) -> Result<AgreementChange, Error> {
+        let is_ballot = self.rules.template.is_some_and(|template| template.name == "ballot");
+        let lacks_proof = text.starts_with("vote") && text.split_whitespace().count() < 3;
+        match voters {
+            Some(voters) => text = format!("{text} {}", self.voter_proof(&sort_voters(voters))?),
+            None if is_ballot && lacks_proof => {
+                let next =
+                    format!("write `vote OPTION`, with the list of the organiser as {VOTERS}");
+                return Err(Error::usage("a vote needs an option and a proof").next(next));
+            }
+            None => {}
+        }
+        if text.len() > STATEMENT_BYTES_MAX {
+            let cause = format!("the statement has {} bytes", text.len());
+            return Err(Error::usage(cause).next(format!("write at most {STATEMENT_BYTES_MAX}")));
+        }
+        let event = self.agreement.statement(&self.session.account.address(), text.clone().into());
+        let fuel = self.try_event(event)?.declared_fuel();
+        self.call(CallInput::Statement(text.into()), fuel).await
+    }
+
+    /// Index and Merkle path of the own account in the list of voters.
+    fn voter_proof(&self, voters: &[Address]) -> Result<String, Error> {
+        let own = self.session.account.address();
+        let terms = ballot::Terms::from_bytes(&self.agreement.spec.terms);
+        if terms.is_none_or(|terms| terms.root != merkle::root(voters)) {
+            return Err(Error::usage(format!(
+                "{VOTERS} is not the list of voters of this agreement"
+            ))
+            .next("ask the organiser for the list"));
+        }
+        let index = voters.binary_search(&own).ok();
+        let proof = index.and_then(|index| Some((index, merkle::Path::to(voters, index)?)));
+        let (index, path) = proof.ok_or_else(|| {
+            let cause = format!("{} is no voter in the list", self.session.ledger.named(&own));
+            Error::new(ErrorKind::Refused, cause)
+                .next(format!("select the key of a voter with {KEY}"))
+        })?;
+        Ok(format!("{index} {}", hex(path.digests().as_flattened())))
+    }
+}
