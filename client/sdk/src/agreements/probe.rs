@@ -70,7 +70,7 @@ pub(super) async fn probe_sources(
 impl Probe<'_> {
     async fn check_device(&mut self) -> Result<(), Error> {
         let Self { agreement, source, ledger, .. } = *self;
-        let sensor = GatewaySensor::find(source, &agreement.spec, ledger).await;
+        let sensor = GatewaySensor::find(source, agreement, ledger).await;
         let own = ledger.claimed_device(&source.account).await?;
         let device = sensor.as_ref().map_or(own.as_ref(), |sensor| sensor.device.as_ref());
         if sensor.as_ref().is_some_and(|sensor| sensor.is_sold) {
@@ -80,7 +80,16 @@ impl Probe<'_> {
             return Err(self.refuse("its device is disabled", "run `weft device on`"));
         }
         match sensor {
-            Some(sensor) if sensor.reports_to(&agreement.spec) => self.check_free(&sensor).await?,
+            Some(sensor) if sensor.reports_to(&agreement.spec) => {
+                if !sensor.is_confirmed {
+                    self.warn(&format!(
+                        "a party claims to own {}, which its gateway has not confirmed; if the \
+                         claim is false, nothing is reported: ask the operator of the gateway",
+                        sensor.name
+                    ));
+                }
+                self.check_free(&sensor).await?;
+            }
             Some(GatewaySensor { name, .. }) => self.warn(&format!(
                 "no party owns {name}, so its readings count only after \
                  `weft device report {name}/STREAM ID` at its gateway"

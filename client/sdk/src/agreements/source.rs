@@ -1,13 +1,23 @@
 //! Source of an agreement: its device at a gateway, and the readings behind a derived stream.
+//!
+//! Invariant: a published name is a claim of its author, because each account can publish each name
+//! for each gateway. Only the gateway confirms a claim.
 
 use weft_client::host::{TimeQuery, content::Decoded, derived::DerivedStream};
 use weft_core::{
-    agreement::{Source, Spec},
+    agreement::{Agreement, Source, Spec},
     device::Device,
 };
 use weft_registry::DeviceName;
 
-use crate::{Error, devices::Ledger};
+use crate::{
+    Error,
+    devices::{
+        Ledger,
+        names::{DeviceNames, default_registry, gateway_account},
+        resolver::Sensor,
+    },
+};
 
 /// A device whose readings a gateway signs.
 pub struct GatewaySensor {
@@ -16,27 +26,34 @@ pub struct GatewaySensor {
     pub device: Option<Device>,
     /// Whether the device has changed its owner since it got the name.
     pub is_sold: bool,
+    /// Whether the gateway has confirmed that its device of this name is [`Self::device`].
+    pub is_confirmed: bool,
 }
 
 impl GatewaySensor {
     /// The device of a source, as this machine or a party names it.
-    pub async fn find(source: &Source, spec: &Spec, ledger: &Ledger) -> Option<Self> {
-        let (name, resolver) = (source.stream.as_str().split_once('/')?.0, ledger.resolver());
-        let parties =
-            spec.parties.iter().map(|one| format!("{}/{name}", one.address.text(ledger.kind)));
+    pub async fn find(source: &Source, agreement: &Agreement, ledger: &Ledger) -> Option<Self> {
+        let name = source.stream.as_str().split_once('/')?.0;
+        let resolver = ledger.resolver();
+        let parties = agreement.spec.parties.iter();
+        let parties = parties.map(|one| format!("{}/{name}", one.address.text(ledger.kind)));
+        let mut claims = Vec::new();
         for text in [name.to_owned()].into_iter().chain(parties) {
             let sensor = resolver.sensor(&text).await.ok();
-            let Some(sensor) = sensor.filter(|one| one.gateway == Some(source.account)) else {
-                continue;
-            };
-            let device = match sensor.device {
-                Some(named) => ledger.claimed_device(&named.address).await.ok()?,
-                None => None,
-            };
-            let is_sold = device.as_ref().map(Device::reference) != sensor.device;
-            return Some(Self { name: sensor.name, device, is_sold });
+            claims.extend(sensor.filter(|one| one.gateway == Some(source.account)));
         }
-        None
+        let served = claims.iter().find(|claim| is_served_here(claim, ledger));
+        let sensor = served.or(claims.first())?;
+        let device = match sensor.device {
+            Some(named) => ledger.claimed_device(&named.address).await.ok()?,
+            None => None,
+        };
+        let is_undisputed = claims.iter().all(|other| other.device == sensor.device);
+        let is_confirmed = served.is_some()
+            || device.as_ref().is_some_and(|device| device.owner == source.account)
+            || is_undisputed && has_reported(source, agreement, ledger).await;
+        let is_sold = device.as_ref().map(Device::reference) != sensor.device;
+        Some(Self { name: sensor.name.clone(), device, is_sold, is_confirmed })
     }
 
     /// Whether the gateway reports to an agreement with `spec` without a command.
@@ -44,6 +61,27 @@ impl GatewaySensor {
         let owner = self.device.as_ref().map(|device| device.owner);
         spec.parties.iter().any(|party| party.must_accept && Some(party.address) == owner)
     }
+}
+
+/// Whether the gateway of `claim` has its registry on this machine, with the device of `claim`.
+fn is_served_here(claim: &Sensor, ledger: &Ledger) -> bool {
+    let registry = default_registry();
+    let address = claim.device.map(|device| device.address.text(ledger.kind));
+    gateway_account(&registry) == claim.gateway
+        && DeviceNames::load(&registry)
+            .is_ok_and(|names| names.address(claim.name.as_str()) == address.as_deref())
+}
+
+/// Whether the gateway has signed a report for `agreement`. The plain readings of a device confirm
+/// nothing: the gateway posts them for each owner.
+async fn has_reported(source: &Source, agreement: &Agreement, ledger: &Ledger) -> bool {
+    let stream = source.stream.as_str();
+    if agreement.start.is_none() || DerivedStream::parse(stream).is_none() {
+        return false;
+    }
+    let issuer = Some(source.account.text(ledger.kind));
+    let query = TimeQuery { issuer, since: agreement.start, last: Some(1), ..TimeQuery::default() };
+    ledger.node.readings_by_time(stream, &query).await.is_ok_and(|page| !page.readings.is_empty())
 }
 
 /// Whether the stream of a source is `named`, or derives from `named`.

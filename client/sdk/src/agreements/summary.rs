@@ -102,6 +102,13 @@ pub struct AgreementSource {
     pub stream: String,
     /// The address of the account that controls the key; `None` without a node.
     pub key_holder: Option<String>,
+    /// The role of the key holder, such as `seller`; `None` if it has no role in the agreement.
+    pub key_holder_role: Option<String>,
+    /// The address of the owner of the device.
+    pub owner: Option<String>,
+    /// Whether the owner is certain. At a gateway, a published name is only a claim of its author
+    /// until that gateway confirms it.
+    pub is_owner_confirmed: bool,
     /// The address of the proved manufacturer of the device.
     pub manufacturer: Option<String>,
     /// The proved model of the device.

@@ -49,7 +49,7 @@ impl<'a> Overview<'a> {
         let (mut devices, mut sensors) = (Vec::new(), Vec::new());
         for source in &agreement.spec.sources {
             devices.push(ledger.claimed_device(&source.account).await?);
-            sensors.push(GatewaySensor::find(source, &agreement.spec, ledger).await);
+            sensors.push(GatewaySensor::find(source, agreement, ledger).await);
         }
         let proposal = Some(agreement).filter(|agreement| !agreement.has_ended());
         Ok(Self {
@@ -109,10 +109,19 @@ impl<'a> Overview<'a> {
         let text = |address: &Address| address.text(self.kind);
         let device = self.devices.get(index).map(Option::as_ref);
         let origin = device.flatten().and_then(|device| device.origin.as_ref());
+        let holder = device.map(|device| key_holder(source, device));
+        let sensor = self.sensors.get(index).and_then(Option::as_ref);
+        let owner = sensor.map_or(device.flatten(), |sensor| sensor.device.as_ref());
         AgreementSource {
             account: text(&source.account),
             stream: source.stream.to_string(),
-            key_holder: device.map(|device| text(&key_holder(source, device))),
+            key_holder: holder.as_ref().map(text),
+            key_holder_role: holder.and_then(|holder| match self.agreement.spec.member(&holder) {
+                Member::Other => None,
+                member => Some(self.rules.role(member)),
+            }),
+            owner: owner.map(|device| text(&device.owner)),
+            is_owner_confirmed: owner.is_some() && sensor.is_none_or(|sensor| sensor.is_confirmed),
             manufacturer: origin.map(|origin| text(&origin.manufacturer)),
             model: origin.map(|origin| origin.model.as_str().to_owned()),
         }
@@ -187,12 +196,11 @@ impl<'a> Overview<'a> {
             text.extend(field.unit.map(|unit| format!(", in {unit}")));
             text.extend(field.sent_unit.map(|unit| format!(", sent in {unit}")));
         }
-        if let Some(Some(GatewaySensor { name, device, .. })) = self.sensors.get(index) {
-            let owner = device.as_ref().map_or("not claimed".into(), |one| self.member(&one.owner));
-            return format!("{text}\n           key holder: the gateway of {name}; owner: {owner}");
-        }
         let Some(device) = self.devices.get(index).map(Option::as_ref) else { return text };
         let holder = key_holder(source, device);
+        if let Some(Some(sensor)) = self.sensors.get(index) {
+            return format!("{text}\n           {}", self.gateway_line(&holder, sensor));
+        }
         let holder = match (self.agreement.spec.member(&holder), device) {
             (Member::Other, None) => "this account, no claimed device".to_owned(),
             _ => self.member(&holder),
@@ -202,6 +210,22 @@ impl<'a> Overview<'a> {
             format!("{}, model {}", self.named(&origin.manufacturer), clean(origin.model.as_str()))
         });
         format!("{text}\n           key holder: {holder}; manufacturer: {manufacturer}")
+    }
+
+    /// A name never hides the role of the signer, and an unconfirmed owner is marked.
+    fn gateway_line(&self, holder: &Address, sensor: &GatewaySensor) -> String {
+        let role = match self.agreement.spec.member(holder) {
+            Member::Other => "no party".to_owned(),
+            member => self.rules.role(member),
+        };
+        let owner = match &sensor.device {
+            None => "not claimed".to_owned(),
+            Some(device) if sensor.is_confirmed => self.member(&device.owner),
+            Some(device) => {
+                format!("{} by its own claim, not confirmed", self.member(&device.owner))
+            }
+        };
+        format!("key holder: {role}, as the gateway of {}; owner: {owner}", sensor.name)
     }
 
     fn terms(&self) -> Vec<Vec<String>> {
