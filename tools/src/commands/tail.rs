@@ -17,10 +17,16 @@ use weft_client::host::{
     Cursor, EventFilter, NodeClient, NodeEvent, Reading, ReadingView,
     content::{Decoded, senml},
 };
-use weft_core::{codec::Decode as _, market::batch::Chunk, tx::ContentType};
+use weft_core::{
+    codec::Decode as _,
+    market::batch::{self, Chunk},
+    tx::ContentType,
+};
 use weft_sdk::{
+    Share,
     devices::resolver::Issuer,
     files::labels,
+    private::opener::{BatchOpener, SealedRecord},
     query::{ALL_ISSUERS, Selector, issuers::StreamIssuers},
     text::date,
 };
@@ -53,9 +59,15 @@ pub(crate) struct Args {
     /// Stop after this many readings; a batch is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
-    /// Key file whose devices come first [default: ~/.config/weft/key]
+    /// Key file that opens private streams, and whose devices come first [default: ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     key: Option<PathBuf>,
+    /// Grant and gateway of a private device, as `weft grant create` prints them; needed once
+    #[arg(long, value_name = "GRANT@ID@HOST:PORT", conflicts_with = "sealed")]
+    share: Option<Share>,
+    /// For a private or paid stream: print the sealed batches on the ledger
+    #[arg(long)]
+    sealed: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -81,6 +93,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         after: args.from,
         ..EventFilter::default()
     };
+    let mut opener = args.opener(&node, filter.stream.as_deref(), output).await?;
     let mut events = pin!(node.events(filter));
     let mut left = args.limit.unwrap_or(u64::MAX);
     while left > 0
@@ -98,7 +111,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 {
                     continue;
                 }
-                for reading in members(*reading) {
+                for reading in unseal(*reading, opener.as_mut()).await? {
                     output.value(&Line::new(reading))?;
                     left = left.saturating_sub(1);
                 }
@@ -125,6 +138,39 @@ async fn select(node: &NodeClient, args: &Args, output: Output) -> Result<Select
         }
         (selector, _) => Ok(selector?),
     }
+}
+
+impl Args {
+    /// `None` if sealed batches are printed. `single` is the name, unless it is a pattern.
+    async fn opener(
+        &self,
+        node: &NodeClient,
+        single: Option<&str>,
+        output: Output,
+    ) -> Result<Option<BatchOpener>, Failure> {
+        if self.sealed {
+            return Ok(None);
+        }
+        let mut opener =
+            BatchOpener::new(node, self.key.clone(), self.share.clone(), output.notes());
+        if let Some(stream) = single {
+            opener.require_access(stream).await?;
+        }
+        Ok(Some(opener))
+    }
+}
+
+/// As [`members`], and for a sealed batch the readings that `opener` gets.
+async fn unseal(
+    reading: Reading,
+    opener: Option<&mut BatchOpener>,
+) -> Result<Vec<Reading>, Failure> {
+    let is_sealed = reading.content.content_type == ContentType::SEALED_BATCH.0;
+    let Some(opener) = opener.filter(|_| is_sealed) else { return Ok(members(reading)) };
+    let Some(decoded) = &reading.decoded().pop() else { return Ok(Vec::new()) };
+    let Reading { content, issuer, body, .. } = &reading;
+    let record = SealedRecord { stream: &content.stream, issuer, body: *body, decoded };
+    Ok(opener.open(record).await?.iter().map(|one| with_content(&reading, &one.reading)).collect())
 }
 
 /// A reading as it is printed.
@@ -154,24 +200,26 @@ fn members(reading: Reading) -> Vec<Reading> {
     let Some(chunk) = bytes.and_then(|bytes| Chunk::from_bytes(&bytes).ok()) else {
         return vec![reading];
     };
-    let member = |member: &weft_core::market::batch::Reading| {
-        let (text, data) = text_or_hex(&member.bytes);
-        let content = ReadingView {
-            stream: reading.content.stream.clone(),
-            content_type: member.content_type.0,
-            content_type_name: member.content_type.name().map(str::to_owned),
-            text,
-            data,
-        };
-        Reading { time: member.time.as_millis(), content, ..reading.clone() }
+    chunk.readings().iter().map(|member| with_content(&reading, member)).collect()
+}
+
+/// The transaction of `reading` with the time and the content of one of its members.
+fn with_content(reading: &Reading, member: &batch::Reading) -> Reading {
+    let (text, data) = text_or_hex(&member.bytes);
+    let content = ReadingView {
+        stream: reading.content.stream.clone(),
+        content_type: member.content_type.0,
+        content_type_name: member.content_type.name().map(str::to_owned),
+        text,
+        data,
     };
-    chunk.readings().iter().map(member).collect()
+    Reading { time: member.time.as_millis(), content, ..reading.clone() }
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use weft_core::{codec::Encode as _, market::batch, time::Time};
+    use weft_core::{codec::Encode as _, time::Time};
     use weft_sdk::text::hex;
 
     use super::*;

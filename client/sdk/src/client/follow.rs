@@ -1,6 +1,6 @@
 //! Follower: returns final readings in ledger order, each with a cursor for every node.
 
-use std::{collections::VecDeque, fmt, mem, str::FromStr};
+use std::{collections::VecDeque, fmt, str::FromStr};
 
 use serde::{Serialize, Serializer};
 use weft_client::host::{
@@ -9,12 +9,13 @@ use weft_client::host::{
 };
 use weft_core::{tx::StreamName, units::CommitIndex};
 
-use super::{
-    Client,
-    read::{is_sealed, sealed_advice},
-};
+use super::{Client, read::is_sealed};
 use crate::{
-    Error,
+    Error, Share,
+    private::{
+        chunks::OpenedReading,
+        opener::{BatchOpener, SealedRecord},
+    },
     query::{Selector, issuers::StreamIssuers},
 };
 
@@ -26,6 +27,8 @@ pub struct FollowOptions {
     pub after: Option<FollowCursor>,
     /// An address, a label, a device, or [`ALL_ISSUERS`](crate::ALL_ISSUERS).
     pub issuer: Option<String>,
+    /// Opens a private stream of another machine. One call with the share is enough.
+    pub share: Option<Share>,
 }
 
 impl FollowOptions {
@@ -71,13 +74,18 @@ pub struct Follower {
     issuers: Option<StreamIssuers>,
     after: Option<FollowCursor>,
     ready: VecDeque<FollowedReading>,
-    has_warned: bool,
+    opener: BatchOpener,
+    /// An admitted transaction that a cancelled call has not queued.
+    admitted: Option<FinalReadings>,
 }
 
 impl Client {
     /// Follows a stream or a pattern. The follower misses no reading that is final later.
     ///
     /// Names mean the same sensors as in [`Client::read`], also after a change of their signer.
+    ///
+    /// The key of the owner, or one with a Grant, opens private streams. Other sealed streams are
+    /// skipped with a note. A share without a Grant in force fails with the code `sealed`.
     pub async fn follow(&self, stream: &str, options: &FollowOptions) -> Result<Follower, Error> {
         let node = &self.node;
         let selector = Selector::new(node, stream, options.issuer.as_deref(), self.key()).await?;
@@ -95,6 +103,11 @@ impl Client {
             issuers.begin(stream).await?;
         }
         let feed = node.final_feed(single, selector.account(), first).await?;
+        let key = self.settings.key.clone();
+        let mut opener = BatchOpener::new(node, key, options.share.clone(), self.notes);
+        if pattern.is_none() {
+            opener.require_access(&selector.name).await?;
+        }
         Ok(Follower {
             client: self.clone(),
             feed,
@@ -103,7 +116,8 @@ impl Client {
             issuers,
             after: options.after,
             ready: VecDeque::new(),
-            has_warned: false,
+            opener,
+            admitted: None,
         })
     }
 }
@@ -112,13 +126,14 @@ impl Follower {
     /// Waits for the next reading.
     pub async fn next(&mut self) -> Result<FollowedReading, Error> {
         loop {
+            self.open_admitted().await?;
             if let Some(reading) = self.ready.pop_front() {
                 return Ok(reading);
             }
             match self.feed.next().await? {
                 FeedEvent::Cut(cause) => self.client.notes.note(&format!("waiting: {cause}")),
                 FeedEvent::Readings(readings) if self.admits(&readings).await => {
-                    self.queue(readings)
+                    self.admitted = Some(readings);
                 }
                 FeedEvent::Readings(_) => {}
             }
@@ -136,11 +151,24 @@ impl Follower {
         issuers.admit(stream, issuer, *committed, self.client.notes).await
     }
 
+    /// Queues the admitted readings, or in place of a sealed batch those of its chunk.
+    async fn open_admitted(&mut self) -> Result<(), Error> {
+        if let Some(FinalReadings { stream, issuer, body, decoded: rows, .. }) = &mut self.admitted
+            && let [decoded] = rows.as_slice()
+            && is_sealed(decoded)
+        {
+            let record = SealedRecord { stream, issuer, body: *body, decoded };
+            *rows =
+                self.opener.open(record).await?.iter().flat_map(OpenedReading::decode).collect();
+        }
+        if let Some(readings) = self.admitted.take() {
+            self.queue(readings);
+        }
+        Ok(())
+    }
+
     fn queue(&mut self, readings: FinalReadings) {
         let FinalReadings { stream, issuer, id, body, decoded, commit, leaf, .. } = readings;
-        if decoded.iter().any(is_sealed) && !mem::replace(&mut self.has_warned, true) {
-            self.client.notes.note(&format!("note: skipping sealed {stream}; {}", sealed_advice()));
-        }
         let position = HistoryPosition::new(CommitIndex(commit), leaf);
         for (row, decoded) in decoded.into_iter().enumerate() {
             let cursor = FollowCursor { position, row };

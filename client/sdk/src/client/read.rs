@@ -116,6 +116,6 @@ pub(super) const fn is_sealed(decoded: &Decoded) -> bool {
 }
 
 /// The next step after sealed batches.
-pub(super) fn sealed_advice() -> String {
+fn sealed_advice() -> String {
     format!("`read` opens a private stream with {KEY} and {SHARE}; `buy` opens a paid stream")
 }

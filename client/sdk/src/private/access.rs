@@ -95,6 +95,7 @@ impl AccessSearch<'_> {
             if grant.is_none() {
                 let cause = format!("no grant in force lets {} read {stream}", reader.text(kind));
                 let refusal = Error::new(ErrorKind::Refused, cause)
+                    .with_code("sealed")
                     .next(format!("check {KEY} and `weft grant list`, or ask the owner"));
                 return if is_shared { Err(refusal) } else { Ok(None) };
             }

@@ -3,5 +3,6 @@
 pub mod access;
 pub mod chunks;
 pub mod gateway;
+pub mod opener;
 pub mod page;
 pub mod share;

@@ -45,10 +45,14 @@ fn share_one_line(dev: &Dev) {
     let values = table.lines().skip(1).map(|row| row.rsplit(',').next().unwrap().parse());
     assert!(values.eq((640..650).map(Ok::<u32, _>)), "{table}");
     assert!(dev.run(&format!("grant receipts lab {ANN}")).ok().contains(address.trim()));
+    let tail = format!("tail lab/ppm --from 0 --limit 1 --key own.key --node {}", dev.url);
+    assert!(colleague(&tail).ok().contains(r#""text":"640""#));
+    assert!(colleague(&format!("{tail} --sealed")).ok().contains("sealed"));
 
     let grant = created.out.split_whitespace().nth(1).unwrap();
     dev.run(&format!("grant revoke {grant:.8} {ANN}")).ok();
     colleague(&export).fails(4, &["no grant in force"]);
+    colleague(&tail).fails(4, &["no grant in force"]);
 }
 
 fn sell_across_a_crash(dev: &Dev, send: impl Fn(Range<u32>)) {

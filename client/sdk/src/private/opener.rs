@@ -1,0 +1,194 @@
+//! Batch opener: gives a follower of the ledger the readings of each sealed batch that it meets.
+//!
+//! Invariant: the ledger decides the order. So a private reading has the position of its batch, and
+//! the cursors of public readings resume private streams too.
+
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+
+use data_encoding::HEXLOWER;
+use tokio::time::sleep;
+use weft_client::host::{NodeClient, content::Decoded};
+use weft_core::{
+    address::NetworkKind, codec::Decode as _, digest::BodyId, market::batch::SealedBatch,
+    tx::StreamName,
+};
+
+use super::{
+    access::{AccessSearch, StreamAccess},
+    chunks::{ChunkReader, OpenedReading, PostedBatch},
+    share::Share,
+};
+use crate::{
+    Error, ErrorKind, Notes,
+    argument::{KEY, SHARE},
+    devices::names::default_registry,
+};
+
+/// Streams whose access is remembered. Beyond this limit, one is looked up again when needed.
+const STREAMS_MAX: usize = 256;
+
+/// Pause before the next try at a node or gateway that did not answer.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Opens the sealed batches of the private streams that a user may read.
+pub struct BatchOpener {
+    node: NodeClient,
+    key: Option<PathBuf>,
+    share: Option<Share>,
+    /// `None` for a stream without access.
+    streams: BTreeMap<String, Option<OpenStream>>,
+    notes: Notes,
+}
+
+/// The public record of a chunk.
+#[derive(Clone, Copy)]
+pub struct SealedRecord<'a> {
+    pub stream: &'a str,
+    pub issuer: &'a str,
+    pub body: BodyId,
+    pub decoded: &'a Decoded,
+}
+
+struct OpenStream {
+    access: StreamAccess,
+    kind: NetworkKind,
+    session: Option<ChunkSession>,
+}
+
+struct ChunkSession {
+    reader: ChunkReader,
+    /// The lowest chunk that this session has not passed.
+    next: u64,
+    /// The chunk after a gap, whose record has not arrived yet.
+    ahead: Option<(PostedBatch, Vec<OpenedReading>)>,
+}
+
+impl BatchOpener {
+    /// `key` is `None` for the default key file.
+    pub fn new(
+        node: &NodeClient,
+        key: Option<PathBuf>,
+        share: Option<Share>,
+        notes: Notes,
+    ) -> Self {
+        Self { node: node.clone(), key, share, streams: BTreeMap::new(), notes }
+    }
+
+    /// Fails with the code `sealed` if the user has a share for `stream`, but no Grant in force.
+    pub async fn require_access(&mut self, stream: &str) -> Result<(), Error> {
+        if let Some(open) = self.find(stream).await? {
+            self.streams.insert(stream.to_owned(), Some(open));
+        }
+        Ok(())
+    }
+
+    /// The readings of a batch. A stream without access has none, and gives one note. Waits for a
+    /// lost node or gateway. Cancel safe.
+    pub async fn open(&mut self, record: SealedRecord<'_>) -> Result<Vec<OpenedReading>, Error> {
+        loop {
+            match self.try_open(record).await {
+                Err(error) if error.kind() == ErrorKind::Unreachable => {
+                    self.notes.note(&format!("waiting: {}", error.cause()));
+                    sleep(RETRY_PAUSE).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn try_open(&mut self, record: SealedRecord<'_>) -> Result<Vec<OpenedReading>, Error> {
+        let stream = record.stream;
+        if !self.streams.contains_key(stream) {
+            let found = match self.find(stream).await {
+                Err(error) if error.kind() == ErrorKind::Unreachable => return Err(error),
+                // Each account can post a sealed batch, which must not end a follower.
+                Err(error) => Err(error.to_string()),
+                Ok(found) => found.ok_or_else(|| {
+                    format!("{KEY} and {SHARE} open a private stream; `buy` opens a paid stream")
+                }),
+            };
+            if let Err(advice) = &found {
+                self.notes.note(&format!("note: skipping sealed {stream}; {advice}"));
+            }
+            if self.streams.len() >= STREAMS_MAX {
+                self.streams.pop_first();
+            }
+            self.streams.insert(stream.to_owned(), found.ok());
+        }
+        match self.streams.get_mut(stream) {
+            Some(Some(open)) => open.read(record).await,
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    async fn find(&self, stream: &str) -> Result<Option<OpenStream>, Error> {
+        let Ok(stream) = StreamName::parse(stream) else { return Ok(None) };
+        let search = AccessSearch {
+            node: &self.node,
+            registry: &default_registry(),
+            key: self.key.as_deref(),
+            share: self.share.as_ref(),
+            notes: self.notes,
+        };
+        let Some(access) = search.find(&stream).await? else { return Ok(None) };
+        Ok(Some(OpenStream { access, kind: self.node.tips().await?.kind, session: None }))
+    }
+}
+
+impl OpenStream {
+    /// Returns nothing for a record of another issuer or of an earlier owner. The session is absent
+    /// during each wait, so a cancelled call leaves no half-read chunk.
+    async fn read(&mut self, record: SealedRecord<'_>) -> Result<Vec<OpenedReading>, Error> {
+        let device = &self.access.device;
+        let is_earlier = device.generation > 1 && record.decoded.time < device.since.as_millis();
+        let Some(chunk) = chunk_number(record.decoded).filter(|_| !is_earlier) else {
+            return Ok(Vec::new());
+        };
+        let kind = self.kind;
+        let is_foreign =
+            |session: &ChunkSession| session.reader.issuer().text(kind) != record.issuer;
+        let mut session = match self.session.take() {
+            Some(session) if session.next <= chunk || is_foreign(&session) => session,
+            _ => ChunkSession { reader: self.connect(chunk).await?, next: chunk, ahead: None },
+        };
+        let readings = if is_foreign(&session) {
+            Vec::new()
+        } else {
+            session.read(chunk, record.body).await?
+        };
+        self.session = Some(session);
+        Ok(readings)
+    }
+
+    async fn connect(&self, chunk: u64) -> Result<ChunkReader, Error> {
+        self.access.read(chunk, true).await.map_err(|error| {
+            if error.is_transient() {
+                Error::new(ErrorKind::Unreachable, error)
+            } else {
+                error.into()
+            }
+        })
+    }
+}
+
+impl ChunkSession {
+    async fn read(&mut self, chunk: u64, body: BodyId) -> Result<Vec<OpenedReading>, Error> {
+        self.next = chunk.saturating_add(1);
+        while self.ahead.as_ref().is_none_or(|(posted, _)| posted.batch.chunk < chunk) {
+            let Some(next) = self.reader.next().await? else { return Ok(Vec::new()) };
+            self.ahead = Some(next);
+        }
+        let found = self.ahead.take_if(|(posted, _)| posted.body == body);
+        let Some((posted, readings)) = found else { return Ok(Vec::new()) };
+        self.reader.prove(&posted).await?;
+        Ok(readings)
+    }
+}
+
+fn chunk_number(record: &Decoded) -> Option<u64> {
+    let bytes = match &record.data {
+        Some(digits) => HEXLOWER.decode(digits.as_bytes()).ok()?,
+        None => record.text.clone()?.into_bytes(),
+    };
+    SealedBatch::from_bytes(&bytes).ok().map(|batch| batch.chunk)
+}
