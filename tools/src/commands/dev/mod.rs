@@ -210,12 +210,13 @@ async fn run_sensor(
     let mut events = pin!(last.events(EventFilter { after, kinds, ..EventFilter::default() }));
     let accounts = accounts(network, &last).await?;
     let gateway = DemoGateway::open(network, &first, output).await?;
-    let sensor = Sensor::open(network.dir(), first.clone()).await?;
+    let home = nodes.first().ok_or_else(|| Failure::failed("no node is running"))?;
+    let sensor = Sensor::open(network.dir(), home).await?;
     let mut arrivals = Arrivals::new(sensor.address(), args.quiet, output);
     let took = started.elapsed();
     Banner { network, nodes, sensor: &sensor, gateway: &gateway, took, accounts }
         .show(args.quiet, output)?;
-    let seller = seller::DemoSeller::new(network, nodes.first(), sensor.poster())?;
+    let seller = seller::DemoSeller::new(network, home, &sensor)?;
     let mut beat = interval(FINAL_TIME / 6);
 
     let (stop, stopping) = watch::channel(false);

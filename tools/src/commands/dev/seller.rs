@@ -3,30 +3,25 @@
 //! The seller uses the QUIC endpoint of node 0. It starts after the sensor's first transaction: the
 //! ledger does not know the account before.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::time::Duration;
 
 use tokio::{
     sync::{mpsc, watch},
-    time::{MissedTickBehavior, interval, sleep},
+    time::{MissedTickBehavior, interval},
 };
-use weft_client::host::{
-    NodeClient, Poster,
-    market::{Counter, HttpLedger, MarketError, Sale, Selling},
-};
+use weft_client::host::market::{Counter, Sale, Selling};
 use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
 use weft_market::ALPN;
 use weft_node::Node;
+use weft_sdk::{Error, Notes, market::context::MarketContext};
 
 use super::{
     folder::MARKET,
-    sensor::{DemoEvent, STREAM},
+    sensor::{DemoEvent, STREAM, Sensor},
 };
 use crate::{failure::Failure, import::telemetry::Gauges, network::Network, time::now_ms};
 
 const PERIOD: Duration = Duration::from_secs(1);
-
-/// How often the seller checks whether the sensor has posted.
-const PATIENCE: Duration = Duration::from_millis(100);
 
 /// Name of the paid stream.
 fn stream() -> String {
@@ -35,25 +30,23 @@ fn stream() -> String {
 
 /// Demo seller, ready to start.
 pub(super) struct DemoSeller {
-    dir: PathBuf,
-    node: NodeClient,
-    poster: Arc<Poster>,
+    market: MarketContext,
+    has_posted: watch::Receiver<bool>,
     counter: Counter,
 }
 
 impl DemoSeller {
-    /// A seller at the endpoint of `node`, for the account of `poster`.
-    pub(super) fn new(
-        network: &Network,
-        node: Option<&Node>,
-        poster: Arc<Poster>,
-    ) -> Result<Self, Failure> {
-        let node = node.ok_or_else(|| Failure::failed("no node is running"))?;
+    /// A seller at the endpoint of `node`, for the account of `sensor`.
+    pub(super) fn new(network: &Network, node: &Node, sensor: &Sensor) -> Result<Self, Failure> {
         let guests = node.host(ALPN).map_err(Failure::failed)?;
         let (endpoint, addresses) = (node.id(), vec![node.p2p_addr()]);
         let counter = Counter { guests, endpoint, addresses, door: None };
-        let node = NodeClient::new(&format!("http://{}", node.api_addr()))?;
-        Ok(Self { dir: network.dir().join(MARKET), node, poster, counter })
+        let market = MarketContext {
+            node: sensor.client().node().clone(),
+            key: sensor.client().settings().key.clone(),
+            dir: network.dir().join(MARKET),
+        };
+        Ok(Self { market, has_posted: sensor.has_posted(), counter })
     }
 
     /// Sells until `stop` is set. Reports the offer, or why there is none.
@@ -64,27 +57,26 @@ impl DemoSeller {
     ) {
         if let Err(error) = self.sell(&mut stop, &events).await {
             let hint = "restart `weft dev`, with --reset if an older version created the folder";
-            let cause = format!("cannot sell the sensor's readings: {error}; {hint}");
+            let cause = format!("cannot sell the sensor's readings: {}; {hint}", error.cause());
             // The receiver may have ended already.
             let _ = events.send(DemoEvent::Failed(cause)).await;
         }
     }
 
     async fn sell(
-        self,
+        mut self,
         stop: &mut watch::Receiver<bool>,
         events: &mpsc::Sender<DemoEvent>,
-    ) -> Result<(), MarketError> {
-        while self.poster.next_sequence().await.registers() {
-            if *stop.borrow() {
-                return Ok(());
-            }
-            sleep(PATIENCE).await;
+    ) -> Result<(), Error> {
+        // The sensor ends when `stop` is set.
+        if self.has_posted.wait_for(|has_posted| *has_posted).await.is_err() {
+            return Ok(());
         }
-        let ledger = Arc::new(HttpLedger::open(self.node, self.poster).await?);
+        let context = self.market.open(Notes::NONE).await?;
+        context.lock.share().await?;
         let title = "Telemetry of this machine".to_owned();
         let sale = Sale { title, ..Sale::per_reading(&stream(), 1) };
-        let selling = Selling::open(sale, &self.dir, self.counter, ledger).await?;
+        let selling = Selling::open(sale, &self.market.dir, self.counter, context.ledger).await?;
         // The receiver may have ended already.
         let _ = events.send(DemoEvent::Offered(selling.listing().id)).await;
         let (mut beat, mut gauges) = (interval(PERIOD), Gauges::new());
@@ -96,7 +88,7 @@ impl DemoSeller {
                 _ = beat.tick() => false,
             };
             if is_over {
-                return selling.stop().await;
+                return Ok(selling.stop().await?);
             }
             let Ok(bytes) = serde_json::to_vec(&gauges.read()) else { continue };
             let time = Time::from_millis(now_ms());

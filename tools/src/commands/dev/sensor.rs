@@ -2,17 +2,17 @@
 //!
 //! The sensor is an ordinary client with its own key and proof of work, and posts to node 0 over
 //! HTTP. A reading that fails is reported and dropped; the next one follows a second later.
+//! The key is locked only during a post, so commands can use it too.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{path::Path, time::Duration};
 
 use tokio::{
     sync::{mpsc, watch},
     time::{MissedTickBehavior, interval},
 };
-use weft_client::host::{Attach, NewReading, NodeClient, Poster};
-use weft_core::{digest::BodyId, keys::Scheme, tx::ContentType};
-use weft_keys::Seed;
-use weft_sdk::account::is_taken;
+use weft_core::digest::BodyId;
+use weft_node::Node;
+use weft_sdk::{Client, Settings, key_source::create_missing_file};
 
 use crate::{failure::Failure, import::telemetry::Gauges, network::SENSOR_KEY};
 
@@ -33,29 +33,37 @@ pub(super) enum DemoEvent {
 }
 
 pub(super) struct Sensor {
-    poster: Arc<Poster>,
+    client: Client,
+    address: String,
+    has_posted: watch::Sender<bool>,
     gauges: Gauges,
 }
 
 impl Sensor {
     /// Opens the sensor with its key file in `dir`; it posts through `node`.
-    pub(super) async fn open(dir: &Path, node: NodeClient) -> Result<Self, Failure> {
+    pub(super) async fn open(dir: &Path, node: &Node) -> Result<Self, Failure> {
         let file = dir.join(SENSOR_KEY);
-        if !is_taken(&file) {
-            Seed::generate(Scheme::MlDsa44)?.store(&file)?;
-        }
-        let key = Arc::new(Seed::load(&file)?.key()?);
-        let poster = Arc::new(Poster::open(node, key, Attach::Here).await?);
-        Ok(Self { poster, gauges: Gauges::new() })
+        create_missing_file(&file)?;
+        let url = format!("http://{}", node.api_addr());
+        let mut settings = Settings::default().with_nodes(url).with_key(file);
+        settings.token = Some(node.reader_token().to_owned());
+        let client = Client::new(settings)?;
+        let address = client.address().await?;
+        Ok(Self { client, address, has_posted: watch::Sender::new(false), gauges: Gauges::new() })
     }
 
-    /// The poster, for other transactions of the same account.
-    pub(super) fn poster(&self) -> Arc<Poster> {
-        self.poster.clone()
+    /// The client, for other transactions of the same account.
+    pub(super) const fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Becomes true once a node has stored a reading.
+    pub(super) fn has_posted(&self) -> watch::Receiver<bool> {
+        self.has_posted.subscribe()
     }
 
     pub(super) fn address(&self) -> String {
-        self.poster.address()
+        self.address.clone()
     }
 
     /// Posts until `stop` is set.
@@ -73,9 +81,11 @@ impl Sensor {
                 _ = beat.tick() => {}
             }
             let Ok(text) = serde_json::to_vec(&self.gauges.read()) else { return };
-            let reading = NewReading::now(STREAM, ContentType::JSON, text);
-            let sent = match self.poster.post(reading).await {
-                Ok(_) => DemoEvent::Posted,
+            let sent = match self.client.post(STREAM, text).await {
+                Ok(_) => {
+                    self.has_posted.send_replace(true);
+                    DemoEvent::Posted
+                }
                 Err(error) => DemoEvent::Failed(error.to_string()),
             };
             if events.send(sent).await.is_err() {

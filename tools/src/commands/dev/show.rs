@@ -102,8 +102,7 @@ impl Banner<'_> {
         let sensor = self.sensor.address();
         text.push_str(&format!(
             "\n  sensor    {sensor}\n            posts this machine's telemetry to node 0 \
-             once a second, in the stream {STREAM:?};\n            use another key than \
-             {SENSOR_KEY} meanwhile\n  folder    {dir}\n"
+             once a second, in the stream {STREAM:?}\n  folder    {dir}\n"
         ));
         if let Some(gateway) = gateway_account(&self.network.dir().join("devices.toml")) {
             let address = gateway.text(self.network.genesis.kind);
