@@ -1,4 +1,4 @@
-//! Runs the two examples of `weft-client`: one sells a stream, the other buys it.
+//! Runs two examples of `weft-sdk`: one sells a stream, the other buys it.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -7,10 +7,10 @@ use tokio::{sync::mpsc, time::timeout};
 use crate::support::{DEADLINE, Nodes};
 
 #[allow(dead_code, unreachable_pub, reason = "its main is for people")]
-#[path = "../../../client/examples/buy.rs"]
+#[path = "../../../client/sdk/examples/buy.rs"]
 mod buy;
 #[allow(dead_code, unreachable_pub, reason = "its main is for people")]
-#[path = "../../../client/examples/sell.rs"]
+#[path = "../../../client/sdk/examples/sell.rs"]
 mod sell;
 
 #[tokio::test]
