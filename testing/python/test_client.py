@@ -219,9 +219,9 @@ class ClientTest(unittest.TestCase):
         for key in ("reader.key", "stranger.key"):
             weft.create_key(key)
         reader, stranger = self.net.client("reader.key"), self.net.client("stranger.key")
-        grant = f"grant create vault --read vault/# --purpose research --until 1d --key {FUNDED}"
-        printed = owner.run(*grant.split(), "--to", reader.address()).ok().out.decode().split()
-        share = printed[printed.index("--share") + 1]
+        given = self.client.grant("vault", reader.address(), read="vault/#", until=timedelta(1))
+        share = given.share
+        self.assertEqual([(one.id, one.scope) for one in reader.grants()], [(given.id, "vault/*")])
 
         def values() -> list[float | None]:
             with suppress(weft.NotFoundError, weft.UnreachableError):
@@ -230,6 +230,65 @@ class ClientTest(unittest.TestCase):
 
         poll("the private reading", lambda: values() == [4.5])
         self.assertRaises(weft.RefusedError, list, stranger.read("vault/t", share=share))
+        [first] = self.followed("vault/*", 1)
+        live = reader.follow("vault/t", after=first.cursor, share=share, timeout=PATIENCE)
+        ask(gateway, "POST", "/up/vault/t", login, b"4.6")
+        self.assertEqual([first.value, next(live).value], [4.5, 4.6])
+        self.client.revoke(given)
+        with self.assertRaises(weft.RefusedError) as raised:
+            reader.follow("vault/t", share=share)
+        self.assertEqual((raised.exception.code, reader.grants()), ("sealed", []))
+
+    def test_agreement(self) -> None:
+        """A trip runs from its proposal to a settlement, and a warning stops an acceptance."""
+        buyer, seller = self.client, self.net.client("weft-dev/demo2.key")
+        terms = {"min": 2, "max": 8.5, "pay": 5_000, "arrival_by": timedelta(days=3)}
+        others: dict[str, Any] = {"to": seller.address(), "sensors": f"{seller.address()}/trip"}
+        for wrong, cause in ({"alow": "1h"}, "alow"), ({"pay": None}, "pay"), ({"max": 1}, "`min`"):
+            with self.assertRaisesRegex(weft.UsageError, cause):
+                buyer.propose("cold-chain", {**terms, **wrong}, **others)
+        trip = buyer.propose("cold-chain", {**terms, "start_at_loading": True}, **others)
+        self.assertEqual((trip.status, trip.sources[0].key_holder_role), ("proposed", "seller"))
+        self.assertRaisesRegex(weft.RefusedError, "no arbiter", seller.accept, trip)
+        self.assertEqual(seller.accept(trip.id[:8], despite_warnings=True).status, "active")
+        seller.say(trip, "loaded")
+        self.assertEqual(seller.report(trip, 4.1).steps[0][0], "reading")
+        buyer.top_up(trip, 500)
+        self.assertEqual(seller.agreement(trip).parties[0].remaining, 5_500)
+        self.assertRaises(weft.UsageError, buyer.settle, trip)
+        before = seller.balance()
+        buyer.settle(trip, pay="buyer:seller:3000")
+        vote = weft.AsyncClient(self.net.url, key="weft-dev/demo2.key").settle
+        self.assertEqual(asyncio.run(vote(trip, pay="buyer:seller:3000")).result, "settled")
+        self.assertEqual(seller.balance() - before, 3_000)
+        self.assertEqual([(a.id, a.role) for a in seller.agreements()], [(trip.id, "seller")])
+
+    def test_sell(self) -> None:
+        """A sale outlasts an invalid reading and a stop, with the key of the demo sensor."""
+        key, address = "weft-dev/sensor.key", f"127.0.0.1:{free_port()}"
+        seller = self.net.client(key)
+
+        async def resume() -> str:
+            async with await weft.AsyncClient(self.net.url, key=key).sell(
+                "sold", 7, listen=address
+            ) as sale:
+                await sale.publish(3)
+                return sale.offer
+
+        with seller.sell("sold", 7, listen=address) as sale:
+            sale.publish(1)
+            self.assertRaises(weft.UsageError, sale.publish, 9, time="03/04/2026")
+            sale.publish({"v": 2})
+            bought = self.client.buy(sale.offer, 1_000, first_chunk=0, limit=2)
+            self.assertEqual([one.value for one in bought], [1, 2])
+            self.assertEqual(sale.stop().channels, 1)
+        self.assertRaises(weft.RefusedError, sale.publish, 3)
+        self.assertEqual(asyncio.run(resume()), sale.offer)
+        self.assertEqual([one.id for one in seller.end_offer("sold")], [sale.offer])
+        self.assertEqual(seller.offers("sold"), [])
+        self.assertTrue(all(one.ticks >= 2 for one in seller.claim()))
+        [demo] = self.client.offers("telemetry/paid")
+        self.assertEqual(len(list(self.client.buy(demo, 1_000, limit=1))), 1)
 
     def test_device(self) -> None:
         """A device posts numbers and dicts through the gateway."""

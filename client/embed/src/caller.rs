@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
     net::{UnixStream, unix::OwnedWriteHalf},
-    sync::{Notify, mpsc},
+    sync::{Mutex, mpsc},
 };
 use weft_client::host::content::foreign;
-use weft_sdk::{ChangeResult, Error, Note, Notes, key_source};
+use weft_sdk::{ChangeResult, Error, Note, Notes, argument::parse_optional, key_source};
 
 /// Size of a request: a group of the longest readings, with a margin. A longer one is refused.
 const REQUEST_BYTES_MAX: u64 = 64 << 20;
@@ -28,7 +28,8 @@ tokio::task_local! {
 /// Receiver of the results of one call.
 pub(crate) struct Caller {
     replies: mpsc::Sender<Vec<u8>>,
-    confirmed: Notify,
+    /// The lines that the program sends after its request.
+    messages: Mutex<mpsc::Receiver<Vec<u8>>>,
 }
 
 /// Bytes of a request, in hexadecimal.
@@ -60,12 +61,14 @@ pub(crate) async fn answer<R: DeserializeOwned>(
     let ((input, output), (replies, queue)) = (socket.into_split(), mpsc::channel(QUEUE_MAX));
     // On another thread, so that a note arrives while this thread waits for the lock of a key.
     tokio::spawn(write_replies(queue, output));
-    let (mut input, caller) = (BufReader::new(input), Caller { replies, confirmed: Notify::new() });
-    let request = read_request(&mut input).await;
+    let mut input = BufReader::new(input);
+    let (received, messages) = mpsc::channel(1);
+    let caller = Caller { replies, messages: messages.into() };
+    let request = read_line(&mut input).await.and_then(|line| parse_line(&line));
     let closed = async {
-        while input.read_u8().await.is_ok() {
-            caller.confirmed.notify_one();
-        }
+        while let Ok(line) = read_line(&mut input).await
+            && received.send(line).await.is_ok()
+        {}
     };
     let call = REPLIES.scope(caller.replies.clone(), async { run(request?, &caller).await });
     let result = tokio::select! {
@@ -83,7 +86,7 @@ pub(crate) fn parse_some<T: FromStr<Err: Display>>(
     name: &str,
     text: Option<&str>,
 ) -> Result<Option<T>, Error> {
-    text.map(str::parse).transpose().map_err(|error| Error::usage(error).during(name))
+    parse_optional(name, text, str::parse)
 }
 
 impl Caller {
@@ -95,8 +98,13 @@ impl Caller {
     /// Waits until the program has processed all items, and asks for the next one.
     pub(crate) async fn confirm(&self) -> Result<(), Error> {
         self.send(&<Reply<'_>>::Confirm(())).await?;
-        self.confirmed.notified().await;
+        self.messages.lock().await.recv().await;
         Ok(())
+    }
+
+    /// Waits for the next message of the program.
+    pub(crate) async fn message<M: DeserializeOwned>(&self) -> Result<M, Error> {
+        parse_line(&self.messages.lock().await.recv().await.unwrap_or_default())
     }
 
     async fn send(&self, reply: &Reply<'_, impl Serialize>) -> Result<(), Error> {
@@ -143,15 +151,19 @@ fn note(note: Note<'_>) {
     }
 }
 
-async fn read_request<R: DeserializeOwned>(input: impl AsyncBufRead + Unpin) -> Result<R, Error> {
+async fn read_line(input: impl AsyncBufRead + Unpin) -> Result<Vec<u8>, Error> {
     let mut line = Vec::new();
     input.take(REQUEST_BYTES_MAX).read_until(b'\n', &mut line).await.map_err(Error::failed)?;
     if !line.ends_with(b"\n") {
         return Err(Error::usage(format!("the arguments exceed {REQUEST_BYTES_MAX} bytes"))
             .next("pass smaller values"));
     }
+    Ok(line)
+}
+
+fn parse_line<R: DeserializeOwned>(line: &[u8]) -> Result<R, Error> {
     // In two steps, so that an error names no column of a line that the user never wrote.
-    let request = serde_json::from_slice(&line).and_then(serde_json::from_value);
+    let request = serde_json::from_slice(line).and_then(serde_json::from_value);
     request.map_err(|error| Error::usage(error).during("invalid argument"))
 }
 

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! program   {"settings": {..}, "call": {"read": {..}}}
-//! library   {"item": ..}  {"note": ..}  {"confirm": null}    the program confirms with one byte
+//! library   {"item": ..}  {"note": ..}  {"confirm": null}    an empty line confirms
 //! library   {"end": null}  or  {"error": {"exit", "code", "message", "result", "body"}}
 //! ```
 //!
@@ -15,20 +15,23 @@
 
 #![cfg(unix)]
 
+mod agreements;
 mod buy;
 mod caller;
 mod client;
 mod columns;
+mod grants;
 mod post;
 mod proofs;
 mod read;
+mod sell;
 mod wallet;
 
 use std::{io, os::unix::net::UnixStream, path::PathBuf, sync::LazyLock, thread};
 
 use serde::Deserialize;
 use tokio::runtime::Runtime;
-use weft_sdk::{Error, Settings};
+use weft_sdk::{Error, NewGrant, Settings};
 
 use self::caller::Caller;
 
@@ -47,16 +50,26 @@ struct Request {
 #[serde(rename_all = "snake_case")]
 enum Call {
     Address {},
+    Agreement { id: String },
+    Agreements { account: Option<String> },
     Balance { account: Option<String> },
     Buy(buy::Args),
+    ChangeAgreement(agreements::ChangeArgs),
+    Claim { directory: PathBuf },
     CreateKey { path: PathBuf },
+    EndOffer { offer: String },
     Flush {},
     Follow(read::FollowArgs),
     Genesis {},
+    Grant(NewGrant),
+    Grants {},
     Offers { stream: Option<String> },
     Post(post::Args),
     Proof { id: String },
+    Propose(agreements::ProposeArgs),
     Read(read::Args),
+    Revoke { id: String },
+    Sell(sell::Args),
     Send(wallet::SendArgs),
     Streams { pattern: Option<String> },
     Table(read::Args),
@@ -86,16 +99,30 @@ async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(),
     let client = || client::find(settings);
     match call {
         Call::Address {} => caller.item(client()?.address().await?).await,
+        Call::Agreement { id } => caller.item(agreements::show(&client()?, &id).await?).await,
+        Call::Agreements { account } => {
+            caller.item(client()?.agreements(account.as_deref()).await?).await
+        }
         Call::Balance { account } => caller.item(wallet::balance(&client()?, account).await?).await,
         Call::Buy(args) => buy::buy(&client()?, args, caller).await,
+        Call::ChangeAgreement(args) => {
+            caller.item(agreements::change(&client()?, args).await?).await
+        }
+        Call::Claim { directory } => caller.item(sell::claim(&client()?, &directory).await?).await,
         Call::CreateKey { path } => caller.item(wallet::create_key(&path)?).await,
+        Call::EndOffer { offer } => caller.item(client()?.end_offer(&offer).await?).await,
         Call::Flush {} => client()?.flush().await,
         Call::Follow(args) => read::follow(&client()?, args, caller).await,
         Call::Genesis {} => caller.item(proofs::genesis(&client()?).await?).await,
+        Call::Grant(grant) => caller.item(grants::give(&client()?, &grant).await?).await,
+        Call::Grants {} => caller.item(grants::list(&client()?).await?).await,
         Call::Offers { stream } => caller.item(client()?.offers(stream.as_deref()).await?).await,
         Call::Post(args) => post::post(&client()?, args, caller).await,
         Call::Proof { id } => caller.item(proofs::proof(&client()?, &id).await?).await,
+        Call::Propose(args) => caller.item(agreements::propose(&client()?, args).await?).await,
         Call::Read(args) => read::read(&client()?, args, caller).await,
+        Call::Revoke { id } => caller.item(client()?.revoke(&id).await?.value).await,
+        Call::Sell(args) => sell::sell(&client()?, args, caller).await,
         Call::Send(args) => caller.item(wallet::send(&client()?, args).await?).await,
         Call::Streams { pattern } => read::streams(&client()?, pattern, caller).await,
         Call::Table(args) => read::table(&client()?, args, caller).await,

@@ -15,7 +15,7 @@ pub(crate) struct Args {
 }
 
 #[derive(Deserialize)]
-struct GivenReading {
+pub(crate) struct GivenReading {
     content: HexBytes,
     content_type: Option<String>,
     time: Option<String>,
@@ -36,7 +36,7 @@ pub(crate) async fn post(client: &Client, args: Args, caller: &Caller) -> Result
 }
 
 impl GivenReading {
-    fn parse(self) -> Result<Measurement, Error> {
+    pub(crate) fn parse(self) -> Result<Measurement, Error> {
         let content_type = self.content_type.as_deref().map(parse_content_type).transpose();
         let mut reading = Measurement::new(self.content.0);
         reading.content_type =

@@ -24,6 +24,7 @@ pub(crate) struct Args {
 pub(crate) struct FollowArgs {
     stream: String,
     after: Option<String>,
+    share: Option<String>,
     issuer: Option<String>,
 }
 
@@ -68,6 +69,7 @@ pub(crate) async fn follow(
     let mut options = FollowOptions::default();
     options.after = parse_some("after", args.after.as_deref())?;
     options.issuer = args.issuer;
+    options.share = parse_some("share", args.share.as_deref())?;
     let mut follower = client.follow(&args.stream, &options).await?;
     caller.item(()).await?;
     loop {

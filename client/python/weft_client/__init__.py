@@ -1,4 +1,4 @@
-"""Client of the Weft ledger: post, read, follow, verify, pay and buy.
+"""Client of the Weft ledger: post, read, follow, verify, pay, share, agree, buy and sell.
 
     from weft_client import Client
 
@@ -11,26 +11,40 @@
 connection, go to the logger `weft_client`.
 """
 
+from .agreements import Agreement, AgreementChange, ListedAgreement, Party, Source
 from .async_client import AsyncClient
 from .client import Client
 from .device import Device
 from .errors import NotFoundError, ProofError, RefusedError, UnreachableError, UsageError, WeftError
+from .grants import GivenGrant, Grant
 from .offline import create_key, verify
 from .results import BoughtReading, FollowedReading, Offer, Posted, Proven, Reading, Stream
+from .sales import AsyncSale, Claim, Sale, SaleSummary
 
 __all__ = [
+    "Agreement",
+    "AgreementChange",
     "AsyncClient",
+    "AsyncSale",
     "BoughtReading",
+    "Claim",
     "Client",
     "Device",
     "FollowedReading",
+    "GivenGrant",
+    "Grant",
+    "ListedAgreement",
     "NotFoundError",
     "Offer",
+    "Party",
     "Posted",
     "ProofError",
     "Proven",
     "Reading",
     "RefusedError",
+    "Sale",
+    "SaleSummary",
+    "Source",
     "Stream",
     "UnreachableError",
     "UsageError",

@@ -64,6 +64,43 @@ async def run_async(line: bytes, timeout: float | None = None) -> AsyncIterator[
                 yield item
 
 
+class Dialog:
+    """A call that takes further lines while it runs."""
+
+    def __init__(self) -> None:
+        self._call = _Call(None)
+
+    def exchange(self, line: bytes) -> list[Any]:
+        """Sends `line`, which may be empty, and returns the items of the next replies."""
+        self._call.socket.setblocking(True)
+        # The reply states why the call has ended.
+        with suppress(ConnectionError):
+            self._call.socket.sendall(line)
+        return self._parse(self._call.socket.recv(_READ_BYTES))
+
+    async def exchange_async(self, line: bytes) -> list[Any]:
+        """As `exchange`, on the event loop."""
+        loop = asyncio.get_running_loop()
+        self._call.socket.setblocking(False)
+        with suppress(ConnectionError):
+            await loop.sock_sendall(self._call.socket, line)
+        return self._parse(await loop.sock_recv(self._call.socket, _READ_BYTES))
+
+    @property
+    def is_closed(self) -> bool:
+        return self._call.socket.fileno() < 0
+
+    def close(self) -> None:
+        self._call.close()
+
+    def _parse(self, received: bytes) -> list[Any]:
+        try:
+            return list(self._call.items(received))
+        except WeftError:
+            self.close()
+            raise
+
+
 class _Call:
     """This end of a running call, and the parser of its replies."""
 

@@ -51,6 +51,10 @@ def proven(item: Any) -> Proven:
     )
 
 
+def optional_time(ms: int | None) -> datetime | None:
+    return None if ms is None else _time(ms)
+
+
 def _reading_fields(item: Any) -> dict[str, Any]:
     return {
         "stream": item["stream"],

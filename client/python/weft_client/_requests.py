@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Literal
+from typing import Any, Literal
 
 from ._calls import request
 from ._values import FilePath, When, expand_home, time_text
@@ -49,9 +50,9 @@ class Requests:
             name, stream=stream, since=time_text(since), until=time_text(until), **more
         )
 
-    def _follow(self, stream: str, after: str | None, issuer: str | None) -> bytes:
+    def _follow(self, stream: str, after: str | None, **more: object) -> bytes:
         cursor = None if after is None else str(after)
-        return self._request("follow", stream=stream, after=cursor, issuer=issuer)
+        return self._request("follow", stream=stream, after=cursor, **more)
 
     def _proof(self, subject: str | Posted | Reading) -> bytes:
         return self._request("proof", id=getattr(subject, "body", subject))
@@ -62,6 +63,17 @@ class Requests:
         more.update(max_spend=str(max_spend), directory=expand_home(directory))
         more.update(committee=expand_home(more["committee"]))
         return self._request("buy", offer=getattr(offer, "id", offer), **more)
+
+
+class AsyncRequests(Requests, ABC):
+    @abstractmethod
+    async def _collect(self, line: bytes) -> list[Any]:
+        """Returns all items of a call."""
+
+
+def listed(values: str | Iterable[str]) -> list[str]:
+    """One text stands for a list with that text."""
+    return [values] if isinstance(values, str) else list(values)
 
 
 @contextmanager

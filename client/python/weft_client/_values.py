@@ -105,13 +105,15 @@ def groups(
         else zip_longest(values, times, fillvalue=_MISSING)
     )
     for earlier in count(step=_GROUP_MAX):
-        readings = [_reading(*pair, content_type) for pair in islice(pairs, _GROUP_MAX)]
+        readings = [reading_argument(*pair, content_type) for pair in islice(pairs, _GROUP_MAX)]
         if not readings:
             return
         yield {"stream": stream, "earlier": earlier, "readings": readings}
 
 
-def _reading(value: Value, time: When | None, content_type: str | int | None) -> dict[str, object]:
+def reading_argument(
+    value: Value, time: When | None, content_type: str | int | None
+) -> dict[str, object]:
     if value is _MISSING or time is _MISSING:
         raise UsageError("values and times differ in length; pass one time per value")
     data, detected = content(value)

@@ -8,9 +8,12 @@ from typing import TYPE_CHECKING, Any
 
 from . import _items
 from ._calls import run_async
-from ._requests import Requests, SealLevel, acknowledgements
+from ._requests import SealLevel, acknowledgements
 from ._values import FilePath, Value, When, groups
+from .agreements import AsyncAgreementCalls
+from .grants import AsyncGrantCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
+from .sales import AsyncSaleCalls
 
 if TYPE_CHECKING:
     import pyarrow
@@ -26,7 +29,7 @@ class _Queues:
         self.requests = asyncio.Semaphore(_REQUESTS_MAX)
 
 
-class AsyncClient(Requests):
+class AsyncClient(AsyncGrantCalls, AsyncAgreementCalls, AsyncSaleCalls):
     """The methods of `Client` as coroutines. Cancelling a task cancels its call.
 
     Concurrent posts keep the order in which they began. An iterator begins with its first step.
@@ -107,10 +110,11 @@ class AsyncClient(Requests):
         *,
         after: str | None = None,
         issuer: str | None = None,
+        share: str | None = None,
         timeout: float | None = None,
     ) -> AsyncIterator[FollowedReading]:
         """Yields each reading once as it becomes final, in ledger order. Outlasts lost nodes."""
-        line = self._follow(stream, after, issuer)
+        line = self._follow(stream, after, issuer=issuer, share=share)
         async for item in run_async(line, timeout):
             if item is not None:
                 yield _items.followed(item)

@@ -7,15 +7,18 @@ from typing import TYPE_CHECKING
 
 from . import _items
 from ._calls import run
-from ._requests import Requests, SealLevel, acknowledgements
+from ._requests import SealLevel, acknowledgements
 from ._values import FilePath, Value, When, groups
+from .agreements import AgreementCalls
+from .grants import GrantCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
+from .sales import SaleCalls
 
 if TYPE_CHECKING:
     import pyarrow
 
 
-class Client(Requests):
+class Client(GrantCalls, AgreementCalls, SaleCalls):
     """Client of a network. Threads may share it, and other programs may share its key.
 
     There is nothing to close. An iterator ends its call when it is dropped.
@@ -107,14 +110,16 @@ class Client(Requests):
         *,
         after: str | None = None,
         issuer: str | None = None,
+        share: str | None = None,
         timeout: float | None = None,
     ) -> Iterator[FollowedReading]:
         """Yields each reading once as it becomes final, in ledger order. Outlasts lost nodes.
 
         `after` is the cursor of a reading, or `"0"` for all stored readings; the default is now.
-        The iterator ends after `timeout` seconds without a reading.
+        The iterator ends after `timeout` seconds without a reading. A private stream opens as in
+        `read`; other sealed streams are skipped with a note.
         """
-        line = self._follow(stream, after, issuer)
+        line = self._follow(stream, after, issuer=issuer, share=share)
         items = run(line, timeout)
         # An empty item confirms the subscription.
         next(items)

@@ -1,6 +1,9 @@
 //! The calls of a client can run in tasks of their own.
 
-use weft_sdk::{BuyOptions, Client, ErrorKind, FollowOptions, ReadOptions, Settings, Transfer};
+use weft_sdk::{
+    AcceptOptions, BuyOptions, Client, ErrorKind, FollowOptions, NewGrant, Proposal, ReadOptions,
+    SellOptions, Settings, Settlement, Terms, Transfer,
+};
 
 #[tokio::test]
 async fn each_call_can_be_spawned_and_reports_a_missing_node() {
@@ -18,6 +21,29 @@ async fn each_call_can_be_spawned_and_reports_a_missing_node() {
             client.flush().await.and(client.balance().await).err(),
             client.streams(None).await.err(),
             client.offers(None).await.err(),
+            client.grant(&NewGrant::new("box-7", "ann").with_read("box-7/*")).await.err(),
+            client.grants().await.err(),
+            client.revoke("abcd").await.err(),
+            client.propose(&Terms::new("haul"), &Proposal::new("ann", "box-7/t")).await.err(),
+            client.accept("abcd", AcceptOptions::default()).await.err(),
+            client.say("abcd", "arrived").await.err(),
+            client.vote("abcd", "1", &[]).await.err(),
+            client.report("abcd", "4.1", None).await.err(),
+            client.top_up("abcd", 1).await.err(),
+            client.settle("abcd", &Settlement::default()).await.err(),
+            client.agreement("abcd").await.err(),
+            client.agreements(None).await.err(),
+            client.end_offer("abcd").await.err(),
+            client.claim(dir.path()).await.err(),
+            async {
+                let sale = client.sell("a", &SellOptions::new(1)).await?;
+                sale.publish(1.5).await?;
+                sale.serve(|_| Ok(())).await?;
+                sale.end_offer().await?;
+                sale.stop().await
+            }
+            .await
+            .err(),
             async { client.read("a", &ReadOptions::last(1)).await?.collect().await }.await.err(),
             async { client.follow("a", &FollowOptions::default()).await?.next().await }.await.err(),
             async { client.buy("abcd", &BuyOptions::new(1)).await?.next().await }.await.err(),

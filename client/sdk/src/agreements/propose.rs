@@ -2,6 +2,7 @@
 //!
 //! Invariant: nothing is posted unless the agreement starts on this machine.
 
+use serde::Deserialize;
 use weft_client::host::derived::{DerivedStream, Field};
 use weft_core::{
     agreement::{Agreement, Member, Source},
@@ -28,7 +29,7 @@ use crate::{
 const MODULE_TIME: Span = Span::from_secs(3_600);
 
 /// The accounts and the sources of a new agreement. The proposer has the first role.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[non_exhaustive]
 pub struct Proposal {
     /// The addresses or labels of the other parties, which must have received money or posted.

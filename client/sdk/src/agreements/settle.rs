@@ -1,5 +1,6 @@
 //! Settlement: a vote for payments and transfers that end an agreement without its module.
 
+use serde::Deserialize;
 use weft_core::{
     agreement::{Action, EFFECTS_MAX, Effect, InvalidStep, VOTE_LIFETIME},
     codec::Encode as _,
@@ -23,7 +24,7 @@ use crate::{
 ///
 /// All parties, or the required arbiters, must vote for the same effects. The remaining deposits
 /// then return. A party is a role such as `buyer`, or a number from 0.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[non_exhaustive]
 pub struct Settlement {
     /// Payments from deposits, such as `buyer:seller:60000`.

@@ -4,6 +4,7 @@
 
 use std::slice;
 
+use serde::Deserialize;
 use weft_core::{address::Address, tx::StreamName};
 
 use super::Client;
@@ -24,7 +25,7 @@ use crate::{
 };
 
 /// The doubts despite which [`Client::accept`] signs. The default tolerates none.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[non_exhaustive]
 pub struct AcceptOptions {
     /// Accepts a proposal that has warnings, as `--yes` does for the command.

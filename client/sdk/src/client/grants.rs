@@ -1,5 +1,6 @@
 //! Grants of a client: gives, lists and revokes access rights to its devices.
 
+use serde::Deserialize;
 use weft_client::host::devices::GrantInfo;
 use weft_core::{device::Purpose, epoch::PROTOCOL_DEVICES};
 
@@ -14,7 +15,7 @@ use crate::{
 };
 
 /// The content of a Grant for [`Client::grant`]. A pattern ends with `*` or `/#`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
 pub struct NewGrant {
     /// The name or address of the device. `None` covers all present and future devices.

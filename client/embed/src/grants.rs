@@ -1,0 +1,20 @@
+//! Calls for Grants: `grant` and `grants`.
+
+use serde_json::{Value, json};
+use weft_client::views::GrantView;
+use weft_sdk::{Client, Error, GivenGrant, NewGrant, Time};
+
+pub(crate) async fn give(client: &Client, grant: &NewGrant) -> Result<Value, Error> {
+    let GivenGrant { id, expiry, shared, .. } = client.grant(grant).await?;
+    Ok(json!({
+        "id": id.to_string(), "expiry": expiry.map(Time::as_millis),
+        "streams": shared.as_ref().map(|shared| &shared.streams),
+        "share": shared.as_ref().map(|shared| shared.share.to_string()),
+    }))
+}
+
+pub(crate) async fn list(client: &Client) -> Result<Value, Error> {
+    let kind = client.node().tips().await?.kind;
+    let grants = client.grants().await?;
+    Ok(grants.iter().map(|info| GrantView::brief(info.decoded(), kind, info.void)).collect())
+}

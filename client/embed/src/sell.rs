@@ -1,0 +1,100 @@
+//! Calls of a seller. During `sell`, the program sends messages, and each gets one item.
+
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+use weft_sdk::{
+    ClaimResult, Client, Error, ErrorKind, Sale, SaleSummary, SellOptions,
+    argument::parse_required, market::sale::parse_unit,
+};
+
+use crate::{
+    caller::{Caller, parse_some},
+    post::GivenReading,
+};
+
+#[derive(Deserialize)]
+pub(crate) struct Args {
+    stream: String,
+    price: u64,
+    per: String,
+    title: Option<String>,
+    from_stream: Option<String>,
+    gateway: Option<String>,
+    count: u16,
+    every: u32,
+    sample: Option<u16>,
+    sample_delay: u32,
+    listen: Option<SocketAddr>,
+    advertise: Vec<SocketAddr>,
+    days: u16,
+    keep: u32,
+    directory: PathBuf,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Message {
+    Publish(GivenReading),
+    Stop { end_offer: bool },
+}
+
+/// The first item is the offer, and the last one the summary. A reading gets `null`, or the text
+/// of an error that does not end the sale.
+pub(crate) async fn sell(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
+    let sale = client.sell(&args.stream, &args.options()?).await?;
+    caller.item(json!({ "offer": sale.offer().to_string() })).await?;
+    let served = tokio::select! {
+        served = sale.serve(|_| Ok(())) => served,
+        answered = answer_messages(&sale, caller) => answered,
+    };
+    let SaleSummary { channels, ticks, .. } = sale.stop().await?;
+    served?;
+    caller.item(json!({ "channels": channels, "ticks": ticks })).await
+}
+
+pub(crate) async fn claim(client: &Client, directory: &Path) -> Result<Value, Error> {
+    let item = |ClaimResult { channel, index, paid_out }| {
+        let paid_out = paid_out.map(|amount| amount.0);
+        json!({ "channel": channel.to_string(), "ticks": index, "paid_out": paid_out })
+    };
+    Ok(client.claim(directory).await?.into_iter().map(item).collect())
+}
+
+async fn answer_messages(sale: &Sale, caller: &Caller) -> Result<(), Error> {
+    loop {
+        let reading = match caller.message().await? {
+            Message::Publish(reading) => reading,
+            Message::Stop { end_offer: true } => return sale.end_offer().await,
+            Message::Stop { end_offer: false } => return Ok(()),
+        };
+        match async { sale.publish(reading.parse()?).await }.await {
+            Err(error) if error.kind() != ErrorKind::Usage => return Err(error),
+            published => caller.item(published.err().map(|error| error.to_string())).await?,
+        }
+    }
+}
+
+impl Args {
+    fn options(&self) -> Result<SellOptions, Error> {
+        let mut options = SellOptions::new(self.price);
+        options.per = parse_required("per", &self.per, parse_unit)?;
+        options.title.clone_from(&self.title);
+        options.from_stream.clone_from(&self.from_stream);
+        options.gateway = parse_some("gateway", self.gateway.as_deref())?;
+        options.count = self.count;
+        options.every_s = self.every;
+        options.sample = self.sample;
+        options.sample_delay_s = self.sample_delay;
+        options.listen = self.listen.unwrap_or(options.listen);
+        options.advertise.clone_from(&self.advertise);
+        options.days = self.days;
+        options.keep_mib = self.keep;
+        options.directory.clone_from(&self.directory);
+        Ok(options)
+    }
+}

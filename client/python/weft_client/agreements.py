@@ -1,0 +1,431 @@
+"""Agreements: a module decides about deposits by the readings of sensors."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Any, Literal, Union
+
+from . import _items
+from ._calls import run
+from ._requests import AsyncRequests, Requests, listed
+from ._values import Value, When, content, time_text
+from .results import Posted
+
+Status = Literal["proposed", "active", "ended"]
+Names = Union[str, Iterable[str]]
+
+
+@dataclass(frozen=True)
+class Party:
+    """A party, with its agreed `deposit` and the `remaining` part."""
+
+    role: str
+    address: str
+    accepted: bool
+    deposit: int
+    remaining: int
+
+
+@dataclass(frozen=True)
+class Source:
+    """A stream that `account` signs. Its `key_holder` can post any value."""
+
+    account: str
+    stream: str
+    key_holder: str
+    key_holder_role: str | None
+    """Such as `seller`; None if the key holder has no role in the agreement."""
+    owner: str | None
+    is_owner_confirmed: bool
+    """False while the owner is only the author of a published name."""
+
+
+@dataclass(frozen=True)
+class ListedAgreement:
+    """An agreement that names an account in this `role`."""
+
+    id: str
+    status: Status
+    template: str | None
+    role: str
+
+
+@dataclass(frozen=True)
+class Agreement:
+    """An agreement. `text` is the overview of `weft agree show`."""
+
+    id: str
+    status: Status
+    template: str | None
+    result: str | None
+    start: datetime | None
+    end: datetime | None
+    parties: list[Party]
+    sources: list[Source]
+    arbiters: list[str]
+    votes: list[str]
+    """The roles that have an open vote."""
+    terms: list[list[str]]
+    state: list[list[str]]
+    warnings: list[str]
+    text: str
+
+
+@dataclass(frozen=True)
+class AgreementChange:
+    """A change that took effect, with the kind and the text of each step that it caused."""
+
+    agreement: str
+    status: Status
+    result: str | None
+    steps: list[tuple[str, str]]
+    posted: Posted
+
+
+AgreementId = Union[str, Agreement, ListedAgreement]
+
+
+class AgreementCalls(Requests):
+    """The methods of `Client` for agreements."""
+
+    def propose(
+        self,
+        template: str,
+        terms: Mapping[str, object],
+        *,
+        to: Names = (),
+        sensors: Names = (),
+        fields: Names = (),
+        field_units: Names = (),
+        arbiters: Names = (),
+        required: int | None = None,
+        devices: Names = (),
+        accept_by: When | None = None,
+        unchecked: bool = False,
+    ) -> Agreement:
+        """Proposes an agreement, which locks the own deposit and a bond.
+
+        `terms` has the flags of `weft agree new TEMPLATE`, such as `{"arrival_by": "3d"}`, and
+        `voters` is a list of addresses. Check `warnings` and `sources` of the result.
+        """
+        line = self._request(
+            "propose",
+            terms=_terms(template, terms),
+            proposal={
+                "to": listed(to),
+                "sensors": listed(sensors),
+                "fields": listed(fields),
+                "field_units": listed(field_units),
+                "arbiters": listed(arbiters),
+                "required": required,
+                "devices": listed(devices),
+                "accept_by": time_text(accept_by),
+                "unchecked": unchecked,
+            },
+        )
+        [item] = run(line)
+        return _agreement(item)
+
+    def accept(
+        self,
+        agreement: AgreementId,
+        *,
+        despite_warnings: bool = False,
+        unchecked: bool = False,
+    ) -> AgreementChange:
+        """Accepts a proposal, which locks the own deposit. Check its terms with `agreement`.
+
+        A proposal with warnings fails with the code `warnings`, and the error lists them.
+        `unchecked` turns the refusal of a source that would not count into a warning.
+        """
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={"accept": {"despite_warnings": despite_warnings, "unchecked": unchecked}},
+        )
+        [item] = run(line)
+        return _change(item)
+
+    def say(self, agreement: AgreementId, statement: str) -> AgreementChange:
+        """Makes a statement, such as `arrived`."""
+        line = self._request(
+            "change_agreement", id=_id(agreement), change={"say": {"statement": statement}}
+        )
+        [item] = run(line)
+        return _change(item)
+
+    def vote(self, agreement: AgreementId, option: str | int, voters: Names) -> AgreementChange:
+        """Votes in a ballot. `voters` has the addresses of the organiser's list."""
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={"vote": {"option": str(option), "voters": listed(voters)}},
+        )
+        [item] = run(line)
+        return _change(item)
+
+    def report(
+        self,
+        agreement: AgreementId,
+        value: Value,
+        *,
+        stream: str | None = None,
+    ) -> AgreementChange:
+        """As a source with its own key, reports a number or a payload that is measured now."""
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={
+                "report": {"value": content(value)[0].decode(errors="replace"), "stream": stream}
+            },
+        )
+        [item] = run(line)
+        return _change(item)
+
+    def top_up(self, agreement: AgreementId, amount: int) -> AgreementChange:
+        """As a party, adds base units to the own deposit."""
+        line = self._request(
+            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}
+        )
+        [item] = run(line)
+        return _change(item)
+
+    def settle(
+        self,
+        agreement: AgreementId,
+        *,
+        pay: Names = (),
+        transfer: Names = (),
+        refund: bool = False,
+        until: When | None = None,
+        withdraw: bool = False,
+    ) -> AgreementChange:
+        """As a party or an arbiter, votes to end an agreement.
+
+        A payment is `buyer:seller:60000`, and a transfer `0:buyer`. All parties, or the required
+        arbiters, must vote for the same effects.
+        """
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={
+                "settle": {
+                    "pay": listed(pay),
+                    "transfer": listed(transfer),
+                    "refund": refund,
+                    "until": time_text(until),
+                    "withdraw": withdraw,
+                }
+            },
+        )
+        [item] = run(line)
+        return _change(item)
+
+    def agreement(self, agreement: AgreementId) -> Agreement:
+        """Returns the parties, sources, terms and state of an agreement."""
+        line = self._request("agreement", id=_id(agreement))
+        [item] = run(line)
+        return _agreement(item)
+
+    def agreements(self, account: str | None = None) -> list[ListedAgreement]:
+        """Lists the agreements that name an address or a label, or the key's account."""
+        line = self._request("agreements", account=account)
+        [item] = run(line)
+        return list(map(_listed, item))
+
+
+class AsyncAgreementCalls(AsyncRequests):
+    """The methods of `AsyncClient` for agreements."""
+
+    async def propose(
+        self,
+        template: str,
+        terms: Mapping[str, object],
+        *,
+        to: Names = (),
+        sensors: Names = (),
+        fields: Names = (),
+        field_units: Names = (),
+        arbiters: Names = (),
+        required: int | None = None,
+        devices: Names = (),
+        accept_by: When | None = None,
+        unchecked: bool = False,
+    ) -> Agreement:
+        """Proposes an agreement, which locks the own deposit and a bond."""
+        line = self._request(
+            "propose",
+            terms=_terms(template, terms),
+            proposal={
+                "to": listed(to),
+                "sensors": listed(sensors),
+                "fields": listed(fields),
+                "field_units": listed(field_units),
+                "arbiters": listed(arbiters),
+                "required": required,
+                "devices": listed(devices),
+                "accept_by": time_text(accept_by),
+                "unchecked": unchecked,
+            },
+        )
+        [item] = await self._collect(line)
+        return _agreement(item)
+
+    async def accept(
+        self,
+        agreement: AgreementId,
+        *,
+        despite_warnings: bool = False,
+        unchecked: bool = False,
+    ) -> AgreementChange:
+        """Accepts a proposal, which locks the own deposit. Check its terms with `agreement`."""
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={"accept": {"despite_warnings": despite_warnings, "unchecked": unchecked}},
+        )
+        [item] = await self._collect(line)
+        return _change(item)
+
+    async def say(self, agreement: AgreementId, statement: str) -> AgreementChange:
+        """Makes a statement, such as `arrived`."""
+        line = self._request(
+            "change_agreement", id=_id(agreement), change={"say": {"statement": statement}}
+        )
+        [item] = await self._collect(line)
+        return _change(item)
+
+    async def vote(
+        self,
+        agreement: AgreementId,
+        option: str | int,
+        voters: Names,
+    ) -> AgreementChange:
+        """Votes in a ballot. `voters` has the addresses of the organiser's list."""
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={"vote": {"option": str(option), "voters": listed(voters)}},
+        )
+        [item] = await self._collect(line)
+        return _change(item)
+
+    async def report(
+        self,
+        agreement: AgreementId,
+        value: Value,
+        *,
+        stream: str | None = None,
+    ) -> AgreementChange:
+        """As a source with its own key, reports a number or a payload that is measured now."""
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={
+                "report": {"value": content(value)[0].decode(errors="replace"), "stream": stream}
+            },
+        )
+        [item] = await self._collect(line)
+        return _change(item)
+
+    async def top_up(self, agreement: AgreementId, amount: int) -> AgreementChange:
+        """As a party, adds base units to the own deposit."""
+        line = self._request(
+            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}
+        )
+        [item] = await self._collect(line)
+        return _change(item)
+
+    async def settle(
+        self,
+        agreement: AgreementId,
+        *,
+        pay: Names = (),
+        transfer: Names = (),
+        refund: bool = False,
+        until: When | None = None,
+        withdraw: bool = False,
+    ) -> AgreementChange:
+        """As a party or an arbiter, votes to end an agreement."""
+        line = self._request(
+            "change_agreement",
+            id=_id(agreement),
+            change={
+                "settle": {
+                    "pay": listed(pay),
+                    "transfer": listed(transfer),
+                    "refund": refund,
+                    "until": time_text(until),
+                    "withdraw": withdraw,
+                }
+            },
+        )
+        [item] = await self._collect(line)
+        return _change(item)
+
+    async def agreement(self, agreement: AgreementId) -> Agreement:
+        """Returns the parties, sources, terms and state of an agreement."""
+        line = self._request("agreement", id=_id(agreement))
+        [item] = await self._collect(line)
+        return _agreement(item)
+
+    async def agreements(self, account: str | None = None) -> list[ListedAgreement]:
+        """Lists the agreements that name an address or a label, or the key's account."""
+        line = self._request("agreements", account=account)
+        [item] = await self._collect(line)
+        return list(map(_listed, item))
+
+
+def _id(agreement: AgreementId) -> object:
+    return getattr(agreement, "id", agreement)
+
+
+def _terms(template: str, terms: Mapping[str, object]) -> object:
+    values = {
+        name: time_text(value) if isinstance(value, timedelta) else value
+        for name, value in terms.items()
+    }
+    return {"template": template, "values": values}
+
+
+def _agreement(item: Any) -> Agreement:
+    fields = item["agreement"]
+    return Agreement(
+        **{name: fields[name] for name in ("status", "template", "arbiters", "votes", "terms")},
+        id=fields["agreement"],
+        result=fields["result"] and fields["result"]["text"],
+        start=_items.optional_time(fields["start"]),
+        end=_items.optional_time(fields["end"]),
+        parties=list(map(_party, fields["parties"])),
+        sources=list(map(_source, fields["sources"])),
+        state=fields["module_state"],
+        warnings=fields["warnings"],
+        text=item["text"],
+    )
+
+
+def _party(item: Any) -> Party:
+    amounts = int(item["deposit"]), int(item["remaining"])
+    return Party(item["role"], item["address"], item["accepted"], *amounts)
+
+
+def _source(item: Any) -> Source:
+    names = ("account", "stream", "key_holder", "key_holder_role", "owner", "is_owner_confirmed")
+    return Source(**{name: item[name] for name in names})
+
+
+def _listed(item: Any) -> ListedAgreement:
+    return ListedAgreement(item["agreement"], item["status"], item["template"], item["role"])
+
+
+def _change(item: Any) -> AgreementChange:
+    change = item["change"]
+    return AgreementChange(
+        agreement=change["agreement"],
+        status=change["status"],
+        result=change["result"] and change["result"]["text"],
+        steps=[(line["kind"], line["text"]) for line in change["lines"]],
+        posted=_items.posted(item["applied"]),
+    )
