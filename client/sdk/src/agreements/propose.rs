@@ -3,8 +3,12 @@
 //! Invariant: nothing is posted unless the agreement starts on this machine.
 
 use serde::Deserialize;
-use weft_client::host::derived::{DerivedStream, Field};
+use weft_client::host::{
+    TimeQuery, codes,
+    derived::{DerivedStream, Field},
+};
 use weft_core::{
+    address::Address,
     agreement::{Agreement, Member, Source},
     time::{Span, Time},
     tx::{AgreementProposal, ModulePublication, Payload},
@@ -120,7 +124,7 @@ impl Proposal {
         Ok(Accounts {
             parties: [vec![session.account.address()], others].concat(),
             devices,
-            sources: self.sources(draft, &resolver, ledger).await?,
+            sources: self.sources(draft, &resolver, session).await?,
             arbiters: addresses(&self.arbiters)?,
             arbiters_required: self.required.unwrap_or(u8::try_from(majority).unwrap_or(u8::MAX)),
         })
@@ -131,12 +135,19 @@ impl Proposal {
         &self,
         draft: &Draft,
         resolver: &Resolver,
-        ledger: &Ledger,
+        session: &Session,
     ) -> Result<Vec<Source>, Error> {
+        let ledger = &session.ledger;
         let fields = Fields { paths: &self.fields, units: &self.field_units };
         let mut sources = Vec::new();
         for (index, text) in self.sensors.iter().enumerate() {
             let named = resolver.source(text).await?;
+            if let Some(sensor) = &named.sensor
+                && sensor.has_stream(text)
+                && sensor.owner.is_some_and(|owner| owner != session.account.address())
+            {
+                require_one_meaning(text, &named.issuer, ledger).await?;
+            }
             let source = Source { account: named.issuer, stream: named.stream };
             let has_gateway = named.sensor.is_some_and(|one| one.gateway == Some(source.account));
             let is_template = draft.needs.is_some();
@@ -166,6 +177,23 @@ pub async fn publish(code: Vec<u8>, expiry: Time, session: &mut Session) -> Resu
     session.register().await?;
     let applied = session.apply(publication).await;
     applied.map_err(|failure| failure.during("publication of the module"))
+}
+
+/// Refuses the short name of a party's device if a query reads another account under that name.
+async fn require_one_meaning(name: &str, signer: &Address, ledger: &Ledger) -> Result<(), Error> {
+    let query = TimeQuery { last: Some(1), ..TimeQuery::default() };
+    let signer = signer.text(ledger.kind);
+    let other = match ledger.node.readings_by_time(name, &query).await {
+        Ok(page) => page.issuer.filter(|issuer| *issuer != signer),
+        Err(error) if error.has_code(codes::AMBIGUOUS) => Some("other accounts".to_owned()),
+        // The reader token of the user need not open the stream.
+        Err(error) if error.problem().is_some() && !error.is_transient() => None,
+        Err(error) => return Err(error.into()),
+    };
+    let Some(other) = other else { return Ok(()) };
+    Err(Error::usage(format!("{name} is ambiguous: it names a stream of {signer} and of {other}"))
+        .with_code(codes::AMBIGUOUS)
+        .next(format!("write OWNER/{name}, with the address or label of the device's owner")))
 }
 
 /// The first derived stream with `field` of `origin` that no open agreement has.
