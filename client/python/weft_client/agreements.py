@@ -104,14 +104,17 @@ class AgreementCalls(Requests):
         devices: Names = (),
         accept_by: When | None = None,
         unchecked: bool = False,
+        once: str | None = None,
     ) -> Agreement:
         """Proposes an agreement, which locks the own deposit and a bond.
 
         `terms` has the flags of `weft agree new TEMPLATE`, such as `{"arrival_by": "3d"}`, and
         `voters` is a list of addresses. Check `warnings` and `sources` of the result.
+        `once` is as for `send`.
         """
         line = self._request(
             "propose",
+            once=once,
             terms=_terms(template, terms),
             proposal={
                 "to": listed(to),
@@ -184,10 +187,12 @@ class AgreementCalls(Requests):
         [item] = run(line)
         return _change(item)
 
-    def top_up(self, agreement: AgreementId, amount: int) -> AgreementChange:
-        """As a party, adds base units to the own deposit."""
+    def top_up(
+        self, agreement: AgreementId, amount: int, *, once: str | None = None
+    ) -> AgreementChange:
+        """As a party, adds base units to the own deposit. `once` is as for `send`."""
         line = self._request(
-            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}
+            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}, once=once
         )
         [item] = run(line)
         return _change(item)
@@ -253,10 +258,12 @@ class AsyncAgreementCalls(AsyncRequests):
         devices: Names = (),
         accept_by: When | None = None,
         unchecked: bool = False,
+        once: str | None = None,
     ) -> Agreement:
         """Proposes an agreement, which locks the own deposit and a bond."""
         line = self._request(
             "propose",
+            once=once,
             terms=_terms(template, terms),
             proposal={
                 "to": listed(to),
@@ -330,10 +337,12 @@ class AsyncAgreementCalls(AsyncRequests):
         [item] = await self._collect(line)
         return _change(item)
 
-    async def top_up(self, agreement: AgreementId, amount: int) -> AgreementChange:
-        """As a party, adds base units to the own deposit."""
+    async def top_up(
+        self, agreement: AgreementId, amount: int, *, once: str | None = None
+    ) -> AgreementChange:
+        """As a party, adds base units to the own deposit. `once` is as for `send`."""
         line = self._request(
-            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}
+            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}, once=once
         )
         [item] = await self._collect(line)
         return _change(item)
