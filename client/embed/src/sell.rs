@@ -90,7 +90,7 @@ impl Args {
         options.every_s = self.every;
         options.sample = self.sample;
         options.sample_delay_s = self.sample_delay;
-        options.listen = self.listen.unwrap_or(options.listen);
+        options.listen = self.listen;
         options.advertise.clone_from(&self.advertise);
         options.days = self.days;
         options.keep_mib = self.keep;

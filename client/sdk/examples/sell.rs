@@ -18,7 +18,7 @@ async fn main() -> Outcome {
 pub async fn sell(url: &str, key: &str, at: &str, dir: &Path, report: impl Fn(&str)) -> Outcome {
     let client = Client::new(Settings::default().with_nodes(url).with_key(key))?;
     let mut options = SellOptions::new(1);
-    options.listen = at.parse()?;
+    options.listen = Some(at.parse()?);
     options.directory = dir.to_owned();
     let sale = client.sell("example/counter", &options).await?;
     report(&sale.offer().to_string());
