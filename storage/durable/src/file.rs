@@ -18,8 +18,9 @@ pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     replace_with(path, true, |file| file.write_all(bytes))
 }
 
-/// Writes a draft `NAME.new-*` and renames it. Concurrent writers have different drafts.
-pub(crate) fn replace_with(
+/// As [`replace_file`], where `write` fills the draft `NAME.new-*` and can set its owner or lock.
+/// Concurrent writers have different drafts.
+pub fn replace_with(
     path: &Path,
     is_private: bool,
     write: impl FnOnce(&mut File) -> io::Result<()>,
