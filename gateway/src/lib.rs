@@ -6,7 +6,8 @@
 //!                            receipts <- follow <- node <- seal <- batch
 //! ```
 //!
-//! `device` holds the devices and their files. `admission` blocks devices and logs them in.
+//! `device` holds the devices and their files, which `management` changes for the operator.
+//! `admission` blocks devices and logs them in.
 //! `epcis` keeps the supply-chain events of private devices, and traces goods through them.
 //!
 //! Each step has a module of its own. The steps before the queue answer a device within
@@ -32,6 +33,7 @@ mod files;
 mod front;
 mod ingest;
 mod lock;
+mod management;
 mod metrics;
 mod preflight;
 mod private;
@@ -40,6 +42,7 @@ mod receipt;
 mod resources;
 mod run;
 mod send;
+mod start_error;
 mod supervise;
 mod upload;
 
@@ -47,7 +50,8 @@ pub use clock::Clock;
 pub use config::Config;
 pub use decode::detect_content_type;
 pub use files::{FilesError, GatewayFiles};
-pub use run::{Addresses, Gateway, StartError};
+pub use run::{Addresses, Gateway};
+pub use start_error::StartError;
 pub use upload::MessageId;
 pub use weft_client::host::derived;
 pub use weft_registry::PrivateDevices;

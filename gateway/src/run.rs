@@ -19,7 +19,7 @@ use tokio::{
 };
 use weft_client::host::{Attach, ClientError, NodeClient};
 use weft_core::{address::Address, keys::Sign};
-use weft_tls::{ConnectionLimits, ConnectionSlots, listen};
+use weft_tls::{ConnectionLimits, ConnectionSlots, listen, wait_until_set};
 
 use crate::{
     admission::{
@@ -30,7 +30,7 @@ use crate::{
     clock::Clock,
     config::{Config, QueueConfig},
     control::Control,
-    device::{DeviceDirectory, OperatorToken, RegistryError},
+    device::{DeviceDirectory, OperatorToken},
     epcis::{Context, Epcis},
     files::GatewayFiles,
     front::{
@@ -39,10 +39,12 @@ use crate::{
         mqtt::{Connections, Mqtt, OwnDevices, Readers},
     },
     ingest::Ingest,
+    management::Management,
     metrics::Metrics,
     preflight::{Tls, check_data_dir, node, not_whole},
     private::{ChunkStore, PrivateService},
     queue::{Backlog, CurrentStore, Incoming, Limits, StoreError},
+    start_error::StartError,
     supervise::{QueueSupervisor, monitor_disk_and_clock},
 };
 
@@ -80,46 +82,12 @@ pub struct Addresses {
     pub coap: SocketAddr,
 }
 
-/// Error of a gateway that did not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The device registry cannot be read.
-    #[error(transparent)]
-    Registry(#[from] RegistryError),
-    /// The URL of the node is invalid, or its network is not that of the queue.
-    #[error(transparent)]
-    Node(#[from] ClientError),
-    /// The certificate or its key cannot be used.
-    #[error("{0}")]
-    Tls(String),
-    /// The queue cannot be opened, because its disk failed or another gateway uses it.
-    #[error("cannot open the queue in {dir}: {cause}")]
-    Queue {
-        /// Directory of the queue.
-        dir: String,
-        /// Cause.
-        cause: String,
-    },
-    /// The address is in use or does not belong to this machine.
-    #[error("cannot listen on {address} for {what}: {cause}")]
-    Listen {
-        /// Protocol of the listener.
-        what: &'static str,
-        /// Requested address.
-        address: SocketAddr,
-        /// Cause.
-        cause: std::io::Error,
-    },
-    /// The operating system started no thread.
-    #[error("cannot start the thread of the queue: {0}")]
-    Thread(std::io::Error),
-}
-
 /// State that all listeners share.
 struct Shared {
     ingest: Arc<Ingest>,
     control: Arc<Control>,
     logins: Arc<LoginService>,
+    management: Arc<Management>,
     current: Arc<CurrentStore>,
     backlog: Arc<Mutex<Backlog>>,
     metrics: Arc<Metrics>,
@@ -299,6 +267,13 @@ impl Shared {
         let control = Arc::new(Control::new(devices.clone(), metrics.clone(), clock.clone()));
         let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers);
         let mqtt = Arc::new(mqtt);
+        let issuer = (Address::of(key.public_key().id()), node.clone());
+        let management = Management::new(
+            &config.gateway.devices_file,
+            issuer,
+            devices.clone(),
+            reported.clone(),
+        );
         let (account, devices) = ((key.clone(), node.clone()), (devices, metrics.clone()));
         let logins = LoginService::open(
             &config.devices,
@@ -313,6 +288,7 @@ impl Shared {
             ingest,
             control,
             logins,
+            management: Arc::new(management),
             current,
             backlog,
             metrics,
@@ -336,6 +312,7 @@ impl Shared {
             ingest: self.ingest.clone(),
             control: self.control.clone(),
             logins: self.logins.clone(),
+            management: self.management.clone(),
             epcis: epcis.clone(),
             operator: OperatorToken::beside(&config.gateway.devices_file),
             current: self.current.clone(),
@@ -373,6 +350,12 @@ impl Shared {
         let coap = socket.local_addr().map_err(failed)?;
         let (ingest, most) = (self.ingest.clone(), config.coap.requests_max);
         listeners.spawn(coap::serve(socket, ingest, self.control.clone(), most, stop.clone()));
+        let run_file = self.management.announce(http_at);
+        let mut stop = stop.clone();
+        listeners.spawn(async move {
+            wait_until_set(&mut stop).await;
+            drop(run_file);
+        });
         Ok(Addresses { mqtt, mqtts, http: http_at, https, coap })
     }
 }

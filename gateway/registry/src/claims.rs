@@ -37,6 +37,11 @@ impl Claim {
     pub const fn new(address: String, generation: u32) -> Self {
         Self { address, generation }
     }
+
+    /// Whether `old` is the entry of an earlier owner of this device.
+    pub fn follows_sale(&self, old: &Self) -> bool {
+        self.address == old.address && self.generation > old.generation
+    }
 }
 
 impl Claims {

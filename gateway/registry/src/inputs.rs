@@ -14,7 +14,9 @@ use jiff::{
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
-use crate::{DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_or_default};
+use crate::{
+    ChangeError, DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_or_default,
+};
 
 /// Maximum topic rules and ignored topics of a device, which each message is compared with.
 const RULES_MAX: usize = 64;
@@ -62,17 +64,19 @@ impl Inputs {
     }
 
     pub(crate) fn check(&self, registry: &Path) -> Result<(), RegistryError> {
-        for (name, InputSettings { reply, topics, ignore, .. }) in &self.devices {
-            let cause = if topics.len() + ignore.len() > RULES_MAX {
-                format!("{name} has more than {RULES_MAX} rules for topics; use + and #")
-            } else if reply.as_ref().is_some_and(|reply| reply.len() > REPLY_BYTES_MAX) {
-                format!("the reply of {name} exceeds {REPLY_BYTES_MAX} bytes; shorten it")
-            } else {
-                continue;
-            };
-            return Err(RegistryError::Syntax { path: Self::path(registry), cause });
+        let checked = self.devices.iter().try_for_each(|(name, settings)| settings.check(name));
+        checked.map_err(|cause| RegistryError::Syntax { path: Self::path(registry), cause })
+    }
+
+    /// Returns the content with `settings` for `name`; `None` if that is no change.
+    pub(crate) fn with(mut self, name: &DeviceName, settings: InputSettings) -> Option<Self> {
+        if self.devices.remove(name).unwrap_or_default() == settings {
+            return None;
         }
-        Ok(())
+        if settings != InputSettings::default() {
+            self.devices.insert(name.clone(), settings);
+        }
+        Some(self)
     }
 }
 
@@ -83,6 +87,37 @@ impl InputSettings {
             return None;
         }
         Some(self.topics.iter().find_map(|rule| rule.apply(topic)).map_or(topic.into(), Cow::Owned))
+    }
+
+    /// Fills each setting without a value from `old`.
+    pub(crate) fn or(self, old: Self) -> Self {
+        Self {
+            time_field: self.time_field.or(old.time_field),
+            zone: self.zone.or(old.zone),
+            reply: self.reply.or(old.reply),
+            topics: if self.topics.is_empty() { old.topics } else { self.topics },
+            ignore: if self.ignore.is_empty() { old.ignore } else { self.ignore },
+        }
+    }
+
+    /// Checks the limits, and refuses a setting without effect, which a file may have.
+    pub(crate) fn check_new(&self, name: &DeviceName) -> Result<(), ChangeError> {
+        let cause = match (self.time_field.as_deref(), &self.zone) {
+            (Some(""), _) => "the time field is empty",
+            (None, Some(_)) => "a time zone has no effect without a time field",
+            _ => return self.check(name).map_err(ChangeError::Invalid),
+        };
+        Err(ChangeError::Invalid(format!("{cause}; name the member that has the time")))
+    }
+
+    fn check(&self, name: &DeviceName) -> Result<(), String> {
+        if self.topics.len() + self.ignore.len() > RULES_MAX {
+            return Err(format!("{name} has more than {RULES_MAX} rules for topics; use + and #"));
+        }
+        if self.reply.as_ref().is_some_and(|reply| reply.len() > REPLY_BYTES_MAX) {
+            return Err(format!("the reply of {name} exceeds {REPLY_BYTES_MAX} bytes; shorten it"));
+        }
+        Ok(())
     }
 }
 

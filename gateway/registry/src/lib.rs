@@ -1,27 +1,34 @@
 //! Device files of a gateway: the registry and the files beside it.
 //!
-//! A gateway reads them, and `weft-sdk` changes them while no gateway runs.
+//! A gateway reads and changes them, and `weft-sdk` makes the same changes while no gateway runs.
 
+mod change;
 mod claims;
 mod device;
 mod inputs;
 mod operator;
+mod owner;
 mod private;
+mod record;
 mod registry;
 mod reports;
+mod running;
 mod token;
 mod topic_rule;
 mod trace;
 pub mod used;
 
 pub use self::{
+    change::{ChangeError, DeviceChange, NewEntry},
     claims::{Claim, Claims, parse_address},
     device::{Device, DeviceName, DeviceNameError, NAME_BYTES_MAX, Quota},
     inputs::{InputSettings, Inputs},
     operator::OperatorToken,
     private::{EndpointSeed, PrivateDevices, TOKEN_PREFIX},
+    record::{DeviceFiles, DevicePage, DeviceRecord, EntrySettings},
     registry::{COMPANIONS, Registrar, Registry, RegistryError, lock_registry},
     reports::{Report, Reports},
+    running::RunFile,
     token::{Token, TokenHash, TokenHashError},
     topic_rule::{TopicPattern, TopicRule, TopicRuleError},
     trace::{CompanySettings, EventStream, Partner, Source, SourceTarget, TraceSettings},
@@ -29,6 +36,9 @@ pub use self::{
 
 /// File beside a registry with the id of the account of the gateway that started last.
 pub const ACCOUNT_FILE: &str = "gateway.id";
+
+/// [`RunFile`] beside a registry with the HTTP address of the gateway that started last.
+pub const URL_FILE: &str = "gateway.url";
 
 /// Folder beside a registry with the keys with which its companies follow each other.
 pub const READER_KEYS_FOLDER: &str = "trace-keys";

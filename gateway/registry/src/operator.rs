@@ -1,15 +1,18 @@
-//! Operator token: the file `operator.token` beside the registry allows requests to devices.
+//! Operator token: the file `operator.token` beside the registry allows the management of devices.
 //!
 //! Each user who can change the registry controls its devices already. The gateway reads the file
 //! for each request, so a removed file ends the access at once.
 
 use std::{
-    fs::File,
-    io::{self, Write as _},
+    io,
     path::{Path, PathBuf},
 };
 
-use crate::{Registrar, RegistryError, Token, TokenHash};
+use crate::{
+    RegistryError, Token, TokenHash,
+    owner::{self, Readers},
+    registry::lock_in_folder,
+};
 
 /// The token file beside a registry.
 #[derive(Clone, Debug)]
@@ -39,19 +42,20 @@ impl OperatorToken {
 
     /// Returns the token, and first creates the file with mode 0600 if there is no token.
     pub fn load_or_create(&self) -> Result<String, RegistryError> {
-        let _lock = Registrar::open(&self.registry)?;
+        // A backup can hold the lock for long.
         if let Some(token) = self.load()? {
             return Ok(token);
         }
-        let failed = |cause| RegistryError::Unwritable { path: self.path(), cause };
-        let token =
-            Token::generate().ok_or_else(|| failed(io::Error::other("no random source")))?;
-        let mut options = File::options();
-        options.write(true).create(true).truncate(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let mut file = options.open(self.path()).map_err(failed)?;
-        writeln!(file, "{}", token.as_str()).map_err(failed)?;
+        let _lock = lock_in_folder(&self.registry)?;
+        if let Some(token) = self.load()? {
+            return Ok(token);
+        }
+        let token = Token::generate().ok_or_else(|| RegistryError::Unwritable {
+            path: self.path(),
+            cause: io::Error::other("no random source"),
+        })?;
+        let line = format!("{}\n", token.as_str());
+        owner::replace(&self.registry, &self.path(), &line, Readers::Owner)?;
         Ok(token.as_str().to_owned())
     }
 

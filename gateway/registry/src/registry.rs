@@ -11,10 +11,12 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use weft_durable::{replace_file, replace_private_file};
 
 use crate::{
-    Claims, Device, DeviceName, Inputs, Reports, TraceSettings, private::PrivateDevices, used,
+    Claims, Device, DeviceName, Inputs, Reports, TraceSettings,
+    owner::{self, Readers},
+    private::PrivateDevices,
+    used,
 };
 
 /// Maximum devices per gateway.
@@ -66,11 +68,15 @@ impl Registry {
     /// Reads the registry at `path`. A file that never existed is an empty registry.
     pub fn load(path: &Path) -> Result<Self, RegistryError> {
         let registry: Self = load_or_default(path, path)?;
-        let actual = registry.devices.len();
+        registry.check_size().map(|()| registry)
+    }
+
+    pub(crate) fn check_size(&self) -> Result<(), RegistryError> {
+        let actual = self.devices.len();
         if actual > DEVICES_MAX {
             return Err(RegistryError::TooMany { actual });
         }
-        Ok(registry)
+        Ok(())
     }
 }
 
@@ -86,11 +92,7 @@ pub struct Registrar {
 impl Registrar {
     /// Locks the registry at `path` for a change. Waits while another process holds the lock.
     pub fn open(path: &Path) -> Result<Self, RegistryError> {
-        let failed = |cause| RegistryError::Unwritable { path: path.into(), cause };
-        if let Some(dir) = path.parent().filter(|dir| !dir.as_os_str().is_empty()) {
-            fs::create_dir_all(dir).map_err(failed)?;
-        }
-        let lock = lock_registry(path)?;
+        let lock = lock_in_folder(path)?;
         Ok(Self { path: path.into(), _lock: lock, registry: Registry::load(path)? })
     }
 
@@ -101,42 +103,43 @@ impl Registrar {
 
     /// Stores the registry with the names of its companion files, apart from the `forgotten` ones.
     pub fn store_without(self, forgotten: &[String]) -> Result<(), RegistryError> {
-        let actual = self.registry.devices.len();
-        if actual > DEVICES_MAX {
-            return Err(RegistryError::TooMany { actual });
-        }
+        self.write_registry(forgotten)
+    }
+
+    pub(crate) fn write_registry(&self, forgotten: &[String]) -> Result<(), RegistryError> {
+        self.registry.check_size()?;
         let (listed, mut names) =
             (used::listed(&self.path)?, COMPANIONS.map(String::from).to_vec());
         names.retain(|name| listed.contains(name) || self.path.with_file_name(name).exists());
         names.retain(|name| !forgotten.contains(name));
-        self.write(&self.path, &(used::mark(&names) + HEADER), &self.registry, replace_private_file)
+        self.write(&self.path, &(used::mark(&names) + HEADER), &self.registry, Readers::Owner)
     }
 
     /// Replaces `claimed.toml` durably.
     pub fn store_claims(&self, claims: &Claims) -> Result<(), RegistryError> {
-        self.write(&Claims::path(&self.path), "", claims, replace_file)
+        self.write(&Claims::path(&self.path), "", claims, Readers::All)
     }
 
     /// Replaces `inputs.toml` durably.
     pub fn store_inputs(&self, inputs: &Inputs) -> Result<(), RegistryError> {
         inputs.check(&self.path)?;
-        self.write(&Inputs::path(&self.path), INPUTS_HEADER, inputs, replace_file)
+        self.write(&Inputs::path(&self.path), INPUTS_HEADER, inputs, Readers::All)
     }
 
     /// Replaces `reports.toml` durably.
     pub fn store_reports(&self, reports: &Reports) -> Result<(), RegistryError> {
-        self.write(&Reports::path(&self.path), REPORTS_HEADER, reports, replace_file)
+        self.write(&Reports::path(&self.path), REPORTS_HEADER, reports, Readers::All)
     }
 
     /// Replaces `private.toml` durably. Only its owner may read the file.
     pub fn store_private(&self, private: &PrivateDevices) -> Result<(), RegistryError> {
-        self.write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, replace_private_file)
+        self.write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, Readers::Owner)
     }
 
     /// Replaces `trace.toml` durably. Only its owner may read the file.
     pub fn store_trace(&self, settings: &TraceSettings) -> Result<(), RegistryError> {
         settings.check(&self.path)?;
-        self.write(&TraceSettings::path(&self.path), TRACE_HEADER, settings, replace_private_file)
+        self.write(&TraceSettings::path(&self.path), TRACE_HEADER, settings, Readers::Owner)
     }
 
     fn write(
@@ -144,7 +147,7 @@ impl Registrar {
         path: &Path,
         header: &str,
         content: &impl Serialize,
-        replace: fn(&Path, &[u8]) -> io::Result<()>,
+        readers: Readers,
     ) -> Result<(), RegistryError> {
         let name = used::file_name(path);
         assert!(path == self.path || COMPANIONS.contains(&name.as_str()), "{name} is not listed");
@@ -152,16 +155,35 @@ impl Registrar {
             path: path.into(),
             cause: error.to_string(),
         })?;
-        replace(path, format!("{header}{text}").as_bytes())
-            .map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })?;
+        owner::replace(&self.path, path, &format!("{header}{text}"), readers)?;
         used::change_list(&used::list_path(&self.path), |names| names.extend([name]))
     }
 }
 
+/// As [`lock_registry`], and first creates a missing folder.
+pub(crate) fn lock_in_folder(path: &Path) -> Result<File, RegistryError> {
+    if let Some(dir) = path.parent().filter(|dir| !dir.as_os_str().is_empty()) {
+        let created = fs::create_dir_all(dir);
+        created.map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })?;
+    }
+    lock_registry(path)
+}
+
 /// Waits for the lock that each writer of the registry at `path` and of its companions holds.
 pub fn lock_registry(path: &Path) -> Result<File, RegistryError> {
-    // Windows cannot lock a file that is open only for appending.
-    let lock = File::options().create(true).truncate(false).write(true).open(beside(path, ".lock"));
+    let file = beside(path, ".lock");
+    let lock = match File::create_new(&file) {
+        Ok(lock) => {
+            // A user who cannot give the file away fails at the first write instead.
+            let _ = owner::adopt(&lock, path, None, Readers::All);
+            Ok(lock)
+        }
+        // NFS locks only a file that is open for writing.
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            File::options().write(true).open(&file).or_else(|_| File::open(&file))
+        }
+        Err(error) => Err(error),
+    };
     lock.and_then(|lock| lock.lock().map(|()| lock))
         .map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })
 }

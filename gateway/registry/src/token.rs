@@ -21,7 +21,8 @@ const TOKEN_BYTES: usize = 20;
 const TOKEN_TEXT_MAX: usize = 256;
 
 /// Secret token of a device: 40 hexadecimal digits. Shown once and never stored.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String")]
 pub struct Token(String);
 
 impl Token {
@@ -43,6 +44,17 @@ impl Token {
     }
 }
 
+impl TryFrom<String> for Token {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        if HEXLOWER.decode(text.as_bytes()).is_ok_and(|bytes| bytes.len() == TOKEN_BYTES) {
+            return Ok(Self(text));
+        }
+        Err("invalid device token: expected 20 random bytes, as `openssl rand -hex 20` prints them")
+    }
+}
+
 impl fmt::Debug for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Token(..)")
@@ -55,7 +67,7 @@ impl fmt::Debug for Token {
 pub struct TokenHash(pub [u8; 32]);
 
 impl TokenHash {
-    /// Placeholder hash of unknown devices. No known token has this hash.
+    /// Placeholder hash of unknown devices and of ended tokens. No known token has this hash.
     pub const UNKNOWN: Self = Self([0; 32]);
 
     /// Computes the hash of a submitted token.

@@ -152,7 +152,7 @@ impl fmt::Debug for TraceSettings {
 }
 
 impl CompanySettings {
-    fn check(&self, company: &DeviceName) -> Result<(), String> {
+    pub(crate) fn check(&self, company: &DeviceName) -> Result<(), String> {
         if self.partners.len().max(self.sources.len()) > ENTRIES_MAX {
             return Err(format!("more than {ENTRIES_MAX} partners or sources; remove some"));
         }

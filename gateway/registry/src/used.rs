@@ -12,7 +12,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::RegistryError;
+use crate::{
+    RegistryError,
+    owner::{self, Readers},
+};
 
 /// Name of the list.
 pub const LIST: &str = "gateway.used";
@@ -51,8 +54,7 @@ pub fn change_list(
         return Ok(());
     }
     let text = String::from_iter(names.iter().flat_map(|name| [name.as_str(), "\n"]));
-    weft_durable::replace_file(path, text.as_bytes())
-        .map_err(|cause| RegistryError::Unwritable { path: path.into(), cause })
+    owner::replace(path, path, &text, Readers::All)
 }
 
 /// Returns the entries of the list beside `registry`, and those of its comment.

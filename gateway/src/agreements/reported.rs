@@ -198,6 +198,18 @@ impl ReportedStreams {
         }
     }
 
+    /// Reloads the file, also if it seems unchanged.
+    pub(crate) fn reload_file(&self) {
+        let mut state = lock(&self.state);
+        state.file.invalidate();
+        self.reload(&mut state);
+    }
+
+    /// Returns a cause if the file has vanished or cannot be loaded.
+    pub(crate) fn file_problem(&self) -> Option<String> {
+        self.current().file.problem()
+    }
+
     /// Locks the state, and reads a changed file. So a change applies to the next reading.
     fn current(&self) -> MutexGuard<'_, State> {
         let mut state = lock(&self.state);
@@ -209,7 +221,9 @@ impl ReportedStreams {
         if !state.file.has_changed() {
             return;
         }
-        match load(&self.registry, self.account) {
+        let loaded = load(&self.registry, self.account);
+        state.file.set_failed(loaded.is_err());
+        match loaded {
             Ok(listed) => {
                 state.stopped.retain(|stream| listed.get(stream) == state.listed.get(stream));
                 state.listed = listed;

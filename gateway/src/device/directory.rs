@@ -96,10 +96,30 @@ impl DeviceDirectory {
     pub(crate) async fn watch(&self) {
         loop {
             sleep(REGISTRY_POLL_PERIOD).await;
-            self.reload_inputs();
-            for error in self.reload() {
-                tracing::warn!(%error, "cannot reload a file of the devices; keeping the old one");
-            }
+            self.reload_changed();
+        }
+    }
+
+    /// Reloads each file, also one that seems unchanged.
+    pub(crate) fn reload_all(&self) {
+        self.files().into_iter().for_each(|file| lock(file).invalidate());
+        self.reload_changed();
+    }
+
+    /// Returns a cause for each file that has vanished or cannot be loaded.
+    pub(crate) fn file_problems(&self) -> Vec<String> {
+        self.files().into_iter().filter_map(|file| lock(file).problem()).collect()
+    }
+
+    const fn files(&self) -> [&Mutex<FileWatch>; 5] {
+        let Self { registry_file, claims_file, private_file, inputs_file, trace_file, .. } = self;
+        [registry_file, claims_file, private_file, inputs_file, trace_file]
+    }
+
+    fn reload_changed(&self) {
+        self.reload_inputs();
+        for error in self.reload() {
+            tracing::warn!(%error, "cannot reload a file of the devices; keeping the old one");
         }
     }
 

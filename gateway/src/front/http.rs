@@ -5,10 +5,11 @@
 //! (RFC 9457) with cause and next step.
 //!
 //! [`readings`] also serves senders that can set only a URL, and [`influx`] clients of InfluxDB.
-//! [`epcis`] has the routes for supply-chain events.
+//! [`epcis`] has the routes for supply-chain events, and [`admin`] those of the operator.
 //!
 //! Invariant: 201 is sent after the message is stored durably.
 
+mod admin;
 mod control;
 mod cors;
 mod encoding;
@@ -69,6 +70,7 @@ use crate::{
     device::{DeviceName, OperatorToken},
     epcis::Epcis,
     ingest::Ingest,
+    management::Management,
     metrics::Metrics,
     queue::{Backlog, CurrentStore},
     upload::{MessageId, Refusal},
@@ -94,6 +96,7 @@ pub(crate) struct Http {
     pub(crate) ingest: Arc<Ingest>,
     pub(crate) control: Arc<Control>,
     pub(crate) operator: OperatorToken,
+    pub(crate) management: Arc<Management>,
     pub(crate) logins: Arc<LoginService>,
     pub(crate) epcis: Arc<Epcis>,
     pub(crate) current: Arc<CurrentStore>,
@@ -114,6 +117,7 @@ pub(crate) struct HttpHandler(Router);
 
 impl HttpHandler {
     pub(crate) fn new(http: Http) -> Self {
+        let http = Arc::new(http);
         let router = Router::new()
             .route(
                 "/up/{device}/{*stream}",
@@ -124,6 +128,7 @@ impl HttpHandler {
                     .head(method_not_allowed),
             )
             .merge(influx::routes())
+            .merge(admin::routes(&http))
             .nest(epcis::ROOT, epcis::routes())
             .route("/ctl/{device}/{*target}", post(control::send))
             .route("/dn/{device}/{kind}", post(control::ask).delete(control::take))
@@ -136,7 +141,7 @@ impl HttpHandler {
             .method_not_allowed_fallback(method_not_allowed)
             .fallback(not_found)
             .layer(from_fn(unread_body::discard_after_refusal))
-            .with_state(Arc::new(http));
+            .with_state(http);
         Self(router)
     }
 }
@@ -264,9 +269,9 @@ async fn receipt(
     }
 }
 
-/// Returns 200 while readings can be stored, otherwise 503 with the cause.
+/// Returns 200 while readings can be stored and all device files apply, else 503 with the cause.
 async fn health(State(http): State<Arc<Http>>) -> Response {
-    match http.current.problem(&http.backlog) {
+    match http.current.problem(&http.backlog).or_else(|| http.management.problem()) {
         // A wrong clock is reported with status 200, because a restart would not help.
         None => {
             let clock = http.clock.problem().map(|problem| problem + "\n").unwrap_or_default();

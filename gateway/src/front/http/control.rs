@@ -16,7 +16,7 @@ use axum::{
 };
 use bytes::Bytes;
 
-use super::{Http, device, login, problem, problem_text, read_body};
+use super::{Http, admin, device, problem, read_body};
 use crate::{
     control::ControlKind,
     upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
@@ -53,11 +53,8 @@ pub(super) async fn ask(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Bytes, Response> {
-    if !http.operator.matches(login::header_token(&headers, "operator").as_bytes()) {
-        http.ingest.refused(&Refusal::Login);
-        let detail = "authentication failed: send the token of operator.token, which lies beside \
-            the registry of this gateway";
-        return Err(problem_text(StatusCode::UNAUTHORIZED, "login", detail, None));
+    if let Some(refusal) = admin::refuse_stranger(&http, &headers) {
+        return Err(refusal);
     }
     let request = read_message(&headers, body).await?;
     http.control.ask(&name, &kind, request).await.map_err(refused)

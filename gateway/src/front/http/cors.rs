@@ -1,6 +1,6 @@
 //! Cross-origin resource sharing (CORS) for the origins of `devices.cors_origins`.
 //!
-//! A listed page needs the same tokens as each other client.
+//! A listed page needs the same tokens as each other client. The management routes refuse pages.
 
 use std::sync::Arc;
 

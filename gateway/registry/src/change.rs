@@ -1,0 +1,224 @@
+//! Changes of one device, for the management routes of a gateway and for offline editing.
+//!
+//! Invariant: a refused change writes no file, and the repeat of a change has no further effect.
+//! The caller chooses each device token, so a lost answer loses no secret.
+//!
+//! A change reads only the files that it needs. So a damaged `trace.toml` keeps no device enabled.
+
+mod error;
+mod new_entry;
+
+use std::{collections::BTreeMap, path::Path};
+
+use serde::{Deserialize, Serialize};
+use weft_core::{agreement::FUEL_MAX, digest::BodyId, tx::StreamName};
+
+pub use self::{error::ChangeError, new_entry::NewEntry};
+use crate::{
+    Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Registrar,
+    Registry, Report, Reports, Token, TokenHash, TraceSettings, parse_address,
+};
+
+/// Change of a device. The default changes nothing.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct DeviceChange {
+    /// Enables or disables the entry.
+    pub enabled: Option<bool>,
+    /// Replaces the device token.
+    pub token: Option<Token>,
+    /// Replaces each input setting that has a value here.
+    pub input: Option<InputSettings>,
+    /// Removes the input settings that `input` does not repeat.
+    pub reset_input: bool,
+    /// Links the name to a Device on the ledger. The device token of an earlier owner ends.
+    pub claim: Option<Claim>,
+    /// Frees the name of a sold or retired Device. Its device token ends.
+    pub reset_claim: bool,
+    /// Starts the report of each stream, or stops it with `None`.
+    pub reports: BTreeMap<String, Option<Report>>,
+    /// Adds or replaces partners of a company.
+    pub partners: BTreeMap<DeviceName, Partner>,
+}
+
+impl DeviceChange {
+    /// Changes the device `name` in the files of `registry`, durably.
+    pub fn apply(&self, registry: &Path, name: &DeviceName) -> Result<(), ChangeError> {
+        // The lock would create a file beside a registry that does not exist.
+        if self.needs_entry() && !registry.exists() {
+            Registry::load(registry)?;
+            return Err(ChangeError::unknown(registry, name));
+        }
+        let mut registrar = Registrar::open(registry)?;
+        let (claims, has_new_owner) = self.plan_claims(registry, name)?;
+        let entry = self.plan_entry(registry, name, &registrar.registry, has_new_owner)?;
+        let inputs = self.plan_inputs(registry, name, &registrar.registry)?;
+        let reports = self.plan_reports(registry, name)?;
+        let trace = self.plan_trace(registry, name, claims.as_ref())?;
+        // The token of a seller ends before the name passes to the buyer.
+        if let Some(entry) = entry {
+            registrar.registry.devices.insert(name.clone(), entry);
+            registrar.write_registry(&[])?;
+        }
+        claims.iter().try_for_each(|claims| registrar.store_claims(claims))?;
+        inputs.iter().try_for_each(|inputs| registrar.store_inputs(inputs))?;
+        reports.iter().try_for_each(|reports| registrar.store_reports(reports))?;
+        Ok(trace.iter().try_for_each(|trace| registrar.store_trace(trace))?)
+    }
+
+    const fn needs_entry(&self) -> bool {
+        self.enabled.is_some() || self.token.is_some()
+    }
+
+    /// Returns the changed file, and whether the name leaves its owner.
+    fn plan_claims(
+        &self,
+        registry: &Path,
+        name: &DeviceName,
+    ) -> Result<(Option<Claims>, bool), ChangeError> {
+        if self.claim.is_none() && !self.reset_claim {
+            return Ok((None, false));
+        }
+        let mut claims = Claims::load(registry)?;
+        let old = claims.devices.remove(name);
+        if old == self.claim {
+            return Ok((None, false));
+        }
+        let Some(claim) = &self.claim else { return Ok((Some(claims), true)) };
+        parse_address(&claim.address)
+            .map_err(|error| ChangeError::Invalid(format!("invalid address of {name}: {error}")))?;
+        let has_new_owner = match old {
+            Some(old) if old.address == claim.address => claim.follows_sale(&old),
+            Some(old) if !self.reset_claim => {
+                return Err(ChangeError::NameTaken { name: name.clone(), address: old.address });
+            }
+            old => old.is_some(),
+        };
+        claims.devices.insert(name.clone(), claim.clone());
+        Ok((Some(claims), has_new_owner))
+    }
+
+    fn plan_entry(
+        &self,
+        registry: &Path,
+        name: &DeviceName,
+        all: &Registry,
+        has_new_owner: bool,
+    ) -> Result<Option<Device>, ChangeError> {
+        let old = match all.devices.get(name) {
+            Some(old) => old,
+            None if self.needs_entry() => return Err(ChangeError::unknown(registry, name)),
+            None => return Ok(None),
+        };
+        let token = match &self.token {
+            Some(token) => token_hash(token, name, is_private(registry, name)?, all)?,
+            None if has_new_owner => TokenHash::UNKNOWN,
+            None => old.token,
+        };
+        let new = Device { token, enabled: self.enabled.unwrap_or(old.enabled), ..*old };
+        Ok((new != *old).then_some(new))
+    }
+
+    fn plan_inputs(
+        &self,
+        registry: &Path,
+        name: &DeviceName,
+        all: &Registry,
+    ) -> Result<Option<Inputs>, ChangeError> {
+        if self.input.is_none() && !self.reset_input {
+            return Ok(None);
+        }
+        if !all.devices.contains_key(name) && !Claims::load(registry)?.devices.contains_key(name) {
+            return Err(ChangeError::unknown(registry, name));
+        }
+        let inputs = Inputs::load(registry)?;
+        let old = inputs.devices.get(name).filter(|_| !self.reset_input).cloned();
+        let settings = self.input.clone().unwrap_or_default().or(old.unwrap_or_default());
+        settings.check_new(name)?;
+        Ok(inputs.with(name, settings))
+    }
+
+    fn plan_reports(
+        &self,
+        registry: &Path,
+        name: &DeviceName,
+    ) -> Result<Option<Reports>, ChangeError> {
+        if self.reports.is_empty() {
+            return Ok(None);
+        }
+        if self.reports.values().any(Option::is_some) && is_private(registry, name)? {
+            return Err(ChangeError::Private(name.clone()));
+        }
+        let mut all = Reports::load(registry)?;
+        for (stream, report) in &self.reports {
+            check_report(name, stream, report.as_ref())
+                .map_err(|cause| ChangeError::Invalid(format!("report of {stream:?}: {cause}")))?;
+            all.streams.remove(stream);
+            if let Some(report) = report {
+                all.streams.retain(|_, other| other.end >= report.since);
+                all.streams.insert(stream.clone(), report.clone());
+            }
+        }
+        Ok(Some(all))
+    }
+
+    fn plan_trace(
+        &self,
+        registry: &Path,
+        name: &DeviceName,
+        planned: Option<&Claims>,
+    ) -> Result<Option<TraceSettings>, ChangeError> {
+        if self.partners.is_empty() {
+            return Ok(None);
+        }
+        let mut claims = planned.cloned().map_or_else(|| Claims::load(registry), Ok)?;
+        let (Some(claim), true) = (claims.devices.remove(name), is_private(registry, name)?) else {
+            let cause =
+                format!("{name} is no company: only a private, claimed device has partners");
+            return Err(ChangeError::Invalid(cause));
+        };
+        let mut trace = TraceSettings::load(registry)?;
+        let company = trace.company_mut(name, &claim);
+        company.partners.extend(self.partners.clone());
+        company.check(name).map_err(ChangeError::Invalid)?;
+        Ok(Some(trace))
+    }
+}
+
+fn is_private(registry: &Path, name: &DeviceName) -> Result<bool, ChangeError> {
+    Ok(PrivateDevices::load(registry)?.is_some_and(|private| private.devices.contains(name)))
+}
+
+/// Returns the hash for the entry of `name`. Some senders name their device by the token alone.
+fn token_hash(
+    token: &Token,
+    name: &DeviceName,
+    is_private: bool,
+    all: &Registry,
+) -> Result<TokenHash, ChangeError> {
+    let hashes @ [public, private] = [token.hash(), PrivateDevices::token_hash(token)];
+    match all.devices.iter().find(|(other, entry)| *other != name && hashes.contains(&entry.token))
+    {
+        Some((other, _)) => {
+            Err(ChangeError::Invalid(format!("{other} has this token; create a random one")))
+        }
+        None => Ok(if is_private { private } else { public }),
+    }
+}
+
+/// Refuses an entry with which a gateway could not read the file, or could not post.
+fn check_report(name: &DeviceName, stream: &str, report: Option<&Report>) -> Result<(), String> {
+    if stream.split_once('/').is_none_or(|(device, _)| device != name.as_str()) {
+        return Err(format!("the stream must begin with {name}/"));
+    }
+    let Some(report) = report else { return Ok(()) };
+    StreamName::parse(stream).map_err(|error| error.to_string())?;
+    report.agreement.parse::<BodyId>().map_err(|error| format!("invalid agreement: {error}"))?;
+    for account in &report.accounts {
+        parse_address(account).map_err(|error| format!("invalid account: {error}"))?;
+    }
+    if report.fuel > FUEL_MAX {
+        return Err(format!("the fuel exceeds {FUEL_MAX}"));
+    }
+    Ok(())
+}

@@ -1,0 +1,129 @@
+//! Device records: all that the registry and its five companion files hold about one name.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+    path::Path,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Quota,
+    Registry, RegistryError, Report, Reports, TraceSettings,
+};
+
+/// One device of a gateway. The record has no secret, and no hash of a secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DeviceRecord {
+    /// Name of the device.
+    pub name: DeviceName,
+    /// Entry of the registry; `None` for a device without a stored device token.
+    pub entry: Option<EntrySettings>,
+    /// Whether the readings stay at the gateway.
+    pub private: bool,
+    /// The Device on the ledger that the name stands for.
+    pub claim: Option<Claim>,
+    /// Time field, topic rules and reply.
+    pub input: InputSettings,
+    /// Reports to agreements, by stream.
+    pub reports: BTreeMap<String, Report>,
+    /// For a company: its partners.
+    pub partners: BTreeMap<DeviceName, Partner>,
+    /// For a company: the streams that it follows, by the name of their source.
+    pub sources: BTreeMap<DeviceName, String>,
+}
+
+/// A registry entry without the hash of its token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EntrySettings {
+    /// Whether the operator admits the device. The ledger can still block a claimed device.
+    pub enabled: bool,
+    /// Whether readings are batched.
+    pub batch: bool,
+    /// Daily quota.
+    pub quota: Quota,
+}
+
+/// Records in the order of their names.
+#[derive(Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DevicePage {
+    /// The records.
+    pub devices: Vec<DeviceRecord>,
+    /// The name after which the next page begins; `None` for the last page.
+    pub next: Option<DeviceName>,
+}
+
+/// Content of all device files.
+#[derive(Debug)]
+pub struct DeviceFiles {
+    registry: Registry,
+    claims: Claims,
+    private: BTreeSet<DeviceName>,
+    inputs: Inputs,
+    reports: Reports,
+    trace: TraceSettings,
+}
+
+impl DeviceFiles {
+    /// Reads `registry` and the files beside it.
+    pub fn load(registry: &Path) -> Result<Self, RegistryError> {
+        Ok(Self {
+            registry: Registry::load(registry)?,
+            claims: Claims::load(registry)?,
+            private: PrivateDevices::load(registry)?.map(|file| file.devices).unwrap_or_default(),
+            inputs: Inputs::load(registry)?,
+            reports: Reports::load(registry)?,
+            trace: TraceSettings::load(registry)?,
+        })
+    }
+
+    /// Returns the record of `name`; `None` if no file has that name.
+    pub fn record(&self, name: &DeviceName) -> Option<DeviceRecord> {
+        let record = self.join(name);
+        let is_known = record.entry.is_some()
+            || record.claim.is_some()
+            || record.private
+            || !record.reports.is_empty()
+            || self.inputs.devices.contains_key(name);
+        is_known.then_some(record)
+    }
+
+    /// Returns up to `limit` records whose names follow `after`.
+    pub fn page(&self, after: Option<&DeviceName>, limit: usize) -> DevicePage {
+        let streams = self.reports.streams.keys();
+        let mut names: BTreeSet<DeviceName> =
+            streams.filter_map(|stream| stream.split_once('/')?.0.parse().ok()).collect();
+        names.extend(self.registry.devices.keys().chain(self.claims.devices.keys()).cloned());
+        names.extend(self.private.iter().chain(self.inputs.devices.keys()).cloned());
+        let mut later = names.iter().filter(|name| Some(*name) > after);
+        let devices = Vec::from_iter(later.by_ref().take(limit).map(|name| self.join(name)));
+        let next = later.next().and(devices.last()).map(|last| last.name.clone());
+        DevicePage { devices, next }
+    }
+
+    fn join(&self, name: &DeviceName) -> DeviceRecord {
+        let settings =
+            |&Device { enabled, batch, quota, .. }| EntrySettings { enabled, batch, quota };
+        let claim = self.claims.devices.get(name);
+        let company = claim.and_then(|claim| self.trace.company(name, claim));
+        let sources = company.into_iter().flat_map(|company| &company.sources);
+        let prefix = format!("{name}/");
+        let later = (Bound::Included(prefix.as_str()), Bound::Unbounded);
+        let reports = self.reports.streams.range::<str, _>(later);
+        let reports = reports.take_while(|(stream, _)| stream.starts_with(&prefix));
+        DeviceRecord {
+            name: name.clone(),
+            entry: self.registry.devices.get(name).map(settings),
+            private: self.private.contains(name),
+            claim: claim.cloned(),
+            input: self.inputs.devices.get(name).cloned().unwrap_or_default(),
+            reports: reports.map(|(stream, report)| (stream.clone(), report.clone())).collect(),
+            partners: company.map(|company| company.partners.clone()).unwrap_or_default(),
+            sources: sources.map(|(name, source)| (name.clone(), source.stream.clone())).collect(),
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! Management routes: the operator reads and changes devices, with one record per device.
+//!
+//! Invariant: [`table`] is the only source of these routes, and one layer checks the operator token
+//! for all of them. No answer contains a secret.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use axum::{
+    Router,
+    body::Body,
+    extract::{Path, RawQuery, Request, State},
+    handler::Handler,
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header::CACHE_CONTROL},
+    middleware::{Next, from_fn_with_state},
+    response::Response,
+    routing::{MethodFilter, MethodRouter, on},
+};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::json;
+use weft_formats::form;
+use weft_registry::{ChangeError, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivateDevices};
+
+use super::{Http, json_answer, login, problem_text, read_body};
+use crate::upload::Refusal;
+
+/// Maximum length of a request body, in bytes. A longer one gets 413.
+const BODY_BYTES_MAX: usize = 256 << 10;
+
+/// Maximum and default number of records in a page.
+const PAGE_MAX: usize = 10_000;
+
+struct Route {
+    method: Method,
+    path: &'static str,
+    handler: MethodRouter<Arc<Http>>,
+}
+
+fn table() -> [Route; 5] {
+    [
+        Route::new(Method::GET, "/admin", describe),
+        Route::new(Method::GET, "/admin/devices", list),
+        Route::new(Method::GET, "/admin/devices/{name}", show),
+        Route::new(Method::PUT, "/admin/devices/{name}", add),
+        Route::new(Method::PATCH, "/admin/devices/{name}", change),
+    ]
+}
+
+impl Route {
+    fn new<T: 'static>(
+        method: Method,
+        path: &'static str,
+        handler: impl Handler<T, Arc<Http>>,
+    ) -> Self {
+        let filter = MethodFilter::try_from(method.clone()).expect("a standard method");
+        Self { method, path, handler: on(filter, handler) }
+    }
+}
+
+pub(super) fn routes(http: &Arc<Http>) -> Router<Arc<Http>> {
+    let add = |router: Router<_>, route: Route| router.route(route.path, route.handler);
+    let router = table().into_iter().fold(Router::new(), add);
+    router.route_layer(from_fn_with_state(http.clone(), authenticate))
+}
+
+/// Returns the refusal of a request without the operator token.
+pub(super) fn refuse_stranger(http: &Http, headers: &HeaderMap) -> Option<Response> {
+    if http.operator.matches(login::header_token(headers, "operator").as_bytes()) {
+        return None;
+    }
+    http.ingest.refused(&Refusal::Login);
+    let detail = "authentication failed: send the token of operator.token, which lies beside the \
+        registry of this gateway";
+    Some(problem_text(StatusCode::UNAUTHORIZED, "login", detail, None))
+}
+
+/// `devices.cors_origins` is meant for devices, so no web page may use the operator token.
+async fn authenticate(State(http): State<Arc<Http>>, request: Request, next: Next) -> Response {
+    if let Some(refusal) = refuse_stranger(&http, request.headers()) {
+        return refusal;
+    }
+    if login::is_from_page(request.headers()) {
+        let detail = "web pages cannot manage devices; send the request from a server";
+        return problem_text(StatusCode::FORBIDDEN, "forbidden", detail, None);
+    }
+    let mut response = next.run(request).await;
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
+
+async fn describe(State(http): State<Arc<Http>>) -> Result<Response, Response> {
+    let management = &http.management;
+    let private = management.read(|registry| Ok(PrivateDevices::load(registry)?));
+    let endpoint = private.await.map_err(refused)?.and_then(|private| private.endpoint().ok());
+    let address = management.address().await;
+    Ok(answer(&json!({
+        "account": management.account.first_key().to_string(),
+        "address": address,
+        "endpoint": endpoint.map(|endpoint| format!("{}@{}", endpoint.id, endpoint.address)),
+        "routes": table().map(|route| format!("{} {}", route.method, route.path)),
+    })))
+}
+
+async fn list(
+    State(http): State<Arc<Http>>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Response> {
+    let (after, limit) = parse_paging(&query.unwrap_or_default()).map_err(refused)?;
+    let page = http.management.read(move |registry| {
+        Ok(answer(&DeviceFiles::load(registry)?.page(after.as_ref(), limit)))
+    });
+    page.await.map_err(refused)
+}
+
+async fn show(
+    State(http): State<Arc<Http>>,
+    Path(name): Path<String>,
+) -> Result<Response, Response> {
+    let name = parse_name(&name).map_err(refused)?;
+    let record = http.management.read(move |registry| {
+        let record = DeviceFiles::load(registry)?.record(&name);
+        record.ok_or_else(|| ChangeError::unknown(registry, &name))
+    });
+    Ok(answer(&record.await.map_err(refused)?))
+}
+
+async fn add(
+    State(http): State<Arc<Http>>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<StatusCode, Response> {
+    let entry: NewEntry = read_json(&headers, body).await?;
+    let name = parse_name(&name).map_err(refused)?;
+    let added = http.management.change(move |registry| {
+        entry.apply(registry, &name)?;
+        tracing::info!(device = %name, "the operator added a device");
+        Ok(())
+    });
+    added.await.map(|()| StatusCode::CREATED).map_err(refused)
+}
+
+async fn change(
+    State(http): State<Arc<Http>>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<StatusCode, Response> {
+    let change: DeviceChange = read_json(&headers, body).await?;
+    let name = parse_name(&name).map_err(refused)?;
+    let changed = http.management.change(move |registry| {
+        change.apply(registry, &name)?;
+        let has_new_token = change.token.is_some();
+        tracing::info!(
+            device = %name, enabled = change.enabled, has_new_token,
+            "the operator changed a device"
+        );
+        Ok(())
+    });
+    changed.await.map(|()| StatusCode::NO_CONTENT).map_err(refused)
+}
+
+fn parse_name(text: &str) -> Result<DeviceName, ChangeError> {
+    text.parse::<DeviceName>().map_err(|error| ChangeError::Invalid(error.to_string()))
+}
+
+fn parse_paging(query: &str) -> Result<(Option<DeviceName>, usize), ChangeError> {
+    let mut fields = BTreeMap::from_iter(
+        form::fields(query).map(|field| (field.name.to_string(), field.value.to_string())),
+    );
+    let after = fields.remove("after").map(|name| parse_name(&name)).transpose()?;
+    let limit = fields.remove("limit").map_or(Some(PAGE_MAX), |text| text.parse().ok());
+    match limit.filter(|limit| fields.is_empty() && (1..=PAGE_MAX).contains(limit)) {
+        Some(limit) => Ok((after, limit)),
+        None => Err(ChangeError::Invalid(format!(
+            "invalid query; the parameters are after=NAME, and limit with 1 to {PAGE_MAX}"
+        ))),
+    }
+}
+
+async fn read_json<T: DeserializeOwned>(headers: &HeaderMap, body: Body) -> Result<T, Response> {
+    let too_long = |bytes| {
+        let detail = format!("the request has {bytes} bytes; the limit is {BODY_BYTES_MAX}");
+        problem_text(StatusCode::PAYLOAD_TOO_LARGE, ChangeError::INVALID, &detail, None)
+    };
+    let bytes = read_body(headers, body, BODY_BYTES_MAX, too_long).await?;
+    serde_json::from_slice(&bytes)
+        .map_err(|error| refused(ChangeError::Invalid(format!("invalid request: {error}"))))
+}
+
+fn answer(value: &impl Serialize) -> Response {
+    json_answer(serde_json::to_vec(value).expect("the content of a TOML file is valid JSON"))
+}
+
+fn refused(error: ChangeError) -> Response {
+    let status = match error.code() {
+        ChangeError::INVALID => StatusCode::BAD_REQUEST,
+        ChangeError::UNKNOWN => StatusCode::NOT_FOUND,
+        ChangeError::EXISTS | ChangeError::NAME_TAKEN | ChangeError::PRIVATE => {
+            StatusCode::CONFLICT
+        }
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    };
+    problem_text(status, error.code(), &error.to_string(), None)
+}
