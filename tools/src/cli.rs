@@ -167,7 +167,10 @@ impl Command {
 fn with_defaults(command: clap::Command) -> clap::Command {
     let default = |argument: &Arg| {
         let variable = argument.get_env()?.to_str()?;
-        let nearby = || (variable == "WEFT_DEVICES").then(|| nearby_registry().as_os_str());
+        // The commands that manage devices have no default, and search further.
+        let has_default = !argument.get_default_values().is_empty();
+        let nearby =
+            || (variable == "WEFT_DEVICES" && has_default).then(|| nearby_registry().as_os_str());
         contexts::active().ok()?.value(variable).or_else(nearby)
     };
     command.mut_subcommands(with_defaults).mut_args(|argument| match default(&argument) {

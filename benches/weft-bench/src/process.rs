@@ -120,7 +120,8 @@ pub(super) async fn spawn(
 pub(super) async fn command(dir: &Path, line: &str, field: &str) -> Result<String, Failure> {
     let mut command = Command::new(program::find("weft"));
     command.args(line.split(' ')).arg("--json").stdin(Stdio::null());
-    command.current_dir(dir).env_remove("WEFT_DEVICES").env("WEFT_CONTEXT", "");
+    // Without a selected registry, a command would change that of a gateway of the user.
+    command.current_dir(dir).env("WEFT_DEVICES", "devices.toml").env("WEFT_CONTEXT", "");
     let ended = spawn_blocking(move || command.output()).await.map_err(Failure::failed)?;
     let ended = ended.map_err(Failure::failed)?;
     if !ended.status.success() {

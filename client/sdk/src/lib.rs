@@ -48,7 +48,10 @@ pub use weft_client::host::{
     devices::GrantInfo,
     market::{Budget, ClaimResult},
 };
-pub use weft_core::{digest::BodyId, market::terms::Unit, time::Time, tx::ContentType};
+pub use weft_core::{
+    device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
+};
+pub use weft_registry::{InputSettings, Quota, TopicPattern, TopicRule};
 
 pub use self::{
     agreements::{
@@ -67,6 +70,7 @@ pub use self::{
         FollowOptions, FollowedReading, Follower, Measurement, NewGrant, Readings, Settings,
         Transfer,
     },
+    devices::manage::{DeviceToken, ListedDevice, NamedDevice, NewDevice},
     error::{ChangeResult, Error, ErrorKind},
     grants::{GivenGrant, SharedStreams},
     market::sale::{Sale, SaleEvent, SaleSummary, SellOptions},

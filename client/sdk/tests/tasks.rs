@@ -53,3 +53,29 @@ async fn each_call_can_be_spawned_and_reports_a_missing_node() {
         assert_eq!(error.unwrap().kind(), ErrorKind::Unreachable);
     }
 }
+
+#[tokio::test]
+async fn each_device_call_can_be_spawned_and_edits_the_files_of_a_stopped_gateway() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut settings =
+        Settings::default().with_nodes("http://127.0.0.1:1").with_key(dir.path().join("key"));
+    settings.devices = Some(dir.path().join("devices.toml"));
+    let client = Client::new(settings).unwrap();
+    let task = tokio::spawn(async move {
+        let first = client.add_device(&weft_sdk::NewDevice::new("a")).await.unwrap();
+        assert_ne!(client.replace_device_token("a").await.unwrap().token, first.token);
+        client.set_device_input("a", &weft_sdk::InputSettings::default()).await.unwrap();
+        client.enable_device("a").await.unwrap();
+        client.replace_device("a", None).await.unwrap();
+        client.disable_device("a", weft_sdk::DisableReason::Stolen).await.unwrap();
+        assert!(client.devices().await.unwrap().iter().map(|device| device.enabled).eq([false]));
+        [
+            client.claim_device("a").await.err(),
+            client.name_device("a", "b").await.err(),
+            client.retire_device("a").await.err(),
+        ]
+    });
+    for error in task.await.unwrap() {
+        assert_eq!(error.unwrap().kind(), ErrorKind::Unreachable);
+    }
+}

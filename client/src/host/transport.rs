@@ -147,7 +147,7 @@ fn builder(is_local: bool) -> ClientBuilder {
 }
 
 /// Whether `url` is an address of this machine.
-fn is_local(url: &Url) -> bool {
+pub(super) fn is_local(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_end_matches('.');
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>().map(|ip| ip.to_canonical());
     address.map_or_else(

@@ -6,11 +6,11 @@ use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde_json::json;
 use weft_client::host::{Authorities, NodeClient};
 use weft_core::address::NetworkKind;
-use weft_gateway::device::Registry;
 use weft_sdk::{
     Settings,
     addresses::ask_kind,
     advertise::Host,
+    devices::registry::RegistryAccess,
     files::{
         contexts::{Context, Contexts, VARIABLE},
         labels,
@@ -71,9 +71,12 @@ struct Values {
     /// Key file or key URI of your account
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// Registry file of your gateway
-    #[arg(long, value_name = "FILE")]
+    /// Registry file of your gateway, or its URL, such as `https://HOST:4883`
+    #[arg(long, value_name = "FILE|URL")]
     devices: Option<PathBuf>,
+    /// With a URL: the content of operator.token of that gateway
+    #[arg(long, value_name = "TOKEN", requires = "devices")]
+    operator_token: Option<String>,
     /// PEM file with additional trusted certificate authorities
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
@@ -147,7 +150,10 @@ async fn save(name: &str, given: Context, output: Output) -> Result<(), Failure>
             Some(kind) => Some(kind).filter(|kind| *kind == NetworkKind::Public),
             None => given.network.or(old.network),
         };
+        // A saved token goes to no other gateway.
+        let is_same = given.devices.is_none() || given.devices == old.devices;
         let new = Context {
+            operator_token: given.operator_token.or(old.operator_token.filter(|_| is_same)),
             node: given.node.or(old.node),
             key: given.key.or(old.key),
             devices: given.devices.or(old.devices),
@@ -164,13 +170,34 @@ async fn save(name: &str, given: Context, output: Output) -> Result<(), Failure>
 
 /// Validates the values, and makes them independent of the current folder.
 fn check(values: Values) -> Result<Context, Failure> {
-    let Values { node, key, devices, ca, company, company_token, advertise, network } = values;
+    let Values {
+        node,
+        key,
+        devices,
+        ca,
+        company,
+        company_token,
+        advertise,
+        network,
+        operator_token,
+    } = values;
     company.as_deref().map(NodeClient::new).transpose()?;
     node.as_deref().map(NodeClient::new).transpose()?;
     key.as_deref().map(key_source::open).transpose()?;
-    devices.as_deref().map(Registry::load).transpose()?;
+    devices.as_deref().map(RegistryAccess::check).transpose()?;
     ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
-    Ok(Context { node, key, devices, ca, company, company_token, advertise, network }.absolute()?)
+    Ok(Context {
+        node,
+        key,
+        devices,
+        ca,
+        company,
+        company_token,
+        advertise,
+        network,
+        operator_token,
+    }
+    .absolute()?)
 }
 
 fn select(name: Option<&str>, output: Output) -> Result<(), Failure> {

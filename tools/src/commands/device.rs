@@ -1,7 +1,7 @@
 //! `weft device`: manages the registry of a gateway, and claimed devices on the ledger.
 //!
-//! A running gateway applies changes of its registry within two seconds and disconnects disabled
-//! devices. The commands for the registry need no node.
+//! A change applies at a running gateway when its command ends. The commands for the registry need
+//! no node.
 
 mod batch;
 mod claim;
@@ -9,14 +9,13 @@ mod company;
 mod endpoint;
 mod entry;
 mod history;
+mod input;
 mod list;
 mod login;
 mod name;
 mod owner;
-mod ownership;
 mod pair;
 mod pairing;
-mod plain;
 mod presence;
 mod replace;
 mod report;
@@ -24,19 +23,21 @@ mod retire;
 mod show;
 mod switch;
 
+use std::path::PathBuf;
+
 use clap::Subcommand;
 use weft_gateway::device::DeviceName;
+use weft_sdk::devices::manage::replace_token;
 
-use crate::{
-    devices::{RegistryArgs, input},
-    failure::Failure,
-    output::Output,
-};
+use crate::{devices::ManageArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    registry: RegistryArgs,
+    registry: ManageArgs,
+    /// PEM file with additional trusted certificate authorities
+    #[arg(long, global = true, value_name = "FILE", env = "WEFT_CA_FILE")]
+    ca: Option<PathBuf>,
     #[command(subcommand)]
     action: Action,
 }
@@ -52,7 +53,7 @@ enum Action {
     /// Enable a device; a claimed device also on the ledger
     #[command(alias = "enable")]
     On(switch::Args),
-    /// Disable a device within seconds; a claimed device also on the ledger
+    /// Disable a device; a claimed device also on the ledger
     #[command(alias = "disable")]
     Off {
         #[command(flatten)]
@@ -99,30 +100,31 @@ enum Action {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let (file, action) = (args.registry.devices, args.action);
-    match action {
-        Action::List(args) => list::run(&file, args, output).await,
-        Action::New(args) => entry::add(&file, args, output).await,
-        Action::Set(args) => input::set(&file, args, output),
-        Action::Name(args) => name::run(&file, args, output).await,
-        Action::Replace(args) => replace::run(&file, args, output).await,
-        Action::On(args) => switch::on(&file, args, output).await,
-        Action::Off { device, reason } => switch::off(&file, device, reason, output).await,
+    let registry = || args.registry.open(args.ca.as_deref(), output);
+    match args.action {
+        Action::List(args) => list::run(&registry()?, args, output).await,
+        Action::New(args) => entry::add(&registry()?, args, output).await,
+        Action::Set(args) => input::set(&registry()?, args, output).await,
+        Action::Name(args) => name::run(&registry()?, args, output).await,
+        Action::Replace(args) => replace::run(&registry()?, args, output).await,
+        Action::On(args) => switch::on(&registry()?, args, output).await,
+        Action::Off { device, reason } => switch::off(&registry()?, device, reason, output).await,
         Action::Token { name } => {
-            entry::show_token(&file, &name, &entry::replace_token(&file, &name)?, None, output)
+            let registry = registry()?;
+            entry::show_token(&registry, &replace_token(&registry, &name).await?, None, output)
         }
-        Action::Endpoint(args) => endpoint::run(&file, &args, output),
-        Action::Report(args) => report::run(&file, args, output).await,
-        Action::Claim(args) => claim::run(&file, args, output).await,
+        Action::Endpoint(args) => endpoint::run(&registry()?, &args, output).await,
+        Action::Report(args) => report::run(&registry()?, args, output).await,
+        Action::Claim(args) => claim::run(&registry()?, args, output).await,
         Action::Pair(args) => pair::run(args, output).await,
         Action::Login(args) => login::run(args, output).await,
-        Action::Presence(args) => presence::run(&file, args, output).await,
-        Action::Show(args) => show::run(&file, args, output).await,
-        Action::History(args) => history::run(&file, args, output).await,
-        Action::Key(args) => owner::key(&file, args, output).await,
-        Action::Sell(args) => owner::sell(&file, args, output).await,
-        Action::Buy(args) => owner::buy(&file, args, output).await,
-        Action::Retire(args) => retire::run(&file, args, output).await,
+        Action::Presence(args) => presence::run(&registry()?, args, output).await,
+        Action::Show(args) => show::run(&registry()?, args, output).await,
+        Action::History(args) => history::run(&registry()?, args, output).await,
+        Action::Key(args) => owner::key(&registry()?, args, output).await,
+        Action::Sell(args) => owner::sell(&registry()?, args, output).await,
+        Action::Buy(args) => owner::buy(&registry()?, args, output).await,
+        Action::Retire(args) => retire::run(&registry()?, args, output).await,
         Action::Batch(args) => batch::run(args, output).await,
     }
 }

@@ -6,7 +6,7 @@ use weft_client::host::Authorities;
 use weft_core::{address::Address, epoch::PROTOCOL_DEVICES};
 use weft_sdk::{
     account::address_of,
-    devices::{Ledger, Session, names::REGISTRY},
+    devices::{Ledger, Session, manage::Manager, names::REGISTRY, registry::RegistryAccess},
 };
 
 use crate::{failure::Failure, output::Output, target::Target};
@@ -49,6 +49,12 @@ impl SignerArgs {
     /// The authorities of `--ca`.
     pub(crate) fn authorities(&self) -> Result<Authorities, Failure> {
         self.target.authorities()
+    }
+
+    /// The account and the node, for the devices of `registry`.
+    pub(crate) fn manager(&self, registry: &RegistryAccess) -> Result<Manager, Failure> {
+        let node = self.target.client()?;
+        Ok(Manager { registry: registry.clone(), node, key: self.key.clone() })
     }
 
     /// Connects to the node. `registry` selects the names of devices.

@@ -2,11 +2,13 @@
 
 pub(crate) mod address_list;
 mod args;
-pub(crate) mod input;
-pub(crate) mod private;
+mod manage;
 pub(crate) mod view;
 
-pub(crate) use self::args::{RegistryArgs, SignerArgs};
+pub(crate) use self::{
+    args::{RegistryArgs, SignerArgs},
+    manage::ManageArgs,
+};
 
 use std::collections::BTreeSet;
 

@@ -6,9 +6,10 @@ use weft_client::{
     views::{DeviceView, GrantView},
 };
 use weft_core::{
-    device::{Device, DeviceState, Grant, GrantState, Receiver},
+    device::{Device, Grant, GrantState, Receiver},
     time::Time,
 };
+pub(crate) use weft_sdk::devices::manage::update::state;
 use weft_sdk::{devices::Ledger, text::minute};
 
 use crate::{failure::Failure, output::Output};
@@ -16,14 +17,6 @@ use crate::{failure::Failure, output::Output};
 /// The end of a Grant.
 pub(crate) fn until(expiry: Option<Time>) -> String {
     format!("until {}", expiry.map_or_else(|| "revoked".to_owned(), minute))
-}
-
-/// `enabled`, or `disabled` with the reason.
-pub(crate) fn state(device: &Device) -> String {
-    match device.state {
-        DeviceState::Enabled => "enabled".to_owned(),
-        DeviceState::Disabled(reason) => format!("disabled ({reason})"),
-    }
 }
 
 /// The fields of a device at the ledger time `now`, with the names of the node API.

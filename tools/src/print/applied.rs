@@ -1,9 +1,9 @@
 //! Output of changes that took effect.
 
 use serde_json::json;
-use weft_core::{device::Device, digest::BodyId, time::Time};
+use weft_core::{digest::BodyId, time::Time};
 use weft_sdk::{
-    devices::Ledger,
+    devices::manage::ChangedDevice,
     files::labels::labelled,
     session::{Applied, payment::Payment},
 };
@@ -27,15 +27,8 @@ impl Output {
     }
 
     /// Prints `verb` with the changed device.
-    pub(crate) fn changed_device(
-        self,
-        applied: &Applied,
-        verb: &str,
-        ledger: &Ledger,
-        device: &Device,
-    ) -> Result<(), Failure> {
-        let fields = [("device", device.id.text(ledger.kind))];
-        self.applied(applied, verb, &ledger.named(&device.id), &fields)
+    pub(crate) fn changed_device(self, device: &ChangedDevice, verb: &str) -> Result<(), Failure> {
+        self.applied(&device.applied, verb, &device.named, &[("device", device.address.clone())])
     }
 
     /// Prints `verb` with a Grant and its expiry.

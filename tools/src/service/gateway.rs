@@ -20,7 +20,10 @@ use weft_node::{
 };
 use weft_sdk::{
     Settings,
-    devices::names::{GATEWAY_FILE, nearby_registry},
+    devices::{
+        names::{GATEWAY_FILE, is_url, nearby_registry},
+        registry::running,
+    },
     files::contexts,
     key_source,
 };
@@ -74,7 +77,7 @@ impl FileArgs {
             follow_device_commands(&mut config, output);
         }
         if origin(&settings, DEVICES).is_none()
-            && let Some(saved) = contexts::path("WEFT_DEVICES")
+            && let Some(saved) = saved_registry()
             && canonical_path(&saved).ok() != canonical_path(&config.gateway.devices_file).ok()
         {
             output.note(&format!(
@@ -128,10 +131,15 @@ fn inherited(own: &[InForce]) -> Result<Vec<Setting>, Failure> {
     let values = [
         ("gateway.node", saved.nodes),
         ("gateway.ca_file", saved.ca_file.map(text)),
-        (DEVICES, contexts::path("WEFT_DEVICES").filter(|_| lacks_registry).map(text)),
+        (DEVICES, saved_registry().filter(|_| lacks_registry).map(text)),
     ];
     let open = values.into_iter().filter(|(key, _)| is_open(*key));
     Ok(Vec::from_iter(open.filter_map(|(key, value)| Some(Setting::new(key, value?)))))
+}
+
+/// The registry of the commands. A URL there selects another gateway.
+fn saved_registry() -> Option<PathBuf> {
+    contexts::path("WEFT_DEVICES").filter(|registry| !is_url(registry))
 }
 
 fn key_of(setting: &InForce) -> String {
@@ -188,11 +196,14 @@ pub(crate) async fn open(
     let key =
         RetryingKey::new(key_source::open(file)?, move || is_stopping.load(Ordering::Relaxed));
     let id = format!("{}\n", key.public_key().id());
-    let id_file = config.gateway.devices_file.with_file_name(GATEWAY_FILE);
+    let registry = config.gateway.devices_file.clone();
+    let id_file = registry.with_file_name(GATEWAY_FILE);
     let gateway =
         Gateway::open(config, Arc::new(key)).await.map_err(|error| not_started(&error))?;
     // The folder may be read-only. Commands then ask for the account of the gateway.
     let _ = weft_durable::replace_file(&id_file, id.as_bytes());
+    // The process ends with its gateway, which releases the lock.
+    std::mem::forget(running::announce(&registry));
     Ok(gateway)
 }
 

@@ -3,6 +3,7 @@
 mod backup;
 mod names;
 mod private;
+mod remote;
 mod sharing;
 mod trace;
 

@@ -89,6 +89,13 @@ impl Advertiser {
         Ok(Self { is_real: is_real || host.is_some(), host, notes })
     }
 
+    /// Without an advertised host, uses `host`, at which the user reaches the service.
+    pub(crate) fn or_host(&self, host: &str) -> Self {
+        let host =
+            self.host.clone().or_else(|| host.parse().ok().filter(|it: &Host| !it.is_local()));
+        Self { is_real: self.is_real || host.is_some(), host, notes: self.notes }
+    }
+
     /// Whether partners can be on other machines.
     pub const fn is_real(&self) -> bool {
         self.is_real

@@ -20,6 +20,12 @@ pub struct Settings {
     pub key: Option<PathBuf>,
     /// The reader token, if the nodes require one.
     pub token: Option<String>,
+    /// The gateway whose devices the client manages: its URL, such as `https://HOST:4883`, or its
+    /// registry file. The last resort is the registry of the current folder, then that of the
+    /// user's running gateway. Plain HTTP to another host needs the scheme `http+insecure`.
+    pub devices: Option<PathBuf>,
+    /// With a URL in [`Self::devices`]: the content of `operator.token` of that gateway.
+    pub operator_token: Option<String>,
     /// A PEM file with additional trusted certificate authorities.
     pub ca_file: Option<PathBuf>,
     /// The time from a signature until a change without an outcome is reported as open. By default,
@@ -35,6 +41,12 @@ impl Settings {
     #[must_use]
     pub fn with_nodes(self, urls: impl Into<String>) -> Self {
         Self { nodes: Some(urls.into()), ..self }
+    }
+
+    /// Sets [`Self::devices`] to a URL, with its [`Self::operator_token`].
+    #[must_use]
+    pub fn with_gateway(self, url: &str, operator_token: impl Into<String>) -> Self {
+        Self { devices: Some(url.into()), operator_token: Some(operator_token.into()), ..self }
     }
 
     /// Sets [`Self::key`].
@@ -56,6 +68,8 @@ impl Settings {
         Ok(Self {
             nodes: self.nodes.or_else(|| variable("WEFT_NODE")).or_else(|| saved.clone()),
             key: self.key.or_else(|| contexts::path("WEFT_KEY")),
+            devices: self.devices.or_else(|| contexts::path("WEFT_DEVICES")),
+            operator_token: self.operator_token.or_else(|| variable("WEFT_OPERATOR_TOKEN")),
             token: self.token.or_else(|| variable("WEFT_TOKEN")),
             ca_file: self.ca_file.or_else(|| contexts::path("WEFT_CA_FILE")),
             timeout: self.timeout,
@@ -88,7 +102,7 @@ fn seconds<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Duration>, D::Erro
     timeout.map_err(|_| D::Error::custom("timeout: pass 0 or more seconds"))
 }
 
-/// Omits the token, and the key, whose URI can contain a PIN.
+/// Omits the tokens, and the key, whose URI can contain a PIN.
 impl fmt::Debug for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Settings").field("nodes", &self.nodes).finish_non_exhaustive()

@@ -1,8 +1,10 @@
 //! Devices and Grants: their names, their state on the ledger, and changes of them.
 
+pub mod manage;
 pub mod names;
 pub mod private;
 mod proofs;
+pub mod registry;
 pub mod resolver;
 mod session;
 

@@ -1,4 +1,4 @@
-//! Names of claimed devices: reads and changes `claimed.toml` beside the registry of a gateway.
+//! Names of claimed devices: reads `claimed.toml` beside the registry of a gateway.
 
 use std::{
     collections::BTreeMap,
@@ -6,11 +6,10 @@ use std::{
 };
 
 use weft_core::{address::Address, keys::Sign as _};
-use weft_registry::{Claim, Claims, DeviceName, Registrar};
+use weft_registry::{Claim, Claims, DeviceName, DeviceRecord};
 
-use super::private::Credential;
 use crate::{
-    Error, Notes,
+    Error,
     files::{contexts, labels},
     key_source,
 };
@@ -37,9 +36,19 @@ pub fn default_registry() -> PathBuf {
 
 /// The registry of `weft dev`, unless the current folder has devices or a gateway of its own.
 pub fn nearby_registry() -> &'static Path {
-    let exists = |file| Path::new(file).exists();
-    let has_own = [REGISTRY, "claimed.toml", GATEWAY_FILE].into_iter().any(exists);
-    Path::new(if !has_own && exists(DEV_REGISTRY) { DEV_REGISTRY } else { REGISTRY })
+    let [own, dev] = [REGISTRY, DEV_REGISTRY].map(Path::new);
+    if !is_in_use(own) && dev.exists() { dev } else { own }
+}
+
+/// Whether the folder of `registry` has devices or a gateway.
+pub(super) fn is_in_use(registry: &Path) -> bool {
+    let exists = |name| registry.with_file_name(name).exists();
+    registry.exists() || ["claimed.toml", GATEWAY_FILE].into_iter().any(exists)
+}
+
+/// Whether the value of `--devices` is the URL of a gateway, and not a file.
+pub fn is_url(registry: &Path) -> bool {
+    registry.to_str().is_some_and(|text| text.contains("://"))
 }
 
 /// Replaces a label, or a name of the default registry, by its address. Needs no node.
@@ -64,12 +73,23 @@ pub fn gateway_account(registry: &Path) -> Option<Address> {
 pub struct DeviceNames(Claims);
 
 impl DeviceNames {
-    /// Reads the names beside `registry`. A missing file has no names.
+    /// Reads the names beside `registry`. A missing file has no names, and neither has a URL.
     pub fn load(registry: &Path) -> Result<Self, Error> {
+        if is_url(registry) {
+            return Ok(Self::default());
+        }
         Claims::load(registry).map(Self).map_err(|error| {
             Error::usage(error)
                 .next("correct the file, or remove it and use the addresses of the devices")
         })
+    }
+
+    /// The names of the claimed devices among `records`.
+    pub fn of(records: &[DeviceRecord]) -> Self {
+        let mut claims = Claims::default();
+        let entry = |one: &DeviceRecord| Some((one.name.clone(), one.claim.clone()?));
+        claims.devices.extend(records.iter().filter_map(entry));
+        Self(claims)
     }
 
     pub fn address(&self, name: &str) -> Option<&str> {
@@ -95,49 +115,5 @@ impl DeviceNames {
                 Err(Error::usage(cause).next("select another name, or see `weft device replace`"))
             }
         }
-    }
-
-    /// Frees the name of a sold or retired device. The caller has replaced its device token.
-    pub fn remove(registry: &Path, name: &DeviceName) -> Result<(), Error> {
-        let registrar = Registrar::open(registry)?;
-        let mut names = Self::load(registry)?;
-        names.0.devices.remove(name);
-        registrar.store_claims(&names.0).map_err(Error::failed)
-    }
-
-    /// Names a device. Concurrent changes wait for the lock of the registry.
-    ///
-    /// An earlier name stays, so that a gateway continues to refuse the token of a seller. A name
-    /// that passes to a buyer first loses its device token.
-    pub fn add(registry: &Path, name: DeviceName, claim: Claim, notes: Notes) -> Result<(), Error> {
-        if Self::end_token_of_seller(registry, &name, &claim)? {
-            notes.note(&format!(
-                "the owner has changed, so the device token has ended; get a new one with \
-                 `weft device token {name}`"
-            ));
-        }
-        let registrar = Registrar::open(registry)?;
-        let mut names = Self::load(registry)?;
-        names.check_free(&name, &claim.address)?;
-        names.0.devices.insert(name, claim);
-        registrar.store_claims(&names.0).map_err(Error::failed)
-    }
-
-    /// Returns whether `name` had a device token under an earlier owner of the device of `claim`.
-    fn end_token_of_seller(
-        registry: &Path,
-        name: &DeviceName,
-        claim: &Claim,
-    ) -> Result<bool, Error> {
-        let mut registrar = Registrar::open(registry)?;
-        let is_earlier =
-            |old: &Claim| old.address == claim.address && old.generation < claim.generation;
-        let is_sold = Self::load(registry)?.claims().get(name).is_some_and(is_earlier);
-        let Some(device) = registrar.registry.devices.get_mut(name).filter(|_| is_sold) else {
-            return Ok(false);
-        };
-        device.token = Credential::generate(registry, name)?.hash;
-        registrar.store()?;
-        Ok(true)
     }
 }

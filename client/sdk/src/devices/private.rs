@@ -1,34 +1,11 @@
-//! Private devices: changes `private.toml` beside the registry.
-//!
-//! Invariant: the file names a device before the registry has its token.
+//! Endpoint for the readers of private devices, in `private.toml` beside the registry.
 
 use std::{net::SocketAddr, path::Path};
 
-use weft_core::{address::NetworkKind, message::PeerAddress};
-use weft_registry::{DeviceName, PrivateDevices, Registrar, Token, TokenHash};
+use weft_core::message::PeerAddress;
+use weft_registry::{PrivateDevices, Registrar};
 
-use crate::{Error, Notes, advertise::Advertiser};
-
-/// A new token, with the values that depend on whether its device is private.
-pub struct Credential {
-    pub token: Token,
-    pub hash: TokenHash,
-    /// For a private device: the endpoint for readers, as `ID@HOST:PORT`.
-    pub endpoint: Option<String>,
-}
-
-/// The socket for the readers of `registry` if it must change: the default follows the advertised
-/// host, and any other socket is the choice of the operator.
-pub async fn advertised_listen(
-    registry: &Path,
-    advertiser: &Advertiser,
-) -> Result<Option<SocketAddr>, Error> {
-    if PrivateDevices::load(registry)?.is_some_and(|file| file.listen != PrivateDevices::LISTEN) {
-        return Ok(None);
-    }
-    let listen = advertiser.listen(PrivateDevices::LISTEN).await;
-    Ok(Some(listen).filter(|listen| *listen != PrivateDevices::LISTEN))
-}
+use crate::{Error, advertise::Advertiser};
 
 /// Returns id and socket of the reader endpoint, and creates the file if it is missing.
 pub async fn ensure_endpoint(
@@ -69,23 +46,6 @@ fn existing(registry: &Path) -> Result<PrivateDevices, Error> {
     })
 }
 
-fn endpoint_text(private: &PrivateDevices) -> Result<String, Error> {
-    let socket = private.endpoint().map_err(Error::failed)?;
-    Ok(Advertiser::offline(NetworkKind::Test, Notes::NONE)?.reader_endpoint(socket).to_string())
-}
-
-impl Credential {
-    pub fn generate(registry: &Path, name: &DeviceName) -> Result<Self, Error> {
-        let token = Token::generate().ok_or_else(no_randomness)?;
-        let private = PrivateDevices::load(registry)?.filter(|file| file.devices.contains(name));
-        let Some(private) = private else {
-            return Ok(Self { hash: token.hash(), token, endpoint: None });
-        };
-        let endpoint = Some(endpoint_text(&private)?);
-        Ok(Self { hash: PrivateDevices::token_hash(&token), token, endpoint })
-    }
-}
-
-pub fn no_randomness() -> Error {
+pub(super) fn no_randomness() -> Error {
     Error::failed("cannot get random bytes from the system")
 }

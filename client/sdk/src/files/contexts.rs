@@ -16,7 +16,7 @@ use weft_core::address::NetworkKind;
 use weft_keys::Location;
 
 use super::settings_file::SettingsFile;
-use crate::Error;
+use crate::{Error, devices::names::is_url};
 
 /// Variable that selects a context in one terminal. The empty value selects none.
 pub const VARIABLE: &str = "WEFT_CONTEXT";
@@ -41,8 +41,10 @@ pub struct Context {
     pub node: Option<String>,
     /// Key file or key URI of your account
     pub key: Option<PathBuf>,
-    /// Registry file of your gateway
+    /// Registry file of your gateway, or its URL
     pub devices: Option<PathBuf>,
+    /// Operator token of the gateway at that URL
+    pub operator_token: Option<String>,
     /// PEM file with additional trusted certificate authorities
     pub ca: Option<PathBuf>,
     /// EPCIS address of your company, such as `http://127.0.0.1:4880/epcis/packer`
@@ -100,7 +102,9 @@ impl Context {
             |file: Option<PathBuf>| file.map(path::absolute).transpose().map_err(Error::usage);
         let is_uri = self.key.as_deref().is_some_and(|key| !Location::of(key).is_file());
         let key = if is_uri { self.key } else { absolute(self.key)? };
-        Ok(Self { key, devices: absolute(self.devices)?, ca: absolute(self.ca)?, ..self })
+        let is_remote = self.devices.as_deref().is_some_and(is_url);
+        let devices = if is_remote { self.devices } else { absolute(self.devices)? };
+        Ok(Self { key, devices, ca: absolute(self.ca)?, ..self })
     }
 
     /// The saved value of the flag that also reads `variable`.

@@ -90,6 +90,10 @@ impl RemoteGateway {
 
 /// The endpoint of the gateway that reads `registry`, for a reader on this machine.
 pub fn local_endpoint(registry: &Path) -> Result<FixedPeer, Error> {
+    if crate::devices::names::is_url(registry) {
+        return Err(Error::usage(format!("{} is no endpoint for readers", registry.display()))
+            .next(format!("pass {GATEWAY:#}; `weft device new --private` printed the value")));
+    }
     let private = PrivateDevices::load(registry)?.ok_or_else(|| {
         let path = PrivateDevices::path(registry);
         Error::usage(format!("no gateway is selected, and {} does not exist", path.display()))

@@ -1,14 +1,15 @@
-//! Gateway client: control messages and the login, over the HTTP port of a gateway.
+//! Gateway client: control messages, login and management, over the HTTP port of a gateway.
 
 mod login;
 
 use bytes::Bytes;
 use reqwest::{Method, StatusCode, header::CONTENT_TYPE};
+use serde::{Serialize, de::DeserializeOwned};
 
 pub use self::login::{GatewayLogin, LoginError};
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT};
 use crate::{
-    host::{Authorities, ClientError},
+    host::{Authorities, ClientError, transport::is_local},
     pairing::PairingTopic,
 };
 
@@ -26,6 +27,54 @@ impl GatewayClient {
     #[must_use]
     pub fn with_token(self, token: &str) -> Self {
         Self(self.0.with_token(token))
+    }
+
+    /// Returns the URL of the gateway.
+    pub fn url(&self) -> &str {
+        self.0.url()
+    }
+
+    /// Returns the host of the URL; an IPv6 address in brackets.
+    pub fn host(&self) -> &str {
+        self.0.endpoint().base.host_str().unwrap_or_default()
+    }
+
+    /// Whether requests use TLS, or a loopback address.
+    pub fn is_confidential(&self) -> bool {
+        let base = &self.0.endpoint().base;
+        base.scheme() == "https" || is_local(base)
+    }
+
+    /// For `weft-sdk`: reads a management route.
+    #[doc(hidden)]
+    pub async fn admin_get<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        query: &[(&'static str, String)],
+    ) -> Result<T, ClientError> {
+        self.0.parsed(&self.0.exchange(self.0.get(path, query).timeout(SUBMIT_TIMEOUT)).await?)
+    }
+
+    /// For `weft-sdk`: adds a device, or changes one.
+    #[doc(hidden)]
+    pub async fn admin_write(
+        &self,
+        device: &str,
+        is_new: bool,
+        body: &(impl Serialize + Sync),
+    ) -> Result<(), ClientError> {
+        let (method, success) = match is_new {
+            true => (Method::PUT, StatusCode::CREATED),
+            false => (Method::PATCH, StatusCode::NO_CONTENT),
+        };
+        let request = self.0.request(method, self.0.route(&["admin", "devices", device], &[]));
+        let response = self.0.answer(request.json(body).timeout(SUBMIT_TIMEOUT)).await?;
+        let status = self.0.accepted(response).await?.status();
+        if status == success {
+            return Ok(());
+        }
+        let reason = format!("a gateway does not answer with {status}");
+        Err(ClientError::NotANode { url: self.url().to_owned(), reason })
     }
 
     /// Returns the metrics in OpenMetrics format.

@@ -28,10 +28,11 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 17] = [
+pub(super) const NAMES: [&str; 18] = [
     "gateway",
     "gateway.key",
     GATEWAY_FILE,
+    "gateway.url",
     weft_gateway::GatewayFiles::LIST,
     "devices.toml",
     "devices.toml.lock",

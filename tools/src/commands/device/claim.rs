@@ -2,7 +2,7 @@
 //!
 //! The consent of the device comes from its key file, or from the device through its gateway.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::pairing::{ClaimRequest, PairingTopic};
@@ -12,18 +12,17 @@ use weft_core::{
     keys::{HostVerifier, Verify as _},
     tx::{DeviceClaim, Payload},
 };
-use weft_gateway::device::{Claim, DeviceName, Registry};
+use weft_gateway::device::{Claim, DeviceName};
 use weft_sdk::{
+    NamedDevice,
     account::address_of,
-    devices::{Ledger, Session, names::DeviceNames},
+    devices::{Ledger, manage::parse_name, registry::RegistryAccess},
     key_source,
 };
 
 use super::{
-    entry::not_listed,
     name::SignedBy,
     pairing::{PairingArgs, invalid_answer},
-    plain,
 };
 use crate::{
     devices::{SignerArgs, address_list::find_proof},
@@ -59,11 +58,15 @@ pub(super) struct Args {
     signer: SignerArgs,
 }
 
-pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
-    let mut session = args.signer.open(Some(registry), output).await?;
+pub(super) async fn run(
+    registry: &RegistryAccess,
+    args: Args,
+    output: Output,
+) -> Result<(), Failure> {
     if args.plain {
-        return args.claim_plain(registry, &mut session, output).await;
+        return args.claim_plain(registry, output).await;
     }
+    let mut session = args.signer.manager(registry)?.session().await?;
     let (genesis, owner) = (session.poster.genesis(), session.account.address());
     // The session locks the account, so the next body has this sequence.
     let sequence = session.poster.next_sequence().await;
@@ -92,26 +95,17 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     output.applied(&applied, "claimed", &address, &[("device", address.clone())])?;
     let Some(name) = name else { return Ok(()) };
     let generation = session.ledger.node.device(&address).await.map_or(1, |one| one.generation);
-    DeviceNames::add(registry, name.clone(), Claim::new(address, generation), output.notes())?;
+    registry.link(&name, Claim::new(address, generation), &session.ledger.names).await?;
     output.note(&format!("`weft device name {name}` publishes the name for other machines"));
     Ok(())
 }
 
 impl Args {
-    async fn claim_plain(
-        &self,
-        registry: &Path,
-        session: &mut Session,
-        output: Output,
-    ) -> Result<(), Failure> {
-        let (name, _) = self.name_and_label(&session.ledger)?;
-        if !Registry::load(registry)?.devices.contains_key(&name) {
-            let next = format!("add and claim it with `weft device new {name} --claim`");
-            return Err(not_listed(registry, &name).next(next));
-        }
-        let gateway = self.signed_by.account(registry, &session.ledger).await?;
-        let address = plain::claim(registry, &name, gateway, session, output).await?;
-        let signer = gateway.text(session.ledger.kind);
+    async fn claim_plain(&self, registry: &RegistryAccess, output: Output) -> Result<(), Failure> {
+        let name = parse_name(self.device.as_deref().unwrap_or_default())?;
+        let signed_by = self.signed_by.signed_by.as_deref();
+        let NamedDevice { address, signer, .. } =
+            self.signer.manager(registry)?.claim(&name, signed_by).await?;
         let value = json!({ "device": address, "name": name, "signer": signer });
         output.show(&value, || format!("claimed    {name} ({address})\nsigned by  {signer}"))
     }
@@ -119,7 +113,7 @@ impl Args {
     /// Returns the verified consent of a device of the gateway, and the name of the device.
     async fn pair(
         &self,
-        registry: &Path,
+        registry: &RegistryAccess,
         ledger: &Ledger,
         request: ClaimRequest,
         output: Output,

@@ -1,15 +1,14 @@
 //! `weft device new --company`: saves the EPCIS address and the token of a device as a context.
 
-use std::path::Path;
-
 use weft_client::host::NodeClient;
-use weft_gateway::device::{DeviceName, Token};
+use weft_gateway::device::DeviceName;
 use weft_sdk::{
     addresses::remembered_kind,
+    devices::registry::RegistryAccess,
     files::contexts::{self, Context, Contexts, VARIABLE},
 };
 
-use super::pairing::{DEFAULT_GATEWAY, gateway_failure};
+use super::pairing::{gateway_failure, gateway_url};
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
@@ -18,31 +17,32 @@ pub(super) struct CompanyArgs {
     /// its address and token as the context NAME
     #[arg(long)]
     company: bool,
-    /// With --company: HTTP address of the gateway
-    #[arg(long, value_name = "URL", default_value = DEFAULT_GATEWAY, requires = "company")]
-    gateway: String,
+    /// With --company: HTTP address of the gateway [default: that of the registry's running
+    /// gateway, or `http://127.0.0.1:4880`]
+    #[arg(long, value_name = "URL", requires = "company")]
+    gateway: Option<String>,
 }
 
 impl CompanyArgs {
     /// The context of the company, without its token; `None` for another device.
     pub(super) fn context(
         &self,
-        registry: &Path,
+        registry: &RegistryAccess,
         name: &DeviceName,
         signer: &SignerArgs,
     ) -> Result<Option<Context>, Failure> {
         if !self.company {
             return Ok(None);
         }
-        let gateway = NodeClient::new(&self.gateway)
-            .map_err(|error| gateway_failure(&self.gateway, error))?;
+        let url = gateway_url(self.gateway.as_deref(), registry);
+        let gateway = NodeClient::new(&url).map_err(|error| gateway_failure(&url, error))?;
         let (company, node) =
             (Some(format!("{}/epcis/{name}", gateway.url())), signer.target.job()?);
         if Contexts::load()?.contexts.get(name.as_str()).is_some_and(|old| old.company != company) {
             return Err(Failure::usage(format!("the context {name} already exists"))
                 .next(format!("select another name, or run `weft context remove {name}`")));
         }
-        let (key, devices) = (signer.key.clone(), Some(registry.to_owned()));
+        let (key, devices) = (signer.key.clone(), Some(registry.location().to_owned()));
         let context = Context {
             node: Some(node.url),
             key,
@@ -52,6 +52,7 @@ impl CompanyArgs {
             company_token: None,
             advertise: contexts::active()?.advertise.clone(),
             network: remembered_kind(&signer.target.settings()),
+            operator_token: registry.remote_token().map(str::to_owned),
         };
         Ok(context.absolute().map(Some)?)
     }
@@ -61,10 +62,10 @@ impl CompanyArgs {
 pub(super) fn save(
     name: &DeviceName,
     context: Context,
-    token: &Token,
+    token: &str,
     output: Output,
 ) -> Result<(), Failure> {
-    let context = Context { company_token: Some(token.as_str().to_owned()), ..context };
+    let context = Context { company_token: Some(token.to_owned()), ..context };
     let is_active = Contexts::update(|all| {
         all.contexts.insert(name.to_string(), context);
         all.selected = Some(name.to_string());

@@ -1,11 +1,12 @@
 //! `weft device endpoint`: shows or changes the endpoint at which a gateway serves readers.
 
-use std::{net::SocketAddr, path::Path};
+use std::net::SocketAddr;
 
 use serde_json::json;
-use weft_sdk::devices::private::{listen_at, socket};
+use weft_sdk::devices::{private::listen_at, registry::RegistryAccess};
 
-use crate::{devices::private::parse_listen, failure::Failure, output::Output, target::Target};
+use super::entry::parse_listen;
+use crate::{failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -17,11 +18,17 @@ pub(super) struct Args {
     target: Target,
 }
 
-pub(super) fn run(registry: &Path, args: &Args, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(
+    registry: &RegistryAccess,
+    args: &Args,
+    output: Output,
+) -> Result<(), Failure> {
     let advertiser = args.target.advertiser(output)?;
-    args.listen.map(|listen| listen_at(registry, listen)).transpose()?;
-    let socket = socket(registry)?;
-    let endpoint = advertiser.reader_endpoint(socket);
+    if let Some(listen) = args.listen {
+        listen_at(registry.file("a route moves the endpoint only with a new device")?, listen)?;
+    }
+    let socket = registry.socket().await?;
+    let endpoint = registry.reader_endpoint(socket, &advertiser);
     output.show(&json!({ "gateway": endpoint, "listen": socket.address }), || {
         format!("listens {}\nreaders use --gateway {endpoint}", socket.address)
     })

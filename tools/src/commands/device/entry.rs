@@ -1,31 +1,25 @@
 //! Entries of the registry: `weft device new` and `token`.
-//!
-//! Invariant: a token is printed once, when it is created. The file holds only its hash.
 
-use std::path::Path;
+use std::net::SocketAddr;
 
-use clap::{ArgGroup, builder::Resettable};
-use weft_gateway::device::{Device, DeviceName, Quota, Registrar, Registry};
-use weft_sdk::devices::{
-    names::{DEV_REGISTRY, DeviceNames},
-    private::{Credential, advertised_listen, socket},
+use clap::ArgGroup;
+use weft_gateway::device::DeviceName;
+use weft_sdk::{
+    DeviceToken, NewDevice,
+    devices::{names::DEV_REGISTRY, registry::RegistryAccess},
 };
 
 use super::{
     company::{self, CompanyArgs},
+    input::InputArgs,
     name::SignedBy,
-    plain,
 };
 use crate::{
-    devices::{SignerArgs, input::InputArgs, private},
-    failure::Failure,
-    files::platform::canonical_path,
-    output::Output,
+    devices::SignerArgs, failure::Failure, files::platform::canonical_path, output::Output,
 };
 
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("signed_by", |argument| argument.requires("claimed")))]
-#[command(mut_arg("listen", |argument| argument.requires(Resettable::Reset).requires("sealed")))]
 #[command(group = ArgGroup::new("claimed").args(["claim", "company"]).multiple(true))]
 #[command(group = ArgGroup::new("sealed").args(["private", "company"]).multiple(true))]
 pub(super) struct NewArgs {
@@ -50,8 +44,14 @@ pub(super) struct NewArgs {
     /// transaction on a `weft dev` network [default: 8589934592]
     #[arg(long, value_name = "TRIES")]
     work: Option<u64>,
-    #[command(flatten)]
-    private: private::Args,
+    /// Keep the readings at the gateway, and post only sealed batches. Readers need a grant, and
+    /// each access leaves a receipt. The device must be claimed under this name
+    #[arg(long)]
+    private: bool,
+    /// UDP address on which the gateway serves the readers of all private devices [default:
+    /// unchanged; at first 127.0.0.1:4884, and all interfaces with an advertised host]
+    #[arg(long, value_name = "ADDRESS:PORT", requires = "sealed", value_parser = parse_listen)]
+    listen: Option<SocketAddr>,
     #[command(flatten)]
     company: CompanyArgs,
     #[command(flatten)]
@@ -60,106 +60,51 @@ pub(super) struct NewArgs {
     signer: SignerArgs,
 }
 
-pub(super) async fn add(file: &Path, mut args: NewArgs, output: Output) -> Result<(), Failure> {
-    let context = args.company.context(file, &args.name, &args.signer)?;
-    if context.is_some() {
-        (args.claim, args.batch, args.private.private) = (true, true, true);
-    }
-    let (name, usual) = (&args.name, Quota::default());
-    let mut advertiser = args.signer.target.advertiser(output)?;
-    // The claim comes first: a refused claim leaves no entry whose token nobody has seen.
-    if args.claim {
-        args.check_new(&Registry::load(file)?)?;
-        let mut session = args.signer.open(Some(file), output).await?;
-        advertiser = session.ledger.advertiser()?;
-        let gateway = args.signed_by.account(file, &session.ledger).await?;
-        plain::claim(file, name, gateway, &mut session, output).await?;
-    }
-    if args.private.private && args.private.listen.is_none() {
-        args.private.listen = advertised_listen(file, &advertiser).await?;
-    }
-    let quota = Quota {
-        messages_per_day: args.messages.unwrap_or(usual.messages_per_day),
-        bytes_per_day: args.bytes.unwrap_or(usual.bytes_per_day),
-        work_per_day: args.work.unwrap_or(usual.work_per_day),
-    };
-    let mut registrar = Registrar::open(file)?;
-    args.check_new(&registrar.registry)?;
-    args.input.apply(&registrar, file, name)?;
-    args.private.apply(&registrar, file, name)?;
-    let token = Credential::generate(file, name)?;
-    let device = Device { batch: args.batch, quota, ..Device::new(token.hash) };
-    registrar.registry.devices.insert(name.clone(), device);
-    registrar.store()?;
-    show_token(
-        file,
-        name,
-        &token,
-        context.as_ref().and_then(|one| one.company.as_deref()),
-        output,
-    )?;
-    if args.private.private {
-        // Warns if partners cannot reach the printed endpoint.
-        advertiser.reader_endpoint(socket(file)?);
-    }
-    let Some(context) = context else { return Ok(()) };
-    if let Some(url) = context.company.as_deref().and_then(|url| advertiser.url(url)) {
+pub(super) fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
+    let address = text.parse().ok().filter(|address: &SocketAddr| address.port() != 0);
+    address.ok_or("expected an IP address with a port other than 0, such as 0.0.0.0:4884")
+}
+
+pub(super) async fn add(
+    registry: &RegistryAccess,
+    args: NewArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let context = args.company.context(registry, &args.name, &args.signer)?;
+    let is_company = context.is_some();
+    let mut device = NewDevice::new(args.name.as_str());
+    device.claim = args.claim || is_company;
+    device.signed_by = args.signed_by.signed_by;
+    device.batch = args.batch || is_company;
+    device.private = args.private || is_company;
+    device.listen = args.listen;
+    device.input = args.input.into_settings();
+    let quota = &mut device.quota;
+    quota.messages_per_day = args.messages.unwrap_or(quota.messages_per_day);
+    quota.bytes_per_day = args.bytes.unwrap_or(quota.bytes_per_day);
+    quota.work_per_day = args.work.unwrap_or(quota.work_per_day);
+    let advertiser = args.signer.target.advertiser(output)?;
+    let token = args.signer.manager(registry)?.add(&device, advertiser.clone()).await?;
+    let epcis = context.as_ref().and_then(|context| context.company.as_deref());
+    show_token(registry, &token, epcis, output)?;
+    if let Some(url) = epcis.and_then(|url| advertiser.url(url)) {
         output
             .note(&format!("other machines use {url}, if http.listen of the gateway admits them"));
     }
-    company::save(name, context, &token.token, output)
-}
-
-impl NewArgs {
-    fn check_new(&self, registry: &Registry) -> Result<(), Failure> {
-        let name = &self.name;
-        if !registry.devices.contains_key(name) {
-            return Ok(());
-        }
-        Err(Failure::usage(format!("device {name} already exists")).next(if self.claim {
-            format!("claim it with `weft device claim {name} --plain`")
-        } else {
-            format!("replace its token with `weft device token {name}`")
-        }))
-    }
-}
-
-/// Gives the device a new token, which ends the old one.
-pub(super) fn replace_token(file: &Path, name: &DeviceName) -> Result<Credential, Failure> {
-    let token = Credential::generate(file, name)?;
-    change(file, name, |device| device.token = token.hash)?;
-    Ok(token)
-}
-
-pub(super) fn change(
-    file: &Path,
-    name: &DeviceName,
-    change: impl FnOnce(&mut Device),
-) -> Result<(), Failure> {
-    let mut registrar = Registrar::open(file)?;
-    change(registrar.registry.devices.get_mut(name).ok_or_else(|| not_listed(file, name))?);
-    Ok(registrar.store()?)
-}
-
-pub(super) fn not_listed(file: &Path, name: &DeviceName) -> Failure {
-    Failure::usage(format!("{} does not contain device {name}", file.display()))
-        .next("list the devices with `weft device list`")
+    context.map_or(Ok(()), |context| company::save(&args.name, context, &token.token, output))
 }
 
 /// Prints a new token. `epcis` is the address of a company.
 pub(super) fn show_token(
-    file: &Path,
-    name: &DeviceName,
-    Credential { token, endpoint, .. }: &Credential,
+    registry: &RegistryAccess,
+    DeviceToken { name, token, address, endpoint, .. }: &DeviceToken,
     epcis: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {
-    // A damaged file of names must not hide the token.
-    let names = DeviceNames::load(file).unwrap_or_default();
-    let (address, endpoint) = (names.address(name.as_str()), endpoint.as_deref());
-    let file = canonical_path(file).unwrap_or_else(|_| file.to_owned());
-    let (token, path) = (token.as_str(), file.display().to_string());
-    let is_dev = canonical_path(DEV_REGISTRY).ok().map(|dev| dev == file);
+    let [address, endpoint] = [address, endpoint].map(Option::as_deref);
+    let file = canonical_path(registry.location()).ok();
+    let path = file.as_deref().unwrap_or(registry.location()).display().to_string();
+    let is_dev = canonical_path(DEV_REGISTRY).ok().zip(file).map(|(dev, file)| dev == file);
     let mut fields = vec![("device", name.as_str()), ("token", token), ("file", &path)];
     fields.extend(endpoint.map(|endpoint| ("gateway", endpoint)));
     fields.extend(address.map(|address| ("address", address)));
@@ -182,6 +127,7 @@ pub(super) fn show_token(
         });
         lines.extend(endpoint.map(|endpoint| format!("readers use --gateway {endpoint}")));
         lines.push(match is_dev {
+            _ if registry.is_remote() => format!("stored  at the gateway {path}"),
             Some(true) => format!("file    {path}, read by the gateway of `weft dev`"),
             _ => format!("file    {path}, read by `weft gateway --devices {path}`"),
         });

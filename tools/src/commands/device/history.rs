@@ -1,6 +1,6 @@
 //! `weft device history`: the changes of a claimed device, and the period of each of its keys.
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
 use serde_json::json;
 use weft_client::host::{BodyView, ClientError, Cursor, NodeClient, Page, devices::DeviceEvent};
@@ -10,7 +10,7 @@ use weft_core::{
     tx::{DeviceOperation, Payload, Transaction},
 };
 use weft_sdk::{
-    devices::{Ledger, PAGE},
+    devices::{Ledger, PAGE, registry::RegistryAccess},
     files::labels::labelled,
     text::{date, minute},
 };
@@ -34,8 +34,12 @@ struct KeyChange {
     key: Option<String>,
 }
 
-pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
-    let ledger = args.signer.read(Some(registry), output).await?;
+pub(super) async fn run(
+    registry: &RegistryAccess,
+    args: Args,
+    output: Output,
+) -> Result<(), Failure> {
+    let ledger = args.signer.manager(registry)?.ledger().await?;
     let address = ledger.account(&args.device).await?.text(ledger.kind);
     let fetch = async |after| ledger.node.device_history(&address, after, PAGE).await;
     let events = collect(fetch, Some).await?;

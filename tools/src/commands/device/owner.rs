@@ -1,25 +1,26 @@
 //! `weft device key`, `sell` and `buy`: changes of the key and the owner of a device.
-//!
-//! Invariant: the file that links a new key to its device is on disk before the key is sent.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use weft_core::{
-    device::{Device, Sale},
-    digest::BodyId,
-    keys::Sign,
+    device::Sale,
+    keys::Sign as _,
     time::Time,
-    tx::{DeviceOperation, DevicePurchase, DeviceUpdate, KeyRotate, Payload},
+    tx::{DeviceOperation, DevicePurchase, KeyRotate, Payload},
     units::Amount,
 };
 use weft_gateway::device::{Claim, DeviceName};
-use weft_keys::Seed;
 use weft_sdk::{
-    account::{Account, is_taken},
-    devices::{Ledger, PAGE, Session, for_each, names::DeviceNames, parse_expiry},
+    account::Account,
+    devices::{
+        manage::{
+            ChangedDevice, Holdings,
+            update::{next_key, set_key, update},
+        },
+        parse_expiry,
+        registry::RegistryAccess,
+    },
     ids::{IdKind, ShortId},
-    key_source,
-    session::{Applied, key_check::must_be_unused},
 };
 
 use crate::{
@@ -81,16 +82,12 @@ pub(super) struct BuyArgs {
     signer: SignerArgs,
 }
 
-pub(super) fn update(
-    device: &Device,
-    grant: Option<BodyId>,
-    operation: DeviceOperation,
-) -> Payload {
-    Payload::DeviceUpdate(Box::new(DeviceUpdate { device: device.id, grant, operation }))
-}
-
-pub(super) async fn key(registry: &Path, args: KeyArgs, output: Output) -> Result<(), Failure> {
-    let mut session = args.signer.open(Some(registry), output).await?;
+pub(super) async fn key(
+    registry: &RegistryAccess,
+    args: KeyArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut session = args.signer.manager(registry)?.session().await?;
     let device = session.ledger.device(&args.device).await?;
     let next = next_key(&session, &device, &args.to).await?;
     let grant =
@@ -106,51 +103,17 @@ pub(super) async fn key(registry: &Path, args: KeyArgs, output: Output) -> Resul
     )
 }
 
-/// Makes `key` the key of `device`.
-pub(super) async fn set_key(
-    session: &mut Session,
-    device: &Device,
-    grant: Option<BodyId>,
-    key: &dyn Sign,
-) -> Result<Applied, Failure> {
-    let (network, issuer) = (session.poster.network(), session.account.address());
-    let sealed = session.seal(|sequence| {
-        let key = KeyRotate::new(network, &issuer, sequence, key)?;
-        Ok(update(device, grant, DeviceOperation::SetKey(key)))
-    });
-    let sealed = sealed.await?;
-    Ok(session.send(&sealed).await?)
-}
-
-/// Opens or creates the key file `file`, and links it to `device`.
-pub(super) async fn next_key(
-    session: &Session,
-    device: &Device,
-    file: &Path,
-) -> Result<Account, Failure> {
-    let Session { ledger, account, .. } = session;
-    if file.extension().is_some_and(|ending| ending == "seed") && !is_taken(file) {
-        Seed::create_raw(file)?;
-    }
-    key_source::create_missing_file(file)?;
-    let next = Account::with_next_key(device.id, file, ledger.notes)?;
-    let id = next.key().public_key().id();
-    if id == account.key().public_key().id() || Some(id) == device.key {
-        let cause =
-            format!("{} holds your own key, or the current one of the device", file.display());
-        return Err(Failure::usage(cause).next("name a new file"));
-    }
-    must_be_unused(&next, &ledger.node, ledger.kind).await?;
-    next.keep_address(file, ledger.kind)?;
-    Ok(next)
-}
-
-pub(super) async fn sell(registry: &Path, args: SellArgs, output: Output) -> Result<(), Failure> {
-    let mut session = args.signer.open(Some(registry), output).await?;
+pub(super) async fn sell(
+    registry: &RegistryAccess,
+    args: SellArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut session = args.signer.manager(registry)?.session().await?;
     let device = session.ledger.device(&args.device).await?;
     let Some(price) = args.price.map(Amount) else {
         let applied = session.apply(update(&device, None, DeviceOperation::Sell(None))).await?;
-        return output.changed_device(&applied, "withdrawn", &session.ledger, &device);
+        return output
+            .changed_device(&ChangedDevice::new(applied, &session.ledger, &device), "withdrawn");
     };
     let buyer = args.to.map(|to| session.ledger.address(&to)).transpose()?;
     let Holdings { balance, channels, offers } = Holdings::of(&device, &session.ledger).await?;
@@ -166,8 +129,12 @@ pub(super) async fn sell(registry: &Path, args: SellArgs, output: Output) -> Res
     output.applied(&applied, "offered", &format!("{name} for {price} to {buyer}, {until}"), &fields)
 }
 
-pub(super) async fn buy(registry: &Path, args: BuyArgs, output: Output) -> Result<(), Failure> {
-    let mut session = args.signer.open(Some(registry), output).await?;
+pub(super) async fn buy(
+    registry: &RegistryAccess,
+    args: BuyArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut session = args.signer.manager(registry)?.session().await?;
     let device = session.ledger.device(&args.device).await?;
     let address = device.id.text(session.ledger.kind);
     args.name.iter().try_for_each(|name| session.ledger.names.check_free(name, &address))?;
@@ -207,40 +174,7 @@ pub(super) async fn buy(registry: &Path, args: BuyArgs, output: Output) -> Resul
     if next.is_none() {
         output.note("the device is disabled until `weft device key` or `weft device replace`");
     }
+    let Some(name) = &args.name else { return Ok(()) };
     let claim = Claim::new(address, device.generation.saturating_add(1));
-    args.name.map_or(Ok(()), |name| Ok(DeviceNames::add(registry, name, claim, output.notes())?))
-}
-
-/// The value of the account of a device.
-pub(super) struct Holdings {
-    pub(super) balance: String,
-    pub(super) channels: usize,
-    pub(super) offers: usize,
-}
-
-impl Holdings {
-    pub(super) async fn of(
-        device: &Device,
-        Ledger { node, kind, .. }: &Ledger,
-    ) -> Result<Self, Failure> {
-        let address = &device.id.text(*kind);
-        let balance = node.account(address).await?.ledger.balance;
-        let (mut channels, mut offers) = (0, 0);
-        let fetch =
-            async |after: Option<String>| node.channels(address, after.as_deref(), PAGE).await;
-        for_each(fetch, |_| {
-            channels += 1;
-            Ok(())
-        })
-        .await?;
-        let fetch = async |after: Option<String>| {
-            node.offers(after.as_deref(), PAGE, None, Some(address)).await
-        };
-        for_each(fetch, |_| {
-            offers += 1;
-            Ok(())
-        })
-        .await?;
-        Ok(Self { balance, channels, offers })
-    }
+    Ok(registry.link(name, claim, &session.ledger.names).await?)
 }

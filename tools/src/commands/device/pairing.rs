@@ -1,6 +1,6 @@
 //! Requests to a device in pairing mode, through its gateway.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use tokio::time::{Duration, Instant, sleep};
 use weft_client::{
@@ -8,7 +8,8 @@ use weft_client::{
     pairing::{PairingTopic, decode_answer},
 };
 use weft_core::codec::Decode;
-use weft_gateway::device::{DeviceName, OperatorToken, Registry};
+use weft_gateway::device::DeviceName;
+use weft_sdk::devices::registry::RegistryAccess;
 
 use crate::{
     devices::SignerArgs,
@@ -17,7 +18,7 @@ use crate::{
 };
 
 /// HTTP address of a gateway with default settings.
-pub(super) const DEFAULT_GATEWAY: &str = "http://127.0.0.1:4880";
+const DEFAULT_GATEWAY: &str = "http://127.0.0.1:4880";
 
 /// Pause between two requests to a gateway.
 pub(super) const POLL_PAUSE: Duration = Duration::from_millis(250);
@@ -25,9 +26,10 @@ pub(super) const POLL_PAUSE: Duration = Duration::from_millis(250);
 /// Arguments of commands that ask a device.
 #[derive(Debug, clap::Args)]
 pub(super) struct PairingArgs {
-    /// HTTP address of the gateway of the device
-    #[arg(long, value_name = "URL", default_value = DEFAULT_GATEWAY)]
-    gateway: String,
+    /// HTTP address of the gateway of the device [default: that of the registry's running gateway,
+    /// or `http://127.0.0.1:4880`]
+    #[arg(long, value_name = "URL")]
+    gateway: Option<String>,
     /// How long to wait for the pairing mode of the device, in seconds
     #[arg(long, value_name = "S", default_value_t = 120)]
     patience: u32,
@@ -57,14 +59,19 @@ impl PairingArgs {
     /// Repeats a request until the device signs it. `registry` selects the operator token.
     pub(super) async fn ask<T: Decode>(
         &self,
-        (registry, name): (&Path, &DeviceName),
+        (registry, name): (&RegistryAccess, &DeviceName),
         (topic, request): (PairingTopic, &[u8]),
         signer: &SignerArgs,
         output: Output,
     ) -> Result<T, Failure> {
-        let failed = |error| gateway_failure(&self.gateway, error);
-        let gateway = GatewayClient::new(&self.gateway, signer.authorities()?).map_err(failed)?;
-        let gateway = gateway.with_token(&operator_token(registry, name)?);
+        // The token of a selected URL goes to no other address.
+        let url = gateway_url(self.gateway.as_deref().filter(|_| !registry.is_remote()), registry);
+        let failed = |error| gateway_failure(&url, error);
+        let gateway = GatewayClient::new(&url, signer.authorities()?).map_err(failed)?;
+        let gateway = gateway.with_token(&registry.operator_token(name)?);
+        if self.gateway.is_some() && !registry.is_remote() && !gateway.is_confidential() {
+            output.note(&format!("warning: {url} gets the operator token without encryption"));
+        }
         let until = Instant::now() + Duration::from_secs(self.patience.into());
         output.note(&format!("waiting for {name}: press its pairing button"));
         loop {
@@ -89,21 +96,10 @@ impl PairingArgs {
     }
 }
 
-/// Creates the token only beside a registry with the device, because no other gateway reads it.
-fn operator_token(registry: &Path, name: &DeviceName) -> Result<String, Failure> {
-    let file = OperatorToken::beside(registry);
-    if let Some(token) = file.load()? {
-        return Ok(token);
-    }
-    if Registry::load(registry)?.devices.contains_key(name) {
-        return Ok(file.load_or_create()?);
-    }
-    Err(Failure::usage(format!("{} does not contain device {name}", registry.display())).next(
-        format!(
-            "select the registry of the gateway with --devices, or copy its operator.token to {}",
-            file.path().display()
-        ),
-    ))
+/// The HTTP address `given`, or else that of the gateway of `registry`.
+pub(super) fn gateway_url(given: Option<&str>, registry: &RegistryAccess) -> String {
+    let known = given.map(str::to_owned).or_else(|| registry.url());
+    known.unwrap_or_else(|| DEFAULT_GATEWAY.to_owned())
 }
 
 /// Failure for an answer that proves nothing.

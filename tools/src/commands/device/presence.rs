@@ -3,8 +3,6 @@
 //! The person presses the button of that device. A device with a copied label lacks the key, and
 //! the original is not in pairing mode.
 
-use std::path::Path;
-
 use serde_json::json;
 use weft_client::{
     host::codes,
@@ -12,7 +10,7 @@ use weft_client::{
 };
 use weft_core::{address::Address, digest::KeyId, keys::HostVerifier};
 use weft_gateway::device::DeviceName;
-use weft_sdk::devices::Ledger;
+use weft_sdk::devices::{Ledger, registry::RegistryAccess};
 
 use super::pairing::{PairingArgs, invalid_answer};
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
@@ -30,8 +28,12 @@ pub(super) struct Args {
     signer: SignerArgs,
 }
 
-pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
-    let ledger = args.signer.read(Some(registry), output).await?;
+pub(super) async fn run(
+    registry: &RegistryAccess,
+    args: Args,
+    output: Output,
+) -> Result<(), Failure> {
+    let ledger = args.signer.manager(registry)?.ledger().await?;
     let device = ledger.account(&args.device).await?;
     let address = device.text(ledger.kind);
     let name = args.name.as_ref().or_else(|| ledger.names.name(&address)).ok_or_else(|| {

@@ -1,9 +1,8 @@
-//! `weft device report`: changes `reports.toml` beside the registry, which links streams to
-//! agreements.
+//! `weft device report`: links a stream of a gateway to an agreement.
 //!
 //! Invariant: a new entry names an open agreement that has the stream as a source.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::host::NodeClient;
@@ -15,13 +14,10 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
-use weft_gateway::{
-    PrivateDevices,
-    device::{DeviceName, Registrar, Report, Reports},
-};
+use weft_gateway::device::{DeviceName, Report};
 use weft_sdk::{
     agreements::source::carries,
-    devices::names,
+    devices::registry::{DeviceChange, RegistryAccess},
     ids::{IdKind, ShortId},
     key_source,
     network::fetch,
@@ -74,9 +70,13 @@ fn parse_stream(text: &str) -> Result<DeviceStream, String> {
     })
 }
 
-pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(
+    registry: &RegistryAccess,
+    args: Args,
+    output: Output,
+) -> Result<(), Failure> {
     let stream = args.stream.name.as_str();
-    let Some(id) = args.id else { return stop(registry, stream, output) };
+    let Some(id) = args.id else { return stop(registry, &args.stream, output).await };
     let node = args.target.client()?;
     let id: BodyId = id.resolve(&node, IdKind::Agreement).await?;
     let (kind, agreement) = (node.tips().await?.kind, node.agreement(&id).await?);
@@ -85,12 +85,15 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         Failure::new(Exit::NotFound, format!("agreement {id} does not exist, or has ended"))
             .next("list the agreements with `weft agree list`")
     })?;
-    let gateway = gateway_account(registry, args.gateway_key.as_deref())?;
+    let gateway = match &args.gateway_key {
+        Some(uri) => Some(Address::of(key_source::open(uri)?.public_key().id())),
+        None => registry.account().await?,
+    };
     let accounts = source_accounts(&agreement, &args.stream.name, gateway, kind)?;
-    require_public(registry, &args.stream, &accounts, &node).await?;
+    require_unsold(&args.stream.name, &accounts, &node).await?;
 
-    let registrar = Registrar::open(registry)?;
-    let mut reports = Reports::load(registry)?;
+    let device = &args.stream.device;
+    let record = registry.record(device).await?;
     let sources = agreement
         .spec
         .sources
@@ -98,7 +101,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         .filter(|source| accounts.contains(&source.account.text(kind)));
     let sources = sources.map(|source| source.stream.as_str());
     let sources = Vec::from_iter(sources.filter(|source| carries(source, stream)));
-    let listed = sources.iter().filter_map(|source| reports.streams.get(*source));
+    let listed = sources.iter().filter_map(|source| record.as_ref()?.reports.get(*source));
     for other in listed.filter_map(|old| old.agreement.parse::<BodyId>().ok()) {
         if other != id && node.agreement(&other).await?.is_some_and(|other| other.is_open(now)) {
             return Err(Failure::usage(format!("{stream} already reports to agreement {other}"))
@@ -106,10 +109,10 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         }
     }
     let (since, end) = (now.as_millis(), agreement.spec.end.as_millis());
-    reports.streams.retain(|_, report| report.end >= since);
     let report = Report { agreement: id.to_string(), accounts, since, end, fuel: args.fuel };
-    reports.streams.extend(sources.into_iter().map(|source| (source.to_owned(), report.clone())));
-    registrar.store_reports(&reports).map_err(Failure::failed)?;
+    let reports = sources.into_iter().map(|source| (source.to_owned(), Some(report.clone())));
+    let change = DeviceChange { reports: reports.collect(), ..DeviceChange::default() };
+    registry.change(device, change).await?;
     let value = json!({ "stream": stream, "agreement": report.agreement, "end": end });
     output.show(&value, || {
         format!("reporting  {stream} to agreement {id} until it ends, at the latest {}", date(end))
@@ -119,35 +122,33 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         output.note(&format!("the gateway must post as {accounts}; check that with --gateway-key"));
     }
     // A device that logs in with its key has no entry.
-    if !registrar.registry.devices.contains_key(&args.stream.device) {
-        let (file, device) = (registry.display(), &args.stream.device);
-        output.note(&format!("{file} has no device {device}; check --devices FILE"));
+    if record.is_none_or(|record| record.entry.is_none()) {
+        let place = registry.location().display();
+        output.note(&format!("{place} has no device {device}; check --devices FILE"));
     }
     Ok(())
 }
 
-fn stop(registry: &Path, stream: &str, output: Output) -> Result<(), Failure> {
-    let registrar = Registrar::open(registry)?;
-    let mut reports = Reports::load(registry)?;
-    let stopped = reports.streams.iter().filter(|(source, _)| carries(source, stream));
-    let stopped = Vec::from_iter(stopped.map(|(_, report)| report.agreement.as_str())).join(", ");
-    reports.streams.retain(|source, _| !carries(source, stream));
-    if stopped.is_empty() {
-        let file = Reports::path(registry);
-        let cause = format!("{} has no report of {stream}", file.display());
+async fn stop(
+    registry: &RegistryAccess,
+    DeviceStream { device, name }: &DeviceStream,
+    output: Output,
+) -> Result<(), Failure> {
+    let stream = name.as_str();
+    let mut reports = registry.record(device).await?.map(|one| one.reports).unwrap_or_default();
+    reports.retain(|source, _| carries(source, stream));
+    if reports.is_empty() {
+        let place = registry.location().display();
+        let cause = format!("the gateway of {place} has no report of {stream}");
         let next = "check the stream, and --devices FILE; a report that the owner accepted ends \
                     with its agreement, or by `weft device off`";
         return Err(Failure::usage(cause).next(next));
     }
-    registrar.store_reports(&reports).map_err(Failure::failed)?;
+    let stopped = Vec::from_iter(reports.values().map(|one| one.agreement.as_str())).join(", ");
+    let reports = reports.into_keys().map(|source| (source, None)).collect();
+    registry.change(device, DeviceChange { reports, ..DeviceChange::default() }).await?;
     let value = json!({ "stream": stream, "agreement": null });
     output.show(&value, || format!("stopped    {stream} to agreement {stopped}"))
-}
-
-/// The account of the gateway; `None` if its key is not in a usual place.
-fn gateway_account(registry: &Path, named: Option<&Path>) -> Result<Option<Address>, Failure> {
-    let Some(uri) = named else { return Ok(names::gateway_account(registry)) };
-    Ok(Some(Address::of(key_source::open(uri)?.public_key().id())))
 }
 
 /// The addresses from which the agreement takes `stream`, of which the gateway must have one.
@@ -175,23 +176,19 @@ fn source_accounts(
         .next("report a source at the gateway with its account, or propose a new agreement"))
 }
 
-/// Refuses a stream whose readings must not become public.
-async fn require_public(
-    registry: &Path,
-    DeviceStream { device, name }: &DeviceStream,
+/// Refuses a stream that is for sale. The change itself refuses a private device.
+async fn require_unsold(
+    name: &StreamName,
     accounts: &[String],
     node: &NodeClient,
 ) -> Result<(), Failure> {
-    let refuse = |cause: String| {
-        Err(Failure::usage(format!("{cause}, and a report would publish its readings"))
-            .next("present selected readings with `weft agree evidence`, or use a public stream"))
-    };
-    if PrivateDevices::load(registry)?.is_some_and(|private| private.devices.contains(device)) {
-        return refuse(format!("device {device} is private"));
-    }
     for account in accounts {
         if !node.offers(None, 1, Some(name.as_str()), Some(account)).await?.items.is_empty() {
-            return refuse(format!("stream {name} is for sale"));
+            let cause =
+                format!("stream {name} is for sale, and a report would publish its readings");
+            let next =
+                "present selected readings with `weft agree evidence`, or use a public stream";
+            return Err(Failure::usage(cause).next(next));
         }
     }
     Ok(())

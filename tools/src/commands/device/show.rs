@@ -11,7 +11,7 @@ use weft_core::{
     object::{Object, ObjectKey},
 };
 use weft_sdk::{
-    devices::{Ledger, PAGE, await_proof, try_for_each},
+    devices::{Ledger, PAGE, await_proof, registry::RegistryAccess, try_for_each},
     files::committee_file,
 };
 
@@ -33,8 +33,12 @@ pub(super) struct Args {
     signer: SignerArgs,
 }
 
-pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(), Failure> {
-    let ledger = args.signer.read(Some(registry), output).await?;
+pub(super) async fn run(
+    registry: &RegistryAccess,
+    args: Args,
+    output: Output,
+) -> Result<(), Failure> {
+    let ledger = args.signer.manager(registry)?.ledger().await?;
     match (&args.device, &args.committee) {
         (None, _) => list(&ledger, &args.signer.address()?.text(ledger.kind), output).await,
         (Some(device), Some(file)) => {

@@ -105,7 +105,8 @@ async fn logger_uri(own: &CompanyArgs, name: &str) -> Result<String, Failure> {
     }
     let node = own.target.client()?;
     let kind = node.tips().await?.kind;
-    let source = Resolver::new(&node, kind, Some(&own.registry.devices), None).source(name).await?;
+    let source =
+        Resolver::new(&node, kind, own.registry.devices.as_deref(), None).source(name).await?;
     Ok(format!("weft:{}/{}", source.issuer.text(kind), source.stream))
 }
 

@@ -10,7 +10,7 @@ use weft_sdk::files::contexts::{self, Contexts};
 use weft_trace::Record;
 
 use crate::{
-    devices::RegistryArgs,
+    devices::ManageArgs,
     failure::{Exit, Failure},
     target::Target,
     time::now_ms,
@@ -34,7 +34,7 @@ pub(super) struct CompanyArgs {
     #[arg(env = "WEFT_TRACE_TOKEN", hide_env_values = true)]
     company_token: Option<String>,
     #[command(flatten)]
-    pub(super) registry: RegistryArgs,
+    pub(super) registry: ManageArgs,
     #[command(flatten)]
     pub(super) target: Target,
 }

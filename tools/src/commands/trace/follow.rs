@@ -1,21 +1,20 @@
 //! `weft trace follow` and `unfollow`: change the sources of a company in `trace.toml`.
 //!
 //! Invariant: `follow` stores a source only after its gateway has accepted key and Grant.
+//!
+//! A source names a key file that the gateway opens, so no management route may set one.
 
-use std::path::{self, Path, PathBuf};
+use std::path::{self, PathBuf};
 
 use serde_json::json;
 use weft_core::tx::StreamName;
-use weft_gateway::{
-    PrivateDevices,
-    device::{Claim, CompanySettings, DeviceName, Registrar, Source, TraceSettings},
-};
+use weft_gateway::device::{Claim, CompanySettings, DeviceName, Registrar, Source, TraceSettings};
 use weft_keys::Location;
 use weft_market::access::{AccessClientError, ChunkQuery, Denial, Query};
 use weft_node::config::FixedPeer;
 use weft_sdk::{
     account::open_unlocked,
-    devices::names::DeviceNames,
+    devices::registry::{DeviceRecord, RegistryAccess},
     ids::{IdKind, ShortId},
     private::gateway::{RemoteGateway, local_endpoint},
 };
@@ -25,6 +24,9 @@ use crate::{
     output::Output,
     target::Target,
 };
+
+/// The reason for which sources change only in the files.
+pub(super) const NEEDS_FILES: &str = "the gateway reads a source with a key on its own machine";
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -45,12 +47,13 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(
-    registry: &Path,
+    registry: &RegistryAccess,
     target: &Target,
     args: &Args,
     output: Output,
 ) -> Result<(), Failure> {
-    claim_of(registry, &args.company)?;
+    let file = registry.file(NEEDS_FILES)?;
+    find_company(registry, &args.company).await?;
     let node = target.client()?;
     let grant = args.grant.resolve(&node, IdKind::Grant).await?;
     let (kind, rights) =
@@ -60,7 +63,7 @@ pub(super) async fn run(
         Failure::usage(format!("grant {grant} names no single stream of a company"))
             .next("ask the other company for the line that `weft trace share` prints")
     })?;
-    let endpoint = args.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
+    let endpoint = args.gateway.clone().map_or_else(|| local_endpoint(file), Ok)?;
     let reader = open_unlocked(Some(&args.key), output.notes())?;
     let gateway = RemoteGateway::open(&node, &endpoint, reader, None).await?;
     // A query beyond the end tests the access, and releases nothing.
@@ -83,13 +86,14 @@ pub(super) async fn run(
         company,
         name,
         Source::new(endpoint.to_string(), device, stream, grant, account, key),
-    )?;
+    )
+    .await?;
     output.show(&value, || format!("{company} follows {name}"))
 }
 
 /// Adds a source, or renews its Grant, key and endpoint.
-pub(super) fn add(
-    registry: &Path,
+pub(super) async fn add(
+    registry: &RegistryAccess,
     company: &DeviceName,
     name: &DeviceName,
     source: Source,
@@ -103,10 +107,11 @@ pub(super) fn add(
         settings.sources.insert(name.clone(), source);
         Ok(())
     })
+    .await
 }
 
-pub(super) fn end(
-    registry: &Path,
+pub(super) async fn end(
+    registry: &RegistryAccess,
     company: &DeviceName,
     name: &DeviceName,
     output: Output,
@@ -114,36 +119,41 @@ pub(super) fn end(
     change(registry, company, |settings| {
         settings.sources.remove(name).ok_or_else(|| {
             Failure::new(Exit::NotFound, format!("{company} does not follow {name}"))
-                .next(format!("{} lists the sources", TraceSettings::path(registry).display()))
+                .next("trace.toml beside the registry lists the sources")
         })
-    })?;
+    })
+    .await?;
     let value = json!({ "company": company, "source": name });
     output.show(&value, || format!("{company} no longer follows {name}"))
 }
 
 /// Changes the settings of `company` under the lock of the registry.
-pub(super) fn change<T>(
-    registry: &Path,
+async fn change<T>(
+    registry: &RegistryAccess,
     company: &DeviceName,
     change: impl FnOnce(&mut CompanySettings) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let (claim, registrar) = (claim_of(registry, company)?, Registrar::open(registry)?);
-    let mut all = TraceSettings::load(registry)?;
+    let file = registry.file(NEEDS_FILES)?;
+    let (claim, _) = find_company(registry, company).await?;
+    let registrar = Registrar::open(file)?;
+    let mut all = TraceSettings::load(file)?;
     let result = change(all.company_mut(company, &claim))?;
     registrar.store_trace(&all)?;
     Ok(result)
 }
 
-/// The claim of a company: a private and claimed device of `registry`.
-pub(super) fn claim_of(registry: &Path, name: &DeviceName) -> Result<Claim, Failure> {
-    if !PrivateDevices::load(registry)?.is_some_and(|private| private.devices.contains(name)) {
-        return Err(Failure::usage(format!("{name} is no company of {}", registry.display()))
-            .next(format!(
-                "create it with `weft device new {name} --company`, or pass --devices"
-            )));
-    }
-    DeviceNames::load(registry)?.claims().get(name).cloned().ok_or_else(|| {
+/// Claim and record of a company: a private and claimed device of `registry`.
+pub(super) async fn find_company(
+    registry: &RegistryAccess,
+    name: &DeviceName,
+) -> Result<(Claim, DeviceRecord), Failure> {
+    let record = registry.record(name).await?.filter(|record| record.private).ok_or_else(|| {
+        Failure::usage(format!("{name} is no company of {}", registry.location().display()))
+            .next(format!("create it with `weft device new {name} --company`, or pass --devices"))
+    })?;
+    let claim = record.claim.clone().ok_or_else(|| {
         Failure::usage(format!("{name} is not claimed"))
             .next(format!("run `weft device claim {name} --plain`"))
-    })
+    })?;
+    Ok((claim, record))
 }

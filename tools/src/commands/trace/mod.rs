@@ -3,7 +3,7 @@
 //! ```text
 //! capture, withdraw   send events; input: reads a file; sheet: converts its rows
 //! show                the trace; sensors: its logger readings; recall: its recall list
-//! share, follow       partners and sources, at the machine of the gateway
+//! share, follow       partners; sources, at the machine of the gateway
 //! company             the connection to the gateway
 //! ```
 
@@ -58,16 +58,18 @@ enum Action {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let (own, registry, target) =
-        (&args.company, &args.company.registry.devices, &args.company.target);
+    let own = &args.company;
+    let registry = || own.registry.open(own.target.ca.as_deref(), output);
     match (args.item, args.action) {
         (Some(item), None) => show::run(own, &item, &args.show, output).await,
         (None, Some(Action::Capture(args))) => capture::run(own, &args, output).await,
         (None, Some(Action::Withdraw(args))) => withdraw::run(own, &args, output).await,
-        (None, Some(Action::Share(args))) => share::run(registry, &args, output).await,
-        (None, Some(Action::Follow(args))) => follow::run(registry, target, &args, output).await,
+        (None, Some(Action::Share(args))) => share::run(&registry()?, &args, output).await,
+        (None, Some(Action::Follow(args))) => {
+            follow::run(&registry()?, &own.target, &args, output).await
+        }
         (None, Some(Action::Unfollow { company, source })) => {
-            follow::end(registry, &company, &source, output)
+            follow::end(&registry()?, &company, &source, output).await
         }
         _ => {
             Err(Failure::usage("expected either an item or a command")

@@ -2,10 +2,7 @@
 //!
 //! Invariant: a repeat keeps the stream of the partner, and a Grant with the same terms.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
 use serde_json::json;
 use weft_client::host::codes;
@@ -15,16 +12,21 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
-use weft_gateway::device::{DeviceName, Partner, Source, TraceSettings};
+use weft_gateway::device::{DeviceName, Partner, Source};
 use weft_sdk::{
     account::address_of,
     advertise::quote,
-    devices::{Session, names::READER_KEYS, parse_expiry, private::socket},
+    devices::{
+        Session,
+        names::READER_KEYS,
+        parse_expiry,
+        registry::{DeviceChange, RegistryAccess},
+    },
     key_source,
     private::gateway::local_endpoint,
 };
 
-use super::follow::{self, change, claim_of};
+use super::follow::{self, NEEDS_FILES, find_company};
 use crate::{
     devices::{SignerArgs, view},
     failure::Failure,
@@ -51,31 +53,38 @@ pub(super) struct Args {
     signer: SignerArgs,
 }
 
-pub(super) async fn run(registry: &Path, args: &Args, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(
+    registry: &RegistryAccess,
+    args: &Args,
+    output: Output,
+) -> Result<(), Failure> {
     let Args { company, partner: name, .. } = args;
-    let (claim, settings) = (claim_of(registry, company)?, TraceSettings::load(registry)?);
+    let (claim, record) = find_company(registry, company).await?;
     if company == name {
         return Err(Failure::usage("a company cannot be its own partner").next("name another one"));
     }
-    let known = settings.company(company, &claim).and_then(|own| own.partners.get(name));
+    let known = record.partners.get(name);
     let mut partner = known
         .cloned()
         .or_else(|| Partner::generate(company))
         .ok_or_else(|| Failure::failed("cannot get random bytes from the system"))?;
-    let mut session = args.signer.open(Some(registry), output).await?;
+    let mut session = args.signer.manager(registry)?.session().await?;
     let advertiser = session.ledger.advertiser()?;
     let reader = match &args.to {
         Some(account) => account.clone(),
-        None => address_of(Some(&args.create_reader_key(registry)?))?.text(session.ledger.kind),
+        None => {
+            address_of(Some(&args.create_reader_key(registry).await?))?.text(session.ledger.kind)
+        }
     };
     let grant = args.grant(&mut session, &partner, &reader).await?.to_string();
     partner.grant = Some(grant.clone());
     let stream = partner.stream.clone();
     let gateway = match args.to {
-        Some(_) => advertiser.reader_endpoint(socket(registry)?).to_string(),
-        None => local_endpoint(registry)?.to_string(),
+        Some(_) => registry.reader_endpoint(registry.socket().await?, &advertiser).to_string(),
+        None => local_endpoint(registry.location())?.to_string(),
     };
-    change(registry, company, |own| Ok(own.partners.insert(name.clone(), partner)))?;
+    let partners = [(name.clone(), partner)].into();
+    registry.change(company, DeviceChange { partners, ..DeviceChange::default() }).await?;
     let endpoint = quote(&gateway);
     let mut line =
         format!("weft trace follow {name} {company} --grant {grant:.16} --gateway {endpoint}");
@@ -97,7 +106,7 @@ pub(super) async fn run(registry: &Path, args: &Args, output: Output) -> Result<
             reader,
             args.reader_key(),
         );
-        follow::add(registry, name, company, source)?;
+        follow::add(registry, name, company, source).await?;
         format!("{name} follows {company}")
     };
     output.show(&value, || format!("granted    {grant}, {}\n{next}", view::until(args.until)))
@@ -109,10 +118,11 @@ impl Args {
         format!("{READER_KEYS}/{}+{}.key", self.partner, self.company).into()
     }
 
-    fn create_reader_key(&self, registry: &Path) -> Result<PathBuf, Failure> {
-        claim_of(registry, &self.partner).map_err(|failure| {
+    async fn create_reader_key(&self, registry: &RegistryAccess) -> Result<PathBuf, Failure> {
+        find_company(registry, &self.partner).await.map_err(|failure| {
             failure.next("for a partner with its own gateway, pass --to ADDRESS")
         })?;
+        let registry = registry.file(NEEDS_FILES)?;
         let folder = registry.with_file_name(READER_KEYS);
         fs::create_dir_all(&folder).map_err(|error| {
             Failure::failed(format!("cannot create {}: {error}", folder.display()))

@@ -1,0 +1,171 @@
+//! Entries of the registry: new devices, their tokens and their input settings.
+//!
+//! Invariant: a token is returned once, when it is created. The gateway holds only its hash.
+
+use std::{fmt, net::SocketAddr};
+
+use serde::{Deserialize, Serialize};
+use weft_core::address::NetworkKind;
+use weft_registry::{DeviceChange, DeviceName, InputSettings, NewEntry, Quota, Token};
+
+use super::{Manager, parse_name};
+use crate::{
+    Error, Notes,
+    advertise::Advertiser,
+    devices::{
+        private::no_randomness,
+        registry::{RegistryAccess, explain},
+    },
+};
+
+/// A device of [`Client::add_device`](crate::Client::add_device).
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct NewDevice {
+    /// The name: 1 to 48 letters, digits or characters of `._-:@`.
+    pub name: String,
+    /// Whether the account also becomes its owner on the ledger, and publishes its name.
+    pub claim: bool,
+    /// With `claim`: the account that signs the readings, in place of the gateway's account.
+    pub signed_by: Option<String>,
+    /// Whether up to 256 readings of a stream, or those of ten seconds, share a transaction.
+    pub batch: bool,
+    /// Whether the readings stay at the gateway. A private device sends only after its claim.
+    pub private: bool,
+    /// With `private`: the UDP address on which the gateway serves all readers from now on.
+    pub listen: Option<SocketAddr>,
+    /// The daily limits.
+    pub quota: Quota,
+    /// Time field, topic rules and reply.
+    pub input: InputSettings,
+}
+
+/// A new device token. Nobody can show it again.
+#[derive(Clone, Serialize)]
+#[non_exhaustive]
+pub struct DeviceToken {
+    /// The name of the device, which is its user name in MQTT.
+    pub name: String,
+    /// The password for MQTT, HTTP and CoAP.
+    pub token: String,
+    /// The address of a claimed device.
+    pub address: Option<String>,
+    /// For a private device: the endpoint for its readers, as `ID@HOST:PORT`.
+    pub endpoint: Option<String>,
+}
+
+impl NewDevice {
+    /// A public device without a claim.
+    pub fn new(name: impl Into<String>) -> Self {
+        Self { name: name.into(), ..Self::default() }
+    }
+
+    /// Sets [`Self::claim`].
+    #[must_use]
+    pub fn claimed(self) -> Self {
+        Self { claim: true, ..self }
+    }
+
+    /// Sets [`Self::private`].
+    #[must_use]
+    pub fn private(self) -> Self {
+        Self { private: true, ..self }
+    }
+}
+
+impl Manager {
+    /// `advertiser` selects the reader endpoint, unless a claim shows the kind of the network.
+    pub async fn add(
+        &self,
+        device: &NewDevice,
+        mut advertiser: Advertiser,
+    ) -> Result<DeviceToken, Error> {
+        let NewDevice { batch, private, listen, quota, .. } = *device;
+        let name = &parse_name(&device.name)?;
+        let token = Token::generate().ok_or_else(no_randomness)?;
+        let input = device.input.clone();
+        let mut entry = NewEntry { token: token.clone(), batch, quota, private, listen, input };
+        entry.check(name).map_err(|error| explain(&error, name))?;
+        // The claim comes first: a refused claim leaves no entry whose token nobody has seen.
+        if device.claim {
+            self.registry.check_new(name).await.map_err(|error| match error.code() {
+                Some(weft_registry::ChangeError::EXISTS) => {
+                    error.next(format!("claim it with `weft device claim {name} --plain`"))
+                }
+                _ => error,
+            })?;
+            self.claim_name(name, device.signed_by.as_deref()).await?;
+            advertiser =
+                Advertiser::saved(&self.node, self.node.tips().await?.kind, self.registry.notes)?;
+        } else if device.signed_by.is_some() {
+            return Err(Error::usage("only a claimed device has a signer").next("also claim it"));
+        }
+        if private && listen.is_none() {
+            entry.listen = self.registry.advertised_listen(&advertiser).await?;
+        }
+        self.registry.add(name, entry).await?;
+        Ok(DeviceToken::describe(&self.registry, name, &token, Some(advertiser)).await)
+    }
+}
+
+/// Gives the device a new token, which ends the old one.
+pub async fn replace_token(
+    registry: &RegistryAccess,
+    name: &DeviceName,
+) -> Result<DeviceToken, Error> {
+    let token = Token::generate().ok_or_else(no_randomness)?;
+    let change = DeviceChange { token: Some(token.clone()), ..DeviceChange::default() };
+    registry.change(name, change).await?;
+    Ok(DeviceToken::describe(registry, name, &token, None).await)
+}
+
+/// Replaces each setting that has a value in `input`, or with `reset` all. Returns the result.
+pub async fn set_input(
+    registry: &RegistryAccess,
+    name: &DeviceName,
+    input: InputSettings,
+    reset: bool,
+) -> Result<InputSettings, Error> {
+    let change = DeviceChange { input: Some(input), reset_input: reset, ..DeviceChange::default() };
+    registry.change(name, change).await?;
+    let record = registry.record(name).await.map_err(|error| error.during("changed, but"))?;
+    Ok(record.map(|record| record.input).unwrap_or_default())
+}
+
+impl DeviceToken {
+    /// The token is in force already, so no failure may hide it.
+    pub(super) async fn describe(
+        registry: &RegistryAccess,
+        name: &DeviceName,
+        token: &Token,
+        advertiser: Option<Advertiser>,
+    ) -> Self {
+        let warn = |error: Error| {
+            let cause = error.cause();
+            registry.notes.note(&format!("warning: the details of {name} are unknown: {cause}"));
+        };
+        let endpoint = async {
+            if !registry.is_private(name).await? {
+                return Ok(None);
+            }
+            let advertiser = advertiser
+                .map_or_else(|| Advertiser::offline(NetworkKind::Test, Notes::NONE), Ok)?;
+            Ok(Some(registry.reader_endpoint(registry.socket().await?, &advertiser).to_string()))
+        };
+        let names = registry.names().await.map_err(warn).unwrap_or_default();
+        Self {
+            name: name.to_string(),
+            token: token.as_str().to_owned(),
+            address: names.address(name.as_str()).map(str::to_owned),
+            endpoint: endpoint.await.map_err(warn).unwrap_or_default(),
+        }
+    }
+}
+
+/// Omits the token.
+impl fmt::Debug for DeviceToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DeviceToken").field("name", &self.name).finish_non_exhaustive()
+    }
+}

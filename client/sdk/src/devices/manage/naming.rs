@@ -1,0 +1,216 @@
+//! Claims of plain sensors, and published names with the account that signs for a device.
+//!
+//! Invariant: a device has one published name, and the published names of an owner differ.
+//!
+//! Invariant: the key of a plain sensor signs its consent and is never stored. So nobody can post
+//! as the device until its owner sets another key.
+
+use serde::Serialize;
+use weft_client::host::names::PublishedName;
+use weft_core::{
+    address::Address,
+    device::{AccountRef, Device},
+    keys::Sign as _,
+    tx::{DeviceClaim, GrantIssuance, GrantUpdate, Payload},
+};
+use weft_registry::{Claim, DeviceName};
+
+use super::{Manager, update::single_use_key};
+use crate::{
+    Error, ErrorKind,
+    argument::{DEVICES, KEY, SIGNED_BY},
+    devices::{Ledger, Session, registry::RegistryAccess},
+};
+
+/// A claimed device with its published name.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct NamedDevice {
+    /// The name.
+    pub name: String,
+    /// The address of the device.
+    pub address: String,
+    /// The address of the account that signs its readings.
+    pub signer: String,
+}
+
+/// A name to publish.
+struct Naming<'a> {
+    name: &'a DeviceName,
+    device: AccountRef,
+    signer: Address,
+}
+
+impl Manager {
+    /// Claims a plain sensor of the gateway, and publishes its name.
+    pub async fn claim(
+        &self,
+        name: &DeviceName,
+        signed_by: Option<&str>,
+    ) -> Result<NamedDevice, Error> {
+        if !self.registry.is_listed(name).await? {
+            let next = format!("add and claim it with `weft device new {name} --claim`");
+            return Err(self.registry.unknown(name).next(next));
+        }
+        self.claim_name(name, signed_by).await
+    }
+
+    /// As [`Self::claim`], also without an entry. A second call completes an interrupted one.
+    pub(super) async fn claim_name(
+        &self,
+        name: &DeviceName,
+        signed_by: Option<&str>,
+    ) -> Result<NamedDevice, Error> {
+        let mut session = self.session().await?;
+        let signer = self.signer(signed_by, &session.ledger).await?;
+        let device = match session.ledger.names.address(name.as_str()) {
+            Some(address) => {
+                let replace = |error: Error| {
+                    error.next(format!(
+                        "check {KEY}; `weft device replace` frees a sold or retired name"
+                    ))
+                };
+                let device = session.ledger.device(address).await.map_err(replace)?;
+                require_owner(&session, &device).map_err(replace)?;
+                Naming { name, device: device.reference(), signer }.check(&session).await?;
+                device.reference()
+            }
+            None => create(name, signer, &mut session).await?,
+        };
+        let address = device.address.text(session.ledger.kind);
+        let naming = Naming { name, device, signer };
+        naming.publish(&self.registry, &mut session).await.map_err(|error| {
+            error
+                .during("claimed, but not named")
+                .next(format!("weft device name {address} {name}"))
+        })
+    }
+
+    /// Publishes `name`, or the present name, of a claimed device.
+    pub async fn name(
+        &self,
+        device: &str,
+        name: Option<DeviceName>,
+        signed_by: Option<&str>,
+    ) -> Result<NamedDevice, Error> {
+        let mut session = self.session().await?;
+        let ledger = &session.ledger;
+        let resolver = ledger.resolver();
+        let device = ledger.device(device).await?;
+        require_owner(&session, &device)?;
+        let address = device.id.text(ledger.kind);
+        let known = resolver.sensor_at(&device.id).await?;
+        let present = known.as_ref().map(|known| &known.name).or(ledger.names.name(&address));
+        let name = name.or(present.cloned()).ok_or_else(|| {
+            Error::usage(format!("{address} has no name")).next("write the name after the address")
+        })?;
+        ledger.names.check_free(&name, &address)?;
+        let signer = if signed_by.is_some() {
+            self.signer(signed_by, ledger).await?
+        } else if !self.registry.is_listed(&name).await? {
+            known.and_then(|known| known.gateway).unwrap_or(device.id)
+        } else if resolver.has_posted(&device.id, &name).await? {
+            device.id
+        } else {
+            self.signer(None, ledger).await?
+        };
+        let naming = Naming { name: &name, device: device.reference(), signer };
+        naming.check(&session).await?;
+        naming.publish(&self.registry, &mut session).await
+    }
+
+    /// The account `signed_by`, or else that of the gateway.
+    async fn signer(&self, signed_by: Option<&str>, ledger: &Ledger) -> Result<Address, Error> {
+        if let Some(text) = signed_by {
+            return ledger.account(text).await;
+        }
+        self.registry.account().await?.ok_or_else(|| {
+            let registry = self.registry.location().display();
+            Error::usage(format!("the gateway of {registry} is unknown")).next(format!(
+                "start the gateway, or select the registry of a started gateway with {DEVICES}, or \
+                 pass the address of the gateway with {SIGNED_BY}"
+            ))
+        })
+    }
+}
+
+/// Fails unless the account of `session` owns `device`.
+pub(super) fn require_owner(session: &Session, device: &Device) -> Result<(), Error> {
+    if device.owner == session.account.address() {
+        return Ok(());
+    }
+    let [device, owner] = [device.id, device.owner].map(|one| session.ledger.named(&one));
+    Err(Error::new(ErrorKind::Refused, format!("{device} belongs to {owner}"))
+        .next(format!("select the key of the owner with {KEY}")))
+}
+
+/// Ends statements about a name, which returns their bonds.
+pub(super) async fn withdraw(session: &mut Session, names: &[PublishedName]) -> Result<(), Error> {
+    for part in names.chunks(GrantUpdate::GRANTS_MAX) {
+        let mut grants = Vec::from_iter(part.iter().map(|name| name.grant));
+        grants.sort_unstable();
+        session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(grants))).await?;
+    }
+    Ok(())
+}
+
+async fn create(
+    name: &DeviceName,
+    gateway: Address,
+    session: &mut Session,
+) -> Result<AccountRef, Error> {
+    let key = single_use_key()?;
+    let genesis = session.poster.genesis();
+    let owner = session.account.address();
+    let device = AccountRef { address: Address::of(key.public_key().id()), generation: 1 };
+    let naming = Naming { name, device, signer: gateway };
+    naming.check(session).await?;
+    // The session locks the account, so the next body has this sequence.
+    let sequence = session.poster.next_sequence().await;
+    let claim = DeviceClaim::new(&genesis, &owner, sequence, device.address, &key);
+    let claim = Payload::DeviceClaim(Box::new(claim.map_err(Error::failed)?));
+    session.announce(&[claim.clone(), naming.payload()]).await?;
+    session.apply(claim).await?;
+    Ok(device)
+}
+
+impl Naming<'_> {
+    fn payload(&self) -> Payload {
+        let rights = PublishedName::rights(self.name.as_str(), self.device, self.signer);
+        let rights = rights.expect("each device name fits into a scope");
+        Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry: None }))
+    }
+
+    /// Refuses a name that the owner has published for another device.
+    async fn check(&self, Session { ledger, account, .. }: &Session) -> Result<(), Error> {
+        let names = ledger.node.names_by(&account.address().text(ledger.kind)).await?;
+        let name = self.name;
+        let is_other =
+            |one: &&PublishedName| one.name == name.as_str() && one.device != self.device;
+        let Some(other) = names.iter().find(is_other) else { return Ok(()) };
+        let other = other.device.address.text(ledger.kind);
+        Err(Error::usage(format!("{name} is the name of your device {other}")).next(format!(
+            "select another name, or link that device here: weft device name {name}"
+        )))
+    }
+
+    /// Stores the name at the gateway, and publishes it in place of an earlier name.
+    async fn publish(
+        &self,
+        registry: &RegistryAccess,
+        session: &mut Session,
+    ) -> Result<NamedDevice, Error> {
+        let kind = session.ledger.kind;
+        let address = self.device.address.text(kind);
+        let claim = Claim::new(address.clone(), self.device.generation);
+        registry.link(self.name, claim, &session.ledger.names).await?;
+        // Earlier Grants of the same name stay: they give its age, and the earlier signers.
+        let grants = session.ledger.node.name_grants(&address).await?.into_iter();
+        let (kept, renamed): (Vec<_>, _) = grants.partition(|old| old.name == self.name.as_str());
+        withdraw(session, &renamed).await?;
+        if kept.first().is_none_or(|newest| newest.signer != self.signer) {
+            session.apply(self.payload()).await?;
+        }
+        Ok(NamedDevice { name: self.name.to_string(), address, signer: self.signer.text(kind) })
+    }
+}

@@ -1,0 +1,73 @@
+//! Updates of a Device on the ledger: their payload, and the change of its key.
+//!
+//! Invariant: the file that links a new key to its device is on disk before the key is sent.
+
+use std::path::Path;
+
+use weft_core::{
+    device::{Device, DeviceState},
+    digest::BodyId,
+    keys::{HostKey, Scheme, Sign},
+    tx::{DeviceOperation, DeviceUpdate, KeyRotate, Payload},
+};
+use weft_keys::Seed;
+
+use crate::{
+    Error,
+    account::{Account, is_taken},
+    devices::Session,
+    key_source,
+    session::{Applied, key_check::must_be_unused},
+};
+
+pub fn update(device: &Device, grant: Option<BodyId>, operation: DeviceOperation) -> Payload {
+    Payload::DeviceUpdate(Box::new(DeviceUpdate { device: device.id, grant, operation }))
+}
+
+/// `enabled`, or `disabled` with the reason.
+pub fn state(device: &Device) -> String {
+    match device.state {
+        DeviceState::Enabled => "enabled".to_owned(),
+        DeviceState::Disabled(reason) => format!("disabled ({reason})"),
+    }
+}
+
+/// Makes `key` the key of `device`.
+pub async fn set_key(
+    session: &mut Session,
+    device: &Device,
+    grant: Option<BodyId>,
+    key: &dyn Sign,
+) -> Result<Applied, Error> {
+    let (network, issuer) = (session.poster.network(), session.account.address());
+    let sealed = session.seal(|sequence| {
+        let key = KeyRotate::new(network, &issuer, sequence, key)?;
+        Ok(update(device, grant, DeviceOperation::SetKey(key)))
+    });
+    let sealed = sealed.await?;
+    session.send(&sealed).await
+}
+
+/// Opens or creates the key file `file`, and links it to `device`.
+pub async fn next_key(session: &Session, device: &Device, file: &Path) -> Result<Account, Error> {
+    let Session { ledger, account, .. } = session;
+    if file.extension().is_some_and(|ending| ending == "seed") && !is_taken(file) {
+        Seed::create_raw(file)?;
+    }
+    key_source::create_missing_file(file)?;
+    let next = Account::with_next_key(device.id, file, ledger.notes)?;
+    let id = next.key().public_key().id();
+    if id == account.key().public_key().id() || Some(id) == device.key {
+        let cause =
+            format!("{} holds your own key, or the current one of the device", file.display());
+        return Err(Error::usage(cause).next("name a new file"));
+    }
+    must_be_unused(&next, &ledger.node, ledger.kind).await?;
+    next.keep_address(file, ledger.kind)?;
+    Ok(next)
+}
+
+/// A key for one signature.
+pub(super) fn single_use_key() -> Result<HostKey, Error> {
+    Ok(Seed::generate(Scheme::MlDsa44)?.key()?)
+}

@@ -1,0 +1,111 @@
+//! Devices are managed from another folder, and from a machine that shares no file.
+
+use std::{
+    io::{self, Read as _},
+    net::{Shutdown, TcpListener, TcpStream},
+};
+
+use super::*;
+use crate::support::{ended, weft};
+
+#[test]
+fn another_machine_manages_devices_with_the_url_and_the_operator_token() {
+    let dev = Dev::start();
+    let url = dev.gateway["http"].as_str().unwrap();
+    let address = url.trim_start_matches("http://");
+    let upload = |name: &str, made: &Value| {
+        let token = made["token"].as_str().unwrap();
+        http(address, "POST", &format!("/up/{name}/t"), token, "21").unwrap().0
+    };
+    let laptop = tempfile::tempdir().unwrap();
+    let there = |line: &str| run(laptop.path(), &Vec::from_iter(line.split(' ')));
+    let value = |line: &str| json(there(&format!("{line} --json")).ok().lines().next().unwrap());
+    let token = fs::read_to_string(dev.path("weft-dev/operator.token")).unwrap();
+    let token = format!("--operator-token {}", token.trim());
+    let owner = there("key new owner.key --json").ok();
+    let owner = json(&owner)["address"].as_str().unwrap().to_owned();
+    dev.run(&format!("send {owner} 1000000 {ANN}")).ok();
+
+    there(&format!("device new a --devices {url}")).fails(2, &["WEFT_OPERATOR_TOKEN"]);
+    there(&format!("device new a --devices {url} --operator-token no")).fails(4, &["refused"]);
+    there("context save plant --devices http://gateway.invalid").fails(2, &["http+insecure://"]);
+    let lossy = lose_first_answer(address);
+    let made = value(&format!("device new a --devices http+insecure://{lossy} {token}"));
+    assert_eq!(upload("a", &made), 201);
+
+    let node = &dev.url;
+    there(&format!("context save plant --node {node} --key owner.key --devices {url} {token}"))
+        .ok();
+    there(&format!("device list --devices http://{lossy}")).fails(2, &["no operator token"]);
+    there("device new a").fails(2, &["already exists", "weft device token a"]);
+    let renewed = value("device token a");
+    assert_eq!([upload("a", &made), upload("a", &renewed)], [401, 201]);
+    assert_eq!(value("device set a --reply done")["settings"]["reply"], "done");
+    there("device off a").ok();
+    assert_eq!(upload("a", &renewed), 401);
+    assert_eq!(
+        value("device claim a --plain")["signer"],
+        dev.address("--key weft-dev/gateway.key")
+    );
+    assert_eq!(upload("a", &value("device replace a")), 200);
+    let listed = value("device list");
+    assert!(listed["state"] == "claimed" && listed["enabled"] == true, "{listed}");
+    let port = base_port();
+    let company = value(&format!("device new packer --company --listen 0.0.0.0:{port}"));
+    assert!(company["gateway"].as_str().unwrap().ends_with(&format!("@127.0.0.1:{port}")));
+    let shared = value(&format!("trace share packer shop --to {}", dev.address(BOB)));
+    let settings = fs::read_to_string(dev.path("weft-dev/trace.toml")).unwrap();
+    assert!(settings.contains(shared["stream"].as_str().unwrap()));
+    there("trace unfollow packer shop").fails(2, &["machine of the gateway"]);
+    let files = fs::read_dir(laptop.path()).unwrap().map(|entry| entry.unwrap().file_name());
+    let files = Vec::from_iter(files.map(|name| name.into_string().unwrap()));
+    assert!(files.iter().all(|name| name == ".config" || name.starts_with("owner.")), "{files:?}");
+
+    fs::create_dir(dev.path("other")).unwrap();
+    let mut command = weft(dev.dir.path(), &["device", "new", "b", "--json"]);
+    assert_eq!(upload("b", &json(&ended(command.current_dir(dev.path("other"))).ok())), 201);
+    assert_eq!(fs::read_dir(dev.path("other")).unwrap().count(), 0);
+}
+
+#[test]
+fn no_registry_is_created_beside_two_gateways_and_a_killed_one_does_not_count() {
+    let dir = tempfile::tempdir().unwrap();
+    let [first, second] = ["a", "b"].map(|name| {
+        let files = format!("--devices {name}/d.toml --data-dir {name}/queue --key {name}/key");
+        let ports = ["mqtt", "http", "coap"].map(|one| format!("--set {one}.listen=127.0.0.1:0"));
+        let line = format!("gateway --node 127.0.0.1:{} {files} {}", base_port(), ports.join(" "));
+        fs::create_dir(dir.path().join(name)).unwrap();
+        let gateway = Process::start(dir.path(), name, &Vec::from_iter(line.split(' ')));
+        gateway.line_with("ready");
+        gateway
+    });
+    let add = |name| run(dir.path(), &["device", "new", name]);
+    add("x").fails(2, &["a/d.toml", "b/d.toml", "--devices"]);
+    first.kill();
+    assert!(add("x").ok().contains("b/d.toml"));
+    second.kill();
+    assert!(!dir.path().join("devices.toml").exists());
+    assert!(add("y").ok().contains("devices.toml"));
+}
+
+/// Starts a proxy for two connections. The first one ends when `target` begins to answer.
+fn lose_first_answer(target: &str) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let target = target.to_owned();
+    thread::spawn(move || {
+        for (number, client) in listener.incoming().take(2).enumerate() {
+            let mut client = client.unwrap();
+            let mut server = TcpStream::connect(&target).unwrap();
+            let [mut from, mut to] = [&client, &server].map(|one| one.try_clone().unwrap());
+            thread::spawn(move || io::copy(&mut from, &mut to).and(to.shutdown(Shutdown::Both)));
+            if number == 0 {
+                server.read_exact(&mut [0]).unwrap();
+                client.shutdown(Shutdown::Both).unwrap();
+            } else {
+                let _ = io::copy(&mut server, &mut client);
+            }
+        }
+    });
+    address
+}
