@@ -311,6 +311,37 @@ class ClientTest(unittest.TestCase):
         texts = [one.text for one in self.followed("probe/t", 3)]
         self.assertCountEqual(texts, ["21.5", "22", '{"rpm":900}'])
 
+    def test_management(self) -> None:
+        """Both clients manage a device through the routes of its gateway."""
+        gateway, owner = self.dev.ready["gateway"]["http"], "weft-dev/demo2.key"
+        token = Path("weft-dev/operator.token").read_text(encoding="utf-8")
+        client = weft.Client(self.net.url, key=owner, devices=gateway, operator_token=token)
+        other = weft.AsyncClient(self.net.url, key=owner, devices=gateway, operator_token=token)
+
+        def upload(made: weft.DeviceToken) -> int:
+            login = {"Authorization": f"Bearer {made.token}"}
+            return ask(gateway, "POST", "/up/fan/t", login, b"1").status
+
+        settings = weft.InputSettings(ignore=["config/#"])
+        first = client.add_device("fan", quota={"messages_per_day": 9}, settings=settings)
+        self.assertRaisesRegex(weft.UsageError, "already exists", client.add_device, "fan")
+        second = asyncio.run(other.replace_device_token("fan"))
+        self.assertEqual([upload(first), upload(second)], [401, 201])
+        self.assertIsNone(asyncio.run(other.disable_device("fan")))
+        self.assertEqual(upload(second), 401)
+        self.assertIsNone(client.enable_device("fan"))
+        claimed = client.claim_device("fan")
+        self.assertEqual(client.name_device(claimed.address, "fan"), claimed)
+        [fan] = [one for one in asyncio.run(other.devices()) if one.name == "fan"]
+        self.assertEqual((fan.enabled, fan.address, fan.input), (True, claimed.address, settings))
+        client.set_device_input("fan", weft.InputSettings(reply="ok"))
+        self.assertIsNotNone(client.disable_device("fan", reason="stolen"))
+        self.assertRaisesRegex(weft.RefusedError, "stolen", client.enable_device, "fan")
+        self.assertIsNotNone(client.replace_device("fan"))
+        client.retire_device("fan")
+        [fan] = [one for one in client.devices() if one.name == "fan"]
+        self.assertEqual((fan.state, fan.input), ("retired", weft.InputSettings(reply="ok")))
+
     def test_vectors(self) -> None:
         """Keys, sealed readings and proofs give the results that all clients share."""
         lines = (ROOT / "core/tests/data/clients.txt").read_text(encoding="utf-8").splitlines()

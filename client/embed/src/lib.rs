@@ -20,6 +20,7 @@ mod buy;
 mod caller;
 mod client;
 mod columns;
+mod devices;
 mod grants;
 mod post;
 mod proofs;
@@ -59,6 +60,7 @@ enum Call {
     CreateKey { path: PathBuf },
     EndOffer { offer: String },
     Flush {},
+    Device(devices::Args),
     Follow(read::FollowArgs),
     Genesis {},
     Grant(NewGrant),
@@ -112,6 +114,7 @@ async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(),
         Call::CreateKey { path } => caller.item(wallet::create_key(&path)?).await,
         Call::EndOffer { offer } => caller.item(client()?.end_offer(&offer).await?).await,
         Call::Flush {} => client()?.flush().await,
+        Call::Device(args) => caller.item(devices::run(&client()?, args).await?).await,
         Call::Follow(args) => read::follow(&client()?, args, caller).await,
         Call::Genesis {} => caller.item(proofs::genesis(&client()?).await?).await,
         Call::Grant(grant) => caller.item(grants::give(&client()?, &grant).await?).await,

@@ -17,6 +17,7 @@ from .client import Client
 from .device import Device
 from .errors import NotFoundError, ProofError, RefusedError, UnreachableError, UsageError, WeftError
 from .grants import GivenGrant, Grant
+from .management import DeviceToken, InputSettings, ListedDevice, NamedDevice
 from .offline import create_key, verify
 from .results import BoughtReading, FollowedReading, Offer, Posted, Proven, Reading, Stream
 from .sales import AsyncSale, Claim, Sale, SaleSummary
@@ -30,10 +31,14 @@ __all__ = [
     "Claim",
     "Client",
     "Device",
+    "DeviceToken",
     "FollowedReading",
     "GivenGrant",
     "Grant",
+    "InputSettings",
     "ListedAgreement",
+    "ListedDevice",
+    "NamedDevice",
     "NotFoundError",
     "Offer",
     "Party",

@@ -22,6 +22,8 @@ class Requests:
         *,
         key: FilePath | None = None,
         token: str | None = None,
+        devices: FilePath | None = None,
+        operator_token: str | None = None,
         ca_file: FilePath | None = None,
         timeout: float | None = None,
     ) -> None:
@@ -31,11 +33,16 @@ class Requests:
         those of `weft`: the `WEFT_` variables, then the context, then a node on this machine and
         `~/.config/weft/key`, which is created when first needed. `timeout` is the time in seconds
         from a signature until a change without an outcome is reported as open; the default is 60.
+
+        `devices` selects the gateway whose devices the client manages: its registry file, or its
+        URL with `operator_token`.
         """
         self._settings = {
             "nodes": nodes if nodes is None or isinstance(nodes, str) else ",".join(nodes),
             "key": expand_home(key),
             "token": token,
+            "devices": expand_home(devices),
+            "operator_token": operator_token,
             "ca_file": expand_home(ca_file),
             "timeout": timeout,
         }

@@ -12,6 +12,7 @@ from ._requests import SealLevel, acknowledgements
 from ._values import FilePath, Value, When, groups
 from .agreements import AsyncAgreementCalls
 from .grants import AsyncGrantCalls
+from .management import AsyncDeviceCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
 from .sales import AsyncSaleCalls
 
@@ -29,7 +30,7 @@ class _Queues:
         self.requests = asyncio.Semaphore(_REQUESTS_MAX)
 
 
-class AsyncClient(AsyncGrantCalls, AsyncAgreementCalls, AsyncSaleCalls):
+class AsyncClient(AsyncGrantCalls, AsyncAgreementCalls, AsyncSaleCalls, AsyncDeviceCalls):
     """The methods of `Client` as coroutines. Cancelling a task cancels its call.
 
     Concurrent posts keep the order in which they began. An iterator begins with its first step.

@@ -11,6 +11,7 @@ from ._requests import SealLevel, acknowledgements
 from ._values import FilePath, Value, When, groups
 from .agreements import AgreementCalls
 from .grants import GrantCalls
+from .management import DeviceCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
 from .sales import SaleCalls
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     import pyarrow
 
 
-class Client(GrantCalls, AgreementCalls, SaleCalls):
+class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls):
     """Client of a network. Threads may share it, and other programs may share its key.
 
     There is nothing to close. An iterator ends its call when it is dropped.
