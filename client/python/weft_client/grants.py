@@ -58,6 +58,7 @@ class GrantCalls(Requests):
         until: When | None = None,
         delegate: bool = False,
         parent: str | None = None,
+        once: str | None = None,
     ) -> GivenGrant:
         """Gives the account `to` access to a device, or with None to all own devices.
 
@@ -77,6 +78,7 @@ class GrantCalls(Requests):
             until=time_text(until),
             delegate=delegate,
             parent=parent,
+            once=once,
         )
         [item] = run(line)
         return _given(item)
@@ -111,6 +113,7 @@ class AsyncGrantCalls(AsyncRequests):
         until: When | None = None,
         delegate: bool = False,
         parent: str | None = None,
+        once: str | None = None,
     ) -> GivenGrant:
         """Gives the account `to` access to a device, or with None to all own devices."""
         line = self._request(
@@ -126,6 +129,7 @@ class AsyncGrantCalls(AsyncRequests):
             until=time_text(until),
             delegate=delegate,
             parent=parent,
+            once=once,
         )
         [item] = await self._collect(line)
         return _given(item)

@@ -21,7 +21,21 @@ impl<A: clap::Args> Once<A> {
         self,
         command: impl AsyncFnOnce(A) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let call = async { command(self.args).await.map_err(|failure| failure.0) };
-        Ok(track(self.once.as_deref(), call).await?)
+        run_as(self.once.as_deref(), command(self.args)).await
     }
+}
+
+/// Runs a command that needs no id, because a repeat moves no money again. A failure after its
+/// transaction gets the result of that transaction.
+pub(crate) async fn tracked(
+    command: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    run_as(None, command).await
+}
+
+async fn run_as(
+    id: Option<&str>,
+    command: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    Ok(track(id, async { command.await.map_err(|failure| failure.0) }).await?)
 }

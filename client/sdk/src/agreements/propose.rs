@@ -27,6 +27,7 @@ use crate::{
     Applied, Error, ErrorKind,
     clock::clock_correction,
     devices::{Ledger, Resolver, Session},
+    session::once::is_repeat,
 };
 
 /// Time for which a module must stay before a proposal, which then extends that time.
@@ -93,7 +94,7 @@ impl Proposal {
             let commit = publish(code, expiry, session).await?.commit;
             notes.note(&format!("published  module {} in commit {commit}", draft.rules.id));
         }
-        if let Some(code) = &draft.door_code {
+        if let Some(code) = draft.door_code.as_ref().filter(|_| !is_repeat()) {
             code.store(notes)?;
         }
         let applied = session.apply(payload).await?;

@@ -152,7 +152,7 @@ impl AgreementSession {
         let applied = self.session.apply(payload).await?;
         let lines = match self.read_steps(applied.body).await {
             // The ledger applies a reading even if the reading causes no event.
-            Ok(lines) if lines.is_empty() => {
+            Ok(lines) if lines.is_empty() && !applied.is_repeat => {
                 let cause = format!("body {} is stored, but caused no event", applied.body);
                 let next = "check `weft agree show`; `weft agree evidence` presents it again";
                 return Err(Error::new(ErrorKind::Refused, cause).next(next));

@@ -102,6 +102,11 @@ pub(super) fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
         Payload::ChannelTopUp(more) if more.amount > Amount::ZERO => {
             format!("top-up of {} for channel {}", more.amount.0, more.channel)
         }
+        Payload::ChannelClaim(claim) => {
+            format!("claim of {} paid units of channel {}", claim.claim.index, claim.channel)
+        }
+        Payload::ChannelClose(close) => format!("closing of channel {}", close.channel),
+        Payload::ChannelWithdraw(end) => format!("withdrawal from channel {}", end.channel),
         Payload::AgreementTopUp(more) => {
             format!("top-up of {} for agreement {}", more.amount.0, more.agreement)
         }

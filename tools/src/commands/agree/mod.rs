@@ -25,7 +25,12 @@ mod watch;
 
 use weft_sdk::ids::prefix::parse_prefix;
 
-use crate::{args::once::Once, devices::SignerArgs, failure::Failure, output::Output};
+use crate::{
+    args::once::{Once, tracked},
+    devices::SignerArgs,
+    failure::Failure,
+    output::Output,
+};
 
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("key", |key| key.global(true)))]
@@ -96,7 +101,7 @@ async fn execute(action: Action, signer: &SignerArgs, output: Output) -> Result<
             args.run(async |args| propose::run(&args, signer, output).await.map(drop)).await
         }
         Action::Try(args) => trial::run(&args, signer, output).await,
-        Action::Accept(args) => accept::run(&args, signer, output).await,
+        Action::Accept(args) => tracked(accept::run(&args, signer, output)).await,
         Action::Show(args) => show::run(&args, signer, output).await,
         Action::List { account } => show::list(account.as_deref(), signer, output).await,
         Action::Watch(args) => watch::run(&args, signer, output).await,

@@ -19,7 +19,11 @@ use clap::Subcommand;
 use weft_core::{market::terms::WITHDRAW_DELAY, units::Amount};
 use weft_market::drive::ChannelSettings;
 
-use crate::{args::once::Once, failure::Failure, output::Output};
+use crate::{
+    args::once::{Once, tracked},
+    failure::Failure,
+    output::Output,
+};
 
 use reading_row::ReadingRow;
 
@@ -77,9 +81,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Command::Buy(args) => buy::run(args, output).await,
         Command::Channels(args) => channels::run(args, output).await,
         Command::Revenue(args) => revenue::run(args, output).await,
-        Command::Claim(args) => channel_actions::claim(args, output).await,
-        Command::Close(args) => channel_actions::close(args, output).await,
-        Command::Withdraw(args) => channel_actions::withdraw(args, output).await,
+        Command::Claim(args) => tracked(channel_actions::claim(args, output)).await,
+        Command::Close(args) => tracked(channel_actions::close(args, output)).await,
+        Command::Withdraw(args) => tracked(channel_actions::withdraw(args, output)).await,
         Command::TopUp(args) => {
             args.run(async |args| channel_actions::top_up(args, output).await).await
         }
