@@ -36,6 +36,10 @@ use crate::{
 /// Pause after a failure to open the store or the endpoint.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
+/// Pause before a changed endpoint opens. The old socket closes in its own task, and may have the
+/// same port.
+const CLOSE_PAUSE: Duration = Duration::from_millis(500);
+
 /// All tasks of private streams, apart from the delivery of batches.
 pub(crate) struct PrivateService {
     ingest: Arc<Ingest>,
@@ -110,9 +114,12 @@ impl PrivateService {
             let endpoint @ (address, seed) = self.endpoint_other_than(None).await;
             let error = tokio::select! {
                 Err(error) = accept_readers(address, seed, service) => error,
-                _ = self.endpoint_other_than(Some(endpoint)) => continue,
+                _ = self.endpoint_other_than(Some(endpoint)) => {
+                    sleep(CLOSE_PAUSE).await;
+                    continue;
+                }
             };
-            let next = "edit listen in private.toml; give each gateway its own registry folder";
+            let next = "see `weft device endpoint`; give each gateway its own registry folder";
             tracing::error!(%error, %address, "cannot serve readers; {next}");
             sleep(RETRY_PAUSE).await;
         }
