@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_sdk::{Settings, devices::registry::RegistryAccess};
+use weft_sdk::{Settings, advertise::saved_host, devices::registry::RegistryAccess};
 
 use crate::{failure::Failure, output::Output};
 
@@ -34,6 +34,7 @@ impl ManageArgs {
         settings.devices.clone_from(&self.devices);
         settings.operator_token.clone_from(&self.operator_token);
         settings.ca_file = ca.map(Path::to_owned);
+        settings.advertise = saved_host()?;
         Ok(RegistryAccess::open(&settings, output.notes())?)
     }
 }

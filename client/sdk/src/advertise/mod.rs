@@ -79,7 +79,11 @@ impl Advertiser {
         Self::without_node(saved_host()?.as_deref(), kind == NetworkKind::Public, notes)
     }
 
-    fn without_node(host: Option<&str>, is_real: bool, notes: Notes) -> Result<Self, Error> {
+    pub(crate) fn without_node(
+        host: Option<&str>,
+        is_real: bool,
+        notes: Notes,
+    ) -> Result<Self, Error> {
         let parse = |text: &str| {
             text.parse::<Host>().map_err(|rule| {
                 Error::usage(format!("invalid advertised host {text:?}: {rule}")).next(SET_HOST)
@@ -87,6 +91,11 @@ impl Advertiser {
         };
         let host = host.map(parse).transpose()?.filter(|host| !host.is_local());
         Ok(Self { is_real: is_real || host.is_some(), host, notes })
+    }
+
+    /// The same host, for a network of `kind`.
+    pub(crate) fn on_network(self, kind: NetworkKind) -> Self {
+        Self { is_real: self.is_real || kind == NetworkKind::Public, ..self }
     }
 
     /// Without an advertised host, uses `host`, at which the user reaches the service.

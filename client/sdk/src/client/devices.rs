@@ -23,7 +23,8 @@ impl Client {
     pub async fn add_device(&self, device: &NewDevice) -> Result<DeviceToken, Error> {
         let _turn = self.posts.lock().await;
         let kind = remembered_kind(&self.settings).unwrap_or(NetworkKind::Test);
-        self.manager()?.add(device, Advertiser::saved(&self.node, kind, self.notes)?).await
+        let host = self.settings.advertise.as_deref();
+        self.manager()?.add(device, Advertiser::new(host, &self.node, kind, self.notes)?).await
     }
 
     /// The devices of the gateway and those that the account owns, in the order of their names.

@@ -10,7 +10,7 @@ use crate::{
     account::address_of,
     advertise::Advertiser,
     argument::{parse_optional, parse_required},
-    devices::{Ledger, Session, names::default_registry, parse_expiry, parse_pattern},
+    devices::{Ledger, Session, parse_expiry, parse_pattern},
     grants::{self, GrantDraft, parse_digest, select_actions},
 };
 
@@ -97,7 +97,7 @@ impl Client {
         let advertiser = Advertiser::new(host, &self.node, ledger.kind, self.notes)?;
         let _turn = self.posts.lock().await;
         let mut session = Session::open(ledger, self.key()).await?;
-        draft.give(&mut session, &default_registry(), &advertiser).await
+        draft.give(&mut session, &self.settings, &advertiser).await
     }
 
     /// Lists the Grants and requests from and to the key's account.
@@ -117,7 +117,7 @@ impl Client {
 
     async fn grant_ledger(&self) -> Result<Ledger, Error> {
         let features = ("devices and grants", PROTOCOL_DEVICES);
-        let registry = default_registry();
+        let registry = self.registry_path();
         Ledger::connect(self.node.clone(), features, Some(&registry), self.key(), self.notes).await
     }
 }

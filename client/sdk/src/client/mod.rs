@@ -11,7 +11,11 @@ mod sell;
 mod settings;
 mod wallet;
 
-use std::{fmt, path::Path, sync::Arc};
+use std::{
+    fmt,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use tokio::sync::Mutex;
 use weft_client::host::NodeClient;
@@ -27,7 +31,7 @@ pub use self::{
     settings::Settings,
     wallet::Transfer,
 };
-use crate::{Error, Notes, account::Account};
+use crate::{Error, Notes, account::Account, devices::names::default_registry};
 
 /// A client of one network with one key.
 ///
@@ -70,6 +74,11 @@ impl Client {
     /// `None` for the default key file.
     fn key(&self) -> Option<&Path> {
         self.settings.key.as_deref()
+    }
+
+    /// The registry with the names of devices.
+    fn registry_path(&self) -> PathBuf {
+        self.settings.devices.clone().unwrap_or_else(default_registry)
     }
 
     async fn open_account(&self) -> Result<Account, Error> {

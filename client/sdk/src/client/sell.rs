@@ -7,7 +7,6 @@ use weft_client::host::{ListedOffer, market::ClaimResult};
 use super::Client;
 use crate::{
     Error, Sale, SellOptions,
-    devices::names::default_registry,
     market::{
         context::MarketContext,
         offers::{claim_payments, end_offers},
@@ -22,7 +21,7 @@ impl Client {
         let market = self.market(&options.directory);
         let host = self.settings.advertise.as_deref();
         let _turn = self.posts.lock().await;
-        Sale::open(stream, options, (&default_registry(), true), &market, host, self.notes).await
+        Sale::open(stream, options, (&self.registry_path(), true), &market, host, self.notes).await
     }
 
     /// Ends an own offer by its id, or all own offers of a stream by its name. Their bonds return.

@@ -39,6 +39,8 @@ pub struct RegistryAccess {
     remote: Option<Remote>,
     /// The refusal of a new registry at `location`.
     conflict: Option<Error>,
+    /// The advertised host of the settings.
+    advertise: Option<String>,
     pub notes: Notes,
 }
 
@@ -56,7 +58,12 @@ impl RegistryAccess {
             None => running::find_registry(notes),
         };
         let remote = is_url(&location).then(|| Remote::open(&location, settings)).transpose()?;
-        Ok(Self { location, remote, conflict, notes })
+        Ok(Self { location, remote, conflict, advertise: settings.advertise.clone(), notes })
+    }
+
+    /// The source of the reader endpoint for a token. It gives no warning.
+    pub(crate) fn silent_advertiser(&self) -> Result<Advertiser, Error> {
+        Advertiser::without_node(self.advertise.as_deref(), false, Notes::NONE)
     }
 
     /// Checks a file or a URL, for a context.

@@ -2,8 +2,6 @@
 //!
 //! Invariant: advice never fails a call.
 
-use std::path::Path;
-
 use weft_client::host::StreamSummary;
 use weft_core::{
     address::Address,
@@ -14,7 +12,11 @@ use weft_registry::DeviceName;
 
 use super::SharedStreams;
 use crate::{
-    Share, advertise::Advertiser, argument::READ, devices::Ledger, private::access::known_gateway,
+    Settings, Share,
+    advertise::Advertiser,
+    argument::READ,
+    devices::{Ledger, registry::RegistryAccess},
+    private::access::known_gateway,
 };
 
 /// Warns if `scope` matches no stream of `device`. The device may post such a stream later.
@@ -61,9 +63,10 @@ pub async fn warn_of_no_match(
 }
 
 /// The share with which the receiver of `grant` reads; `None` unless the device is private.
+/// `settings` select the gateway.
 pub async fn shared_streams(
     ledger: &Ledger,
-    registry: &Path,
+    settings: &Settings,
     advertiser: &Advertiser,
     grant: BodyId,
     rights: &Rights,
@@ -78,7 +81,9 @@ pub async fn shared_streams(
     if !streams.starts_with(&prefix) {
         return None;
     }
-    let gateway = known_gateway(registry, &name, advertiser).ok()??;
+    let warn = |error| ledger.notes.note(&format!("warning: the share is unknown: {error}"));
+    let registry = RegistryAccess::open(settings, ledger.notes).map_err(warn).ok()?;
+    let gateway = known_gateway(&registry, &name, advertiser).await.map_err(warn).ok()??;
     let share = Share { grant: format!("{:.16}", grant.to_string()).parse().ok(), gateway };
     Some(SharedStreams { streams, share })
 }

@@ -2,7 +2,7 @@
 
 pub mod advice;
 
-use std::{collections::BTreeSet, path::Path};
+use std::collections::BTreeSet;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use weft_client::host::{devices::GrantInfo, names::PublishedName};
@@ -15,7 +15,7 @@ use weft_core::{
 };
 
 use crate::{
-    Applied, Error, Share,
+    Applied, Error, Settings, Share,
     advertise::Advertiser,
     devices::{Ledger, PAGE, Session, for_each},
     ids::{IdKind, ShortId},
@@ -65,7 +65,7 @@ impl GrantDraft {
     pub async fn give(
         self,
         session: &mut Session,
-        registry: &Path,
+        settings: &Settings,
         advertiser: &Advertiser,
     ) -> Result<GivenGrant, Error> {
         let ledger = &session.ledger;
@@ -93,7 +93,7 @@ impl GrantDraft {
         let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
         let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
         let shared =
-            advice::shared_streams(&session.ledger, registry, advertiser, applied.body, &rights)
+            advice::shared_streams(&session.ledger, settings, advertiser, applied.body, &rights)
                 .await;
         Ok(GivenGrant { id: applied.body, expiry, shared, applied })
     }

@@ -28,7 +28,7 @@ use crate::{
     account::{address_of, open_unlocked},
     advertise::Advertiser,
     argument::{KEY, SHARE},
-    devices::{PAGE, Resolver, for_each, names::DeviceNames, private::socket},
+    devices::{PAGE, Resolver, for_each, names::DeviceNames, registry::RegistryAccess},
     ids::{IdKind, ShortId},
 };
 
@@ -51,14 +51,18 @@ pub struct StreamAccess {
     notes: Notes,
 }
 
-/// The endpoint for partners who read the device `name`, if this machine knows it as private.
-pub fn known_gateway(
-    registry: &Path,
+/// The endpoint for partners who read the device `name`; `None` unless it is private.
+pub async fn known_gateway(
+    registry: &RegistryAccess,
     name: &DeviceName,
     advertiser: &Advertiser,
 ) -> Result<Option<FixedPeer>, Error> {
-    if is_private(registry, name) {
-        return Ok(Some(advertiser.reader_endpoint(socket(registry)?)));
+    let is_own = match registry.is_remote() {
+        true => registry.is_private(name).await?,
+        false => is_private(registry.location(), name),
+    };
+    if is_own {
+        return Ok(Some(registry.reader_endpoint(registry.socket().await?, advertiser)));
     }
     Ok(SavedShare::find(name.as_str())?.map(|share| share.gateway))
 }

@@ -10,6 +10,7 @@ use weft_core::{
     tx::{GrantIssuance, GrantRequest, Payload},
 };
 use weft_sdk::{
+    Settings,
     devices::{parse_expiry, parse_pattern},
     grants::{
         GrantDraft,
@@ -129,6 +130,13 @@ fn show_shared(
     output.line(&format!("send this line to the receiver; it is no secret:\n  {line}"))
 }
 
+/// The settings that select the gateway of `registry`, which may be a URL.
+fn gateway_settings(registry: &Path, signer: &SignerArgs) -> Result<Settings, Failure> {
+    let mut settings = signer.target.settings();
+    settings.devices = Some(registry.to_owned());
+    Ok(settings.complete()?)
+}
+
 pub(super) async fn request(
     registry: &Path,
     args: RequestArgs,
@@ -154,13 +162,14 @@ pub(super) async fn approve(
 ) -> Result<(), Failure> {
     let mut session = args.signer.open(Some(registry), output).await?;
     let advertiser = session.ledger.advertiser()?;
+    let settings = gateway_settings(registry, &args.signer)?;
     let request = args.request.resolve(&session.ledger.node, IdKind::Grant).await?;
     let requested = session.ledger.node.grant(request).await?;
     let expiry = args.until.or(requested.decoded().expiry);
     let approval = GrantIssuance::Approval { request, expiry };
     let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
     let rights = &requested.decoded().rights;
-    let shared = shared_streams(&session.ledger, registry, &advertiser, request, rights).await;
+    let shared = shared_streams(&session.ledger, &settings, &advertiser, request, rights).await;
     let line = reader_line(&session.ledger.node, &advertiser, shared).await;
     show_shared(applied, "approved", (request, expiry), line, output)
 }
@@ -173,11 +182,12 @@ pub(super) async fn create(
     let TermArgs { actions, purpose, terms, until } = args.content;
     let (actions, scope) = actions.into_parts()?;
     let mut session = args.signer.open(Some(registry), output).await?;
+    let settings = gateway_settings(registry, &args.signer)?;
     let CreateArgs { device, to, delegate: may_delegate, parent, .. } = args;
     let draft =
         GrantDraft { to, device, actions, scope, purpose, terms, until, may_delegate, parent };
     let advertiser = session.ledger.advertiser()?;
-    let given = draft.give(&mut session, registry, &advertiser).await?;
+    let given = draft.give(&mut session, &settings, &advertiser).await?;
     let line = reader_line(&session.ledger.node, &advertiser, given.shared).await;
     show_shared(given.applied, "granted", (given.id, given.expiry), line, output)
 }

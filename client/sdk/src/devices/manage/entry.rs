@@ -5,12 +5,11 @@
 use std::{fmt, net::SocketAddr};
 
 use serde::{Deserialize, Serialize};
-use weft_core::address::NetworkKind;
 use weft_registry::{DeviceChange, DeviceName, InputSettings, NewEntry, Quota, Token};
 
 use super::{Manager, parse_name};
 use crate::{
-    Error, Notes,
+    Error,
     advertise::Advertiser,
     devices::{
         private::no_randomness,
@@ -96,8 +95,7 @@ impl Manager {
                 _ => error,
             })?;
             self.claim_name(name, device.signed_by.as_deref()).await?;
-            advertiser =
-                Advertiser::saved(&self.node, self.node.tips().await?.kind, self.registry.notes)?;
+            advertiser = advertiser.on_network(self.node.tips().await?.kind);
         } else if device.signed_by.is_some() {
             return Err(Error::usage("only a claimed device has a signer").next("also claim it"));
         }
@@ -149,8 +147,7 @@ impl DeviceToken {
             if !registry.is_private(name).await? {
                 return Ok(None);
             }
-            let advertiser = advertiser
-                .map_or_else(|| Advertiser::offline(NetworkKind::Test, Notes::NONE), Ok)?;
+            let advertiser = advertiser.map_or_else(|| registry.silent_advertiser(), Ok)?;
             Ok(Some(registry.reader_endpoint(registry.socket().await?, &advertiser).to_string()))
         };
         let names = registry.names().await.map_err(warn).unwrap_or_default();
