@@ -27,7 +27,7 @@ _READ_BYTES = 1 << 16
 _ERRORS = {2: UsageError, 3: UnreachableError, 4: RefusedError, 5: NotFoundError, 6: ProofError}
 
 
-def request(settings: Mapping[str, object], name: str, **arguments: object) -> bytes:
+def request(settings: Mapping[str, object], name: str, /, **arguments: object) -> bytes:
     """Encodes a call. The argument `once` applies to each call that moves money."""
     try:
         once = arguments.pop("once", None)

@@ -47,7 +47,7 @@ class Requests:
             "timeout": timeout,
         }
 
-    def _request(self, name: str, **arguments: object) -> bytes:
+    def _request(self, name: str, /, **arguments: object) -> bytes:
         return request(self._settings, name, **arguments)
 
     def _query(
