@@ -17,6 +17,7 @@ import { type ReadOptions, type Stream, listStreams, scan } from "./query.js";
 import { ReadingOutcomes } from "./reading-outcomes.js";
 import type { FollowedReading, Reading } from "./reading.js";
 import { type Applied, type Posted, Submitter } from "./submitter.js";
+import { addUnsupported } from "./unsupported.js";
 
 export interface ClientOptions {
   /** A key, or the path of a key file. Default: `WEFT_KEY`, or the default file of `weft`. */
@@ -51,6 +52,10 @@ const DEFAULT_NODES = "127.0.0.1:14265,127.0.0.1:4811";
 
 /** Client of one network. A client holds no lock between calls, and needs no closing. */
 export class Client {
+  static {
+    addUnsupported(this.prototype);
+  }
+
   private readonly nodes: Nodes;
   private readonly poster: Poster;
   private readonly isKeyNamed: boolean;
@@ -126,7 +131,8 @@ export class Client {
 
   /**
    * Returns the final readings of a stream or of a pattern, sorted by time. `OWNER/DEVICE/STREAM`
-   * selects the device of an owner. An ambiguous name throws the code `ambiguous`.
+   * selects the device of an owner. An ambiguous name throws the code `ambiguous`, and a private
+   * or paid stream the code `sealed`.
    */
   async read(stream: string, options: ReadOptions = {}): Promise<Reading[]> {
     const readings = [];

@@ -28,6 +28,16 @@ export class UsageError extends WeftError {
   }
 }
 
+/** This package lacks an ability that the other clients have. Nothing was signed. */
+export class UnsupportedError extends UsageError {
+  override name = "UnsupportedError";
+  override readonly code = "unsupported";
+
+  constructor(ability: string, command: string) {
+    super(`this package does not support ${ability}; use \`${command}\`, Python or Rust`);
+  }
+}
+
 /** No node answered. */
 export class UnreachableError extends WeftError {
   override name = "UnreachableError";

@@ -11,7 +11,7 @@ import { parseEvents } from "./events.js";
 import { type Chunks, type Request, parse } from "./http.js";
 import { type NameOptions, type Selection, checkIssuers } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
-import { type FollowedReading, toReading } from "./reading.js";
+import { type FollowedReading, isSealed, sealedError, toReading } from "./reading.js";
 import { call } from "./wasm.js";
 
 export interface FollowOptions extends NameOptions {
@@ -41,6 +41,7 @@ export async function* follow(
   const isSelected = selector(nodes, selection, stream === undefined, options);
   const start = await findStart(nodes, options);
   let after = start.eventId;
+  let hasWarned = false;
   for (let node: Endpoint | undefined, events; ;) {
     try {
       // The ids of `certified` keep the position of a quiet stream ahead of pruning.
@@ -55,6 +56,12 @@ export async function* follow(
           for (const [row, content] of decoded.entries()) {
             if (commit === start.commit && leaf === start.leaf && row <= start.row) continue;
             signal?.throwIfAborted();
+            if (isSealed(content)) {
+              if (stream !== undefined) throw sealedError(stream);
+              if (!hasWarned) console.warn(`skipped: ${sealedError(final.stream).message}`);
+              hasWarned = true;
+              continue;
+            }
             yield { ...toReading(final, content), cursor: `${commit}.${leaf}.${row}` };
           }
         }

@@ -5,7 +5,8 @@ export { Client, type ClientOptions, type ProofOptions, type SendOptions } from 
 export type { PostOptions, Value } from "./draft.js";
 export type { ChangeResult } from "./errors.js";
 export {
-  NotFoundError, PendingError, ProofError, RefusedError, UnreachableError, UsageError, WeftError,
+  NotFoundError, PendingError, ProofError, RefusedError, UnreachableError, UnsupportedError,
+  UsageError, WeftError,
 } from "./errors.js";
 export type { FollowOptions } from "./follow.js";
 export type { CallOptions } from "./http.js";

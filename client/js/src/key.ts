@@ -1,9 +1,13 @@
 // Signing keys.
 
-import { type Bytes, randomBytes, toHex } from "./bytes.js";
+import { type Bytes, randomBytes, toBytes, toHex } from "./bytes.js";
 import { type KeyLock, localLock } from "./counter.js";
+import { UnsupportedError } from "./errors.js";
 import type { Journal } from "./journal.js";
 import { call } from "./wasm.js";
+
+/** Size of a key file of Dilithium2, which has the public and the secret key in place of a seed. */
+const DILITHIUM2_BYTES = 3_872;
 
 /** A key in memory. In Node.js, prefer the path of a key file, which processes can share. */
 export class Key {
@@ -32,6 +36,9 @@ export class Key {
 
   /** Reads the content of a key file. `account` is the address that has rotated to this key. */
   static async from(content: Bytes, account?: string): Promise<Key> {
+    if (toBytes(content).length === DILITHIUM2_BYTES) {
+      throw new UnsupportedError("keys of the scheme dilithium2", "weft");
+    }
     const { id, publicKey, text } = await call("key", toHex(content));
     return new Key(id, () => publicKey, () => text, account);
   }

@@ -1,11 +1,11 @@
 // Queries by time, and the list of streams. Their cursors are valid at each node.
 
-import type { ReadingPage, StreamPage } from "./api.js";
+import type { FinalReading, ReadingPage, StreamPage } from "./api.js";
 import { NotFoundError, UsageError } from "./errors.js";
 import type { Request } from "./http.js";
 import { type NameOptions, type Selection, checkIssuers } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
-import { type Reading, toReading } from "./reading.js";
+import { type Reading, isSealed, sealedError, toReading } from "./reading.js";
 import { call } from "./wasm.js";
 
 export interface ReadOptions extends NameOptions {
@@ -30,6 +30,7 @@ export interface Stream {
   otherIssuers: number;
   /** Number of stored readings. */
   readings: number;
+  /** Missing for a private or paid stream. */
   last?: Reading;
 }
 
@@ -42,13 +43,27 @@ export async function* scan(
   const all = { ...selection, issuer: undefined };
   const streams = hasWildcard ? await listStreams(nodes, all, options.signal) : [];
   // A pattern without streams fails as an unknown name does.
-  if (streams.length === 0) yield* scanStream(nodes, selection, false, options);
-  for (const { name } of streams) yield* scanStream(nodes, { ...selection, name }, true, options);
+  const isMatch = streams.length > 0;
+  let sealed: string | undefined;
+  let hasReadings = false;
+  for (const { name } of isMatch ? streams : [selection]) {
+    for await (const row of scanStream(nodes, { ...selection, name }, isMatch, options)) {
+      if (isSealed(row)) {
+        sealed = name;
+        continue;
+      }
+      hasReadings = true;
+      yield toReading(row, row);
+    }
+  }
+  if (sealed === undefined) return;
+  if (!hasReadings) throw sealedError(sealed);
+  console.warn(`skipped: ${sealedError(sealed).message}`);
 }
 
 async function* scanStream(
   nodes: Nodes, { name: stream, issuer, caller }: Selection, isMatch: boolean, options: ReadOptions,
-): AsyncGenerator<Reading, void> {
+): AsyncGenerator<FinalReading, void> {
   const { last, everyMs: every, partial, signal } = options;
   const [since, until] = [options.since, options.until].map(toParameter);
   const range = { stream, since, until, last, every, issuer };
@@ -74,7 +89,7 @@ async function* scanStream(
       throw new NotFoundError("not_found", `${cause}; streams() lists the names`);
     }
     if (after === undefined) checkIssuers(stream, page, isMatch, options);
-    for (const item of page.readings.slice(0, remaining)) yield toReading(item, item);
+    yield* page.readings.slice(0, remaining);
     remaining -= page.readings.length;
     if (!page.more || remaining <= 0) return;
     after = page.next;
@@ -94,7 +109,7 @@ export async function listStreams(
     for (const { name, issuer, issuer_count, resolution, readings, last } of page.streams) {
       if (!(await call("filter", { pattern, name })).matches) continue;
       const otherIssuers = resolution?.other_issuers ?? issuer_count - 1;
-      const newest = last ? toReading(last, last) : undefined;
+      const newest = last && !isSealed(last) ? toReading(last, last) : undefined;
       streams.push({ name, issuer, otherIssuers, readings, last: newest });
     }
     if (!page.more) return streams;

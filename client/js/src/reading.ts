@@ -2,6 +2,10 @@
 
 import type { NamedValue, Origin, Row } from "./api.js";
 import { fromHex } from "./bytes.js";
+import { RefusedError } from "./errors.js";
+
+/** Content type of the public record of a private or paid chunk. */
+const SEALED_BATCH = 65_000;
 
 /** Decoded content with one time. */
 export interface Content {
@@ -31,6 +35,17 @@ export interface Reading extends Content {
 export interface FollowedReading extends Reading {
   /** Position for the option `after` of `follow`; valid at each node of the network. */
   cursor: string;
+}
+
+/** Whether a row is the public record of a private or paid chunk, which has no reading. */
+export function isSealed({ content_type }: Row): boolean {
+  return content_type === SEALED_BATCH;
+}
+
+/** The error for a stream whose readings this package cannot open. */
+export function sealedError(stream: string): RefusedError {
+  const next = "open a private stream with `weft read`, Python or Rust, and a paid one with buy()";
+  return new RefusedError("sealed", `readings of ${JSON.stringify(stream)} are sealed; ${next}`);
 }
 
 export function toReading({ stream, issuer, id, body }: Origin, row: Row): Reading {

@@ -6,7 +6,7 @@ import { link, mkdir, open, readFile, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 
-import { UsageError, describe, hasCode } from "../errors.js";
+import { UnsupportedError, UsageError, describe, hasCode } from "../errors.js";
 import { Key } from "../key.js";
 import { fileLock, syncFolder } from "./counter-file.js";
 import { FileJournal } from "./journal-folder.js";
@@ -26,9 +26,11 @@ function defaultPath(): string {
 /** Opens a key file. Only the default file is created if it is missing. */
 export async function openKey(named = process.env.WEFT_KEY || undefined): Promise<Key> {
   // The message must not quote a secret that took the place of the path.
-  if (named && (typeof named !== "string" || /^(agent|credential|pkcs11):|seed *=/.test(named))) {
+  if (named && (typeof named !== "string" || /seed *=/.test(named))) {
     throw new UsageError("unsupported key: pass the path of a key file, or a Key");
   }
+  const backend = /^(agent|credential|pkcs11):/.exec(named ?? "");
+  if (backend) throw new UnsupportedError(`keys whose URI begins with ${backend[0]}`, "weft");
   const path = resolve(named?.replace(/^~(?=\/)/, homedir) ?? defaultPath());
   try {
     if (named === undefined && !existsSync(path)) await create(path);
@@ -38,6 +40,7 @@ export async function openKey(named = process.env.WEFT_KEY || undefined): Promis
     key.journal = (genesis, address) => new FileJournal(path, genesis, address);
     return key;
   } catch (error) {
+    if (error instanceof UnsupportedError) throw error;
     const next = hasCode(error, "ENOENT") ? "; create one with `weft key new FILE`" : "";
     throw new UsageError(`cannot use the key file ${path}: ${describe(error)}${next}`);
   }
