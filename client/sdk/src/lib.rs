@@ -1,4 +1,72 @@
-//! Library for applications.
+//! The Rust library for applications of Weft, a ledger for machines.
+//!
+//! A [`Client`] posts and reads sensor data, pays, manages devices, shares streams, makes
+//! agreements, and buys and sells. The program `weft` and the Python package run the same code, so
+//! names and results mean the same in all three. A client needs a Tokio runtime, and can use its
+//! key file beside commands and other programs.
+//!
+//! ```no_run
+//! use weft_sdk::{Client, ReadOptions, Settings, Transfer, once};
+//!
+//! # async fn run() -> Result<(), weft_sdk::Error> {
+//! let client = Client::new(Settings::default().with_key("app.key"))?;
+//! client.post("hall/temp", 21.4).await?;
+//! client.flush().await?;
+//!
+//! let mut readings = client.read("hall/temp", &ReadOptions::last(10)).await?;
+//! while let Some(reading) = readings.next().await? {
+//!     println!("{:?}", reading.decoded.text);
+//! }
+//!
+//! once("invoice 2041", client.send(&Transfer::new("shop", 7_000))).await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Begin with the programs `readings`, `pay` and `agreement` in the folder `examples`; `buy` and
+//! `sell` show the market. They run beside `weft dev`, which starts a network on this machine.
+//!
+//! # Operations
+//!
+//! | Purpose | Methods |
+//! |---|---|
+//! | Post | [`Client::post`], [`Client::post_many`], [`Client::flush`] |
+//! | Read, also private streams | [`Client::read`], [`Client::follow`], [`Client::streams`] |
+//! | Pay | [`Client::send`], [`Client::balance`], [`Client::address`] |
+//! | Prove | [`Client::proof`] |
+//! | Manage devices | [`Client::add_device`], [`Client::devices`], [`Client::disable_device`] |
+//! | Share | [`Client::grant`], [`Client::grants`], [`Client::revoke`] |
+//! | Agree | [`Client::propose`], [`Client::accept`], [`Client::top_up`], [`Client::settle`] |
+//! | Buy and sell | [`Client::offers`], [`Client::buy`], [`Client::sell`] |
+//!
+//! # Errors and open results
+//!
+//! Each call fails with an [`Error`]. Programs act on its [`kind`](Error::kind) and its
+//! [`code`](Error::code), such as `ambiguous`, `sealed` or `insufficient`. Its text is for people,
+//! and states the cause and the next step.
+//!
+//! An error does not always mean that nothing happened, because an answer can be lost after a node
+//! has received a payment. [`Error::result`] tells the state of the signed body:
+//!
+//! | Result | Meaning |
+//! |---|---|
+//! | `None` | The call handed no body to a node. |
+//! | [`ChangeResult::Refused`] | The body can never take effect. |
+//! | [`ChangeResult::Open`] | The body may have taken effect, or still can. |
+//! | [`ChangeResult::Applied`] | The body took effect, and a later step failed. |
+//!
+//! Run a call that moves money under [`once()`], with your own id. A repeat is then safe after each
+//! of these results, and after a crash.
+//!
+//! # Notes
+//!
+//! The library prints nothing. Warnings that do not end a call, such as omitted readings of other
+//! accounts, go to the [`Notes`] of [`Client::with_notes`]. By default they are dropped.
+//!
+//! # Stability
+//!
+//! The items on this page are the released interface. The modules that the documentation hides
+//! serve the program `weft`, and can change in each release.
 
 mod client;
 mod error;
