@@ -54,9 +54,9 @@ class Network(ExitStack):
         """A client of the first node."""
         return Client(self.url, key=key)
 
-    def sell(self, count: int, price: int) -> Server:
+    def sell(self, count: int, price: int, key: str = "weft-dev/demo1.key") -> Server:
         """Sells the numbers below `count`, in chunks of 5."""
-        terms = "--count 5 --every 60 --listen 127.0.0.1:0 --key weft-dev/demo1.key"
+        terms = f"--count 5 --every 60 --listen 127.0.0.1:0 --key {key}"
         lines = "".join(f"{number}\n" for number in range(count))
         return self.serve("open", f"market sell paid/count - --price {price} {terms}", lines)
 

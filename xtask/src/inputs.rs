@@ -41,6 +41,18 @@ pub(crate) const PYTHON: Inputs = &[
     "testing/python",
     "testing/compat/program.py",
 ];
+/// The four clients, their services, and the suite with the modules that it shares.
+pub(crate) const BEHAVIOURS: Inputs = &[
+    "core",
+    "client",
+    "market",
+    "node/src/api",
+    "gateway",
+    "tools/src",
+    "testing/behaviours",
+    "testing/python",
+    "testing/compat/program.py",
+];
 /// The program, and the suite with the module that it shares.
 pub(crate) const YEAR: Inputs =
     &["*.rs", "*/Cargo.toml", "testing/year", "testing/compat/program.py"];

@@ -16,6 +16,7 @@ use crate::shell::Shell;
 mod ahead;
 mod alerts;
 mod bare;
+mod behaviours;
 mod check;
 mod compat;
 mod counts;

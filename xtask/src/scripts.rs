@@ -103,8 +103,8 @@ fn check_python(shell: &Shell, files: &[String]) -> Result<()> {
     for (folder, paths) in folders {
         let strict = if is_test(folder) { "" } else { "--strict" };
         let check = Command::new(&format!("{MYPY} {strict} {}", paths.join(" ")));
-        // `xtask/reference` uses the module of `testing/compat` that runs the program `weft`.
-        shell.run(&check.env("MYPYPATH", "testing/compat:client/python"))?;
+        // Other folders use the modules of `testing` that run the program `weft` and a network.
+        shell.run(&check.env("MYPYPATH", "testing/compat:testing/python:client/python"))?;
     }
     Ok(())
 }

@@ -4,8 +4,8 @@ use anyhow::Result;
 
 use crate::shell::Shell;
 use crate::{
-    alerts, bare, compat, counts, data, deny, guides, js, lints, mutants, nextest, reference,
-    scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
+    alerts, bare, behaviours, compat, counts, data, deny, guides, js, lints, mutants, nextest,
+    reference, scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
 };
 use crate::{
     inputs::{self, Inputs},
@@ -70,6 +70,7 @@ pub(crate) const STEPS: &[Step] = &[
     submission("guides", "the commands of the short guides work", inputs::GUIDES, guides::step),
     submission("python", "the Python package works with a node", inputs::PYTHON, python::step),
     submission("js", "the TypeScript package works with a node", inputs::JS, js::step),
+    submission("behaviours", "all four clients behave alike", inputs::BEHAVIOURS, behaviours::step),
     submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
     submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
     submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step),
@@ -91,6 +92,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("fuzz", "no parser fails within a minute of fuzzing", suites::fuzz),
     release("browser", "the explorer works in Chromium", suites::browser),
     release("npm", "TypeScript programs outlast kills, and run in Chromium", suites::js),
+    release("proxy", "results are true whichever request fails", behaviours::full_step),
     release("history", "real engines and servers read tables and messages", suites::history),
     release("all-guides", "the commands of all guides work", guides::all_step),
     release("operators", "four operators, and two partners, on their own hosts", suites::operators),
