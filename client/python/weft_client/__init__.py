@@ -11,7 +11,7 @@
 connection, go to the logger `weft_client`.
 """
 
-from .agreements import Agreement, AgreementChange, ListedAgreement, Party, Source
+from .agreement_results import Agreement, AgreementChange, ListedAgreement, Party, Source
 from .async_client import AsyncClient
 from .client import Client
 from .device import Device

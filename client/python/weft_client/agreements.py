@@ -3,87 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from datetime import datetime, timedelta
-from typing import Any, Literal, Union
+from datetime import timedelta
+from typing import Union
 
-from . import _items
 from ._calls import run
 from ._requests import AsyncRequests, Requests, listed
 from ._values import Value, When, content, time_text
-from .results import Posted
+from .agreement_results import (
+    Agreement,
+    AgreementChange,
+    ListedAgreement,
+    to_agreement,
+    to_change,
+    to_listed,
+)
 
-Status = Literal["proposed", "active", "ended"]
 Names = Union[str, Iterable[str]]
-
-
-@dataclass(frozen=True)
-class Party:
-    """A party, with its agreed `deposit` and the `remaining` part."""
-
-    role: str
-    address: str
-    accepted: bool
-    deposit: int
-    remaining: int
-
-
-@dataclass(frozen=True)
-class Source:
-    """A stream that `account` signs. Its `key_holder` can post any value."""
-
-    account: str
-    stream: str
-    key_holder: str
-    key_holder_role: str | None
-    """Such as `seller`; None if the key holder has no role in the agreement."""
-    owner: str | None
-    is_owner_confirmed: bool
-    """False while the owner is only the author of a published name."""
-
-
-@dataclass(frozen=True)
-class ListedAgreement:
-    """An agreement that names an account in this `role`."""
-
-    id: str
-    status: Status
-    template: str | None
-    role: str
-
-
-@dataclass(frozen=True)
-class Agreement:
-    """An agreement. `text` is the overview of `weft agree show`."""
-
-    id: str
-    status: Status
-    template: str | None
-    result: str | None
-    start: datetime | None
-    end: datetime | None
-    parties: list[Party]
-    sources: list[Source]
-    arbiters: list[str]
-    votes: list[str]
-    """The roles that have an open vote."""
-    terms: list[list[str]]
-    state: list[list[str]]
-    warnings: list[str]
-    text: str
-
-
-@dataclass(frozen=True)
-class AgreementChange:
-    """A change that took effect, with the kind and the text of each step that it caused."""
-
-    agreement: str
-    status: Status
-    result: str | None
-    steps: list[tuple[str, str]]
-    posted: Posted
-
-
 AgreementId = Union[str, Agreement, ListedAgreement]
 
 
@@ -129,7 +64,7 @@ class AgreementCalls(Requests):
             },
         )
         [item] = run(line)
-        return _agreement(item)
+        return to_agreement(item)
 
     def accept(
         self,
@@ -149,7 +84,7 @@ class AgreementCalls(Requests):
             change={"accept": {"despite_warnings": despite_warnings, "unchecked": unchecked}},
         )
         [item] = run(line)
-        return _change(item)
+        return to_change(item)
 
     def say(self, agreement: AgreementId, statement: str) -> AgreementChange:
         """Makes a statement, such as `arrived`."""
@@ -157,7 +92,7 @@ class AgreementCalls(Requests):
             "change_agreement", id=_id(agreement), change={"say": {"statement": statement}}
         )
         [item] = run(line)
-        return _change(item)
+        return to_change(item)
 
     def vote(self, agreement: AgreementId, option: str | int, voters: Names) -> AgreementChange:
         """Votes in a ballot. `voters` has the addresses of the organiser's list."""
@@ -167,7 +102,7 @@ class AgreementCalls(Requests):
             change={"vote": {"option": str(option), "voters": listed(voters)}},
         )
         [item] = run(line)
-        return _change(item)
+        return to_change(item)
 
     def report(
         self,
@@ -185,7 +120,7 @@ class AgreementCalls(Requests):
             },
         )
         [item] = run(line)
-        return _change(item)
+        return to_change(item)
 
     def top_up(
         self, agreement: AgreementId, amount: int, *, once: str | None = None
@@ -195,7 +130,7 @@ class AgreementCalls(Requests):
             "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}, once=once
         )
         [item] = run(line)
-        return _change(item)
+        return to_change(item)
 
     def settle(
         self,
@@ -226,19 +161,19 @@ class AgreementCalls(Requests):
             },
         )
         [item] = run(line)
-        return _change(item)
+        return to_change(item)
 
     def agreement(self, agreement: AgreementId) -> Agreement:
         """Returns the parties, sources, terms and state of an agreement."""
         line = self._request("agreement", id=_id(agreement))
         [item] = run(line)
-        return _agreement(item)
+        return to_agreement(item)
 
     def agreements(self, account: str | None = None) -> list[ListedAgreement]:
         """Lists the agreements that name an address or a label, or the key's account."""
         line = self._request("agreements", account=account)
         [item] = run(line)
-        return list(map(_listed, item))
+        return list(map(to_listed, item))
 
 
 class AsyncAgreementCalls(AsyncRequests):
@@ -278,7 +213,7 @@ class AsyncAgreementCalls(AsyncRequests):
             },
         )
         [item] = await self._collect(line)
-        return _agreement(item)
+        return to_agreement(item)
 
     async def accept(
         self,
@@ -294,7 +229,7 @@ class AsyncAgreementCalls(AsyncRequests):
             change={"accept": {"despite_warnings": despite_warnings, "unchecked": unchecked}},
         )
         [item] = await self._collect(line)
-        return _change(item)
+        return to_change(item)
 
     async def say(self, agreement: AgreementId, statement: str) -> AgreementChange:
         """Makes a statement, such as `arrived`."""
@@ -302,7 +237,7 @@ class AsyncAgreementCalls(AsyncRequests):
             "change_agreement", id=_id(agreement), change={"say": {"statement": statement}}
         )
         [item] = await self._collect(line)
-        return _change(item)
+        return to_change(item)
 
     async def vote(
         self,
@@ -317,7 +252,7 @@ class AsyncAgreementCalls(AsyncRequests):
             change={"vote": {"option": str(option), "voters": listed(voters)}},
         )
         [item] = await self._collect(line)
-        return _change(item)
+        return to_change(item)
 
     async def report(
         self,
@@ -335,7 +270,7 @@ class AsyncAgreementCalls(AsyncRequests):
             },
         )
         [item] = await self._collect(line)
-        return _change(item)
+        return to_change(item)
 
     async def top_up(
         self, agreement: AgreementId, amount: int, *, once: str | None = None
@@ -345,7 +280,7 @@ class AsyncAgreementCalls(AsyncRequests):
             "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}, once=once
         )
         [item] = await self._collect(line)
-        return _change(item)
+        return to_change(item)
 
     async def settle(
         self,
@@ -372,19 +307,19 @@ class AsyncAgreementCalls(AsyncRequests):
             },
         )
         [item] = await self._collect(line)
-        return _change(item)
+        return to_change(item)
 
     async def agreement(self, agreement: AgreementId) -> Agreement:
         """Returns the parties, sources, terms and state of an agreement."""
         line = self._request("agreement", id=_id(agreement))
         [item] = await self._collect(line)
-        return _agreement(item)
+        return to_agreement(item)
 
     async def agreements(self, account: str | None = None) -> list[ListedAgreement]:
         """Lists the agreements that name an address or a label, or the key's account."""
         line = self._request("agreements", account=account)
         [item] = await self._collect(line)
-        return list(map(_listed, item))
+        return list(map(to_listed, item))
 
 
 def _id(agreement: AgreementId) -> object:
@@ -397,44 +332,3 @@ def _terms(template: str, terms: Mapping[str, object]) -> object:
         for name, value in terms.items()
     }
     return {"template": template, "values": values}
-
-
-def _agreement(item: Any) -> Agreement:
-    fields = item["agreement"]
-    return Agreement(
-        **{name: fields[name] for name in ("status", "template", "arbiters", "votes", "terms")},
-        id=fields["agreement"],
-        result=fields["result"] and fields["result"]["text"],
-        start=_items.optional_time(fields["start"]),
-        end=_items.optional_time(fields["end"]),
-        parties=list(map(_party, fields["parties"])),
-        sources=list(map(_source, fields["sources"])),
-        state=fields["module_state"],
-        warnings=fields["warnings"],
-        text=item["text"],
-    )
-
-
-def _party(item: Any) -> Party:
-    amounts = int(item["deposit"]), int(item["remaining"])
-    return Party(item["role"], item["address"], item["accepted"], *amounts)
-
-
-def _source(item: Any) -> Source:
-    names = ("account", "stream", "key_holder", "key_holder_role", "owner", "is_owner_confirmed")
-    return Source(**{name: item[name] for name in names})
-
-
-def _listed(item: Any) -> ListedAgreement:
-    return ListedAgreement(item["agreement"], item["status"], item["template"], item["role"])
-
-
-def _change(item: Any) -> AgreementChange:
-    change = item["change"]
-    return AgreementChange(
-        agreement=change["agreement"],
-        status=change["status"],
-        result=change["result"] and change["result"]["text"],
-        steps=[(line["kind"], line["text"]) for line in change["lines"]],
-        posted=_items.posted(item["applied"]),
-    )

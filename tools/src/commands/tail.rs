@@ -59,7 +59,8 @@ pub(crate) struct Args {
     /// Stop after this many readings; a batch is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
-    /// Key file that opens private streams, and whose devices come first [default: ~/.config/weft/key]
+    /// Key file that opens private streams, and whose devices come first [default:
+    /// ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     key: Option<PathBuf>,
     /// Grant and gateway of a private device, as `weft grant create` prints them; needed once

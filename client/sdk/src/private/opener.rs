@@ -76,7 +76,14 @@ impl BatchOpener {
 
     /// Fails with the code `sealed` if the user has a share for `stream`, but no Grant in force.
     pub async fn require_access(&mut self, stream: &str) -> Result<(), Error> {
-        if let Some(open) = self.find(stream).await? {
+        let found = self.find(stream).await.map_err(|error| match error.kind() {
+            // The ledger deletes a revoked Grant.
+            ErrorKind::NotFound => Error::new(ErrorKind::Refused, error.cause())
+                .with_code("sealed")
+                .next("ask the owner for a new share"),
+            _ => error,
+        });
+        if let Some(open) = found? {
             self.streams.insert(stream.to_owned(), Some(open));
         }
         Ok(())
