@@ -14,7 +14,10 @@ use weft_market::{
 };
 use weft_registry::PrivateDevices;
 
-use crate::{Error, ErrorKind, argument::GATEWAY};
+use crate::{
+    Error, ErrorKind,
+    argument::{GATEWAY, GRANT},
+};
 
 /// A gateway, with the account that asks it and the node that proves its answers.
 pub struct RemoteGateway {
@@ -123,7 +126,8 @@ impl From<AccessClientError> for Error {
                 (ErrorKind::NotFound, "check the device with `weft device show`")
             }
             AccessClientError::Denied(Denial::NotOwner) => {
-                (ErrorKind::Refused, "use the key of the owner; other accounts need a grant")
+                return Self::new(ErrorKind::Refused, error)
+                    .next(format!("use the key of the owner; other accounts need {GRANT}"));
             }
             AccessClientError::Denied(Denial::BadSignature) => {
                 (ErrorKind::Refused, "select the current key of the account")
