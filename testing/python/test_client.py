@@ -263,6 +263,20 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(seller.balance() - before, 3_000)
         self.assertEqual([(a.id, a.role) for a in seller.agreements()], [(trip.id, "seller")])
 
+    def test_claimed_name(self) -> None:
+        """A name that only its author has published leaves the owner unconfirmed."""
+        buyer = self.net.client("weft-dev/demo1.key")
+        signer = self.client.address()
+        Path("elsewhere").mkdir()
+        claim = "device new ghost --claim --devices elsewhere/devices.toml --key weft-dev/demo1.key"
+        self.net.weft.run(*claim.split(), "--signed-by", signer).ok()
+        terms = {"profile": "gdp-2-8", "pay": 5_000, "arrival_by": "3d"}
+        trip = buyer.propose("cold-chain", terms, to=signer, sensors="ghost/temp")
+        [source] = trip.sources
+        self.assertEqual((source.key_holder_role, source.is_owner_confirmed), ("seller", False))
+        self.assertIn("key holder: seller, as the gateway of ghost", trip.text)
+        self.assertRaisesRegex(weft.RefusedError, "has not confirmed", self.client.accept, trip)
+
     def test_sell(self) -> None:
         """A sale outlasts an invalid reading and a stop, with the key of the demo sensor."""
         key, address = "weft-dev/sensor.key", f"127.0.0.1:{free_port()}"
