@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -17,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from clients import REFUSED, USAGE, Adapter, ClientError
 from network import ROOT
 from program import PATIENCE, poll
-from proxy import TIMEOUT, Fault, Proxy, Step
+from proxy import DELAY, TIMEOUT, Proxy
 from site_under_test import EXAMPLES, FUNDS, site
 
 if TYPE_CHECKING:
@@ -183,7 +184,7 @@ class Results(unittest.TestCase):
         error = error_of(client, "send", key, to=to, amount=FUNDS + 1)
         self.assertEqual((error.code, error.result), ("insufficient", "refused"))
         with Proxy(site().url) as proxy:
-            proxy.arm(Fault(Step("POST /v1/transactions", 1), "delay", is_after=False))
+            proxy.before_post = partial(time.sleep, DELAY)
             error = error_of(client, "send", key, node=proxy.url, timeout=TIMEOUT, to=to, amount=7)
             self.assertEqual((error.kind, error.code, error.result), (REFUSED, "late", "open"))
             poll("the open payment", lambda: site().balance(to) == FUNDS + 7)
