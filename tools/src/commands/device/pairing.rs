@@ -83,6 +83,9 @@ impl PairingArgs {
                 Err(ClientError::Refused(problem)) if problem.code == codes::NO_ANSWER => {
                     "does not answer"
                 }
+                Err(error) if error.has_code("no_device") && lacks(registry, name).await => {
+                    return Err(registry.unknown(name).into());
+                }
                 Err(error) => return Err(failed(error)),
             };
             if Instant::now() >= until {
@@ -94,6 +97,11 @@ impl PairingArgs {
             sleep(POLL_PAUSE).await;
         }
     }
+}
+
+/// Whether `registry` is that of a running gateway, and has no entry for `name`.
+async fn lacks(registry: &RegistryAccess, name: &DeviceName) -> bool {
+    registry.url().is_some() && matches!(registry.is_listed(name).await, Ok(false))
 }
 
 /// The HTTP address `given`, or else that of the gateway of `registry`.
