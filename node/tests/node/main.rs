@@ -18,7 +18,6 @@ mod failover;
 mod finality;
 mod gossip;
 mod history_feed;
-mod key_paths;
 mod lifecycle;
 mod live;
 mod lost_store;

@@ -3,21 +3,21 @@
 //! The tool would build the dependencies of each package anew, twice. This step lets rustdoc
 //! describe each whole workspace in one build folder, and passes the descriptions to the tool.
 //!
-//! The tool cannot follow a re-export from another package. So the released keys of `weft-node`
-//! are compared with `weft-keys`, and the node's test `key_paths` checks the re-exports.
+//! The tool cannot follow a re-export from another package, so `reexports` inlines those first.
+
+mod reexports;
 
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
 
 use crate::setup::SEMVER;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 /// The release whose API must keep working.
-const RELEASED: &str = "7eac6116";
+const RELEASED: &str = "f9514399";
 const FOLDER: &str = "target/semver";
 const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format json --document-private-items \
                              --document-hidden-items --cap-lints allow";
@@ -26,15 +26,22 @@ const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format json --document
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     describe(shell, RELEASED, "released")?;
     describe(shell, "HEAD", "current")?;
-    split_node(&shell.root().join(FOLDER).join("released"))?;
     let (mut count, mut broken) = (0, Vec::new());
     for entry in fs::read_dir(shell.root().join(FOLDER).join("released"))? {
         let file = entry?.file_name().display().to_string();
         let Some(library) = file.strip_suffix(".json") else { continue };
+        let current = shell.root().join(FOLDER).join("current");
+        let load = |name: &str| {
+            let bytes = fs::read(current.join(format!("{name}.json"))).ok()?;
+            serde_json::from_slice(&bytes).ok()
+        };
+        let mut inlined = load(library).with_context(|| format!("library {library} is gone"))?;
+        reexports::inline(&mut inlined, load);
+        fs::write(shell.root().join(FOLDER).join("inlined.json"), inlined.to_string())?;
         // Without a release type, the tool would derive the permitted changes from the versions.
         let compare = format!(
             "semver-checks --release-type minor --baseline-rustdoc {FOLDER}/released/{file} \
-             --current-rustdoc {FOLDER}/current/{file}"
+             --current-rustdoc {FOLDER}/inlined.json"
         );
         if shell.run(&SEMVER.command(shell, &compare)?).is_err() {
             broken.push(library.to_owned());
@@ -57,35 +64,6 @@ fn describe(shell: &Shell, commit: &str, name: &str) -> Result<()> {
     shell.run(&doc.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))?;
     let folder = shell.root().join(FOLDER);
     replace(&folder.join("build/doc"), &folder.join(name))
-}
-
-/// Divides the description of `weft-node` in `folder` between that library and `weft-keys`. Each
-/// item stays reachable from exactly one of both roots.
-fn split_node(folder: &Path) -> Result<()> {
-    let mut library: Value = serde_json::from_slice(&fs::read(folder.join("weft_node.json"))?)?;
-    let root = library.get("root").context("rustdoc named no root module")?.clone();
-    let field = |id: &Value, path: &str| library.pointer(&format!("/index/{id}/{path}"));
-    let items = |id: &Value| {
-        let items = field(id, "inner/module/items").and_then(Value::as_array);
-        items.cloned().with_context(|| format!("item {id} of weft_node is no module"))
-    };
-    let (mut node, mut keys) = (Vec::new(), Vec::new());
-    for id in items(&root)? {
-        match field(&id, "inner/use/name").or(field(&id, "name")).and_then(Value::as_str) {
-            Some("keys") => keys.extend(items(&id)?),
-            Some("key_file" | "Seed") => keys.push(id),
-            _ => node.push(id),
-        }
-    }
-    ensure!(!keys.is_empty(), "weft_node of {RELEASED} has no keys; remove `split_node`");
-    for (name, items) in [("weft_node", node), ("weft_keys", keys)] {
-        for (path, value) in [("name", name.into()), ("inner/module/items", items.into())] {
-            let field = library.pointer_mut(&format!("/index/{root}/{path}"));
-            *field.with_context(|| format!("the root of weft_node has no {path}"))? = value;
-        }
-        fs::write(folder.join(format!("{name}.json")), library.to_string())?;
-    }
-    Ok(())
 }
 
 fn replace(from: &Path, to: &Path) -> Result<()> {
