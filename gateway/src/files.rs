@@ -282,7 +282,10 @@ fn is_store(role: &str) -> bool {
 fn is_present(role: &str, path: &Path) -> bool {
     match role {
         QUEUE => path.join("version").try_exists().unwrap_or(true),
-        _ if is_store(role) => path.join("data/version").exists(),
+        // A database without records is created anew at a start, and keeps only its lock meanwhile.
+        _ if is_store(role) => {
+            ["data/version", "data/lock"].iter().any(|it| path.join(it).exists())
+        }
         _ => path.try_exists().unwrap_or(true),
     }
 }

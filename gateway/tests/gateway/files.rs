@@ -67,6 +67,8 @@ async fn each_missing_file_is_named_until_it_is_forgotten() {
         }
         files.forget(&[network.path(name)]).unwrap_err();
     }
+    // An unused store is created anew, which a kill can interrupt.
+    without(&network, &["gateway/private/data/version"], |_| files.check().unwrap());
     // The files of a program without lists.
     fs::write(network.path("gateway.id"), "").unwrap();
     without(&network, &["gateway.used", "gateway/used"], |_| {
