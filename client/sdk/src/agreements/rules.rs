@@ -61,8 +61,8 @@ impl Rules {
 
     /// The module's lines about `topic`, each as its columns.
     pub fn describe(&self, of: &Agreement, now: Time, topic: Topic) -> Vec<Vec<String>> {
-        let notes = self.module.call(Entry::Describe, &of.input(now, &topic), FUEL_MAX).output;
-        let text = match notes {
+        let output = self.module.call(Entry::Describe, &of.input(now, &topic), FUEL_MAX).output;
+        let text = match output {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(fault) => format!("no description: {fault}"),
         };

@@ -154,8 +154,8 @@ impl Session {
         if !self.poster.next_sequence().await.registers() {
             return Ok(());
         }
-        let notes = weft_core::tx::Output { to: self.account.address(), amount: Amount(1) };
-        let transfer = Transfer::new(vec![notes], Default::default()).map_err(Error::failed)?;
+        let output = weft_core::tx::Output { to: self.account.address(), amount: Amount(1) };
+        let transfer = Transfer::new(vec![output], Default::default()).map_err(Error::failed)?;
         // The id of the call is not that of this payment.
         once::track(None, self.apply(Payload::Transfer(transfer))).await.map(drop)
     }
