@@ -105,6 +105,7 @@ impl Client {
         let feed = node.final_feed(single, selector.account(), first).await?;
         let key = self.settings.key.clone();
         let mut opener = BatchOpener::new(node, key, options.share.clone(), self.notes);
+        opener.registry = self.registry_path();
         if pattern.is_none() {
             opener.require_access(&selector.name).await?;
         }

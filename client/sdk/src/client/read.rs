@@ -52,6 +52,7 @@ impl Client {
     pub async fn read(&self, stream: &str, options: &ReadOptions) -> Result<Readings, Error> {
         let mut query =
             Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
+        query.private.registry = self.registry_path();
         if options.at.is_some() {
             query.selection.last.get_or_insert(1);
         }

@@ -35,6 +35,8 @@ pub struct BatchOpener {
     node: NodeClient,
     key: Option<PathBuf>,
     share: Option<Share>,
+    /// The registry or the gateway that knows the private devices of the user.
+    pub(crate) registry: PathBuf,
     /// `None` for a stream without access.
     streams: BTreeMap<String, Option<OpenStream>>,
     notes: Notes,
@@ -71,7 +73,14 @@ impl BatchOpener {
         share: Option<Share>,
         notes: Notes,
     ) -> Self {
-        Self { node: node.clone(), key, share, streams: BTreeMap::new(), notes }
+        Self {
+            node: node.clone(),
+            key,
+            share,
+            registry: default_registry(),
+            streams: BTreeMap::new(),
+            notes,
+        }
     }
 
     /// Fails with the code `sealed` if the user has a share for `stream`, but no Grant in force.
@@ -132,7 +141,7 @@ impl BatchOpener {
         let Ok(stream) = StreamName::parse(stream) else { return Ok(None) };
         let search = AccessSearch {
             node: &self.node,
-            registry: &default_registry(),
+            registry: &self.registry,
             key: self.key.as_deref(),
             share: self.share.as_ref(),
             notes: self.notes,

@@ -44,6 +44,8 @@ pub struct PrivateAccess {
     pub sealed: bool,
     /// `None` for the default key file.
     pub key: Option<PathBuf>,
+    /// The registry or the gateway that knows the private devices of the user.
+    pub registry: PathBuf,
 }
 
 /// The rows that a query selects, by time and then by arrival.
@@ -55,8 +57,8 @@ struct Selection<T> {
 
 impl PrivateAccess {
     /// The defaults, for a user who has only a key.
-    pub const fn of_key(key: Option<PathBuf>) -> Self {
-        Self { share: None, sealed: false, key }
+    pub fn of_key(key: Option<PathBuf>) -> Self {
+        Self { share: None, sealed: false, key, registry: default_registry() }
     }
 
     /// All readings of `query` as one page; `None` if the node must answer the query.
@@ -70,9 +72,9 @@ impl PrivateAccess {
         if self.sealed || query.after.is_some() || query.issuer.as_deref() == Some("all") {
             return Ok(None);
         }
-        let (registry, key, share) =
-            (&default_registry(), self.key.as_deref(), self.share.as_ref());
-        let search = AccessSearch { node, registry, key, share, notes };
+        let share = self.share.as_ref();
+        let search =
+            AccessSearch { node, registry: &self.registry, key: self.key.as_deref(), share, notes };
         let Some(access) = search.find(stream).await? else { return Ok(None) };
         let (kind, since) = (node.tips().await?.kind, query.since.unwrap_or_default());
         let end = query.at.or(query.until).unwrap_or_else(machine_time);

@@ -90,7 +90,11 @@ impl Query {
             return Err(Error::usage(cause)
                 .next(format!("set {UNTIL} after {SINCE}; {UNTIL} is exclusive")));
         }
-        let private = PrivateAccess { share: args.share.clone(), sealed: args.sealed, key };
+        let private = PrivateAccess {
+            share: args.share.clone(),
+            sealed: args.sealed,
+            ..PrivateAccess::of_key(key)
+        };
         Ok(Self {
             selector,
             stream,
