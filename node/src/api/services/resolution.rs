@@ -262,11 +262,7 @@ impl Resolver<'_> {
         name: &str,
         is_wanted: impl Fn(&PublishedName) -> bool,
     ) -> Option<NamedDevice> {
-        let is_valid = |AccountRef { address, generation }| {
-            self.archive.generation(&address) == Some(generation)
-        };
-        let statements = self.names.statements(name);
-        let found = statements.iter().find(|one| is_wanted(one) && is_valid(one.device))?;
+        let found = self.names.oldest(name, is_wanted, |device| self.archive.generation(device))?;
         Some(NamedDevice {
             name: name.to_owned(),
             owner: found.owner,
@@ -287,9 +283,12 @@ impl NamedDevice {
     /// The stated signers count for the streams `NAME/*`, and the device counts for each stream.
     fn signers(&self, stream: &str) -> Vec<Signer> {
         let device = self.account.address;
-        let statements = self.names.statements(&self.name);
+        let statements = self.names.of_device(&device);
         let has_stream = device_name(stream) == self.name;
-        let stated = statements.iter().rev().filter(|one| has_stream && one.device == self.account);
+        let stated = statements
+            .iter()
+            .rev()
+            .filter(|one| has_stream && one.name == self.name && one.device == self.account);
         let mut signers = Vec::<Signer>::new();
         let mut add = |account, until: Option<Time>| {
             if signers.iter().all(|known| known.account != account) {
