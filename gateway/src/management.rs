@@ -67,7 +67,7 @@ impl Management {
         }
         let token = OperatorToken::beside(&self.registry).load_or_create();
         token.inspect_err(|error| tracing::debug!(%error, "no operator token")).ok()?;
-        RunFile::create(&self.registry.with_file_name(URL_FILE), &format!("http://{http}"))
+        RunFile::create_local(&self.registry.with_file_name(URL_FILE), &format!("http://{http}"))
             .inspect_err(|error| tracing::debug!(%error, "cannot write {URL_FILE}"))
             .ok()
     }

@@ -11,8 +11,8 @@ use std::{
 };
 
 use reqwest::{
-    Certificate, Client, ClientBuilder, Identity, Request, RequestBuilder, Response, StatusCode,
-    Url,
+    Certificate, Client, ClientBuilder, Identity, Method, Request, RequestBuilder, Response,
+    StatusCode, Url,
     header::{AUTHORIZATION, LOCATION},
     redirect::Policy,
 };
@@ -176,6 +176,10 @@ fn redirected(mut request: Request, target: Url) -> Result<Request, String> {
         return Err(format!("refused a redirect from https to {target}"));
     }
     if from.origin() != target.origin() {
+        // The body of such a request can contain the token of a device.
+        if matches!(*request.method(), Method::PUT | Method::PATCH) {
+            return Err(format!("refused a redirect of a change to {target}"));
+        }
         request.headers_mut().remove(AUTHORIZATION);
     }
     *request.url_mut() = target;
@@ -218,5 +222,7 @@ mod tests {
         assert!(sent.headers().contains_key(AUTHORIZATION), "the same server");
         let error = redirected(request("https://a/x"), url("http://a/x")).unwrap_err();
         assert!(error.contains("http://a/x"), "{error}");
+        let change = client.put("https://a/x").build().unwrap();
+        assert!(redirected(change, url("https://b/x")).is_err());
     }
 }

@@ -4,7 +4,7 @@
 //! operator token to a port that another program has taken.
 
 use std::{
-    fs::{File, TryLockError},
+    fs::{self, File, TryLockError},
     io::{self, Read as _, Write as _},
     path::Path,
 };
@@ -42,5 +42,38 @@ impl RunFile {
         let mut text = String::new();
         file.take(TEXT_BYTES_MAX).read_to_string(&mut text).ok()?;
         text.strip_suffix('\n').map(str::to_owned)
+    }
+
+    /// As [`Self::create`], for a `url` that is valid only in this network namespace.
+    pub fn create_local(path: &Path, url: &str) -> io::Result<Self> {
+        Self::create(path, &format!("{url}\n{}", network_namespace()))
+    }
+
+    /// Returns the URL of [`Self::create_local`]. `None` if its writer runs in another namespace,
+    /// such as a container: here, any user could listen on that port.
+    pub fn read_local(path: &Path) -> Option<String> {
+        let text = Self::read(path)?;
+        let (url, namespace) = text.split_once('\n')?;
+        (namespace == network_namespace()).then(|| url.to_owned())
+    }
+}
+
+/// Empty on a system without namespaces.
+fn network_namespace() -> String {
+    fs::read_link("/proc/self/ns/net").unwrap_or_default().display().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_url_of_another_namespace_reads_as_missing() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("run");
+        let _own = RunFile::create_local(&path, "http://a").unwrap();
+        assert_eq!(RunFile::read_local(&path).as_deref(), Some("http://a"));
+        let _other = RunFile::create(&path, "http://a\nnet:[1]").unwrap();
+        assert_eq!(RunFile::read_local(&path), None);
     }
 }

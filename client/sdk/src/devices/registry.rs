@@ -251,7 +251,6 @@ impl RegistryAccess {
         if let Some(gateway) = Remote::beside(&self.location) {
             match gateway.send_once(name, &request).await {
                 Ok(outcome) => return outcome,
-                // The gateway may be in a container, where its address means another port.
                 Err(error) => missed = Some(error),
             }
         }

@@ -44,6 +44,9 @@ struct Description {
 /// A client without a token, for a URL that protects the token or is marked as insecure.
 pub(super) fn client(url: &Path, settings: &Settings) -> Result<GatewayClient, Error> {
     let text = url.to_string_lossy();
+    if text.contains(',') {
+        return Err(Error::usage(format!("{text} is a list")).next("write the URL of one gateway"));
+    }
     let insecure = text.strip_prefix(INSECURE).map(|rest| format!("http://{rest}"));
     let url = insecure.as_deref().unwrap_or(&text);
     let client = GatewayClient::new(url, settings.authorities()?).map_err(|it| failure(url, it))?;

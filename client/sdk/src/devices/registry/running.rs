@@ -34,7 +34,7 @@ pub fn announce(registry: &Path) -> Option<RunFile> {
 
 /// The HTTP address of the gateway that runs with `registry`.
 pub(super) fn url_of(registry: &Path) -> Option<String> {
-    RunFile::read(&registry.with_file_name(URL_FILE))
+    RunFile::read_local(&registry.with_file_name(URL_FILE))
 }
 
 /// The registry of the current folder, or else that of the only gateway of this machine. The error
