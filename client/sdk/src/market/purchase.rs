@@ -138,8 +138,8 @@ async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Error 
     }
     match params_in_force(node).await {
         Ok(params) => failure.next(format!(
-            "raise {MAX_SPEND} to at least {}, the minimum deposit of a channel, plus the amount already \
-             spent on this offer",
+            "raise {MAX_SPEND} to at least {}, the minimum deposit of a channel, plus the \
+             amount already spent on this offer",
             params.dust
         )),
         _ => failure,

@@ -72,12 +72,12 @@ fn failing(node: &SingleNode, delivers: bool, failure: &'static str) -> String {
     })
 }
 
-struct Shop {
+struct Receiver {
     node: SingleNode,
     address: String,
 }
 
-impl Shop {
+impl Receiver {
     fn open() -> Self {
         let node = SingleNode::start();
         run(node.nodes.dir(), &["key", "new", "shop.key"]).ok();
@@ -108,7 +108,7 @@ fn body_of(ended: &Ended, result: &str) -> Value {
 
 #[test]
 fn payment_without_an_outcome_is_open_and_its_id_pays_once() {
-    let shop = Shop::open();
+    let shop = Receiver::open();
     let direct = &shop.node.url;
     let failures = [CUT, GARBAGE, TIMEOUT, MISSING, DECLINED].map(|failure| (true, failure));
     for (number, (delivers, failure)) in failures.into_iter().chain([(false, CUT)]).enumerate() {
@@ -153,7 +153,7 @@ fn payment_without_an_outcome_is_open_and_its_id_pays_once() {
 
 #[test]
 fn refusal_is_reported_only_if_it_is_final() {
-    let shop = Shop::open();
+    let shop = Receiver::open();
     let dir = shop.node.nodes.dir().to_owned();
     fs::copy(dir.join("net/demo0.key"), dir.join("copy.key")).unwrap();
     // Runs a command with the copy of the key, between a signature and its submission.
