@@ -4,6 +4,7 @@
 //! outlasts an unreachable node, and ends when the node's answer about the credential changes.
 
 use std::{
+    collections::BTreeSet,
     convert::Infallible,
     pin::pin,
     sync::{Arc, Mutex, Weak},
@@ -22,7 +23,7 @@ use weft_client::host::{
 };
 
 use super::{
-    issuers::OwnDevices,
+    issuers::{OwnDevices, is_of_owner},
     message::{self, ReadingMessage},
     pending::PendingReadings,
     subscriber::Subscriber,
@@ -144,6 +145,15 @@ impl Feed {
         let topic = message::topic(&reading.content.stream);
         let mut subscribers: Vec<_> =
             lock(&self.subscribers).iter().filter_map(Weak::upgrade).collect();
+        for owner in BTreeSet::from_iter(subscribers.iter().flat_map(|one| one.owners(&topic))) {
+            if is_of_owner(&self.node, issuers, &owner, reading, committed_ms).await? {
+                for message in ReadingMessage::decode(reading, committed_ms) {
+                    let message = Arc::new(message.below(&owner));
+                    let wants = |one: &&Arc<Subscriber>| one.options(&message.topic).is_some();
+                    subscribers.iter().filter(wants).for_each(|one| one.enqueue(&message));
+                }
+            }
+        }
         subscribers.retain(|subscriber| subscriber.options(&topic).is_some());
         if subscribers.is_empty() {
             return Ok(());

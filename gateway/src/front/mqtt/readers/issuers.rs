@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::{sync::OnceCell, time::sleep};
 use weft_client::host::{
     ClientError, FinalReading, NameScope, NodeClient, Reading, SignerCache, StreamSummary,
-    TimePage, TimeQuery,
+    TimePage, TimeQuery, codes,
 };
 use weft_core::{
     address::{Address, NetworkKind},
@@ -117,5 +117,38 @@ impl OwnDevices {
     async fn kind(&self, node: &NodeClient) -> Result<NetworkKind, ClientError> {
         let ask = || async { node.tips().await.map(|tips| tips.kind) };
         self.kind.get_or_try_init(ask).await.copied()
+    }
+}
+
+/// Whether a reading is one of the device that `owner` has published under the first level of its
+/// stream. Waits for an unavailable node.
+pub(super) async fn is_of_owner(
+    node: &NodeClient,
+    cache: &mut SignerCache,
+    owner: &str,
+    Reading { content, issuer, .. }: &Reading,
+    committed_ms: u64,
+) -> Result<bool, ClientError> {
+    let name = format!("{owner}/{}", content.stream);
+    if let Some(verdict) = cache.verdict(&name, issuer, committed_ms) {
+        return Ok(verdict);
+    }
+    let scope = NameScope::of_owner(owner.to_owned());
+    let empty_range = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
+    loop {
+        return match node.readings_in(&scope, &content.stream, &empty_range).await {
+            Err(error) if error.is_transient() => {
+                sleep(RETRY_PAUSE).await;
+                continue;
+            }
+            // The owner has sold the device, or withdrawn its name.
+            Err(error) if error.has_code(codes::PARAMETER) => Ok(false),
+            Err(error) => Err(error),
+            // An older node ignores the owner, and states no resolution.
+            Ok(page) => {
+                Ok(page.resolution.is_some()
+                    && cache.update(&name, issuer, committed_ms, Some(&page)))
+            }
+        };
     }
 }

@@ -16,7 +16,7 @@ use weft_core::{
     tx::{ContentType, Data, StreamName},
 };
 
-use crate::front::mqtt::topics;
+use crate::{device::parse_address, front::mqtt::topics};
 
 /// First level of the topics of readings, with its separator.
 const PREFIX: &str = "weft/";
@@ -38,6 +38,11 @@ impl ReadingMessage {
         let time = time_text::format(Time::from_millis(time), &TimeZone::UTC);
         let properties = [("issuer", issuer.to_owned()), ("time", time)];
         Self { topic: topic(stream), payload: payload.into(), properties }
+    }
+
+    /// The same message under the topic `weft/OWNER/STREAM`.
+    pub(super) fn below(self, owner: &str) -> Self {
+        Self { topic: topic_below(owner, &self.topic), ..self }
     }
 
     /// Returns one message per member of a batch and per time of a SenML pack.
@@ -76,10 +81,24 @@ pub(super) fn topic(stream: &str) -> String {
     topic
 }
 
+/// Puts the address `owner` in front of the stream in `topic`.
+pub(super) fn topic_below(owner: &str, topic: &str) -> String {
+    topic.replacen(PREFIX, &format!("{PREFIX}{owner}/"), 1)
+}
+
+/// Splits a topic or filter `weft/OWNER/DEVICE/..` into the owner, the device and all after the
+/// owner. An address and a device are too long for a stream name, so both forms never collide.
+pub(super) fn split_owner(topic: &str) -> Option<(&str, &str, &str)> {
+    let (owner, stream) = topic.strip_prefix(PREFIX)?.split_once('/')?;
+    let (device, _) = stream.split_once('/')?;
+    parse_address(owner).is_ok().then_some((owner, device, stream))
+}
+
 /// Returns a pattern that matches at least the streams of a filter; `None` if the filter is invalid
 /// or selects no readings.
 pub(super) fn pattern(filter: &str) -> Option<StreamPattern> {
-    let levels = filter.strip_prefix(PREFIX).or_else(|| filter.strip_prefix("+/"));
+    let levels = split_owner(filter).map(|(.., stream)| stream).or(filter.strip_prefix(PREFIX));
+    let levels = levels.or_else(|| filter.strip_prefix("+/"));
     let levels = levels.or((filter == "#").then_some(filter)).filter(|it| topics::is_filter(it))?;
     let level = |level: &str| match level.split_once(['+', '#', '%']) {
         Some((start, _)) => format!("{start}*"),

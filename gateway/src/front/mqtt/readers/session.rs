@@ -11,7 +11,7 @@ use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},
 };
-use weft_client::host::{ClientError, StreamPattern};
+use weft_client::host::{ClientError, NameScope, StreamPattern};
 use weft_tls::wait_until_set;
 
 use super::{
@@ -84,6 +84,13 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     timeout(DISCONNECT_TIME, session.link.close(reason)).await.unwrap_or(Err("write timeout"))
 }
 
+/// Whether the owner in `filter`, if it has one, has published the device. Each other filter with
+/// an owner would cost the feed one request per reading.
+async fn is_published(feed: &Feed, filter: &str) -> bool {
+    let Some((owner, device, _)) = message::split_owner(filter) else { return true };
+    feed.node.names_by(owner).await.is_ok_and(|names| names.iter().any(|one| one.name == device))
+}
+
 async fn wait_for_reason(closed: &watch::Sender<Option<DisconnectReason>>) -> DisconnectReason {
     let reason = closed.subscribe().wait_for(Option::is_some).await.ok().and_then(|set| *set);
     reason.expect("the borrowed sender keeps the channel open")
@@ -150,29 +157,34 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
         id: NonZeroU16,
         subscriptions: Vec<Subscription>,
     ) -> Result<(), SessionError> {
-        let grant = |subscription: &Subscription| {
-            let pattern = message::pattern(&subscription.filter).filter(|it| self.may_read(it))?;
-            Some((pattern, self.subscriber.subscribe(subscription)?))
-        };
-        let grants: Vec<_> = subscriptions.iter().map(grant).collect();
+        let mut grants = Vec::new();
+        for subscription in &subscriptions {
+            let pattern = message::pattern(&subscription.filter).filter(|it| self.may_read(it));
+            let is_known = pattern.is_some() && is_published(self.feed, &subscription.filter).await;
+            let pattern = pattern.filter(|_| is_known);
+            grants
+                .push(pattern.and_then(|it| Some((it, self.subscriber.subscribe(subscription)?))));
+        }
         let results = subscriptions.iter().zip(&grants);
         let results =
             results.map(|(it, grant)| FilterResult::new(&it.filter, grant.is_some())).collect();
         self.send(Outbound::Subscribed(id, results)).await?;
-        let mut retained: Vec<(StreamPattern, Vec<_>)> = Vec::new();
+        let mut retained: Vec<(_, Vec<_>)> = Vec::new();
         for (subscription, grant) in subscriptions.iter().zip(grants) {
             if let (RetainHandling::AtSubscribe, Some((pattern, _)))
             | (RetainHandling::AtSubscribeNew, Some((pattern, true))) =
                 (subscription.options.retain_handling, grant)
             {
-                match retained.iter_mut().find(|(known, _)| *known == pattern) {
+                let owner = message::split_owner(&subscription.filter).map(|(owner, ..)| owner);
+                let streams = (owner, pattern);
+                match retained.iter_mut().find(|(known, _)| *known == streams) {
                     Some((_, equal)) => equal.push(subscription),
-                    None => retained.push((pattern, vec![subscription])),
+                    None => retained.push((streams, vec![subscription])),
                 }
             }
         }
-        for (pattern, subscriptions) in retained {
-            self.send_retained(&subscriptions, &pattern).await?;
+        for ((owner, pattern), subscriptions) in retained {
+            self.send_retained(&subscriptions, owner, &pattern).await?;
         }
         Ok(())
     }
@@ -189,20 +201,27 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
     async fn send_retained(
         &mut self,
         subscriptions: &[&Subscription],
+        owner: Option<&str>,
         pattern: &StreamPattern,
     ) -> Result<(), SessionError> {
         let Feed { node, own, .. } = self.feed;
         let failed = |error: ClientError| SessionError::Disconnect(error.into());
-        let scope = own.scope(node, None).await.map_err(failed)?;
+        let scope = match owner {
+            Some(owner) => NameScope::of_owner(owner.to_owned()),
+            None => own.scope(node, None).await.map_err(failed)?,
+        };
         let mut after = None;
         loop {
             let page = node.streams_in(&scope, Some(pattern), after.as_deref()).await;
             let page = page.map_err(failed)?;
             for stream in page.streams {
-                let last = own.last_reading(node, stream).await.map_err(failed)?;
+                let last = match owner {
+                    Some(_) => stream.resolution.and(stream.last),
+                    None => own.last_reading(node, stream).await.map_err(failed)?,
+                };
                 let Some(last) = last else { continue };
-                let message =
-                    Arc::new(ReadingMessage::new(&last.stream, &last.issuer, last.decoded));
+                let message = ReadingMessage::new(&last.stream, &last.issuer, last.decoded);
+                let message = Arc::new(owner.into_iter().fold(message, ReadingMessage::below));
                 // MQTT-3.3.1-6: an empty message clears the retained value.
                 if message.payload.is_empty() {
                     continue;

@@ -10,7 +10,10 @@ use std::{
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
-use super::ReadingMessage;
+use super::{
+    ReadingMessage,
+    message::{split_owner, topic_below},
+};
 use crate::{
     front::mqtt::{
         packets::{DisconnectReason, PublishOptions, Subscription},
@@ -76,13 +79,26 @@ impl Subscriber {
     pub(super) fn options(&self, topic: &str) -> Option<PublishOptions> {
         let mut combined = None::<PublishOptions>;
         for subscription in lock(&self.subscriptions).values() {
-            if topics::matches(&subscription.filter, topic) {
+            // A wildcard selects no topic with an owner, which repeats the reading of another one.
+            if topics::matches(&subscription.filter, topic)
+                && (split_owner(topic).is_none() || split_owner(&subscription.filter).is_some())
+            {
                 let combined = combined.get_or_insert_default();
                 combined.retain |= subscription.options.retain_as_published;
                 combined.subscription_ids.extend(subscription.id);
             }
         }
         combined
+    }
+
+    /// The owners below whom this reader has subscribed to the stream of `topic`.
+    pub(super) fn owners(&self, topic: &str) -> Vec<String> {
+        let subscriptions = lock(&self.subscriptions);
+        let owners = subscriptions.keys().filter_map(|filter| {
+            let (owner, ..) = split_owner(filter)?;
+            topics::matches(filter, &topic_below(owner, topic)).then(|| owner.to_owned())
+        });
+        owners.collect()
     }
 
     /// Queues a message without waiting.
