@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { link, mkdir, open, readFile, rm, stat } from "node:fs/promises";
+import { link, mkdir, open, readFile, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 
@@ -37,7 +37,9 @@ export async function openKey(named = process.env.WEFT_KEY || undefined): Promis
     const content = await readPrivate(path);
     const key = await Key.from(content, await rotatedAccount(path, await Key.from(content)));
     key.lock = fileLock(`${path}.next`);
-    key.journal = (genesis, address) => new FileJournal(path, genesis, address);
+    // A repeat through a link must find the ids of the file.
+    const target = await realpath(path);
+    key.journal = (genesis, address) => new FileJournal(target, genesis, address);
     return key;
   } catch (error) {
     if (error instanceof UnsupportedError) throw error;

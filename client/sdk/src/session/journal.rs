@@ -111,12 +111,12 @@ impl Journal {
     pub fn new(stem: &Path, genesis: GenesisId, address: String) -> Self {
         let network = String::from_iter(genesis.to_string().chars().take(16));
         let account = String::from_iter(address.chars().skip(address.len().saturating_sub(16)));
-        Self { folder: beside(stem, ENDING).join(format!("{network}-{account}")), address }
+        Self { folder: folder_of(stem).join(format!("{network}-{account}")), address }
     }
 
     /// Whether the key `stem` has a journal on any network.
     pub fn exists(stem: &Path) -> bool {
-        beside(stem, ENDING).is_dir()
+        folder_of(stem).is_dir()
     }
 
     /// Copies all records to the journal of the account's next key, which keeps the call ids.
@@ -164,7 +164,9 @@ impl Journal {
 
     /// Tells the running call the state of an earlier body with its id. Returns whether one exists.
     pub fn recall(&self) -> Result<bool, Error> {
-        Ok(self.find()?.inspect(Record::announce).is_some())
+        let found = self.find()?.inspect(Record::announce);
+        once::mark_recalled();
+        Ok(found.is_some())
     }
 
     /// The record of the running call's id.
@@ -227,6 +229,12 @@ impl Journal {
         files.sort_by(|one, other| other.cmp(one));
         files
     }
+}
+
+/// A link to a key file has the journal of that file. Otherwise a repeat through it would pay again.
+fn folder_of(stem: &Path) -> PathBuf {
+    let target = stem.is_symlink().then(|| fs::canonicalize(stem).ok()).flatten();
+    beside(target.as_deref().unwrap_or(stem), ENDING)
 }
 
 fn note(record: &Record, found: Option<&Finding>, notes: Notes) {

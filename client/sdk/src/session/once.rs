@@ -13,7 +13,7 @@ use weft_core::{
     units::Amount,
 };
 
-use crate::{ChangeResult, Error, argument::ONCE, text::hex};
+use crate::{ChangeResult, Error, ErrorKind, argument::ONCE, text::hex};
 
 /// Length of an id, which names a file.
 const ID_BYTES_MAX: usize = 64;
@@ -26,6 +26,8 @@ struct Call {
     id: Option<String>,
     /// The body that moves the money of this call, with its state.
     change: Cell<Option<(BodyId, ChangeResult)>>,
+    /// Whether that body is of an earlier call, and was not compared with this call yet.
+    is_recalled: Cell<bool>,
 }
 
 /// Runs a call that moves money, so that a repeat with the same `id` and key file moves none.
@@ -56,12 +58,17 @@ pub async fn track<T>(
         return Err(Error::usage(format!("the id of {ONCE} has {} bytes", id.len()))
             .next(format!("pass 1 to {ID_BYTES_MAX} bytes, such as the number of the invoice")));
     }
-    let state = Call { id: id.map(str::to_owned), change: Cell::default() };
+    let state =
+        Call { id: id.map(str::to_owned), change: Cell::default(), is_recalled: Cell::default() };
     let call = Box::pin(call);
     CALL.scope(state, async { call.await.map_err(add_result) }).await
 }
 
 fn add_result(error: Error) -> Error {
+    // The earlier call accepted its arguments, so this one has others.
+    if error.kind() == ErrorKind::Usage && CALL.with(|call| call.is_recalled.get()) {
+        return error;
+    }
     match CALL.with(|call| call.change.get()).filter(|_| error.result().is_none()) {
         Some((body, result @ ChangeResult::Applied)) => error
             .during(format!("transaction {body} took effect, but a later step failed"))
@@ -85,7 +92,15 @@ pub fn is_repeat() -> bool {
 /// Records the state of the body that moves the money of the running call.
 pub(super) fn record(change: Option<(BodyId, ChangeResult)>) {
     // A call without `track` has no state.
-    let _ = CALL.try_with(|call| call.change.set(change));
+    let _ = CALL.try_with(|call| {
+        call.change.set(change);
+        call.is_recalled.set(false);
+    });
+}
+
+/// Notes that the recorded body is that of an earlier call with the same id.
+pub(super) fn mark_recalled() {
+    let _ = CALL.try_with(|call| call.is_recalled.set(true));
 }
 
 /// Names receivers and amounts of a payload that moves money on request. `None` for other payloads.

@@ -132,6 +132,12 @@ fn payment_without_an_outcome_is_open_and_its_id_pays_once() {
     });
     let again = ["1000", "--once", "invoice 0"];
     assert_eq!(json(&shop.pay(&pruned, &again).ok())["repeat"], true);
+    #[cfg(unix)]
+    {
+        let link = shop.node.nodes.dir().join("link.key");
+        std::os::unix::fs::symlink(PAYER[1], link).unwrap();
+        shop.pay(direct, &[&again[..], &["--key", "link.key"]].concat()).ok();
+    }
     shop.pay(direct, &["999", "--once", "invoice 0"]).fails(2, &["id_used", "payment of 1000"]);
     let refused = ["100000000001", "--once", "too much"];
     let body = body_of(&shop.pay(direct, &refused), "refused");
