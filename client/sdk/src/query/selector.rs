@@ -26,7 +26,10 @@ use crate::{
         names::{DeviceNames, default_registry, gateway_account},
         resolver::{self, Issuer},
     },
-    files::{contexts, labels::labelled},
+    files::{
+        contexts,
+        labels::{self, labelled},
+    },
     text::date,
 };
 
@@ -71,7 +74,30 @@ impl Selector {
             let cause = format!("{name} is not a stream of the selected device");
             return Err(Error::usage(cause).next("list the names: weft streams"));
         }
+        if selector.issuer.is_none() {
+            selector.refuse_imitation().await?;
+        }
         Ok(selector)
+    }
+
+    /// Refuses the stream of a stranger whose name reads as `LABEL/DEVICE/STREAM`. It would take
+    /// the place of a device that the account of the label has sold.
+    async fn refuse_imitation(&self) -> Result<(), Error> {
+        let [first, device, _, ..] = *Vec::from_iter(self.name.split('/')) else { return Ok(()) };
+        let Some(owner) = labels::find(first)? else { return Ok(()) };
+        let Ok(pattern) = self.name.parse::<StreamFilter>() else { return Ok(()) };
+        // The query itself reports an error of the node.
+        let Ok(page) = self.streams(&pattern, None, Notes::NONE).await else { return Ok(()) };
+        let own = self.callers(&self.name).await?;
+        if page.streams.iter().all(|one| one.issuer == owner || own.contains(&one.issuer)) {
+            return Ok(());
+        }
+        let name = &self.name;
+        Err(Error::usage(format!(
+            "{first} has no device {device}, and another account posts {name}"
+        ))
+        .with_code(codes::AMBIGUOUS)
+        .next(format!("check the name, or select that account with {ISSUER:#}")))
     }
 
     /// A selector that needs no request.

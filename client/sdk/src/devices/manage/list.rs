@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use weft_client::host::codes;
+use weft_client::host::{codes, names::PublishedName};
 use weft_core::{
     address::Address,
     device::{Device, DeviceState},
@@ -77,7 +77,8 @@ impl Manager {
         if names.claims().is_empty() && owner.is_none() {
             return BTreeMap::new();
         }
-        let fetched = async { fetch_all(&self.ledger().await?, owner, taken).await };
+        let gateway = self.registry.account().await.ok().flatten();
+        let fetched = async { fetch_all(&self.ledger().await?, owner, gateway, taken).await };
         fetched.await.unwrap_or_else(|error| {
             let cause = error.cause();
             self.registry
@@ -145,6 +146,7 @@ impl Ownership {
 async fn fetch_all(
     ledger: &Ledger,
     owner: Option<Address>,
+    gateway: Option<Address>,
     taken: &Records<'_>,
 ) -> Result<BTreeMap<String, Ownership>, Error> {
     let mut owned = BTreeMap::new();
@@ -159,6 +161,15 @@ async fn fetch_all(
         })
         .await?;
         let names = ledger.node.names_by(owner).await?;
+        for PublishedName { name, device, signer, .. } in &names {
+            let is_here = ledger.names.address(name) == Some(&device.address.text(ledger.kind));
+            if is_here && gateway.is_some_and(|own| ![own, device.address].contains(signer)) {
+                ledger.notes.note(&format!(
+                    "warning: the published signer of {name} is not this gateway, so readers miss \
+                     its readings; after a change of its key, run `weft device name {name}`"
+                ));
+            }
+        }
         published.extend(names.into_iter().map(|one| (one.device.address, one.name)));
     }
     let mut all = BTreeMap::new();

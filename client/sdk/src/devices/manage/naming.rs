@@ -101,10 +101,21 @@ impl Manager {
         let address = device.id.text(ledger.kind);
         let known = resolver.sensor_at(&device.id).await?;
         let present = known.as_ref().map(|known| &known.name).or(ledger.names.name(&address));
-        let name = name.or(present.cloned()).ok_or_else(|| {
+        let present = present.cloned();
+        let name = name.or(present.clone()).ok_or_else(|| {
             Error::usage(format!("{address} has no name")).next("write the name after the address")
         })?;
         ledger.names.check_free(&name, &address)?;
+        if let Some(old) = present.filter(|old| *old != name)
+            && self.registry.is_listed(&old).await?
+            && !self.registry.is_listed(&name).await?
+        {
+            ledger.notes.note(&format!(
+                "warning: the gateway still posts the readings as {old}/*, a name that you \
+                 withdraw; add the new one with `weft device new {name}`, and give its \
+                 token to the sensor"
+            ));
+        }
         let signer = if signed_by.is_some() {
             self.signer(signed_by, ledger).await?
         } else if !self.registry.is_listed(&name).await? {

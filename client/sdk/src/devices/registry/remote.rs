@@ -121,7 +121,7 @@ impl Remote {
     }
 
     pub(super) async fn record(&self, name: &DeviceName) -> Result<Option<DeviceRecord>, Error> {
-        match self.get(&["admin", "devices", name.as_str()], &[]).await {
+        match self.get(&["admin", "devices", segment(name)?], &[]).await {
             Err(error) if error.code() == Some(ChangeError::UNKNOWN) => Ok(None),
             record => record.map(Some),
         }
@@ -166,8 +166,8 @@ impl Remote {
         request: &Request,
     ) -> Result<Result<(), Error>, Error> {
         let sent = match request {
-            Request::Add(entry) => self.client.admin_write(name.as_str(), true, entry).await,
-            Request::Change(change) => self.client.admin_write(name.as_str(), false, change).await,
+            Request::Add(entry) => self.client.admin_write(segment(name)?, true, entry).await,
+            Request::Change(change) => self.client.admin_write(segment(name)?, false, change).await,
         };
         let Err(error) = sent else { return Ok(Ok(())) };
         let refused = error.problem().and_then(|it| refusal(&it.code, &it.detail, name));
@@ -181,6 +181,16 @@ impl Remote {
     ) -> Result<T, Error> {
         self.client.admin_get(path, query).await.map_err(|error| failure(self.url(), error))
     }
+}
+
+/// The name as a part of a URL, which cannot be `.` or `..`.
+fn segment(name: &DeviceName) -> Result<&str, Error> {
+    if matches!(name.as_str(), "." | "..") {
+        return Err(
+            Error::usage(format!("no URL can name the device {name}")).next("select another name")
+        );
+    }
+    Ok(name.as_str())
 }
 
 fn token_step() -> String {
