@@ -22,6 +22,7 @@ use crate::{
     argument::{parse_optional, parse_required},
     devices::{Ledger, Session},
     ids::prefix::parse_prefix,
+    session::once::tracked,
 };
 
 /// The doubts despite which [`Client::accept`] signs. The default tolerates none.
@@ -50,7 +51,7 @@ impl Client {
         let now = next_commit_time(&session.ledger).await;
         let goods = proposal.devices.len();
         let draft = Draft::of_template(terms.clone(), now, goods, session.ledger.kind)?;
-        proposal.post(draft, &mut session).await
+        tracked(proposal.post(draft, &mut session)).await
     }
 
     /// Accepts a proposal, which locks the own deposit. Check its terms with [`Self::agreement`].
@@ -66,7 +67,7 @@ impl Client {
                 .with_code("warnings")
                 .next("ask for another proposal, or accept with `despite_warnings`"));
         }
-        open.post(acceptance.payload).await
+        tracked(open.post(acceptance.payload)).await
     }
 
     /// Makes a statement, such as `arrived`.
@@ -109,7 +110,7 @@ impl Client {
     /// As a party, adds base units to the own deposit. The rest returns at the end.
     pub async fn top_up(&self, id: &str, amount: u64) -> Result<AgreementChange, Error> {
         let _turn = self.posts.lock().await;
-        self.open_agreement(id).await?.top_up(amount).await
+        tracked(self.open_agreement(id).await?.top_up(amount)).await
     }
 
     /// As a party or an arbiter, votes to end an agreement.

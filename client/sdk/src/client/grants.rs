@@ -12,6 +12,7 @@ use crate::{
     argument::{parse_optional, parse_required},
     devices::{Ledger, Session, parse_expiry, parse_pattern},
     grants::{self, GrantDraft, parse_digest, select_actions},
+    session::once::tracked,
 };
 
 /// The content of a Grant for [`Client::grant`]. A pattern ends with `*` or `/#`.
@@ -97,7 +98,7 @@ impl Client {
         let advertiser = Advertiser::new(host, &self.node, ledger.kind, self.notes)?;
         let _turn = self.posts.lock().await;
         let mut session = Session::open(ledger, self.key()).await?;
-        draft.give(&mut session, &self.settings, &advertiser).await
+        tracked(draft.give(&mut session, &self.settings, &advertiser)).await
     }
 
     /// Lists the Grants and requests from and to the key's account.

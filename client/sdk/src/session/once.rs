@@ -64,6 +64,12 @@ pub async fn track<T>(
     CALL.scope(state, async { call.await.map_err(add_result) }).await
 }
 
+/// As [`track`] without an id, unless the caller tracks the call already.
+pub(crate) async fn tracked<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let call = Box::pin(call);
+    if CALL.try_with(|_| ()).is_ok() { call.await } else { track(None, call).await }
+}
+
 fn add_result(error: Error) -> Error {
     // The earlier call accepted its arguments, so this one has others.
     if error.kind() == ErrorKind::Usage && CALL.with(|call| call.is_recalled.get()) {
