@@ -280,6 +280,11 @@ impl Account {
         Ok(poster)
     }
 
+    /// Whether the folder of the key is writable, so that a call can have an id.
+    pub(crate) const fn keeps_records(&self) -> bool {
+        self.counts.is_some()
+    }
+
     /// Runs `write`, which stores a signed body. Unless the body `has_id`, a failure is a warning.
     pub(crate) fn keep(
         &self,

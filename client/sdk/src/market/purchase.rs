@@ -26,6 +26,7 @@ use crate::{
     argument::MAX_SPEND,
     ids::{IdKind, ShortId},
     network::params_in_force,
+    session::once::resumable,
 };
 
 /// Possible causes of a gap.
@@ -64,14 +65,17 @@ impl Purchase {
         let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
         let (records, writer) = (BuyerRecords::new(store.clone()), GroupCommitWriter::start(store));
         let key = context.key;
-        let opened =
-            StreamPurchase::open_with(offer, budget, &records, writer, key, ledger, dial).await;
-        context.lock.share().await?;
-        let stream = match opened {
-            Ok(stream) => stream,
-            Err(MarketError::NoOffer) => return Err(describe_ended_offer(&records, offer, notes)),
-            Err(error) => return Err(describe_opening_error(error, &context.node).await),
+        let open = async {
+            let opened =
+                StreamPurchase::open_with(offer, budget, &records, writer, key, ledger, dial).await;
+            context.lock.share().await?;
+            match opened {
+                Ok(stream) => Ok(stream),
+                Err(MarketError::NoOffer) => Err(describe_ended_offer(&records, offer, notes)),
+                Err(error) => Err(describe_opening_error(error, &context.node).await),
+            }
         };
+        let stream = resumable(open).await?;
         let channel = stream.channel();
         notes.note(&format!("channel {channel}"));
         Ok(Self { stream, ends_at_limit: false, channel, node: context.node, notes })

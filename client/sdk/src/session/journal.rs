@@ -20,7 +20,7 @@ use weft_client::host::{NodeClient, Poster};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::GenesisId,
-    tx::SealedBody,
+    tx::{Payload, SealedBody},
 };
 
 use super::{
@@ -92,7 +92,7 @@ impl Record {
             Some(None) => ChangeResult::Applied,
             Some(Some(_)) => ChangeResult::Refused,
         };
-        if self.summary.is_some() {
+        if self.summary.is_some() || matches!(self.sealed.body.payload, Payload::ChannelOpen(_)) {
             once::record(Some((self.sealed.body.id(), result)));
         }
     }
@@ -174,6 +174,12 @@ impl Journal {
         let Some(name) = once::id().as_deref().map(name_of_id) else { return Ok(None) };
         let open = read(&self.folder.join(OPEN).join(&name))?;
         Ok(read(&self.folder.join(DONE).join(&name))?.or(open))
+    }
+
+    /// Frees an id whose body has its result.
+    pub(crate) fn forget(&self, id: &str) {
+        // A record that stays only lets the next call find the same body again.
+        let _ = fs::remove_file(self.folder.join(DONE).join(name_of_id(id)));
     }
 
     /// Fails if too many bodies are open.

@@ -70,6 +70,18 @@ pub(crate) async fn tracked<T>(call: impl Future<Output = Result<T, Error>>) -> 
     if CALL.try_with(|_| ()).is_ok() { call.await } else { track(None, call).await }
 }
 
+/// As [`tracked`], for a call that a repeat continues. An error keeps its next step.
+pub(crate) async fn resumable<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let call = Box::pin(call);
+    tracked(async {
+        call.await.map_err(|error| match CALL.with(|call| call.change.get()) {
+            Some((body, result)) if error.result().is_none() => error.with_result(body, result),
+            _ => error,
+        })
+    })
+    .await
+}
+
 fn add_result(error: Error) -> Error {
     // The earlier call accepted its arguments, so this one has others.
     if error.kind() == ErrorKind::Usage && CALL.with(|call| call.is_recalled.get()) {
@@ -141,6 +153,8 @@ pub(super) fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
         Payload::AgreementCall(call) if call.input == CallInput::Acceptance => {
             format!("acceptance of agreement {}", call.agreement)
         }
+        // The id of a claim contains the name, and a plain sensor has a new address in each try.
+        Payload::DeviceClaim(_) => "claim of a device".to_owned(),
         Payload::DevicePurchase(purchase) => {
             format!("purchase of {} for {}", purchase.device.text(kind), purchase.limit.0)
         }

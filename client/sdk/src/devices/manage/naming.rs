@@ -10,6 +10,7 @@ use weft_client::host::names::PublishedName;
 use weft_core::{
     address::Address,
     device::{AccountRef, Device},
+    digest::BodyId,
     keys::Sign as _,
     tx::{DeviceClaim, GrantIssuance, GrantUpdate, Payload},
 };
@@ -17,9 +18,10 @@ use weft_registry::{Claim, DeviceName};
 
 use super::{Manager, update::single_use_key};
 use crate::{
-    Error, ErrorKind,
+    ChangeResult, Error, ErrorKind,
     argument::{DEVICES, KEY, SIGNED_BY},
     devices::{Ledger, Session, registry::RegistryAccess},
+    session::{journal::Journal, once::track},
 };
 
 /// A claimed device with its published name.
@@ -63,6 +65,21 @@ impl Manager {
     ) -> Result<NamedDevice, Error> {
         let mut session = self.session().await?;
         let signer = self.signer(signed_by, &session.ledger).await?;
+        let named = self.claim_and_publish(name, signer, &mut session).await;
+        let is_refused = |error: &Error| error.result() == Some(ChangeResult::Refused);
+        if named.as_ref().err().is_none_or(is_refused) {
+            Journal::of(session.account.stem(), &session.poster).forget(&claim_id(name));
+        }
+        named
+    }
+
+    async fn claim_and_publish(
+        &self,
+        name: &DeviceName,
+        signer: Address,
+        session: &mut Session,
+    ) -> Result<NamedDevice, Error> {
+        let mut claim = None;
         let device = match session.ledger.names.address(name.as_str()) {
             Some(address) => {
                 let replace = |error: Error| {
@@ -71,15 +88,25 @@ impl Manager {
                     ))
                 };
                 let device = session.ledger.device(address).await.map_err(replace)?;
-                require_owner(&session, &device).map_err(replace)?;
-                Naming { name, device: device.reference(), signer }.check(&session).await?;
+                require_owner(session, &device).map_err(replace)?;
+                Naming { name, device: device.reference(), signer }.check(session).await?;
                 device.reference()
             }
-            None => create(name, signer, &mut session).await?,
+            None => {
+                let id = session.account.keeps_records().then(|| claim_id(name));
+                let (device, body) = track(id.as_deref(), create(name, signer, session)).await?;
+                claim = Some(body);
+                device
+            }
         };
         let address = device.address.text(session.ledger.kind);
         let naming = Naming { name, device, signer };
-        naming.publish(&self.registry, &mut session).await.map_err(|error| {
+        let published = track(None, naming.publish(&self.registry, session)).await;
+        published.map_err(|error| {
+            let error = match claim.filter(|_| error.result().is_none()) {
+                Some(body) => error.with_result(body, ChangeResult::Applied),
+                None => error,
+            };
             error
                 .during("claimed, but not named")
                 .next(format!("weft device name {address} {name}"))
@@ -165,11 +192,17 @@ pub(super) async fn withdraw(session: &mut Session, names: &[PublishedName]) -> 
     Ok(())
 }
 
+/// The call id under which a repeat finds an open claim, until the name is published.
+fn claim_id(name: &DeviceName) -> String {
+    format!("weft claim {name}")
+}
+
+/// Claims a new device, or the device of an earlier call with the same id.
 async fn create(
     name: &DeviceName,
     gateway: Address,
     session: &mut Session,
-) -> Result<AccountRef, Error> {
+) -> Result<(AccountRef, BodyId), Error> {
     let key = single_use_key()?;
     let genesis = session.poster.genesis();
     let owner = session.account.address();
@@ -180,9 +213,19 @@ async fn create(
     let sequence = session.poster.next_sequence().await;
     let claim = DeviceClaim::new(&genesis, &owner, sequence, device.address, &key);
     let claim = Payload::DeviceClaim(Box::new(claim.map_err(Error::failed)?));
+    Journal::of(session.account.stem(), &session.poster).recall()?;
     session.announce(&[claim.clone(), naming.payload()]).await?;
-    session.apply(claim).await?;
-    Ok(device)
+    let sealed = session.seal(|_| Ok(claim.clone())).await?;
+    let address = match &sealed.body.payload {
+        Payload::DeviceClaim(signed) => signed.device,
+        _ => device.address,
+    };
+    let applied = session.send(&sealed).await.map_err(|error| match error.result() {
+        Some(ChangeResult::Open) => error.next("repeat the claim, which continues this one"),
+        Some(ChangeResult::Refused) => error.next("check `weft balance`, and repeat the claim"),
+        _ => error,
+    })?;
+    Ok((AccountRef { address, ..device }, applied.body))
 }
 
 impl Naming<'_> {
