@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rumqttc::{Client, Event, MqttOptions, Packet, QoS};
 use serde_json::{Value, json};
 
 use super::{ACME, ANN, BOB, Dev};
@@ -24,6 +25,7 @@ fn a_plain_sensor_keeps_its_name_from_claim_to_sale() {
     let [address, token] = ["address", "token"].map(|field| made[field].as_str().unwrap());
     ignore_impostor(&dev, address, token);
     change_signer(&dev);
+    subscribe_by_owner(&dev);
     replace(&dev, token);
     refuse_retirement(&dev);
 
@@ -31,6 +33,8 @@ fn a_plain_sensor_keeps_its_name_from_claim_to_sale() {
     dev.run(&format!("device buy ann/box-7 --max 5 {BOB} {ELSEWHERE}")).ok();
     assert_eq!(listed(&dev, "box-7"), json!([false, "sold"]));
     dev.run(&format!("device show ann/box-7 {ELSEWHERE}")).fails(2, &["nor a known device"]);
+    post_final(&dev, "ann/box-7/temp", "96", ACME);
+    dev.run("read ann/box-7/temp").fails(2, &["ann has no device box-7"]);
     dev.run(&format!("send box-7 5000 {ANN}")).fails(2, &["box-7 was sold"]);
     let offline = dev.local(&format!("device list --node 127.0.0.1:{}", base_port())).ok();
     assert!(offline.starts_with("box-7     ?    unknown"), "{offline}");
@@ -85,15 +89,40 @@ fn ignore_impostor(dev: &Dev, address: &str, token: &str) {
     dev.run(&cold_chain("acme", "box-7/temp")).fails(2, &["box-7 is ambiguous"]);
 }
 
+fn post_final(dev: &Dev, stream: &str, text: &str, key: &str) {
+    let id = dev.field(&format!("post {stream} --data {text} {key}"), "id");
+    while dev.lines(&format!("get {id}"))[0]["outcome"].is_null() {}
+}
+
+/// An MQTT reader selects the device of another company, although the gateway has its own.
+fn subscribe_by_owner(dev: &Dev) {
+    let topic = format!("weft/{}/box-7/door", dev.address(ACME));
+    let port = dev.gateway["mqtt"].as_str().unwrap().rsplit_once(':').unwrap().1;
+    let (client, mut connection) =
+        Client::new(MqttOptions::new("reader", "127.0.0.1", port.parse().unwrap()), 8);
+    client.subscribe(&topic, QoS::AtMostOnce).unwrap();
+    let mut next = || loop {
+        if let Event::Incoming(Packet::Publish(message)) =
+            connection.recv_timeout(DEADLINE).unwrap().unwrap()
+        {
+            assert_eq!(message.topic, topic);
+            return message.payload;
+        }
+    };
+    assert_eq!(next(), "98");
+    post_final(dev, "box-7/door", "95", BOB);
+    post_final(dev, "box-7/door", "94", ACME);
+    assert_eq!(next(), "94");
+}
+
 /// The name keeps its age and its readings. The replaced signer no longer counts.
 fn change_signer(dev: &Dev) {
     let gateway = dev.field("device show box-7", "signer");
-    let post = |text: &str, key: &str| {
-        let id = dev.field(&format!("post box-7/door --data {text} {key}"), "id");
-        while dev.lines(&format!("get {id}"))[0]["outcome"].is_null() {}
-    };
+    let post = |text: &str, key: &str| post_final(dev, "box-7/door", text, key);
     post("98", ACME);
     dev.run(&format!("device name box-7 --signed-by bob {ANN}")).ok();
+    let listed = dev.run(&format!("device list {ANN}")).err;
+    assert!(listed.contains("run `weft device name box-7`"), "{listed}");
     post("1", BOB);
     dev.run(&format!("device name box-7 --signed-by {gateway} {ANN}")).ok();
     post("97", BOB);
