@@ -94,7 +94,7 @@ impl Transport {
     }
 
     /// Starts building a request.
-    pub(super) fn request(&self, method: reqwest::Method, url: Url) -> RequestBuilder {
+    pub(super) fn request(&self, method: Method, url: Url) -> RequestBuilder {
         self.plain.request(method, url)
     }
 

@@ -237,7 +237,7 @@ impl Journal {
     }
 }
 
-/// A link to a key file has the journal of that file. Otherwise a repeat through it would pay again.
+/// A link to a key file has the journal of that file, so that a repeat through it pays nothing.
 fn folder_of(stem: &Path) -> PathBuf {
     let target = stem.is_symlink().then(|| fs::canonicalize(stem).ok()).flatten();
     beside(target.as_deref().unwrap_or(stem), ENDING)

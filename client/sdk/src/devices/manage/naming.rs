@@ -154,7 +154,9 @@ impl Manager {
         };
         let naming = Naming { name: &name, device: device.reference(), signer };
         naming.check(&session).await?;
-        naming.publish(&self.registry, &mut session).await
+        let named = naming.publish(&self.registry, &mut session).await?;
+        Journal::of(session.account.stem(), &session.poster).forget(&claim_id(&name));
+        Ok(named)
     }
 
     /// The account `signed_by`, or else that of the gateway.
