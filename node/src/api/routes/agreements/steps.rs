@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use weft_core::{digest::BodyId, units::CommitIndex};
 
 use super::{StepView, no_agreement};
@@ -26,6 +26,10 @@ const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// Steps per read of the store. A step can have 40 KiB.
 const STEPS_PER_READ: usize = 16;
+
+/// Time after which a missing step counts as pruned. While a commit is written, a read can find the
+/// new agreement before its step.
+const WRITE_TIME: Duration = Duration::from_millis(200);
 
 pub(super) fn routes() -> Routes {
     routes! { get "/v1/agreements/{id}/steps" => steps }
@@ -83,8 +87,13 @@ async fn steps(
         (Instant::now() + wait, api.feed.progress(), api.stopping.clone());
     loop {
         let certified = progress.borrow().certified;
-        let page = api.read_ledger(move |ledger| read_page(ledger, &id, from, limit, certified));
-        let page = page.await?.map_err(|cause| match cause {
+        let read = || api.read_ledger(move |ledger| read_page(ledger, &id, from, limit, certified));
+        let mut page = read().await?;
+        if matches!(page, Err(NoPage::Pruned(_))) {
+            sleep(WRITE_TIME).await;
+            page = read().await?;
+        }
+        let page = page.map_err(|cause| match cause {
             NoPage::Unknown => no_agreement(&id),
             NoPage::Pruned(next) => {
                 let detail = format!(
