@@ -171,7 +171,12 @@ async fn unseal(
     let Some(decoded) = &reading.decoded().pop() else { return Ok(Vec::new()) };
     let Reading { content, issuer, body, .. } = &reading;
     let record = SealedRecord { stream: &content.stream, issuer, body: *body, decoded };
-    Ok(opener.open(record).await?.iter().map(|one| with_content(&reading, &one.reading)).collect())
+    let opened = opener.open(record).await?;
+    if opener.is_closed(&content.stream) {
+        // Programs without access receive the batch, which is a released interface.
+        return Ok(vec![reading]);
+    }
+    Ok(opened.iter().map(|one| with_content(&reading, &one.reading)).collect())
 }
 
 /// A reading as it is printed.

@@ -112,6 +112,11 @@ impl BatchOpener {
         }
     }
 
+    /// Whether [`Self::open`] has found that the user has no access to `stream`.
+    pub fn is_closed(&self, stream: &str) -> bool {
+        matches!(self.streams.get(stream), Some(None))
+    }
+
     async fn try_open(&mut self, record: SealedRecord<'_>) -> Result<Vec<OpenedReading>, Error> {
         let stream = record.stream;
         if !self.streams.contains_key(stream) {
@@ -124,7 +129,7 @@ impl BatchOpener {
                 }),
             };
             if let Err(advice) = &found {
-                self.notes.note(&format!("note: skipping sealed {stream}; {advice}"));
+                self.notes.note(&format!("note: cannot open sealed {stream}; {advice}"));
             }
             if self.streams.len() >= STREAMS_MAX {
                 self.streams.pop_first();
