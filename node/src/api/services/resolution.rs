@@ -46,7 +46,7 @@ pub(crate) enum Issuers {
     All,
 }
 
-/// The rule that decided the meaning of a name.
+/// The rule that decided the meaning of a name. With `ambiguous`, `issuers` lists the candidates.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]

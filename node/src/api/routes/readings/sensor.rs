@@ -38,7 +38,6 @@ pub(super) struct SensorSeries {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Resolution {
-    /// The deciding rule. With `ambiguous`, `issuers` lists the candidates.
     #[cfg_attr(test, schema(inline))]
     by: ResolvedBy,
     /// Address of the owner; null unless a published name is selected.
