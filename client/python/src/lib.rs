@@ -6,14 +6,9 @@ use weft_ffi as _;
 
 /// Takes over one end of a socket pair, and serves a call on it. Returns false if the system
 /// refuses a thread or a descriptor.
-///
-/// # Safety
-///
-/// `socket` is an open descriptor, which the caller does not use again.
 #[cfg(all(unix, feature = "client"))]
-#[expect(unsafe_code, reason = "Python finds the function by its name, and passes a number")]
+#[expect(unsafe_code, reason = "Python finds the function by its name")]
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn weft_serve(socket: std::ffi::c_int) -> bool {
-    // SAFETY: the caller hands the descriptor over.
-    weft_embed::serve(unsafe { std::os::fd::FromRawFd::from_raw_fd(socket) }).is_ok()
+pub extern "C" fn weft_serve(socket: std::os::fd::OwnedFd) -> bool {
+    weft_embed::serve(socket.into()).is_ok()
 }
