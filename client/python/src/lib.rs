@@ -6,6 +6,10 @@ use weft_ffi as _;
 
 /// Takes over one end of a socket pair, and serves a call on it. Returns false if the system
 /// refuses a thread or a descriptor.
+///
+/// The next line hides the function from the C header of maturin, which does not know its type.
+///
+/// cbindgen:ignore
 #[cfg(all(unix, feature = "client"))]
 #[expect(unsafe_code, reason = "Python finds the function by its name")]
 #[unsafe(no_mangle)]
