@@ -39,7 +39,7 @@ pub(super) fn read_at(node: &Node, timeline: Timeline, readings: usize) -> Resul
         ))
     };
     // Waits until the index is complete.
-    run(&["read", STREAM])?;
+    run(&["read", STREAM, "--all-issuers"])?;
     let (mut lookups, mut bare) = (Latencies::default(), Latencies::default());
     for number in 0..LOOKUPS {
         let expected = timeline.time(readings * number / LOOKUPS).as_millis();
