@@ -22,7 +22,7 @@ use super::{
     trust::BatchTrust,
 };
 use crate::{
-    Error, Notes,
+    ChangeResult, Error, Notes,
     argument::MAX_SPEND,
     ids::{IdKind, ShortId},
     network::params_in_force,
@@ -84,6 +84,15 @@ impl Purchase {
     /// Confirms the previous reading and returns the next one; `None` after a stop or at the
     /// spending limit. A rest that pays a unit but no chunk is a failure. Cancel safe.
     pub async fn next(&mut self) -> Result<Option<PurchasedReading>, Error> {
+        let next = self.next_reading().await;
+        // The deposit of the channel is locked, whatever has failed.
+        next.map_err(|error| match error.result() {
+            None => error.with_result(self.channel, ChangeResult::Applied),
+            Some(_) => error,
+        })
+    }
+
+    async fn next_reading(&mut self) -> Result<Option<PurchasedReading>, Error> {
         while let Some(event) = self.stream.next().await {
             if self.channel != self.stream.channel() {
                 self.channel = self.stream.channel();
