@@ -1,10 +1,9 @@
-//! Question: how many bytes and how much time for signature and proof of work does a reading cost a
-//! device?
+//! Question: how many bytes and how much time for its signature does a reading cost a device?
 //!
 //! Estimate: 104 bytes attachment, 99 + 39 bytes body, 2,421 bytes seal and 5 bytes framing.
 //! Signing repeats until a candidate is valid (rejection sampling, FIPS 204), so its time has a
-//! geometric distribution. 2^12 hash attempts at about 0.2 us take about a millisecond on a host.
-//! Devices use the portable signer in pure Rust, so both signers are measured.
+//! geometric distribution. Devices use the portable signer in pure Rust, so both signers are
+//! measured. The bench `work` measures the proof of work.
 
 use std::cell::Cell;
 
@@ -12,10 +11,8 @@ use criterion::{Criterion, criterion_group, criterion_main};
 use weft_benches::{genesis, issuer, transaction};
 use weft_core::{
     codec::Encode as _,
-    digest::{BodyId, TxId},
+    digest::TxId,
     keys::{DeviceKey, Scheme, Sign as _},
-    pow::Search,
-    tx::Attachment,
 };
 
 /// Length and tag before a transaction on a gossip stream.
@@ -41,13 +38,6 @@ fn device(criterion: &mut Criterion) {
     group.sample_size(30);
     group.bench_function("sign/host", |bench| bench.iter(|| host.sign(&message())));
     group.bench_function("sign/device", |bench| bench.iter(|| device.sign(&message())));
-    group.bench_function("work/12 bits", |bench| {
-        bench.iter(|| {
-            let attachment = Attachment::new([TxId::ZERO; 2], genesis().commit());
-            let mut search = Search::new(&attachment.work_prefix(&BodyId(message())), 12, 0);
-            std::iter::repeat_with(|| search.step(1_024)).flatten().next()
-        });
-    });
     group.finish();
 }
 

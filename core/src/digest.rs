@@ -75,7 +75,7 @@ pub enum Domain {
 }
 
 impl Domain {
-    const fn personal(self) -> &'static [u8; 8] {
+    pub(crate) const fn personal(self) -> &'static [u8; 8] {
         match self {
             Self::Transaction => b"weft.txn",
             Self::Body => b"weft.bdy",

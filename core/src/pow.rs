@@ -7,9 +7,9 @@
 //!
 //! Invariant: a nonce that [`Search::step`] returns yields an id that ends in enough zero bits.
 //!
+//! With the feature `simd`, `weft-pow` skips the nonces that fail. The result stays the same.
 //! Left out on purpose: threads and time. The caller chooses the number of tries per step, and one
-//! search with its own start per core. Also left out: SIMD; `docs/decisions/cryptography.md`
-//! has the measurements.
+//! search with its own start per core.
 
 use crate::{
     digest::{Domain, Hasher, TxId},
@@ -24,6 +24,9 @@ pub const FREE_BYTES: usize = 1_024;
 
 /// Distance between the nonces of one [`Search`]: all bytes but the lowest vary.
 pub const STRIDE: u64 = 256;
+
+#[cfg(feature = "simd")]
+const _: () = assert!(STRIDE == weft_pow::STRIDE as u64);
 
 /// Required zero bits of a transaction: `base`, one bit for each doubling of `content_bytes` beyond
 /// [`FREE_BYTES`] (rounded up), and [`REGISTRATION_BITS`] if the body has sequence 0.
@@ -72,6 +75,8 @@ pub struct Search {
     begun: Hasher,
     bits: u8,
     next: u64,
+    #[cfg(feature = "simd")]
+    filter: weft_pow::NonceFilter,
 }
 
 impl Search {
@@ -82,13 +87,21 @@ impl Search {
     pub fn new(prefix: &[u8; WORK_PREFIX_BYTES], bits: u8, start: u64) -> Self {
         let [lowest, ..] = start.to_le_bytes();
         let begun = Hasher::new(Domain::Transaction).chain(prefix).chain(&[lowest]);
-        Self { begun, bits, next: start }
+        Self {
+            begun,
+            bits,
+            next: start,
+            #[cfg(feature = "simd")]
+            filter: weft_pow::NonceFilter::new(Domain::Transaction.personal(), prefix, bits),
+        }
     }
 
     /// Tries the next `tries` nonces, one compression each, and returns the first match. The next
     /// step continues after it. About 2^`bits` tries find a match; three times as many fail once
     /// in 20.
     pub fn step(&mut self, tries: u32) -> Option<u64> {
+        #[cfg(feature = "simd")]
+        let tries = self.skip_misses(tries);
         for _ in 0..tries {
             let nonce = self.next;
             self.next = nonce.wrapping_add(STRIDE);
@@ -104,6 +117,17 @@ impl Search {
     /// The first nonce of the next step.
     pub const fn next_nonce(&self) -> u64 {
         self.next
+    }
+
+    /// Advances to the first nonce that passes the filter, and returns the remaining tries.
+    ///
+    /// That nonce is a match for up to [`weft_pow::FILTER_BITS_MAX`] bits, which is more than a
+    /// network can demand. With more bits it may fail, and the step ends without the filter.
+    #[cfg(feature = "simd")]
+    fn skip_misses(&mut self, tries: u32) -> u32 {
+        let misses = self.filter.count_misses(self.next, tries);
+        self.next = self.next.wrapping_add(u64::from(misses) * STRIDE);
+        tries - misses
     }
 }
 
@@ -185,7 +209,42 @@ mod tests {
         assert_eq!(search.next_nonce(), 3 * STRIDE - 1, "wraps, and keeps the lowest byte");
     }
 
+    #[cfg(feature = "simd")]
+    #[test]
+    fn a_step_continues_after_a_nonce_that_only_passes_the_filter() {
+        let prefix = [7; WORK_PREFIX_BYTES];
+        let mut exact = Search::new(&prefix, 9, 0);
+        // A filter for fewer bits passes too many nonces, as each filter does above its limit.
+        let mut weak = Search { filter: Search::new(&prefix, 2, 0).filter, ..exact.clone() };
+        for tries in [20, u32::MAX] {
+            assert_eq!(weak.step(tries), exact.step(tries));
+            assert_eq!(weak.next_nonce(), exact.next_nonce());
+        }
+    }
+
     proptest! {
+        #[test]
+        fn each_step_returns_the_first_match_of_its_nonces(
+            prefix in any::<[[u8; 32]; 4]>(),
+            bits in 0_u8..6,
+            // The last two ranges reach the carry into the fifth byte, and the wrap.
+            start in prop_oneof![any::<u64>(), 0xffff_e000..1_u64 << 32, u64::MAX - 0x2000..],
+            steps in any::<[u8; 4]>(),
+        ) {
+            let prefix = prefix.as_flattened().try_into().unwrap();
+            let mut search = Search::new(prefix, bits, start);
+            let mut next = start;
+            for tries in steps.map(|tries| u32::from(tries % 32)) {
+                let expected = (0..tries).find_map(|_| {
+                    let nonce = next;
+                    next = next.wrapping_add(STRIDE);
+                    (trailing_zero_bits(&id_of(prefix, nonce)) >= bits).then_some(nonce)
+                });
+                prop_assert_eq!(search.step(tries), expected);
+                prop_assert_eq!(search.next_nonce(), next);
+            }
+        }
+
         #[test]
         fn found_nonces_satisfy_the_difficulty(
             prefix in any::<[[u8; 32]; 4]>(),

@@ -6,11 +6,12 @@ use super::{Finding, Repo};
 /// Allowed dependencies inside of the workspace. Packages that are not listed may use any.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("core/mldsa", &[]),
+    ("core/pow", &[]),
     ("modules/sdk", &[]),
     ("modules/templates", &["weft-module"]),
     ("modules/vm", &[]),
-    // Only its features `host` and `machine`.
-    ("core", &["weft-mldsa", "weft-vm"]),
+    // Only its features `host`, `simd` and `machine`.
+    ("core", &["weft-mldsa", "weft-pow", "weft-vm"]),
     ("client/formats", &["weft-core"]),
     ("client/trace", &["weft-core"]),
     ("client/keys", &["weft-core", "weft-durable"]),

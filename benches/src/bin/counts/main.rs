@@ -138,8 +138,8 @@ fn head(network: weft_core::tx::NetworkId, key: &SeedKey, sequence: u64) -> Head
     }
 }
 
-/// Searches a nonce as a device does. The number of attempts matches 12 bits, and the target has no
-/// solution, so the count does not depend on luck.
+/// Searches a nonce as a host does, with AVX2 under valgrind. The number of attempts matches 12
+/// bits, and the target has no solution, so the count does not depend on luck.
 fn search_nonces() {
     let key = SeedKey::new(Scheme::MlDsa44, &[1; Scheme::SEED_BYTES]).expect("a seed makes a key");
     let reading = Reading { stream: "temp", content_type: ContentType::TEXT, bytes: b"7" };

@@ -8,7 +8,7 @@
 use tokio::sync::{Semaphore, oneshot};
 use weft_core::{pow::Search, tx::WORK_PREFIX_BYTES};
 
-/// Hashes per step: about 3 ms.
+/// Hashes per step: about 0.5 ms with SIMD, and 5 ms without.
 const STEP: u32 = 1 << 14;
 
 /// Limits of running and waiting searches.

@@ -183,7 +183,7 @@ pub struct ApiConfig {
     /// Proof of work that the node does for one client, in hashes per second. A client is an IPv4
     /// address or an IPv6 /64; all users of a proxy are one client. Work of `n` bits counts 2^n
     /// hashes: 4,096 for a reading on a dev network, 4,194,304 for a registration. Default
-    /// 2,097,152, about a third of one core.
+    /// 2,097,152, about a tenth of one core with AVX2.
     pub work_per_second: u64,
     /// Proof of work that one client can save up, in hashes. Default 67,108,864: 16 registrations.
     pub work_burst: u64,
