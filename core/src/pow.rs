@@ -121,7 +121,7 @@ impl Search {
 
     /// Advances to the first nonce that passes the filter, and returns the remaining tries.
     ///
-    /// That nonce is a match for up to [`weft_pow::FILTER_BITS_MAX`] bits, which is more than a
+    /// The nonce is a match for up to [`weft_pow::FILTER_BITS_MAX`] bits, which is more than a
     /// network can demand. With more bits it may fail, and the step ends without the filter.
     #[cfg(feature = "simd")]
     fn skip_misses(&mut self, tries: u32) -> u32 {
