@@ -77,6 +77,11 @@ impl StateProof {
     /// Maximum number of objects.
     pub const OBJECTS_MAX: usize = 8;
 
+    /// The certificate, which is not verified yet.
+    pub const fn certificate(&self) -> &Certificate {
+        &self.certificate
+    }
+
     /// Verifies the proof against the committee that signed its certificate.
     pub fn verify(
         &self,

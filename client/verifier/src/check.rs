@@ -76,9 +76,8 @@ pub fn check_proof(genesis: &[u8], proof: &[u8]) -> String {
 fn prove(trusted: &[u8], bytes: &[u8]) -> Result<ProofView, String> {
     let trust = read_trust(trusted)?;
     let proof = EpochProof::from_bytes(bytes).map_err(|error| format!("invalid proof: {error}"))?;
-    let (proven, signed_under) = proof
-        .verify(&trust.config, trust.network(), &DeviceVerifier, None)
-        .map_err(|error| error.to_string())?;
+    let (proven, signed_under) =
+        trust.verify_proof(&proof, &DeviceVerifier).map_err(|error| error.to_string())?;
     if Authentic::executed(&proof.proof.body, proven.outcome).is_none() {
         return Err(format!("the proof shows no statement of the issuer: {}", proven.outcome));
     }

@@ -1,11 +1,28 @@
 //! Descriptions of config changes for people, shared by node, commands and verifier.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{
+    format,
+    string::{String, ToString as _},
+    vec::Vec,
+};
 
-use super::{ConfigChange, Governors, NodePolicy};
+use super::{ConfigChange, Governors, NetworkConfig, NodePolicy};
 use crate::{address::NetworkKind, committee::Validator, params::Params};
 
 impl ConfigChange {
+    /// As [`Self::describe`]. A change of the parameters names only the values that differ from
+    /// `base`, each with its present value.
+    pub fn describe_against(&self, base: &NetworkConfig, kind: NetworkKind) -> String {
+        let Self::Params(params) = self else { return self.describe(kind) };
+        let pairs = base.params.values().into_iter().zip(params.values());
+        let changed = pairs.filter(|(old, new)| old != new);
+        let parts = changed.map(|((name, old), (_, new))| format!("{name} from {old} to {new}"));
+        match Vec::from_iter(parts).join(", ") {
+            parts if parts.is_empty() => "keep all parameters as they are".into(),
+            parts => format!("change {parts}"),
+        }
+    }
+
     /// One line with all values of the change. `kind` selects the prefix of addresses.
     pub fn describe(&self, kind: NetworkKind) -> String {
         match self {
@@ -37,5 +54,18 @@ impl ConfigChange {
                 format!("set governors: {required} of {}", accounts.join(", "))
             }
         }
+    }
+}
+
+impl Params {
+    /// Name and value of each parameter, as `weft network set` takes them.
+    pub fn values(&self) -> [(&'static str, String); 4] {
+        let Self { work_bits, schemes, dust, snapshot_every } = self;
+        [
+            ("work_bits", work_bits.to_string()),
+            ("schemes", Vec::from_iter(schemes.iter().map(|scheme| scheme.name())).join(",")),
+            ("dust", dust.to_string()),
+            ("snapshot_every", snapshot_every.to_string()),
+        ]
     }
 }

@@ -30,7 +30,7 @@ pub use self::{
     objects::{NetworkState, OpenProposal, PROPOSAL_LIFETIME, PROPOSALS_MAX, PendingConfig},
     proof::{EpochProof, EpochProofError},
     signal::Signal,
-    trust::{Trust, TrustFileError},
+    trust::{ReplacedCommittee, Trust, TrustFileError},
 };
 
 /// Protocol version of every genesis.

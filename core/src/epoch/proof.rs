@@ -16,6 +16,7 @@ use crate::{
     keys::{PublicKey, Verify},
     proof::{Proof, ProofError, Proven},
     tx::NetworkId,
+    units::CommitIndex,
 };
 
 const HEADER: [u8; 9] = *b"weft.prf\x02";
@@ -44,6 +45,16 @@ pub enum EpochProofError {
         to: u32,
         /// The error in the certificate.
         cause: CertificateError,
+    },
+    /// A committee has signed a commit after the recovery that replaced the committee.
+    #[error(
+        "a recovery replaced the committee after commit {last}, so it cannot prove commit {commit}"
+    )]
+    Replaced {
+        /// The certified commit.
+        commit: CommitIndex,
+        /// The last commit before the recovery.
+        last: CommitIndex,
     },
     /// The inclusion proof is invalid.
     #[error(transparent)]

@@ -12,7 +12,7 @@ use crate::{
     checkpoint::Vote,
     codec::{Decode as _, Encode as _},
     commit::{
-        Certificate, Signer,
+        Certificate, CommitRecord, Signer,
         certificate_tests::{NETWORK, key, signer},
     },
     committee::{Committee, Validator},
@@ -23,7 +23,7 @@ use crate::{
     proof::{Proof, tests::proof},
     time::Time,
     tx::{Body, GovernanceProposal, Payload, SealedBody},
-    units::Round,
+    units::{CommitIndex, Round},
 };
 
 static KEYS: LazyLock<Vec<DeviceKey>> = LazyLock::new(|| (0..10).map(key).collect());
@@ -256,4 +256,32 @@ fn proposal_of_a_round_time_needs_an_anchor_of_protocol_3() {
         let parsed = Candidate::parse(tx.to_bytes().into(), &Rules::new(&genesis).under(&config));
         assert_eq!(matches!(parsed, Err(Refusal::Anchor { .. })), protocol < 3);
     }
+}
+
+#[test]
+fn replaced_committee_proves_the_commits_up_to_the_recovery_only() {
+    let configs = configs(vec![replace(0, 4), replace(1, 5)]);
+    let (_, proof) = history(&configs[..1]);
+    let certified = proof.later.clone().unwrap().record;
+    let proof = EpochProof { handovers: Vec::new(), proof };
+    let recovered = |last: &CommitRecord| {
+        let mut trust = Trust::from(&genesis());
+        trust.genesis.0[..4].copy_from_slice(&NETWORK.0);
+        let (config, last) = (configs[2].clone(), last.clone());
+        trust.recover(&Handover { config, last, signers: Vec::new() });
+        assert_eq!(trust.to_string().parse(), Ok(trust.clone()));
+        trust
+    };
+    let verdict = |last| recovered(&last).verify_proof(&proof, &DeviceVerifier).map(drop);
+    let at = |index| CommitRecord { index: CommitIndex(index), ..certified.clone() };
+    assert_eq!(verdict(at(9)), Ok(()));
+    assert_eq!(verdict(at(10)), Ok(()));
+    for last in [at(8), CommitRecord { time: Time::ZERO, ..at(9) }] {
+        assert!(matches!(verdict(last), Err(EpochProofError::Replaced { .. })));
+    }
+    let file = recovered(&at(9)).to_string();
+    let edited = file.replace("recovered_after = [9]", "recovered_after = [99]");
+    assert_eq!(edited.parse::<Trust>(), Err(TrustFileError::Damaged));
+    let id = |file: &str| file.lines().find(|line| line.starts_with("id =")).unwrap().to_string();
+    assert_ne!(id(&file), id(&recovered(&at(10)).to_string()));
 }

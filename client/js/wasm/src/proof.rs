@@ -24,7 +24,7 @@ use crate::{
 pub(crate) fn verify(request: Argument<'_>) -> Answer {
     let trust = read_trust(&request.field("trust").bytes()?)?;
     let linked: EpochProof = request.field("proof").decode()?;
-    let (proven, _) = linked.verify(&trust.config, trust.network(), &DeviceVerifier, None)?;
+    let (proven, _) = trust.verify_proof(&linked, &DeviceVerifier)?;
     let body = &linked.proof.body;
     Authentic::executed(body, proven.outcome)
         .ok_or_else(|| format!("the body is no statement of its issuer: {}", proven.outcome))?;

@@ -131,7 +131,7 @@ impl FileBatch {
     ) -> Result<(SealedBatch, ProvenBatch), String> {
         let proof = self.proof.as_ref().ok_or("the file has no proof")?;
         let proof: EpochProof = decode(proof).ok_or("the proof is damaged")?;
-        let verdict = proof.verify(&trust.config, trust.network(), verifier, None);
+        let verdict = trust.verify_proof(&proof, verifier);
         let (proven, _) = verdict.map_err(|error| error.to_string())?;
         if proven.outcome != Outcome::Applied {
             return Err(format!("the transaction took no effect: {}", proven.outcome));
