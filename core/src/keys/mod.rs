@@ -36,7 +36,7 @@ pub use seed::{SeedKey, Signer, put_public_key, put_signature};
 #[cfg(feature = "alloc")]
 use values::same_scheme;
 #[cfg(feature = "alloc")]
-pub use values::{PublicKey, Sign, Signature, SignatureError, Verify};
+pub use values::{PublicKey, Sign, SignFailure, Signature, SignatureError, Verify};
 
 /// The identifier of a key, computed from its bytes without a length check: `H("weft.key", scheme
 /// || key)`.

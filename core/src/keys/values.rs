@@ -4,12 +4,16 @@
 //!
 //! Left out on purpose: the implementations (`device`, `host`).
 
-use alloc::vec::Vec;
+use alloc::{
+    string::{String, ToString as _},
+    vec::Vec,
+};
 
 use bytes::Bytes;
 
 use super::{KeyError, Scheme, key_id};
 use crate::{
+    address::Address,
     codec::{Decode, DecodeError, Encode, Reader},
     digest::KeyId,
 };
@@ -137,6 +141,35 @@ pub trait Sign: Send + Sync {
     /// body.
     fn sign_body(&self, body: &crate::tx::Body) -> Result<Signature, KeyError> {
         self.sign(body.id().as_bytes())
+    }
+
+    /// The account that the key signs for. That is the key's own address, unless an account has
+    /// rotated to the key.
+    fn signs_for(&self) -> Address {
+        Address::of(self.public_key().id())
+    }
+
+    /// As [`Self::sign`], for a caller that must not wait: a key in another process is asked once.
+    fn sign_once(&self, message: &[u8]) -> Result<Signature, SignFailure> {
+        self.sign(message).map_err(|error| SignFailure::new(error.to_string(), false))
+    }
+}
+
+/// Reason why a key gave no signature.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{cause}")]
+#[non_exhaustive]
+pub struct SignFailure {
+    /// The cause, with the next step.
+    pub cause: String,
+    /// Whether the limits of the signer exclude the message. The cause then names the permission.
+    pub is_refusal: bool,
+}
+
+impl SignFailure {
+    /// Creates a failure.
+    pub const fn new(cause: String, is_refusal: bool) -> Self {
+        Self { cause, is_refusal }
     }
 }
 
