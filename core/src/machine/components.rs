@@ -9,7 +9,7 @@
 use super::{
     consensus::Consensus,
     dag::Dag,
-    epochs::EpochChange,
+    epochs::{EpochChange, ReplacedValidators, SplitGuard},
     execution::Execution,
     keys::KeySync,
     mempool::Mempool,
@@ -27,6 +27,8 @@ pub(super) struct Components {
     pub(super) consensus: Consensus,
     pub(super) execution: Execution,
     pub(super) epochs: EpochChange,
+    pub(super) split: SplitGuard,
+    pub(super) replaced: ReplacedValidators,
     pub(super) sync: StateSync,
     pub(super) keys: KeySync,
     pub(super) join: Join,

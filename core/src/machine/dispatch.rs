@@ -12,6 +12,8 @@ use crate::time::Time;
 impl Components {
     /// Handles one input, then the timers that are due.
     pub(super) fn handle(&mut self, input: Input, cx: &mut Context<'_>) {
+        // Before the input, which can be the first one after a suspended process.
+        self.note_standstill(self.epochs.progress_at, cx);
         match input {
             Input::Admitted { source, tx, absent_below } => {
                 self.add_transaction(source, tx, absent_below, cx);

@@ -13,7 +13,7 @@
 //! | `dag` | attached transactions, tips, citations |
 //! | `consensus` | checkpoints, commit rule, signing |
 //! | `execution` | ledger, commit records, certificates, snapshots |
-//! | `epochs` | closing phase, handovers, reports of peers |
+//! | `epochs` | closing phase, handovers, reports of peers, the guard against a split |
 //! | `sync` | state sync of a node that is far behind |
 //! | `keys` | public keys that a snapshot did not bring |
 //! | `open_bodies` | acknowledged bodies without a settled outcome |
@@ -44,7 +44,7 @@ use rand_chacha::ChaCha8Rng;
 use self::{
     components::Components,
     consensus::Validator,
-    interface::{Context, Shared, Tables, Timers},
+    interface::{Context, Shared, Tables, Timer, Timers},
     restore::{Restored, stored_epoch},
 };
 use crate::{
@@ -60,9 +60,10 @@ pub use self::{
     execution::{Archive, NoProof, Place, Verdict, recount},
     interface::{
         Attached, Batch, By, DropReason, Epoch, EpochStatus, Event, Fault, History, Input, Limits,
-        LogEntry, Outbox, PeerStatus, Phase, Reads, Records, Recovery, RecoveryRefusal, Report,
-        RoundLimits, ShareLimits, Signing, Source, Status, SubmissionStatus, SubmitRefusal,
-        SyncStatus, Table, Ticket, ToNet, ValidatorStatus, WaitsFor,
+        LogEntry, Outbox, PeerStatus, Phase, Reads, Records, Recovery, RecoveryRefusal,
+        RecoveryReport, Report, RoundLimits, ShareLimits, Signing, Source, SplitStatus, Status,
+        SubmissionStatus, SubmitRefusal, SyncStatus, Table, Ticket, ToNet, ValidatorStatus,
+        WaitsFor,
     },
     restore::Setup,
 };
@@ -195,6 +196,18 @@ impl Machine {
         }
     }
 
+    /// The reports of peers about a committee recovery that this node has missed.
+    pub fn split_status(&self) -> SplitStatus {
+        self.components.split_status(&self.shared)
+    }
+
+    /// Notes the answer of the operator that the reports of these peers are false. The next input
+    /// stores the answer. The caller authenticates the operator.
+    pub fn dismiss_recovery_reports(&mut self, reporters: &[NodeId]) {
+        self.components.split.dismiss(reporters);
+        self.timers.set(Timer::Epoch, self.now);
+    }
+
     /// When [`Input::Tick`] is due.
     pub fn deadline(&self) -> Option<Time> {
         self.timers.next()
@@ -205,7 +218,7 @@ impl Machine {
         let Self { shared, components, random, now, .. } = self;
         let (epoch, lacks_chain) =
             (components.epoch_status(shared, *now), components.lacks_chain());
-        let is_checking_peers = components.is_checking_peers();
+        let is_checking_peers = components.is_checking_peers() || components.suspects_split(shared);
         let Components { network, mempool, dag, consensus, execution, sync, .. } = components;
         let (committee, validator) = (&shared.committee, consensus.validator.as_ref());
         let (certified, anchor) = (execution.certifier.certified(), execution.anchor.round);

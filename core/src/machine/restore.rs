@@ -15,7 +15,7 @@ use super::{
     components::Components,
     consensus::{Consensus, ConsensusState, Engine, Signed},
     dag::{Citable, CitationTracker, Dag, IdHasher, Order, Tangle, Tips},
-    epochs::EpochChange,
+    epochs::{EpochChange, ReplacedValidators, SplitGuard},
     execution::{Archive, Chain, Execution, Floor, Ledger, Snapshots},
     interface::{
         Context, Epoch, Limits, LogEntry, Outbox, Reads, Records, Shared, StateKey, Table, Tables,
@@ -32,6 +32,7 @@ use crate::{
     codec::Decode as _,
     committee::Author,
     digest::NodeId,
+    epoch::NodePolicy,
     genesis::Genesis,
     keys::{Sign, Verify},
     object::ObjectKey,
@@ -108,6 +109,8 @@ impl Restored {
             consensus: Consensus::new(engine, &shared, &tables),
             execution,
             epochs: EpochChange::default(),
+            split: SplitGuard::restore(&tables),
+            replaced: ReplacedValidators::default(),
             sync: StateSync::new(is_lost),
             keys: KeySync { missing, listings: Listings::default() },
             join: Join::default(),
@@ -125,6 +128,7 @@ impl Restored {
         };
         components.load_epoch(&mut cx);
         components.load_transactions(&mut cx);
+        components.note_standstill(components.execution.chain.time(), &mut cx);
         // Tips that had a child before the restart leave at once.
         components.dag.tips.expire(now + shared.limits.tip_linger);
         timers.set(Timer::Frontier, now + shared.limits.frontier_every);
@@ -143,6 +147,9 @@ impl Components {
         self.epochs.enter(epoch, self.execution.chain.vote(), now, &cx.tables());
         self.consensus.engine.accepted().for_each(|one| self.epochs.activity.note(one));
         self.join.peers.is_quorum_alone = self.is_quorum_alone(cx.shared);
+        if cx.shared.epoch.config.nodes == NodePolicy::Members {
+            self.replaced.load(&cx.shared.genesis, &cx.tables());
+        }
         self.dial_validators(cx);
         cx.timers.set(Timer::Epoch, now);
     }

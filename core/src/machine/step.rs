@@ -25,6 +25,7 @@ mod peers;
 mod recovery;
 mod reports;
 mod rounds;
+mod split;
 mod sync_apply;
 mod sync_method;
 mod sync_requests;

@@ -29,13 +29,16 @@ const LOAD: Span = Span::from_secs(10);
 /// Time after the load within which each goal must be reached.
 const PATIENCE: Span = Span::from_secs(120);
 
+/// Standstill from which a recovery is allowed.
+const RECOVERY_AFTER: Span = Span::from_secs(5);
+
 /// The version to which networks upgrade.
 const PROTOCOL_NEXT: u16 = PROTOCOL_NEWEST;
 
 /// Sets the limits that differ from those of a node.
 pub(super) const fn adjust(limits: &mut Limits) {
     limits.protocol_max = PROTOCOL_NEXT;
-    limits.recovery_after = Span::from_secs(5);
+    limits.recovery_after = RECOVERY_AFTER;
 }
 
 /// The plan of a seed.
@@ -64,6 +67,7 @@ pub(super) fn draw(seed: u64) -> Plan {
         draft.recovery();
     } else {
         draft.random_faults(validators);
+        draft.invented_recovery(validators);
     }
     draft.proposals(validators, recovers);
     draft.crashes_in_transitions();
@@ -125,6 +129,26 @@ impl Draft {
         if self.dice.chance(25) {
             let at = self.dice.index(nodes);
             self.add(CHAOS, Fault::Join(at));
+        }
+    }
+
+    /// In a committee without another faulty member, lets a validator invent a recovery. Mostly,
+    /// all nodes then have an outage that is long enough for one.
+    fn invented_recovery(&mut self, validators: usize) {
+        let mut dice = Seed::new(self.plan.seed).dice("invented recovery", 0);
+        if validators < 4 || !self.faulty.is_empty() || !dice.chance(60) {
+            return;
+        }
+        let liar = dice.index(validators);
+        self.faulty.push(liar);
+        self.add(Span::default(), Fault::Corrupt(liar, Behaviour::Forging));
+        if dice.chance(75) {
+            let start = dice.span(Span::from_secs(1), Span::from_secs(2));
+            for node in 0..self.plan.nodes {
+                self.add(start, Fault::Crash(node));
+                let length = dice.span(RECOVERY_AFTER, Span::from_secs(7));
+                self.add(later(start, length), Fault::Restart(node));
+            }
         }
     }
 

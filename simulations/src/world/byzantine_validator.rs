@@ -12,13 +12,13 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::NodeId,
     keys::Sign,
-    machine::ToNet,
+    machine::{Reads, ToNet},
     message::Message,
     time::Span,
     units::Round,
 };
 
-use self::epochs::{ambush, forge_configs};
+use self::epochs::{ambush, forge_configs, invent_recovery};
 use super::{epochs::KnownEpochs, outgoing::parts};
 
 /// Behaviour of a Byzantine validator.
@@ -40,7 +40,8 @@ pub enum Behaviour {
     /// delays two checkpoints by the span, signs two versions of the third, and sends no further
     /// one.
     Ambush(u64, Span),
-    /// Changes the configs in the handovers that it serves.
+    /// Changes the configs in the handovers that it serves, and invents a recovery file in each
+    /// report.
     Forging,
 }
 
@@ -57,6 +58,7 @@ pub(crate) struct ByzantineValidator<'a> {
     pub(crate) own: NodeId,
     pub(crate) epochs: &'a KnownEpochs,
     pub(crate) key: &'a dyn Sign,
+    pub(crate) store: &'a dyn Reads,
 }
 
 /// Converts the messages of an honest machine to those that leave the validator, each with a delay.
@@ -90,6 +92,7 @@ pub(crate) fn distort(
             }
             (Behaviour::Forging, ToNet::Answer { to, ticket, mut parts }, _) => {
                 parts.iter_mut().for_each(|part| forge_configs(epochs, part));
+                invent_recovery(validator, &mut parts);
                 left.push((Span::default(), ToNet::Answer { to, ticket, parts }));
             }
             (Behaviour::Late(by), said, Some(_)) => left.push((by, said)),

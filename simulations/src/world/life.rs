@@ -329,7 +329,7 @@ impl Node {
         self.signed.record(own, epochs, &messages);
         match self.behaviour {
             Some(behaviour) => byzantine_validator::distort(
-                &ByzantineValidator { behaviour, own, epochs, key },
+                &ByzantineValidator { behaviour, own, epochs, key, store: self.disk.store() },
                 &mut self.ambush,
                 messages,
             ),

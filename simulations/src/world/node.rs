@@ -9,7 +9,7 @@ use weft_core::{
     genesis::Genesis,
     ingest::QueueLimits,
     keys::Sign as _,
-    machine::{Archive, Batch, Limits, Machine, Reads as _, Source, Status},
+    machine::{Archive, Batch, Limits, Machine, Reads as _, Source, SplitStatus, Status},
     message::Message,
     time::{Span, Time},
     units::Round,
@@ -189,6 +189,11 @@ impl Node {
     /// Status of the machine after the last written step, if the node runs.
     pub fn status(&self) -> Option<&Status> {
         self.live.as_ref().map(|live| &live.status)
+    }
+
+    /// Reports of peers about a recovery that the node has missed, if the node runs.
+    pub fn split_status(&self) -> Option<SplitStatus> {
+        self.live.as_ref().map(|live| live.machine.split_status())
     }
 
     /// Bytes held for a missing key, for the peer with the highest number.

@@ -72,6 +72,16 @@ impl World {
         self.plan(node);
     }
 
+    /// Tells a running node that the reports of a recovery by these peers are false.
+    pub fn dismiss_reports(&mut self, node: usize, reporters: &[usize]) {
+        let (now, ids) = (self.now, Vec::from_iter(reporters.iter().map(|one| self.id(*one))));
+        if let Some(node) = self.node_mut(node) {
+            node.live.iter_mut().for_each(|live| live.machine.dismiss_recovery_reports(&ids));
+            node.input(now, Input::Tick);
+        }
+        self.plan(node);
+    }
+
     /// Requests the recovery vote of a running node for its newest commit.
     pub fn sign_recovery(&mut self, node: usize, without: &[usize]) {
         let Some(status) = self.node(node).status() else { return };

@@ -5,6 +5,7 @@ mod late_nodes;
 mod mesh;
 mod recovery;
 mod round_time;
+mod split;
 mod upgrade;
 
 use std::sync::Arc;

@@ -11,7 +11,9 @@
 
 mod activity;
 mod closing;
+mod replaced;
 mod reports;
+mod split;
 
 use alloc::sync::Arc;
 use core::iter;
@@ -19,7 +21,9 @@ use core::iter;
 pub(crate) use self::{
     activity::Activity,
     closing::Closing,
+    replaced::ReplacedValidators,
     reports::{ReportAnswer, Reports},
+    split::{ASKING_TIME_MAX, OutageInput, Reporter, SplitGuard},
 };
 use crate::{
     checkpoint::Vote,

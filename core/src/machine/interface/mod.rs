@@ -12,6 +12,7 @@ mod reads;
 mod records;
 mod recovery;
 mod request_id;
+mod split;
 mod state_key;
 mod status;
 mod timers;
@@ -33,5 +34,6 @@ pub use self::{
     reads::{LogEntry, Reads},
     records::{Records, Table},
     recovery::{Recovery, RecoveryRefusal},
+    split::{RecoveryReport, SplitStatus},
     status::{By, PeerStatus, Signing, Status, SubmissionStatus, SyncStatus, WaitsFor},
 };

@@ -45,6 +45,8 @@ pub(crate) enum StateKey {
     UnorderedFrom,
     /// Lowest commit, position and round that are kept.
     Floor,
+    /// Reports of validators and configured peers about a recovery file that this node lacks.
+    RecoveryReports,
     /// Last checkpoint that this validator signed.
     LastSigned,
     /// Root link of the state trie.
@@ -89,6 +91,7 @@ impl StateKey {
             }
             Self::UnorderedFrom => b'o',
             Self::Floor => b'p',
+            Self::RecoveryReports => b'r',
             Self::LastSigned => b's',
             Self::TrieTop => b'T',
             Self::KeyUse(id) => return [b"u".as_slice(), id.as_bytes()].concat(),
@@ -152,6 +155,7 @@ mod tests {
             StateKey::NewestCheckpoint(Author(1)),
             StateKey::UnorderedFrom,
             StateKey::Floor,
+            StateKey::RecoveryReports,
             StateKey::LastSigned,
             StateKey::TrieTop,
             StateKey::NextVote,

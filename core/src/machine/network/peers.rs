@@ -99,6 +99,10 @@ impl Peers {
         self.connected.contains_key(peer)
     }
 
+    pub(crate) fn is_configured(&self, peer: &NodeId) -> bool {
+        self.connected.get(peer).is_some_and(|connection| connection.fixed)
+    }
+
     pub(crate) fn connected(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.connected.keys().copied()
     }

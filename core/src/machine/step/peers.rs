@@ -84,6 +84,7 @@ impl Components {
         cx: &mut Context<'_>,
     ) {
         match message {
+            _ if self.replaced.is_visiting(&from) => {}
             // During state sync they name transactions that this node cannot attach yet.
             Message::Have(_) | Message::Frontier(_) if self.sync.is_active() => {}
             Message::Have(ids) => {
@@ -152,6 +153,9 @@ impl Components {
         message: &Message,
         cx: &mut Context<'_>,
     ) {
+        if self.replaced.is_visiting(&from) {
+            return self.answer_visitor((from, ticket), message, cx);
+        }
         let report = self.report(cx.shared);
         let Self { network, dag, execution, epochs, .. } = self;
         let (now, reads, snapshots) = (cx.now, cx.reads, &execution.snapshots);
@@ -244,17 +248,22 @@ impl Components {
         cx: &mut Context<'_>,
     ) {
         if !is_configured && !self.admits_node(&peer, cx) {
-            return self.refuse_node(peer, cx);
+            if !self.replaced.begin_visit(peer, cx.now) {
+                self.refuse_node(peer, cx);
+            }
+            return;
         }
+        self.replaced.end_visit(&peer);
         if !self.network.connect(peer, (address, is_configured), cx) {
             return;
         }
         self.send_frontier(&[peer], cx);
         self.consensus.send_newest(peer, cx);
         self.wake_key_sync(cx);
-        if self.is_joining() || self.join.peers.is_silent(&peer) {
+        if self.is_joining() || self.join.peers.is_silent(&peer) || self.split.is_in_outage() {
             self.request_report(peer, cx);
         }
+        self.advance_outage(cx);
         let peers = &self.network.peers;
         self.consensus.ask_newest(peer, &|peer| peers.is_connected(peer), cx);
         cx.timers.set(Timer::Catchup, cx.now);
@@ -266,9 +275,12 @@ impl Components {
     pub(in crate::machine) fn remove_peer(&mut self, peer: &NodeId, cx: &mut Context<'_>) {
         self.network.gossip.handle_disconnect(peer);
         self.epochs.reports.handle_disconnect(peer);
+        self.split.handle_disconnect(peer);
+        self.replaced.end_visit(peer);
         self.keys.listings.handle_disconnect(peer);
         self.wake_key_sync(cx);
         self.network.peers.remove_connection(cx.now, peer);
+        self.advance_outage(cx);
         if self.sync.handle_disconnect(peer) {
             cx.timers.set(Timer::Sync, cx.now);
         }

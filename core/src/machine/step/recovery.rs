@@ -142,6 +142,8 @@ impl Components {
             return Err(RecoveryRefusal::OtherCommit { node: cx.shared.own, actual: own.index });
         }
         self.epochs.add_handover(Handover { signers: Vec::new(), ..handover }, cx);
+        self.split.clear();
+        self.write_reports(cx);
         Ok(())
     }
 }

@@ -26,6 +26,9 @@ impl Components {
     /// Requests the reports that are due, and pursues a known handover. Returns the next time.
     pub(in crate::machine) fn watch_epoch(&mut self, cx: &mut Context<'_>) -> Time {
         self.dial_validators(cx);
+        self.advance_outage(cx);
+        self.write_reports(cx);
+        self.end_visits(cx);
         let peers = self.network.peers.connected().filter(|peer| self.needs_report(peer, cx));
         for peer in peers.collect::<Vec<_>>() {
             self.request_report(peer, cx);
@@ -134,6 +137,7 @@ impl Components {
         if bytes.is_empty() {
             // A program of protocol 1 has no report.
             self.join.peers.note(&peer, CommitIndex::ZERO);
+            self.note_answer(peer, cx);
             cx.timers.set(Timer::Pace, cx.now);
             return self.lower_join_target(CommitIndex::ZERO);
         }
@@ -146,8 +150,8 @@ impl Components {
         if !report.is_syncing {
             self.lower_join_target(report.commit.index);
         }
-        match self.add_handovers(&handovers, cx) {
-            Ok(false) => {}
+        match self.add_handovers(peer, &handovers, cx) {
+            Ok(false) => self.note_answer(peer, cx),
             Ok(true) => {
                 self.sync.offers_due = cx.now;
                 self.request_report(peer, cx);
@@ -164,8 +168,21 @@ impl Components {
         self.advance_rounds(cx);
     }
 
-    /// Verifies and stores consecutive handovers. Returns whether one was new.
-    fn add_handovers(&mut self, bytes: &[u8], cx: &mut Context<'_>) -> Result<bool, Fault> {
+    /// Notes that `peer` knows no further handover with signatures.
+    fn note_answer(&mut self, peer: NodeId, cx: &mut Context<'_>) {
+        if self.split.is_asking() && cx.shared.committee.author_of(&peer).is_some() {
+            self.split.note_answer(peer);
+            self.advance_outage(cx);
+        }
+    }
+
+    /// Verifies and stores the consecutive handovers of `peer`. Returns whether one was new.
+    fn add_handovers(
+        &mut self,
+        peer: NodeId,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<bool, Fault> {
         let (mut reader, mut has_news) = (Reader::new(bytes), false);
         while reader.remaining() > 0 {
             let before = self.epochs.newest_epoch(&cx.shared.epoch);
@@ -178,6 +195,7 @@ impl Components {
             }
             if handover.signers.is_empty() {
                 self.epochs.unsigned = Some(handover.config.number);
+                self.note_recovery_report(peer, &handover, &before, cx);
                 break;
             }
             let (committee, verify) = (&before.config.committee, &*cx.shared.verify);

@@ -58,13 +58,13 @@ impl Components {
         if self.epochs.next.is_none() {
             self.consensus.resume_signing(cx);
         }
-        while let Some(key) = self.signing_key() {
+        while let Some(key) = self.signing_key(cx) {
             let is_awake = self.is_awake(cx);
             let Some(create) = self.consensus.engine.create_due(cx.now, is_awake) else { break };
             self.sign_checkpoint(create.round, &*key, cx);
             self.commit_leaders(cx);
         }
-        if self.signing_key().is_some() {
+        if self.signing_key(cx).is_some() {
             self.consensus.schedule_round(self.is_awake(cx), cx);
         }
     }
@@ -93,7 +93,7 @@ impl Components {
     /// Handles the timer of the pacemaker.
     pub(in crate::machine) fn handle_round_timeout(&mut self, cx: &mut Context<'_>) {
         let is_awake = self.is_awake(cx);
-        if self.signing_key().is_some() && self.consensus.engine.is_stuck(cx.now, is_awake) {
+        if self.signing_key(cx).is_some() && self.consensus.engine.is_stuck(cx.now, is_awake) {
             self.consensus.resend_last(self.network.peers.connected(), cx);
         }
         self.advance_rounds(cx);
@@ -107,8 +107,11 @@ impl Components {
     }
 
     /// The key of this validator, if it may sign. State sync pauses signing.
-    fn signing_key(&self) -> Option<Arc<dyn Sign>> {
-        let is_paused = self.sync.is_active() || self.lacks_chain() || self.is_checking_peers();
+    fn signing_key(&self, cx: &Context<'_>) -> Option<Arc<dyn Sign>> {
+        let is_paused = self.sync.is_active()
+            || self.lacks_chain()
+            || self.is_checking_peers()
+            || self.suspects_split(cx.shared);
         self.consensus.signing_key().filter(|_| !is_paused && self.epochs.may_sign())
     }
 

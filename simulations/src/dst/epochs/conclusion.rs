@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weft_core::{
     codec::Decode as _,
     epoch::Handover,
-    machine::{Reads as _, Status},
+    machine::{Reads as _, SplitStatus, Status},
     outcome::Outcome,
     time::Span,
     tx::{DeviceOperation, Payload, SealedBody},
@@ -51,14 +51,21 @@ fn start_all(world: &mut World, nodes: &[usize]) {
 }
 
 /// Event counts of a run.
-pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 7] {
+pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 9] {
     let chain = world.handovers();
     let count = |is: fn(&Handover) -> bool| chain.iter().filter(|one| is(one)).count() as u64;
     let newest = chain.last().map_or(0, |last| u64::from(last.config.number));
     let is_recovery = |one: &Handover| {
         one.signers.iter().any(|signer| signer.core.round.count() == Round::COUNT_MAX)
     };
+    let splits = || world.live().filter_map(Node::split_status);
+    let told = splits().filter(|split| !split.reports.is_empty()).count();
     [
+        ("nodes told of a recovery", told as u64),
+        (
+            "nodes told after an outage",
+            splits().filter(SplitStatus::awaits_operator).count() as u64,
+        ),
         ("epochs", chain.len() as u64),
         ("epochs with one validator", count(|one| one.config.committee.len() == 1)),
         ("epochs after an upgrade", count(|one| one.config.protocol == PROTOCOL_NEXT)),

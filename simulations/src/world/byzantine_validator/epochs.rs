@@ -1,15 +1,15 @@
-//! Byzantine behaviour at the end of an epoch: the ambush on the last leader, and forged handovers.
+//! Byzantine behaviour at the end of an epoch: the ambush on the last leader, and forged reports.
 //!
 //! If the validator leads the first round of its ambush, one honest validator can commit that
 //! leader directly. The others need further rounds, in which the first one must still sign.
 
 use weft_core::{
     checkpoint::{Checkpoint, Content, Vote},
-    codec::{Decode as _, Encode as _},
+    codec::{Decode as _, Encode as _, Reader},
     committee::Committee,
-    epoch::NetworkConfig,
+    epoch::{Handover, NetworkConfig},
     keys::Sign,
-    machine::ToNet,
+    machine::{Archive, ToNet},
     message::Message,
     time::Span,
     units::Round,
@@ -80,5 +80,23 @@ pub(super) fn forge_configs(epochs: &KnownEpochs, message: &mut Message) {
             bytes.splice(at..at + real.len(), forged.to_bytes());
             *part = bytes.into();
         }
+    }
+}
+
+/// Appends a handover without signatures to an answer that is a report.
+pub(super) fn invent_recovery(validator: &ByzantineValidator<'_>, parts: &mut Vec<Message>) {
+    let invent = |report: &[u8]| {
+        // Only a report begins with an epoch and the id of a stored commit.
+        let mut reader = Reader::new(report);
+        let (_epoch, commit) = (reader.u32().ok()?, Vote::decode(&mut reader).ok()?);
+        let last = Archive::new(validator.store).record(commit.index)?;
+        let newest = &validator.epochs.all().last()?.config;
+        let config = newest.successor(newest.number + 1);
+        (last.vote() == commit).then(|| Handover { config, last, signers: Vec::new() })
+    };
+    if let [Message::Part(report), ..] = parts.as_slice()
+        && let Some(handover) = invent(report)
+    {
+        parts.insert(parts.len() - 1, Message::Part(handover.to_bytes().into()));
     }
 }

@@ -25,7 +25,10 @@ pub enum NoProof {
     #[error("the transaction is not certified yet; retry later")]
     NotCertified,
     /// No signatures lead from the trusted committee to the certificate.
-    #[error("no chain of handovers leads to epoch {0}; trust the committee of that epoch instead")]
+    #[error(
+        "no chain of handovers leads to epoch {0}; after a committee recovery, get the recovery \
+         file from the operators, and run `weft committee trust FILE`"
+    )]
     NotLinked(u32),
 }
 

@@ -2,11 +2,17 @@
 
 use super::Archive;
 use crate::{
-    digest::TxId, epoch::NetworkConfig, machine::execution::ledger::Ledger, outcome::Outcome,
-    time::Time, tx::Body,
+    address::Address, digest::TxId, epoch::NetworkConfig, machine::execution::ledger::Ledger,
+    outcome::Outcome, time::Time, tx::Body,
 };
 
 impl Archive<'_> {
+    /// Whether the network admits all bodies of `account` at the ledger time `now` under `config`.
+    pub fn is_member(&self, account: &Address, config: &NetworkConfig, now: Time) -> bool {
+        config.members.is_none()
+            || self.with_tables(|tables| Ledger::admits_account(account, config, now, tables))
+    }
+
     /// Whether the network admits a body, by the outcomes of its `attachments`. Until the ledger
     /// has checked one attachment, the members at the ledger time `now` under `config` decide.
     pub fn admits(

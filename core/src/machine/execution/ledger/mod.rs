@@ -164,6 +164,16 @@ impl Ledger {
         self.members.admits(account, &self.config, now, tables)
     }
 
+    /// Whether a network for members admits all bodies of `account` at the ledger time `now`.
+    pub(crate) fn admits_account(
+        account: &Address,
+        config: &NetworkConfig,
+        now: Time,
+        tables: &Tables<'_>,
+    ) -> bool {
+        devices::MemberCache::default().admits(account, config, now, tables)
+    }
+
     /// Whether a network for members admits `body` at the ledger time `now`.
     pub(crate) fn admits(
         body: &Body,
