@@ -4,6 +4,8 @@
 pub const AMBIGUOUS: &str = "ambiguous";
 /// The node lacks the anchor of the attachment, or its epoch.
 pub const ANCHOR: &str = "anchor";
+/// The key that signed the body is not in force.
+pub const BAD_KEY: &str = "bad_key";
 /// The cursor is ahead of the node, or too old.
 pub const CURSOR: &str = "cursor";
 /// The node is near its disk limit, and accounts without funds have used their share.
@@ -22,6 +24,8 @@ pub const NO_REQUEST: &str = "no_request";
 pub const NOT_FINAL: &str = "not_final";
 /// The object or the route does not exist.
 pub const NOT_FOUND: &str = "not_found";
+/// No signatures lead from the trusted committee to the one in force.
+pub const NOT_LINKED: &str = "not_linked";
 /// The network admits only members, and the issuer is none.
 pub const NOT_MEMBER: &str = "not_member";
 /// The requested state is not certified yet.

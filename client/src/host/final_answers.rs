@@ -7,6 +7,7 @@ use weft_core::{
     codec::Decode as _,
     digest::{BodyId, TxId},
     tx::CommitRef,
+    units::Sequence,
 };
 
 use super::{BodyView, text};
@@ -45,6 +46,14 @@ pub struct TxStatus {
     /// For outcome `seq_used`: the transaction that used the sequence, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub winner: Option<String>,
+}
+
+impl LedgerAccount {
+    /// Whether a body has used `sequence`, or the ledger has given it up.
+    pub fn has_used(&self, sequence: Sequence) -> bool {
+        let is_skipped = self.gaps.iter().any(|gap| (gap.first..gap.end).contains(&sequence.0));
+        sequence.0 < self.consumed && !is_skipped
+    }
 }
 
 impl TxStatus {

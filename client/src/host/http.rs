@@ -21,36 +21,39 @@ mod locks;
 mod market;
 mod names;
 mod network;
+mod obstacle;
 mod opened;
 mod outcome_timeout;
+mod probes;
 mod streams;
+mod trust;
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use reqwest::{
-    Method, RequestBuilder, Response, StatusCode, Url,
-    header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, DATE, HeaderMap, HeaderValue, RETRY_AFTER},
+    Method, RequestBuilder, Response, Url,
+    header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, RETRY_AFTER},
 };
 use serde::de::DeserializeOwned;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
     genesis::Genesis,
-    time::Time,
     tx::SealedBody,
 };
 
 use self::failover::NodeList;
 use super::{
-    Account, Authorities, ClientError, Commit, Cursor, LogLine, Page, Peer, Problem, Readiness,
-    Reading, Status, Submitted, Tips, TxDetails, clock,
+    Account, Authorities, ClientError, Commit, Cursor, LogLine, Page, Peer, Problem, Reading,
+    Status, Submitted, Tips, TxDetails,
 };
 
 pub use access::{Access, Readers};
 pub use epcis::{CaptureJob, EpcisClient, EpcisCompany};
 pub use failover::DEFAULT_NODES;
 pub use gateway::{GatewayClient, GatewayLogin, LoginError};
+pub use obstacle::Obstacle;
 
 /// Timeout of a request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -71,6 +74,8 @@ pub struct NodeClient {
     pinned: Option<usize>,
     authorization: Option<HeaderValue>,
     outcome_timeout: Option<Duration>,
+    committee_file: Option<Arc<Path>>,
+    warnings: Option<trust::Warnings>,
 }
 
 impl NodeClient {
@@ -87,7 +92,8 @@ impl NodeClient {
     /// Creates a client that also trusts certificates of these authorities.
     pub fn with_authorities(url: &str, authorities: Authorities) -> Result<Self, ClientError> {
         let nodes = Arc::new(NodeList::parse(url, &authorities)?);
-        Ok(Self { nodes, pinned: None, authorization: None, outcome_timeout: None })
+        let (pinned, authorization, outcome_timeout, committee_file, warnings) = Default::default();
+        Ok(Self { nodes, pinned, authorization, outcome_timeout, committee_file, warnings })
     }
 
     /// URL of the current node.
@@ -232,26 +238,6 @@ impl NodeClient {
         })
     }
 
-    /// Returns the readiness of the node, with the result of each check.
-    pub async fn readiness(&self) -> Result<Readiness, ClientError> {
-        let response = self.probe("readyz").await?;
-        // A node that is not ready answers with status 503 and a normal body.
-        let response = match response.status() {
-            StatusCode::SERVICE_UNAVAILABLE => response,
-            _ => self.accepted(response).await?,
-        };
-        self.parsed(&self.read(response).await?)
-    }
-
-    /// Returns the clock of the node, rounded down to seconds; `None` if the response has
-    /// no date.
-    pub async fn clock(&self) -> Result<Option<Time>, ClientError> {
-        let response = self.probe("healthz").await?;
-        let date = response.headers().get(DATE).and_then(|date| date.to_str().ok());
-        let date = date.and_then(|date| httpdate::parse_http_date(date).ok());
-        Ok(date.map(clock::to_time))
-    }
-
     /// Opens an event stream at a pinned node. The stream does not end, so it has no timeout.
     pub(super) async fn open_events(
         &self,
@@ -314,17 +300,13 @@ impl NodeClient {
         self.fail_over(|node| async move { node.exchange(request(&node)).await }).await
     }
 
-    /// Returns the response of the first reachable node, with any status.
-    async fn probe(&self, path: &str) -> Result<Response, ClientError> {
-        self.fail_over(|node| async move { node.answer(node.get(&[path], &[])).await }).await
-    }
-
     async fn exchange(&self, request: RequestBuilder) -> Result<Bytes, ClientError> {
         self.read(self.accepted(self.answer(request).await?).await?).await
     }
 
     async fn answer(&self, request: RequestBuilder) -> Result<Response, ClientError> {
-        self.endpoint().http.send(request, self.url()).await
+        let response = self.endpoint().http.send(request, self.url()).await;
+        response.inspect(|response| self.note_warning(response))
     }
 
     async fn accepted(&self, response: Response) -> Result<Response, ClientError> {

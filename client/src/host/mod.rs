@@ -83,12 +83,14 @@ pub use final_answers::{
 pub use fixed_peer::{FixedPeer, ParsePeerError};
 pub use http::{
     Access, CaptureJob, DEFAULT_NODES, EpcisClient, EpcisCompany, GatewayClient, GatewayLogin,
-    LoginError, NodeClient, Readers,
+    LoginError, NodeClient, Obstacle, Readers,
 };
 pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, LedgerChannel, ListedOffer, MarketPage, OfferTerms,
 };
-pub use poster::{Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Poster, Retry};
+pub use poster::{
+    Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Poster, Resumption, Retry,
+};
 pub use resolution::{NameScope, Resolution, SignerCache, StreamSigner};
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,

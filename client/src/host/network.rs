@@ -23,10 +23,10 @@ mod recovery;
 
 pub use answers::{
     CommitInfo, ConfigInfo, EpochInfo, GovernorInfo, LastCommit, MemberInfo, NetworkInfo,
-    ParamsInfo, PendingInfo, ProposalInfo, ValidatorInfo,
+    ParamsInfo, PendingInfo, ProposalInfo, RecoveryReportInfo, ValidatorInfo,
 };
 pub use clock_command::{AcceptClock, NodeClocks};
-pub use recovery::RecoveryCommand;
+pub use recovery::{DismissReports, RECOVERY_REPORTED, RecoveryCommand, WARNING_HEADER};
 use weft_core::epoch::EpochProofError;
 pub use weft_core::epoch::{Trust, TrustFileError};
 
@@ -45,7 +45,10 @@ pub enum TrustError {
     )]
     OtherConfig(u32),
     /// The epoch began with a recovery file, so no signatures lead to its committee.
-    #[error("epoch {0} began with a recovery file; get the new committee file from the operators")]
+    #[error(
+        "epoch {0} began with a recovery file; get that file from the operators, and run `weft \
+         committee trust FILE`"
+    )]
     Unsigned(u32),
     /// A handover is invalid.
     #[error("{0}; ask another node")]

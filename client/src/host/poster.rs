@@ -17,6 +17,7 @@ mod chain;
 mod finish;
 mod parents;
 mod pruned;
+mod resume;
 mod seal;
 mod sent;
 
@@ -43,6 +44,7 @@ use crate::{Builder, Draft, DraftError};
 
 pub use chain::Chain;
 pub use finish::FinalOutcome;
+pub use resume::Resumption;
 
 /// Time for which `unknown_key` is retried: the registration may reach this node through another.
 const KEY_PATIENCE: Duration = Duration::from_secs(3);
@@ -193,8 +195,7 @@ impl Poster {
         key: Arc<dyn Sign>,
         attach: Attach,
     ) -> Result<Self, ClientError> {
-        let issuer = Address::of(key.public_key().id());
-        Self::open_for(issuer, node, key, attach).await
+        Self::open_for(key.signs_for(), node, key, attach).await
     }
 
     /// Opens a poster for the account `issuer`, which has rotated to `key`.
@@ -313,9 +314,13 @@ impl Poster {
     /// Sends a sealed body until it is acknowledged or the retry policy ends. Sending it again is
     /// safe.
     pub async fn send(&self, sealed: &SealedBody) -> Result<Posted, ClientError> {
+        self.send_from(self.attach, sealed).await
+    }
+
+    async fn send_from(&self, place: Attach, sealed: &SealedBody) -> Result<Posted, ClientError> {
         let (mut attached, mut tries) = (None, Tries::new(self.retry));
         loop {
-            let error = match self.send_once(sealed, &mut attached).await {
+            let error = match self.send_once(place, sealed, &mut attached).await {
                 Ok(submitted) => {
                     self.sent.insert(submitted.body, sealed);
                     return Ok(posted(submitted, sealed));
@@ -349,10 +354,11 @@ impl Poster {
     /// bytes.
     async fn send_once(
         &self,
+        place: Attach,
         sealed: &SealedBody,
         attached: &mut Option<Vec<u8>>,
     ) -> Result<Submitted, ClientError> {
-        if self.attach == Attach::AtNode {
+        if place == Attach::AtNode {
             return self.node.submit_body(sealed).await;
         }
         let bytes = match attached {

@@ -27,7 +27,7 @@ use crate::{
 
 /// Refusals of a stored opening that last while its key does not count. Its record stays, and the
 /// buyer can open another channel.
-const KEY_REFUSALS: &[&str] = &["bad_key", "unknown_key", "not_member"];
+pub(super) const KEY_REFUSALS: &[&str] = &["bad_key", "unknown_key", "not_member"];
 
 /// Earlier purchases from one offer.
 pub struct PurchaseHistory {

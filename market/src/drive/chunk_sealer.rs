@@ -21,10 +21,11 @@ use weft_core::{
 };
 
 use super::{
+    batch_publisher::BatchPublisher,
     clock,
     group_commit::GroupCommitWriter,
     ledger::{Ledger, LedgerError},
-    retry::{post_sealed, retry_transient},
+    retry::retry_transient,
 };
 use crate::{
     seal::{self, Chunker, ChunkerError, Sealed, StreamSecret},
@@ -61,6 +62,8 @@ pub(crate) enum SealerEvent {
     Final(StoredChunk),
     /// All chunks below this sequence were deleted.
     Dropped(u64),
+    /// A batch cannot be published at present, for this cause.
+    Waiting(String),
 }
 
 /// Seals the chunks of one stream.
@@ -93,8 +96,10 @@ impl ChunkSealer {
         out: mpsc::Sender<SealerEvent>,
     ) -> Result<(), ChunkSealerError> {
         let mut in_flight = FuturesOrdered::new();
+        let (ledger, writer) = (self.ledger.clone(), self.writer.clone());
+        let publisher = BatchPublisher { ledger, writer, events: out.clone() };
         for chunk in unfinished {
-            in_flight.push_back(publish_batch(self.ledger.clone(), chunk));
+            in_flight.push_back(publisher.clone().publish(chunk));
         }
         let mut has_ended = false;
         while !(has_ended && in_flight.is_empty()) {
@@ -123,7 +128,7 @@ impl ChunkSealer {
             };
             let Some(chunk) = chunk else { continue };
             let stored = self.seal(chunk, &out).await?;
-            in_flight.push_back(publish_batch(self.ledger.clone(), stored));
+            in_flight.push_back(publisher.clone().publish(stored));
         }
         Ok(())
     }
@@ -172,17 +177,6 @@ impl ChunkSealer {
         };
         retry_transient(|| self.ledger.seal(payload())).await
     }
-}
-
-/// Sends the batch of a chunk, and waits until it is final.
-async fn publish_batch(
-    ledger: Arc<dyn Ledger>,
-    chunk: StoredChunk,
-) -> Result<StoredChunk, LedgerError> {
-    if let Some(sealed) = &chunk.waiting {
-        post_sealed(&*ledger, sealed).await?;
-    }
-    Ok(chunk)
 }
 
 async fn wait_until(due: Option<Instant>) {

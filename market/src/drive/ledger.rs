@@ -75,6 +75,32 @@ pub trait Ledger: Send + Sync {
     fn first_unpruned<'a>(&'a self, _offer: &'a Offer, from: u64) -> LedgerFuture<'a, u64> {
         Box::pin(async move { Ok(from) })
     }
+
+    /// Decides how to continue with a body that the ledger has refused for its key, its membership
+    /// or its sequence. Fails as passing while key or membership are the obstacle. `None` if this
+    /// ledger cannot tell, so that the refusal stays.
+    fn resume<'a>(&'a self, _refused: &'a SealedBody) -> LedgerFuture<'a, Option<Resumption>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Attaches a body of [`Self::resume`] anew, and waits until the body has taken effect.
+    fn post_anew<'a>(&'a self, sealed: &'a SealedBody) -> LedgerFuture<'a, ()> {
+        Box::pin(async move {
+            self.send(sealed).await?;
+            self.finish(sealed.body.id()).await
+        })
+    }
+}
+
+/// The next step for a body that the ledger has refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Resumption {
+    /// This version of the body took effect meanwhile.
+    Applied(BodyId),
+    /// No version can take effect any more. The content needs a new sequence.
+    Void,
+    /// The body with the same sequence, under the key in force.
+    Send(Box<SealedBody>),
 }
 
 /// Failure of a ledger request.

@@ -17,6 +17,7 @@
 //! Invariant: a driver reports a write to its state machine only after the sync, and all queues
 //! are bounded. Drivers make no decision about payments.
 
+mod batch_publisher;
 mod buyer_session;
 mod chain_seed;
 mod channel;
@@ -39,7 +40,7 @@ pub use self::{
     chunk_sealer::ChunkSealerError,
     dial::{Dial, DialError, DialFuture},
     group_commit::GroupCommitWriter,
-    ledger::{Ledger, LedgerError, LedgerFuture},
+    ledger::{Ledger, LedgerError, LedgerFuture, Resumption},
     link::LinkError,
     retry::retry_transient,
     seller_service::{

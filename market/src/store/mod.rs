@@ -33,7 +33,7 @@ pub use self::{
 };
 pub(crate) use self::{
     buyer::{StoredChannel, progress},
-    seller::{drop_chunk, finish_chunk, put_chunk, write_items},
+    seller::{drop_chunk, finish_chunk, put_chunk, replace_body, write_items},
 };
 
 /// Kind of a record. The number is the first byte of each key on disk and never changes.

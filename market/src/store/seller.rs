@@ -298,6 +298,13 @@ pub(crate) fn put_chunk(batch: &mut WriteBatch, sealed: &Sealed, body: SealedBod
     chunk
 }
 
+/// Replaces the body of a chunk by another one with the same batch, which is not sent yet.
+pub(crate) fn replace_body(batch: &mut WriteBatch, chunk: &mut StoredChunk, body: Box<SealedBody>) {
+    chunk.body = body.body.id();
+    chunk.waiting = Some(body);
+    batch.put(Table::Chunk, &chunk.batch.chunk.to_be_bytes(), chunk.to_bytes());
+}
+
 /// Marks the batch of a chunk as final.
 pub(crate) fn finish_chunk(batch: &mut WriteBatch, chunk: &mut StoredChunk) {
     chunk.waiting = None;

@@ -11,7 +11,7 @@ mod watchdog;
 use std::{
     sync::{
         OnceLock,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -34,6 +34,8 @@ pub(super) struct Endpoint {
     /// Set once the node has reported the genesis of the list.
     is_verified: OnceLock<()>,
     last_probe: watchdog::LastProbe,
+    /// Whether the last response had a warning.
+    pub(super) has_warned: AtomicBool,
 }
 
 /// Nodes of a client and its clones; at least one.
@@ -60,6 +62,7 @@ impl NodeList {
                 http,
                 is_verified: OnceLock::new(),
                 last_probe: None.into(),
+                has_warned: false.into(),
             })
         };
         Ok(Self {

@@ -15,7 +15,8 @@ use crate::{
     host::{
         ClientError,
         network::{
-            AcceptClock, EpochInfo, NetworkInfo, NodeClocks, RecoveryCommand, Trust, TrustError,
+            AcceptClock, DismissReports, EpochInfo, NetworkInfo, NodeClocks, RecoveryCommand,
+            Trust, TrustError,
         },
     },
 };
@@ -77,6 +78,18 @@ impl NodeClient {
     ) -> Result<(), ClientError> {
         let request = self.sign_command(key, &command.to_bytes(), |at| command.message(at)).await?;
         self.submit::<IgnoredAny>(&["v1", "network", "recovery"], request).await.map(drop)
+    }
+
+    /// Tells the node whose node key is `key` that reports of a recovery are false. Returns once the
+    /// node has stored the answer. Repeating it is safe.
+    pub async fn dismiss_reports(
+        &self,
+        key: &dyn Sign,
+        command: &DismissReports,
+    ) -> Result<(), ClientError> {
+        let request = self.sign_command(key, &command.to_bytes(), |at| command.message(at)).await?;
+        let path = ["v1", "network", "recovery", "dismissal"];
+        self.submit::<IgnoredAny>(&path, request).await.map(drop)
     }
 
     /// Returns the time of the node and the system clock of its machine.

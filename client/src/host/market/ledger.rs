@@ -25,11 +25,11 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_market::{
-    drive::{Ledger, LedgerError, LedgerFuture},
+    drive::{Ledger, LedgerError, LedgerFuture, Resumption},
     ledger::OpenChannel,
 };
 
-use super::{convert, history, prove::BatchProver};
+use super::{convert, history, prove::BatchProver, resume};
 use crate::host::{ClientError, FinalOutcome, NodeClient, Poster, machine_time};
 
 /// Timeout for a final outcome.
@@ -219,6 +219,7 @@ impl Ledger for HttpLedger {
 
     fn seal(&self, payload: Payload) -> LedgerFuture<'_, SealedBody> {
         Box::pin(async move {
+            resume::refuse_futile(&self.poster, &payload).await?;
             // Another purchase may have used the key since this one opened its first channel.
             if matches!(payload, Payload::ChannelOpen(_) | Payload::ChannelTopUp(_)) {
                 let account = self.node.account(&self.poster.address()).await;
@@ -310,6 +311,14 @@ impl Ledger for HttpLedger {
         Box::pin(async move {
             history::first_unpruned(&self.node, &source, offer.stream.as_str(), from).await
         })
+    }
+
+    fn resume<'a>(&'a self, refused: &'a SealedBody) -> LedgerFuture<'a, Option<Resumption>> {
+        Box::pin(async move { resume::decide(&self.poster, refused).await.map(Some) })
+    }
+
+    fn post_anew<'a>(&'a self, sealed: &'a SealedBody) -> LedgerFuture<'a, ()> {
+        Box::pin(resume::post_anew(&self.poster, sealed, FINAL_TIME))
     }
 }
 

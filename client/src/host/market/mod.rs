@@ -5,6 +5,7 @@
 //!  buy       an offer and a budget -> readings, each verified against the ledger
 //!  restart   the chunk and the offer at which a seller continues
 //!  renewal   the channel and the chunk at which a buyer continues
+//!  resume    both under a key that is not in force, or without a membership
 //!  ledger    ledger interface of both
 //!  history   lookups whose answer depends on the history that a node has
 //!  prove     proofs of batches by the committee
@@ -28,6 +29,7 @@ mod ledger;
 mod prove;
 mod renewal;
 mod restart;
+mod resume;
 mod sample;
 mod sell;
 

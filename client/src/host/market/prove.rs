@@ -82,13 +82,15 @@ impl BatchProver {
         trust: &Trust,
         body: BodyId,
     ) -> Result<Option<EpochProof>, LedgerError> {
-        let verdict = proof.verify(&trust.config, trust.network(), &HostVerifier, None);
+        let verdict = trust.verify_proof(&proof, &HostVerifier);
         let (proven, _) = verdict.map_err(|error| not_proven(body, error))?;
         if proven.body != body {
             return Err(not_proven(body, format_args!("it proves body {}", proven.body)));
         }
         let mut newest = self.trust();
-        if let Some(verified) = proof.handovers.last()
+        // The handovers of a replaced committee do not lead to the trusted one.
+        let is_current = trust.config_for(&proof.proof.certificate) == Ok(&trust.config);
+        if let Some(verified) = proof.handovers.last().filter(|_| is_current)
             && verified.config.number > newest.config.number
         {
             newest.assume(verified);

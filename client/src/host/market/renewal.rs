@@ -29,6 +29,7 @@ use weft_market::{
 };
 
 use super::{Budget, MarketError, blocking};
+use crate::host::codes;
 
 /// Interval between two checks of the expiry of a channel in use.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(60);
@@ -258,7 +259,8 @@ pub(super) fn is_transient(error: &MarketError) -> bool {
         MarketError::Ledger(error)
         | MarketError::Open(OpenError::Ledger(error))
         | MarketError::Enquire(TermsRequestError::Ledger(error)) => {
-            error.is_passing() || error.has_code_in(&["seq_used", "no_channel", "no_offer"])
+            let may_pass = ["seq_used", "no_channel", "no_offer", codes::NOT_MEMBER];
+            error.is_passing() || error.has_code_in(&may_pass)
         }
         MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(refusal))) => {
             matches!(refusal.code, Code::Busy | Code::Stopping | Code::NoSuchOffer)

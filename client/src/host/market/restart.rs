@@ -15,6 +15,7 @@ use weft_core::{
     market::objects::Listing,
     time::{Span, Time},
     tx::Offer,
+    units::Sequence,
 };
 use weft_market::{
     drive::Ledger as _,
@@ -70,6 +71,9 @@ pub(super) async fn find_start(
         ))
     })
     .await?;
+    // A refused batch keeps its sequence, of which a new key knows nothing.
+    let sequences = waiting.iter().filter_map(|chunk| Some(chunk.waiting.as_ref()?.body.sequence));
+    let after_waiting = sequences.max().and_then(|last| last.checked_add(1));
     let mut are_void =
         join_all(waiting.iter().map(|chunk| is_void(ledger, chunk))).await.into_iter();
     waiting.retain(|_| are_void.next() == Some(true));
@@ -77,6 +81,7 @@ pub(super) async fn find_start(
         waiting.iter().filter_map(|chunk| Some(chunk.waiting.as_ref()?.body.sequence.0));
     let from = known.into_iter().chain(void_sequences).min().unwrap_or(0);
     let found = search(ledger, offer.stream.as_str(), from).await?;
+    ledger.poster().count_from(after_waiting.unwrap_or(Sequence(0))).await;
     // A new store has a new secret. Only buyers of a listed offer depend on pruned numbers.
     let unknown = if known.is_some() || !listed.is_empty() { found.unknown } else { 0 };
     let newest = found.batches.newest.filter(|batch| batch.chunk >= stored_next);

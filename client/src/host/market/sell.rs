@@ -27,6 +27,7 @@ use weft_net::{AlpnEndpoint, AlpnListener};
 use super::{
     HttpLedger, MarketError, SellerEndpoint, blocking, post,
     restart::{SaleStart, find_start, keep_recording, record_sequences},
+    resume::require_key,
 };
 use crate::host::machine_time;
 
@@ -120,6 +121,7 @@ impl StreamSale {
         ledger: Arc<HttpLedger>,
     ) -> Result<Self, MarketError> {
         let offer = sale.offer(&ledger, &endpoint)?;
+        require_key(ledger.poster()).await?;
         let (stream, fresh) = (offer.stream.clone(), super::random_secret()?);
         let dir = dir.to_owned();
         let opened = blocking(&dir, move |dir| {

@@ -44,6 +44,9 @@ pub struct NetworkInfo {
     pub recovery_after_ms: u64,
     /// An epoch that began with a recovery file which the node lacks, according to a peer.
     pub needs_recovery_file: Option<u32>,
+    /// Reports of such a file that the operator has not answered.
+    #[serde(default)]
+    pub recovery_reports: Vec<RecoveryReportInfo>,
     /// The last commit of the node.
     pub last_commit: LastCommit,
     /// Index of the last certified commit.
@@ -55,6 +58,24 @@ pub struct NetworkInfo {
     pub newest_protocol: u16,
     /// Random bytes that the next recovery command signs, in hexadecimal.
     pub challenge: String,
+}
+
+/// Statement of a peer that an epoch began with a recovery file. Any peer can invent one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RecoveryReportInfo {
+    /// The peer.
+    #[serde(with = "text")]
+    pub reporter: NodeId,
+    /// The epoch that the file starts.
+    pub epoch: u32,
+    /// Index of the last commit before that epoch.
+    pub commit: u64,
+    /// Id of the file.
+    #[serde(with = "text")]
+    pub file: CommitId,
+    /// Whether the node is not ready until its operator answers.
+    pub awaits_operator: bool,
 }
 
 /// State of a validator.

@@ -4,6 +4,7 @@
 //! request:  challenge 32 | command | signature over ("weft.rcv" | challenge | command)
 //! command:  0 | commit index 8 | commit id 32 | list of excluded nodes,  or  1 | handover
 //! ```
+//! A dismissal has the prefix `weft.dis`, and a list of nodes as its command.
 //!
 //! Invariant: a request is valid once. The node draws a new challenge after each signed command.
 
@@ -14,6 +15,38 @@ use weft_core::{
     digest::NodeId,
     epoch::Handover,
 };
+
+/// Header of each response of a node whose answers need caution. Its value is a code.
+pub const WARNING_HEADER: &str = "weft-warning";
+
+/// Code of a validator that may continue a chain which a recovery has replaced.
+pub const RECOVERY_REPORTED: &str = "recovery_reported";
+
+/// Reporters in one dismissal: more than a node keeps.
+const REPORTERS_MAX: usize = 4 * VALIDATORS_MAX;
+
+/// Answer of an operator: these peers have falsely reported a recovery.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DismissReports(pub Vec<NodeId>);
+
+impl DismissReports {
+    /// The bytes that the node key signs.
+    pub fn message(&self, challenge: &[u8; 32]) -> Vec<u8> {
+        [b"weft.dis".as_slice(), challenge, &self.to_bytes()].concat()
+    }
+}
+
+impl Encode for DismissReports {
+    fn encode(&self, out: &mut Vec<u8>) {
+        encode_list(&self.0, out);
+    }
+}
+
+impl Decode for DismissReports {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        reader.list("reporters", REPORTERS_MAX).map(Self)
+    }
+}
 
 /// A command for a node of a network whose finality has stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,9 +11,7 @@ impl Poster {
     /// content must not be signed again. Otherwise the node may attach the body.
     pub async fn is_outcome_pruned(&self, sealed: &SealedBody) -> Result<bool, ClientError> {
         let account = self.node.account(&sealed.body.issuer.text(self.kind)).await?.ledger;
-        let sequence = sealed.body.sequence.0;
-        let is_skipped = account.gaps.iter().any(|gap| (gap.first..gap.end).contains(&sequence));
-        if sequence >= account.consumed || is_skipped {
+        if !account.has_used(sealed.body.sequence) {
             return Ok(false);
         }
         // Only this route tells a pruned transaction from another one with the sequence.

@@ -46,6 +46,8 @@ pub(super) struct SellerActor {
     /// Sender for the tasks that the actor starts.
     pub(super) task_events: mpsc::Sender<TaskEvent>,
     pub(super) events: broadcast::Sender<SellerServiceEvent>,
+    /// The reported cause for which batches wait, until one is final.
+    pub(super) waiting_for: Option<String>,
     /// During shutdown: the caller to notify after the last claim, and the deadline.
     pub(super) stopping: Option<(oneshot::Sender<()>, Instant)>,
 }
@@ -141,10 +143,17 @@ impl SellerActor {
                 let listed = chunk.listed_without_blinding(self.unit, self.blinded_from);
                 let (sequence, readings) = (listed.sequence, listed.readings);
                 self.seller.handle(clock::steady(), Input::Published(listed), out);
+                self.waiting_for = None;
                 self.emit(SellerServiceEvent::Published { sequence, readings, batch: chunk.body });
             }
             SealerEvent::Dropped(below) => {
                 self.seller.handle(clock::steady(), Input::Dropped { below }, out);
+            }
+            SealerEvent::Waiting(cause) => {
+                if self.waiting_for.replace(cause.clone()).as_ref() != Some(&cause) {
+                    let trouble = format!("new chunks wait on disk: {cause}");
+                    self.emit(SellerServiceEvent::Trouble(trouble));
+                }
             }
         }
     }

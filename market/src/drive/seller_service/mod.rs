@@ -219,6 +219,7 @@ impl SellerService {
             ciphertexts: Arc::new(CiphertextCache::new(records)),
             task_events: task_sender,
             events: events.clone(),
+            waiting_for: None,
             stopping: None,
         };
         let actor = tokio::spawn(actor.run(command_queue, task_events, sealer_events, sealer));

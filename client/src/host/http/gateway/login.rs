@@ -4,6 +4,7 @@ use reqwest::Method;
 use weft_core::{
     address::Address,
     codec::Reader,
+    digest::KeyId,
     epoch::Trust,
     keys::{HostVerifier, Sign},
     time::Span,
@@ -45,17 +46,28 @@ pub enum LoginError {
 
 impl GatewayClient {
     /// Logs in as the claimed `device` of the network of `trust`. `gateway` is the address of the
-    /// gateway's key. `seed` must come from a secure random source, and must never be used again.
+    /// gateway's first key. `seed` must come from a secure random source, and must never be used again.
     pub async fn login(
         &self,
         (trust, gateway): (Trust, Address),
         (device, key): (Address, &dyn Sign),
         seed: &[u8; 32],
     ) -> Result<GatewayLogin, LoginError> {
+        self.login_at((trust, gateway), gateway.first_key(), (device, key), seed).await
+    }
+
+    /// As [`Self::login`], at a gateway whose account has rotated to `gateway_key`.
+    pub async fn login_at(
+        &self,
+        (trust, gateway): (Trust, Address),
+        gateway_key: KeyId,
+        (device, key): (Address, &dyn Sign),
+        seed: &[u8; 32],
+    ) -> Result<GatewayLogin, LoginError> {
         // No proof and no long session depends on the timer.
         let (uptime, credentials) = (Span::from_millis(0), &Credentials::default());
         let mut verifier = Verifier::new(trust, &HostVerifier, uptime);
-        let target = Target::Pinned(gateway, gateway.first_key());
+        let target = Target::Pinned(gateway, gateway_key);
         let (mut initiator, hello) = Initiator::new(target, None, &verifier, &[], seed);
         let answer = self.exchange(Method::POST, &["login"], &hello).await?;
         let (id, answer) =
