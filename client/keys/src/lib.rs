@@ -1,4 +1,4 @@
-//! Key back ends: opens a signing key by path or URI.
+//! Key back ends: opens a signing key by path or URI, with the account that it signs for.
 //!
 //! | URI | Secret |
 //! |---|---|
@@ -13,7 +13,9 @@
 //! A token may randomise its signatures. No id covers the signature of a body or of a checkpoint,
 //! so only the replay of a simulation needs deterministic ones.
 
+pub mod account_file;
 pub mod agent;
+pub mod committee_file;
 mod error;
 pub mod genesis_file;
 pub mod key_file;
@@ -34,8 +36,8 @@ use std::{
 use weft_core::{
     address::Address,
     keys::{
-        Dilithium2Key, HostKey, HostVerifier, KeyError, PublicKey, Scheme, Sign, Signature,
-        Verify as _,
+        Dilithium2Key, HostKey, HostVerifier, KeyError, PublicKey, Scheme, Sign, SignFailure,
+        Signature, Verify as _,
     },
     tx::Body,
 };
@@ -48,8 +50,15 @@ pub use self::{
 };
 use crate::key_file::KeyFileError;
 
-/// Opens the key at `uri`. Blocks while an agent or a token answers.
+/// Opens the key at `uri`, with the account of its [account file](account_file), which
+/// [`Sign::signs_for`] returns. Blocks while an agent or a token answers.
 pub fn open(uri: &Path) -> Result<Key, OpenError> {
+    let key = open_secret(uri)?;
+    let account = account_file::find(uri, &key)?;
+    Ok(Key { account: Some(account), ..key })
+}
+
+fn open_secret(uri: &Path) -> Result<Key, OpenError> {
     match Location::of(uri) {
         Location::File(path) => Ok(Key::from_file(path, &key_file::load(path)?)?),
         Location::Credential(name) => {
@@ -67,7 +76,7 @@ pub fn create(uri: &Path, scheme: Scheme) -> Result<Key, OpenError> {
         Location::File(path) if scheme == Scheme::Dilithium2 => {
             let key = Dilithium2Key::generate();
             key_file::create(path, &key.to_stored())?;
-            Ok(Key(Secret::Dilithium2(key)))
+            Ok(Key::of(Secret::Dilithium2(key)))
         }
         Location::File(path) => {
             let seed = Seed::generate(scheme)?;
@@ -86,7 +95,11 @@ pub fn create(uri: &Path, scheme: Scheme) -> Result<Key, OpenError> {
 }
 
 /// A signing key of any back end.
-pub struct Key(Secret);
+pub struct Key {
+    secret: Secret,
+    /// The account, for a key that [`open`] has returned.
+    account: Option<Address>,
+}
 
 enum Secret {
     Local { key: Arc<HostKey>, seed: Seed },
@@ -113,9 +126,13 @@ trait Backend: Send + Sync {
 }
 
 impl Key {
+    const fn of(secret: Secret) -> Self {
+        Self { secret, account: None }
+    }
+
     /// Derives a key in this process.
     pub fn from_seed(seed: &Seed) -> Result<Self, KeyFileError> {
-        Ok(Self(Secret::Local { key: Arc::new(seed.key()?), seed: seed.clone() }))
+        Ok(Self::of(Secret::Local { key: Arc::new(seed.key()?), seed: seed.clone() }))
     }
 
     /// Opens the key in the `content` of the key file at `path`.
@@ -127,7 +144,7 @@ impl Key {
             path: path.into(),
             cause: format!("{error}; the public key must stand before the secret key"),
         })?;
-        Ok(Self(Secret::Dilithium2(key)))
+        Ok(Self::of(Secret::Dilithium2(key)))
     }
 
     fn external(
@@ -137,12 +154,18 @@ impl Key {
     ) -> Self {
         let (last_failure, is_failing) = Default::default();
         let backend = Box::new(backend);
-        Self(Secret::External(ExternalKey { backend, public, account, last_failure, is_failing }))
+        Self::of(Secret::External(ExternalKey {
+            backend,
+            public,
+            account,
+            last_failure,
+            is_failing,
+        }))
     }
 
     /// The seed, unless an agent or a token keeps the secret. A key of Dilithium2 has none.
     pub const fn seed(&self) -> Option<&Seed> {
-        match &self.0 {
+        match &self.secret {
             Secret::Local { seed, .. } => Some(seed),
             Secret::Dilithium2(_) | Secret::External(_) => None,
         }
@@ -150,7 +173,7 @@ impl Key {
 
     /// The key that is derived from [`Self::seed`].
     pub fn host_key(&self) -> Option<Arc<HostKey>> {
-        match &self.0 {
+        match &self.secret {
             Secret::Local { key, .. } => Some(key.clone()),
             Secret::Dilithium2(_) | Secret::External(_) => None,
         }
@@ -158,7 +181,7 @@ impl Key {
 
     /// The account that the key signs for, if the back end knows it.
     pub const fn account(&self) -> Option<Address> {
-        match &self.0 {
+        match &self.secret {
             Secret::Local { .. } | Secret::Dilithium2(_) => None,
             Secret::External(external) => external.account,
         }
@@ -166,23 +189,31 @@ impl Key {
 
     /// The cause of the latest [`KeyError::Signing`] of an agent or a token.
     pub fn last_failure(&self) -> Option<BackendError> {
-        match &self.0 {
+        match &self.secret {
             Secret::Local { .. } | Secret::Dilithium2(_) => None,
             Secret::External(external) => lock(&external.last_failure).clone(),
         }
     }
 
+    /// Splits the text of an error at a failed signature. Returns the step before, and the cause
+    /// that the agent or the token gave, for which [`KeyError`] has no room.
+    pub fn explain<'a>(&self, error: &'a str) -> Option<(&'a str, BackendError)> {
+        let generic = KeyError::Signing { scheme: self.public_key().scheme() }.to_string();
+        let (step, _) = error.split_once(&generic)?;
+        Some((step.trim_end_matches([':', ' ']), self.last_failure()?))
+    }
+
     /// Fails unless the back end signs messages that are not bodies, as a node needs.
     pub fn check_signing(&self) -> Result<(), BackendError> {
         const PROBE: &[u8] = b"weft key check";
-        let Secret::External(external) = &self.0 else { return Ok(()) };
+        let Secret::External(external) = &self.secret else { return Ok(()) };
         external.verify(PROBE, external.backend.sign(PROBE)?).map(drop)
     }
 }
 
 impl Sign for Key {
     fn public_key(&self) -> &PublicKey {
-        match &self.0 {
+        match &self.secret {
             Secret::Local { key, .. } => key.public_key(),
             Secret::Dilithium2(key) => key.public_key(),
             Secret::External(external) => &external.public,
@@ -190,7 +221,7 @@ impl Sign for Key {
     }
 
     fn sign(&self, message: &[u8]) -> Result<Signature, KeyError> {
-        match &self.0 {
+        match &self.secret {
             Secret::Local { key, .. } => key.sign(message),
             Secret::Dilithium2(key) => key.sign(message),
             Secret::External(external) => external.accept(message, external.backend.sign(message)),
@@ -198,13 +229,26 @@ impl Sign for Key {
     }
 
     fn sign_body(&self, body: &Body) -> Result<Signature, KeyError> {
-        match &self.0 {
+        match &self.secret {
             Secret::Local { key, .. } => key.sign_body(body),
             Secret::Dilithium2(key) => key.sign_body(body),
             Secret::External(external) => {
                 external.accept(body.id().as_bytes(), external.backend.sign_body(body))
             }
         }
+    }
+
+    fn signs_for(&self) -> Address {
+        self.account.or(self.account()).unwrap_or(Address::of(self.public_key().id()))
+    }
+
+    fn sign_once(&self, message: &[u8]) -> Result<Signature, SignFailure> {
+        let Secret::External(external) = &self.secret else {
+            return self.sign(message).map_err(|error| SignFailure::new(error.to_string(), false));
+        };
+        let answer = external.backend.sign(message);
+        let verified = answer.and_then(|bytes| external.verify(message, bytes));
+        verified.map_err(|error| SignFailure::new(error.to_string(), error.fault == Fault::Refused))
     }
 }
 

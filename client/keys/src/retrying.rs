@@ -13,7 +13,8 @@ use std::{
 };
 
 use weft_core::{
-    keys::{KeyError, PublicKey, Sign, Signature},
+    address::Address,
+    keys::{KeyError, PublicKey, Sign, SignFailure, Signature},
     tx::Body,
 };
 
@@ -44,7 +45,7 @@ impl RetryingKey {
         loop {
             let signed = sign();
             // A failure inside this process means faulty memory, and is never repeated.
-            if signed.is_ok() || !matches!(self.key.0, Secret::External(_)) {
+            if signed.is_ok() || !matches!(self.key.secret, Secret::External(_)) {
                 return signed;
             }
             if (self.is_stopping)() {
@@ -67,5 +68,13 @@ impl Sign for RetryingKey {
 
     fn sign_body(&self, body: &Body) -> Result<Signature, KeyError> {
         self.retry(|| self.key.sign_body(body))
+    }
+
+    fn signs_for(&self) -> Address {
+        self.key.signs_for()
+    }
+
+    fn sign_once(&self, message: &[u8]) -> Result<Signature, SignFailure> {
+        self.key.sign_once(message)
     }
 }

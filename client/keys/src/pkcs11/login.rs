@@ -1,9 +1,9 @@
 //! Login to a PKCS #11 token: loads the module, finds the token and presents the PIN.
 //!
 //! Invariant: a PIN that the token rejected is not presented again, because tokens lock themselves
-//! after a few wrong PINs.
+//! after a few wrong PINs. The final try of a token needs the consent of the user.
 
-use std::{fs, mem, path::Path};
+use std::{env, fs, mem, path::Path};
 
 use cryptoki::{
     context::{CInitializeArgs, CInitializeFlags, Pkcs11},
@@ -16,6 +16,9 @@ use weft_core::digest::{DIGEST_BYTES, Hasher};
 
 use super::{token_failed, uri::Uri};
 use crate::{BackendError, Location, key_file::refuse_open, location::credential_file};
+
+/// Variable by which the user allows the final try of a PIN.
+const FINAL_TRY_VARIABLE: &str = "WEFT_PIN_FINAL_TRY";
 
 /// An initialised module, which opens sessions with the token of a URI.
 pub(super) struct Login {
@@ -55,7 +58,7 @@ impl Login {
         let open = if writes { Pkcs11::open_rw_session } else { Pkcs11::open_ro_session };
         let session = open(&self.module, slot).map_err(token_failed)?;
         match uri.pin_source() {
-            Some(source) => self.present_pin(&session, &source, token.label())?,
+            Some(source) => self.present_pin(&session, &source, &token)?,
             None if token.protected_authentication_path() => {
                 logged_in(session.login(UserType::User, None)).map_err(token_failed)?;
             }
@@ -93,9 +96,9 @@ impl Login {
         &mut self,
         session: &Session,
         source: &Path,
-        label: &str,
+        token: &TokenInfo,
     ) -> Result<(), BackendError> {
-        let pin = read_pin(source)?;
+        let (pin, label) = (read_pin(source)?, token.label());
         let digest = Hasher::personal(b"weft.pin").chain(&pin).finish();
         let pin = RawAuthPin::new(Box::new(pin));
         let wrong = BackendError::setup(
@@ -104,6 +107,17 @@ impl Login {
         );
         if self.rejected == Some(digest) {
             return Err(wrong);
+        }
+        if token.user_pin_final_try() && env::var_os(FINAL_TRY_VARIABLE).is_none_or(|it| it != "1")
+        {
+            return Err(BackendError::setup(
+                format!("token {label:?} has one try left, so the PIN was not presented"),
+                format!(
+                    "check the PIN in {}, then run one command with {FINAL_TRY_VARIABLE}=1; a \
+                     wrong PIN locks the token",
+                    source.display()
+                ),
+            ));
         }
         match logged_in(session.login_with_raw(UserType::User, &pin)) {
             Ok(()) => Ok(()),
