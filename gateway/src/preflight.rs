@@ -67,5 +67,6 @@ pub(crate) fn node(config: &GatewayConfig) -> Result<NodeClient, StartError> {
         false => Authorities::load(&config.ca_file)
             .map_err(|error| StartError::Tls(error.to_string()))?,
     };
-    Ok(NodeClient::with_authorities(&config.node, authorities)?)
+    let node = NodeClient::with_authorities(&config.node, authorities)?;
+    Ok(node.with_warnings(|warning| tracing::warn!("{warning}")))
 }

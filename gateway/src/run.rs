@@ -22,6 +22,7 @@ use weft_core::{address::Address, keys::Sign};
 use weft_tls::{ConnectionLimits, ConnectionSlots, listen, wait_until_set};
 
 use crate::{
+    account::GatewayAccount,
     admission::{
         ledger::{self, Blocks},
         login::LoginService,
@@ -60,6 +61,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(40);
 /// Running gateway.
 pub struct Gateway {
     addresses: Addresses,
+    account: Address,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -84,6 +86,7 @@ pub struct Addresses {
 
 /// State that all listeners share.
 struct Shared {
+    account: Arc<GatewayAccount>,
     ingest: Arc<Ingest>,
     control: Arc<Control>,
     logins: Arc<LoginService>,
@@ -129,7 +132,8 @@ impl Gateway {
         files.check_listed().map_err(|error| not_whole(&config, error))?;
         let node = node(&config.gateway)?;
         let tls = Tls::open(&config)?;
-        let account = Address::of(key.public_key().id());
+        let key = Arc::new(GatewayAccount::open(&config, key)?);
+        let account = key.signs_for();
         let reported = Arc::new(ReportedStreams::open(&config.gateway, account)?);
         let shared = Shared::open(&config, (&key, &node), &reported, clock)?;
         let (devices, claims) = (shared.ingest.devices.clone(), shared.ingest.devices.claims());
@@ -189,12 +193,17 @@ impl Gateway {
                 monitor_disk_and_clock(current, backlog, clock, stuck),
             );
         });
-        Ok(Self { addresses, stop, listeners, watcher, engine, stuck: is_stuck })
+        Ok(Self { addresses, account, stop, listeners, watcher, engine, stuck: is_stuck })
     }
 
     /// Returns the addresses of the listeners.
     pub const fn addresses(&self) -> Addresses {
         self.addresses
+    }
+
+    /// Returns the account for which the gateway posts.
+    pub const fn account(&self) -> Address {
+        self.account
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full
@@ -245,7 +254,7 @@ fn not_opened(config: &Config, error: &StoreError) -> StartError {
 impl Shared {
     fn open(
         config: &Config,
-        (key, node): (&Arc<dyn Sign>, &NodeClient),
+        (key, node): (&Arc<GatewayAccount>, &NodeClient),
         reported: &Arc<ReportedStreams>,
         clock: Clock,
     ) -> Result<Self, StartError> {
@@ -262,12 +271,12 @@ impl Shared {
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections);
-        let own = OwnDevices::new(Address::of(key.public_key().id()), devices.clone());
+        let own = OwnDevices::new(key.signs_for(), devices.clone());
         let readers = Readers::new(node, own, config.mqtt.anonymous_readers, metrics.clone());
         let control = Arc::new(Control::new(devices.clone(), metrics.clone(), clock.clone()));
         let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers);
         let mqtt = Arc::new(mqtt);
-        let issuer = (Address::of(key.public_key().id()), node.clone());
+        let issuer = (key.signs_for(), node.clone());
         let management = Management::new(
             &config.gateway.devices_file,
             issuer,
@@ -285,6 +294,7 @@ impl Shared {
         );
         let logins = Arc::new(logins.map_err(|error| not_opened(config, &error))?);
         Ok(Self {
+            account: key.clone(),
             ingest,
             control,
             logins,
@@ -309,6 +319,7 @@ impl Shared {
     ) -> Result<Addresses, StartError> {
         let mqtt_slots = ConnectionSlots::new(config.mqtt.connections_max);
         let http = HttpHandler::new(Http {
+            account: self.account.clone(),
             ingest: self.ingest.clone(),
             control: self.control.clone(),
             logins: self.logins.clone(),

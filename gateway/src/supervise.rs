@@ -19,10 +19,11 @@ use tokio::{
     sync::{Notify, mpsc, watch},
 };
 use weft_client::host::{Attach, NodeClient};
-use weft_core::{keys::Sign, time::Backoff};
+use weft_core::time::Backoff;
 use weft_tls::wait_until_set;
 
 use crate::{
+    account::GatewayAccount,
     agreements::ReportedStreams,
     clock::Clock,
     ingest::Ingest,
@@ -65,7 +66,7 @@ pub(crate) struct QueueSupervisor {
     pub(crate) downlink: Arc<dyn Downlink>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) node: NodeClient,
-    pub(crate) key: Arc<dyn Sign>,
+    pub(crate) key: Arc<GatewayAccount>,
     pub(crate) attach: Attach,
     pub(crate) clock: Clock,
     /// Set at shutdown.

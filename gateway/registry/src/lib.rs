@@ -34,6 +34,9 @@ pub use self::{
     trace::{CompanySettings, EventStream, Partner, Source, SourceTarget, TraceSettings},
 };
 
+/// File beside a registry with the committee of `weft committee trust`.
+pub const TRUSTED_FILE: &str = "trusted.toml";
+
 /// File beside a registry with the id of the account of the gateway that started last.
 pub const ACCOUNT_FILE: &str = "gateway.id";
 

@@ -23,8 +23,14 @@ use crate::{
 const DEVICES_MAX: usize = 100_000;
 
 /// The files beside a registry. [`Registrar`] writes no other file, so no backup can omit one.
-pub const COMPANIONS: [&str; 5] =
-    ["claimed.toml", "inputs.toml", "private.toml", "reports.toml", "trace.toml"];
+pub const COMPANIONS: [&str; 6] = [
+    "claimed.toml",
+    "inputs.toml",
+    "private.toml",
+    "reports.toml",
+    "trace.toml",
+    crate::TRUSTED_FILE,
+];
 
 const HEADER: &str = "\
 # The devices of a gateway: `weft device` changes this file, and so may you; a running gateway

@@ -30,11 +30,13 @@ use weft_core::{
     device::{Device, DeviceState},
     digest::KeyId,
     epoch::Trust,
-    keys::{HostVerifier, Sign},
+    keys::{HostVerifier, Sign as _},
     time::Span,
 };
 
+use super::login_key::LoginKey;
 use crate::{
+    account::GatewayAccount,
     agreements::ReportedStreams,
     clock::Clock,
     config::DevicesConfig,
@@ -73,7 +75,7 @@ pub(crate) type HandshakeId = [u8; 16];
 /// Responder of logins, and owner of their tokens.
 pub(crate) struct LoginService {
     owners: Vec<Address>,
-    key: Arc<dyn Sign>,
+    key: Arc<GatewayAccount>,
     node: NodeClient,
     devices: Arc<DeviceDirectory>,
     reported: Arc<ReportedStreams>,
@@ -102,6 +104,8 @@ pub(crate) enum LoginError {
     Off,
     #[error("the gateway cannot accept a login now: {0}; retry later")]
     Unavailable(&'static str),
+    #[error("the gateway cannot sign a login: {0}")]
+    Forbidden(String),
     #[error("unknown handshake: it has ended or expired; start again")]
     Unknown,
     #[error(transparent)]
@@ -112,7 +116,7 @@ impl LoginService {
     /// Creates the service, and applies the stored logins of the admitted owners.
     pub(crate) fn open(
         config: &DevicesConfig,
-        (key, node): (Arc<dyn Sign>, NodeClient),
+        (key, node): (Arc<GatewayAccount>, NodeClient),
         (devices, metrics): (Arc<DeviceDirectory>, Arc<Metrics>),
         reported: Arc<ReportedStreams>,
         current: Arc<CurrentStore>,
@@ -158,16 +162,11 @@ impl LoginService {
         let (id, seed) = (self.reserve()?, random()?);
         let (trust, key) = (self.trust().await?.clone(), self.key.clone());
         let answered = spawn_blocking(move || {
-            let (address, credentials) =
-                (Address::of(key.public_key().id()), &Credentials::default());
-            let verifier = Verifier::new(trust, &HostVerifier, UPTIME);
-            Responder::new(
-                &hello,
-                Identity { address, key: &*key, credentials },
-                &verifier,
-                &[],
-                &seed,
-            )
+            let (address, credentials) = (key.signs_for(), &Credentials::default());
+            let (verifier, key) =
+                (Verifier::new(trust, &HostVerifier, UPTIME), LoginKey::new(&*key));
+            let own = Identity { address, key: &key, credentials };
+            Responder::new(&hello, own, &verifier, &[], &seed).map_err(|error| key.explain(error))
         });
         let answered = answered.await.map_err(|_| LoginError::Unavailable("it shuts down"))?;
         let (responder, answer) = answered?;

@@ -7,9 +7,9 @@ use std::{
 
 use tokio::sync::OnceCell;
 use weft_client::host::{NodeClient, market::BuyerEndpoint};
-use weft_core::{address::Address, epoch::Trust, time::Time};
+use weft_core::{address::Address, keys::Sign as _, time::Time};
 
-use super::budget::CommonBudget;
+use super::{budget::CommonBudget, trust::TrustedCommittee};
 use crate::{
     clock::Clock,
     ingest::Ingest,
@@ -28,8 +28,7 @@ pub(crate) struct Context {
     pub(super) account: Address,
     pub(super) registry: PathBuf,
     pub(super) node: NodeClient,
-    /// The committee of the genesis, after the first contact with the node.
-    pub(super) trust: OnceCell<Trust>,
+    pub(super) trust: TrustedCommittee,
     /// Opened for the first source.
     pub(super) socket: OnceCell<Arc<BuyerEndpoint>>,
     pub(super) budget: Arc<CommonBudget>,
@@ -43,10 +42,10 @@ impl Context {
             ingest,
             queue: queue.current.clone(),
             chunks: queue.chunks.clone(),
-            account: Address::of(queue.key.public_key().id()),
+            account: queue.key.signs_for(),
+            trust: TrustedCommittee::beside(&registry),
             registry,
             node: queue.node.clone(),
-            trust: OnceCell::new(),
             socket: OnceCell::new(),
             budget: CommonBudget::new(),
             backlog: queue.backlog.clone(),

@@ -24,6 +24,7 @@ mod prover;
 mod service;
 mod source_status;
 mod store;
+mod trust;
 
 pub(crate) use self::{
     budget::Permit,

@@ -1,7 +1,7 @@
 //! Prover: passes the chunks of one stream to the trace store, each with the proof of its batch.
 //!
-//! Invariant: a stored proof leads from the genesis to exactly the batch of its chunk. The proof is
-//! requested at once, because nodes prune.
+//! Invariant: a stored proof leads from the trusted committee to exactly the batch of its chunk.
+//! The proof is requested at once, because nodes prune.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,7 +10,6 @@ use weft_client::host::{codes, market::BatchProver};
 use weft_core::{
     codec::Encode as _,
     digest::BodyId,
-    epoch::Trust,
     time::Backoff,
     tx::{ContentType, Data},
 };
@@ -80,21 +79,25 @@ impl StreamProver {
             None => node.clone(),
         };
         let request = async {
-            let genesis = async || node.genesis().await.map(|genesis| Trust::from(&genesis));
-            let Ok(trust) = trust.get_or_try_init(genesis).await else { return Ok(None) };
+            let Some(trust) = trust.current(&node).await else { return Ok(None) };
             // A prover that has seen a handover would omit that handover from later proofs.
-            BatchProver::new(trust.clone()).proof(&node, posted.body).await
+            BatchProver::new(trust).proof(&node, posted.body).await
         };
         let proof = match timeout(PROOF_TIMEOUT, request).await {
             Ok(Ok(Some(proof))) => proof,
             Ok(Err(LedgerError::Refused { code, cause })) if code == codes::NOT_PROVEN => {
                 return Err(InvalidProof(cause));
             }
+            Ok(Err(LedgerError::Refused { code, cause })) if code == codes::NOT_LINKED => {
+                trust.report(Some(cause));
+                return Ok(None);
+            }
             missing => {
                 tracing::debug!(body = %posted.body, ?missing, "no proof of a batch");
                 return Ok(None);
             }
         };
+        trust.report(None);
         let (stream, bytes) = (self.origin.stream.clone(), posted.batch.to_bytes().into());
         let expected = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };
         let body = &proof.proof.body;

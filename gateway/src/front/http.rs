@@ -63,6 +63,7 @@ use weft_tls::{
 
 use super::mqtt::Mqtt;
 use crate::{
+    account::{AccountProblem, GatewayAccount},
     admission::login::LoginService,
     clock::Clock,
     control::Control,
@@ -93,6 +94,7 @@ const HEAD_BYTES: usize = 16 * 1024;
 
 /// State shared by all routes.
 pub(crate) struct Http {
+    pub(crate) account: Arc<GatewayAccount>,
     pub(crate) ingest: Arc<Ingest>,
     pub(crate) control: Arc<Control>,
     pub(crate) operator: OperatorToken,
@@ -271,12 +273,14 @@ async fn receipt(
 
 /// Returns 200 while readings can be stored and all device files apply, else 503 with the cause.
 async fn health(State(http): State<Arc<Http>>) -> Response {
-    match http.current.problem(&http.backlog).or_else(|| http.management.problem()) {
-        // A wrong clock is reported with status 200, because a restart would not help.
+    let account = http.account.problem();
+    let key = account.clone().filter(AccountProblem::needs_operator).map(|it| it.to_string());
+    match http.current.problem(&http.backlog).or_else(|| http.management.problem()).or(key) {
+        // These are reported with status 200, because a restart would not help.
         None => {
-            let clock = http.clock.problem().map(|problem| problem + "\n").unwrap_or_default();
-            let files = file_shortage().map(|problem| problem + "\n").unwrap_or_default();
-            format!("ok\n{clock}{files}").into_response()
+            let notes = [http.clock.problem(), file_shortage(), account.map(|it| it.to_string())];
+            let lines = notes.into_iter().flatten().map(|problem| problem + "\n");
+            format!("ok\n{}", String::from_iter(lines)).into_response()
         }
         Some(cause) => (StatusCode::SERVICE_UNAVAILABLE, format!("{cause}\n")).into_response(),
     }

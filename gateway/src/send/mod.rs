@@ -5,8 +5,8 @@
 //! ```
 //!
 //! Invariant: a body is stored durably before a node receives it, and until its outcome is final.
-//! After a crash, the same bytes are sent again, which nodes recognise. If a body of the gateway
-//! took no effect, its messages are requeued and sealed again.
+//! After a crash, the same bytes are sent again, which nodes recognise. The messages of a body
+//! that took no effect are sealed again, once no attachment of that body can take effect.
 //!
 //! Left out on purpose: a timeout. The sender waits for a node for hours; the metrics show the
 //! backlog.
@@ -27,12 +27,15 @@ use tokio::{
     task::JoinSet,
     time::sleep,
 };
-use weft_client::host::{Attach, ClientError, NewReading, NodeClient, Poster, Retry, Tips};
-use weft_core::{keys::Sign, time::Backoff, tx::ContentType};
+use weft_client::host::{
+    Attach, ClientError, NewReading, NodeClient, Obstacle, Poster, Retry, Tips,
+};
+use weft_core::{time::Backoff, tx::ContentType};
 
 use pipeline::DeliveryPipeline;
 
 use crate::{
+    account::{AccountProblem, GatewayAccount},
     agreements::ReportedStreams,
     clock::Clock,
     device::DeviceName,
@@ -63,7 +66,7 @@ pub(crate) struct Sender {
     pub(crate) downlink: Arc<dyn Downlink>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) node: NodeClient,
-    pub(crate) key: Arc<dyn Sign>,
+    pub(crate) key: Arc<GatewayAccount>,
     pub(crate) attach: Attach,
     pub(crate) clock: Clock,
     /// Set to the cause when the gateway must stop.
@@ -84,6 +87,7 @@ impl Sender {
             return std::future::pending().await;
         }
         tasks.spawn(pipeline.clone().release_held());
+        tasks.spawn(pipeline.clone().resume_refused());
         loop {
             tokio::select! {
                 () = pipeline.wakeup().notified() => {}
@@ -100,6 +104,8 @@ impl Sender {
         loop {
             match self.try_open().await {
                 Ok((poster, tips)) => return DeliveryPipeline::new(self, poster, &tips).await,
+                // The problem is in the log already.
+                Err(_) if self.key.problem().is_some() => {}
                 Err(cause) => tracing::warn!(cause, "cannot use the node yet; messages are queued"),
             }
             if let Ok(Some(network)) = self.store.network()
@@ -126,6 +132,7 @@ impl Sender {
         self.compare_clocks(true).await;
         let tips = self.node.tips().await.map_err(text)?;
         let (account, next) = (poster.address(), poster.next_sequence().await);
+        self.check_account(&poster).await?;
         self.check_restore(&account, next).await.map_err(|error| error.to_string())?;
         // The node decides, because the sequence of the queue may be that of a lost key.
         if next.registers() {
@@ -139,5 +146,23 @@ impl Sender {
         writes.set_network(NetworkBinding::new(genesis, self.node.url()));
         writes.commit(None).map_err(|error| error.to_string())?;
         Ok((poster, tips))
+    }
+
+    /// Fails while the operator must choose an account, or the key cannot register its account.
+    async fn check_account(&self, poster: &Poster) -> Result<(), String> {
+        let text = |error: ClientError| error.to_string();
+        let has_posted = !self.store.next_sequence().registers();
+        let other = self.key.find_other_account(&self.node, poster.kind(), has_posted);
+        let other = other.await.map_err(text)?;
+        let obstacle = poster.obstacle().await.map_err(text)?.filter(Obstacle::is_key);
+        let must_wait = other.is_some() || poster.next_sequence().await.registers();
+        let problem = other.or(obstacle.map(AccountProblem::Obstacle));
+        self.key.set_problem(problem.clone());
+        match problem {
+            Some(problem) if must_wait => return Err(problem.to_string()),
+            Some(_) => {}
+            None => self.key.record(poster.kind()),
+        }
+        Ok(())
     }
 }

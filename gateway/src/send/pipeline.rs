@@ -7,7 +7,9 @@
 mod finalize;
 mod held;
 mod pruned;
+mod refused;
 mod seal;
+mod submit;
 mod watch;
 
 use std::{
@@ -22,17 +24,17 @@ use std::{
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
     task::{JoinSet, spawn_blocking},
-    time::sleep,
 };
 use weft_client::{
     Builder,
-    host::{Attach, NodeClient, Posted, Poster, Submitted, Tips, codes},
+    host::{Attach, NodeClient, Posted, Poster, Tips},
 };
 use weft_core::{
-    address::{Address, NetworkKind},
+    address::NetworkKind,
     codec::Decode as _,
     digest::BodyId,
-    time::{Backoff, Span, Time},
+    keys::Sign as _,
+    time::{Span, Time},
     tx::SealedBody,
 };
 
@@ -45,7 +47,6 @@ use crate::{
     lock::lock,
     metrics::Flight,
     queue::{Backlog, Outgoing, ScheduledBatch, StoreError},
-    receipt::Stage,
 };
 
 /// Maximum batches that are sealed or submitted concurrently.
@@ -82,6 +83,7 @@ pub(super) struct DeliveryPipeline {
     following: Semaphore,
     outcomes: Arc<OutcomeTracker>,
     held: held::HeldBodies,
+    refused: refused::RefusedBodies,
 }
 
 /// Sealed body in flight.
@@ -98,6 +100,8 @@ struct InFlightBody {
 enum NotPosted {
     /// The node refuses the body permanently.
     Refused,
+    /// The body waits until the key or the membership of the gateway counts.
+    Obstructed,
     /// The body is complete, because the node has pruned its outcome.
     Pruned,
 }
@@ -112,12 +116,12 @@ impl InFlightBody {
 impl DeliveryPipeline {
     /// Creates the pipeline of `sender`, which posts through `poster`.
     pub(super) async fn new(sender: Sender, poster: Poster, tips: &Tips) -> Self {
-        let issuer = Address::of(sender.key.public_key().id());
         sender.ingest.set_network(poster.network());
         let next = AtomicU64::new(poster.next_sequence().await.0);
         tracing::info!(account = poster.address(), node = sender.node.url(), "sender started");
         Self {
-            builder: Builder::new(poster.network(), issuer),
+            builder: Builder::new(poster.network(), poster.issuer())
+                .signed_by(sender.key.public_key().id()),
             poster,
             kind: tips.kind,
             work_bits: AtomicU8::new(tips.work_bits),
@@ -130,6 +134,7 @@ impl DeliveryPipeline {
             ),
             outcomes: Arc::default(),
             held: held::HeldBodies::default(),
+            refused: refused::RefusedBodies::default(),
             sender,
         }
     }
@@ -215,7 +220,7 @@ impl DeliveryPipeline {
     /// Starts the delivery of all batches that are ready.
     pub(super) fn start(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
         self.sender.metrics.outgoing(OUTGOING_MAX - self.outgoing.available_permits());
-        loop {
+        while !self.is_paused() {
             let Ok(permit) = self.outgoing.clone().try_acquire_owned() else { return };
             let Ok(submitting) = self.submitting.clone().try_acquire_owned() else { return };
             let is_idle = self.submitting.available_permits() >= LIVE_RESERVE;
@@ -270,85 +275,30 @@ impl DeliveryPipeline {
                 is_batching = self.sender.attach == Attach::AtNode;
             }
             let Some((pending, body)) = bodies.pop_front() else { break };
-            match self.submit(&body, sealed_at).await {
+            let is_obstructed = match self.submit(&body, sealed_at).await {
                 Ok(posted) => {
                     followed.spawn(self.clone().follow(body, posted, Some(pending)));
                     continue;
                 }
                 Err(NotPosted::Pruned) => continue,
-                Err(NotPosted::Refused) => {}
+                Err(NotPosted::Obstructed) => true,
+                Err(NotPosted::Refused) => false,
+            };
+            if !is_obstructed {
+                not_before = self.now() + FAILURE_PAUSE;
             }
-            not_before = self.now() + FAILURE_PAUSE;
-            // The messages of the refused body are requeued, so those of later bodies follow, to
-            // keep the order.
+            // Later bodies wait like the refused one, to keep the order.
             for (_, later) in bodies.drain(..) {
-                self.requeue(&later).await;
+                match is_obstructed && later.outgoing.sequence.is_some() {
+                    true => self.keep_refused(&later),
+                    false => self.requeue(&later).await,
+                }
             }
         }
         drop(submitting);
         while has_report && followed.join_next().await.is_some() {}
         self.release(&device, not_before);
         while followed.join_next().await.is_some() {}
-    }
-
-    /// Submits the first bodies of a batch in one request. Returns the acknowledged ones, and
-    /// whether the node accepted the whole request.
-    async fn submit_batch(
-        &self,
-        bodies: &VecDeque<(PendingOutcome, InFlightBody)>,
-    ) -> (Vec<Posted>, bool) {
-        let sealed = bodies.iter().map(|(_, body)| body.sealed.clone()).collect();
-        let answer = match self.poster.send_batch(sealed).await {
-            Ok(answer) => answer,
-            Err(error) => {
-                if error.problem().is_some_and(|problem| matches!(problem.status, 404 | 405)) {
-                    self.has_batch_route.store(false, Ordering::Relaxed);
-                }
-                tracing::debug!(%error, "batch submission failed; submitting bodies individually");
-                return (Vec::new(), false);
-            }
-        };
-        let is_accepted = answer.refused.is_none() && !answer.submitted.is_empty();
-        let submitted = answer.submitted.into_iter().zip(bodies);
-        let posted = submitted.map(|(Submitted { id, body, position }, (_, sent))| {
-            self.sender.metrics.attached();
-            self.publish_stage(sent, Stage::Attached { body, tx: id });
-            Posted { id, body, position, sequence: sent.sealed.body.sequence }
-        });
-        (posted.collect(), is_accepted)
-    }
-
-    /// Submits a body until the node has stored it durably. `sealed_at` is `None` for a body
-    /// that a node has or may have acknowledged before.
-    async fn submit(
-        self: &Arc<Self>,
-        body: &InFlightBody,
-        sealed_at: Option<Instant>,
-    ) -> Result<Posted, NotPosted> {
-        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
-        let mut has_warned = false;
-        loop {
-            let error = match self.send_unless_pruned(body, sealed_at).await {
-                Ok(None) => return Err(NotPosted::Pruned),
-                Ok(Some(posted)) => {
-                    self.sender.metrics.attached();
-                    self.publish_stage(body, Stage::Attached { body: body.id, tx: posted.id });
-                    return Ok(posted);
-                }
-                Err(error) => error,
-            };
-            let is_refused = error.problem().is_some_and(|problem| !problem.is_transient());
-            if is_refused {
-                tracing::warn!(%error, body = %body.id, "the node refused a body");
-                self.refused(body, error.to_string()).await;
-                return Err(NotPosted::Refused);
-            }
-            if error.has_code(codes::DISK_SHARE) && !std::mem::replace(&mut has_warned, true) {
-                tracing::warn!(%error, "the node delays a body; its messages stay queued");
-            }
-            tracing::debug!(%error, "the node is not available; retrying");
-            sleep(backoff.next_pause()).await;
-        }
     }
 
     fn release(&self, device: &DeviceName, not_before: Time) {

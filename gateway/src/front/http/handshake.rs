@@ -51,7 +51,7 @@ async fn read_frame(headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Response
 
 fn problem(error: &LoginError) -> Response {
     let (status, code, wait) = match error {
-        LoginError::Off => (StatusCode::FORBIDDEN, "not_allowed", None),
+        LoginError::Off | LoginError::Forbidden(_) => (StatusCode::FORBIDDEN, "not_allowed", None),
         LoginError::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "busy", Some(BUSY_PAUSE)),
         LoginError::Unknown => (StatusCode::NOT_FOUND, "not_found", None),
         LoginError::Frame(_) => (StatusCode::BAD_REQUEST, "handshake", None),

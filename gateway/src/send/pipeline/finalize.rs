@@ -9,11 +9,10 @@ use std::{
 };
 
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::{Final, Posted};
+use weft_client::host::{Final, Obstacle, Posted, codes::BAD_KEY};
+use weft_core::time::Span;
 
-use super::{
-    DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome, held::BAD_KEY,
-};
+use super::{DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome};
 use crate::{
     queue::{StoreError, WriteBatch},
     receipt::{Receipt, Stage},
@@ -74,6 +73,9 @@ impl DeliveryPipeline {
         if outcome == BAD_KEY && body.outgoing.sequence.is_none() {
             return self.hold_body(body, posted.id).await;
         }
+        if Obstacle::explains(&outcome) && body.outgoing.sequence.is_some() {
+            return self.keep_refused(body);
+        }
         let is_applied = outcome == "applied";
         self.sender.metrics.finalized(is_applied);
         if is_applied || body.outgoing.sequence.is_none() {
@@ -86,6 +88,11 @@ impl DeliveryPipeline {
 
     /// Requeues the messages of a body of the gateway. Its sequence is not used again.
     pub(super) async fn requeue(self: &Arc<Self>, body: &InFlightBody) {
+        self.requeue_after(body, FAILURE_PAUSE).await;
+    }
+
+    /// As [`Self::requeue`]. The device then waits for `pause`.
+    pub(super) async fn requeue_after(self: &Arc<Self>, body: &InFlightBody, pause: Span) {
         let address = self.poster.address();
         if let Ok(account) = self.sender.node.account(&address).await {
             self.next.fetch_max(account.next, Ordering::Relaxed);
@@ -108,7 +115,7 @@ impl DeliveryPipeline {
         for entry in &body.outgoing.entries {
             backlog.add(entry, is_batched);
         }
-        backlog.defer(device, self.now() + FAILURE_PAUSE);
+        backlog.defer(device, self.now() + pause);
     }
 
     /// Completes a body: stores the result durably, then notifies the device.

@@ -16,11 +16,8 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    sync::Notify,
-    time::{sleep, timeout},
-};
-use weft_client::host::{Attach, ClientError, Poster, TxOutcome, codes};
+use tokio::{sync::Notify, time::timeout};
+use weft_client::host::{ClientError, TxOutcome, codes};
 use weft_core::{
     address::Address,
     codec::Decode as _,
@@ -29,15 +26,12 @@ use weft_core::{
     tx::SealedBody,
 };
 
-use super::{DeliveryPipeline, InFlightBody, PAUSE_MIN};
+use super::{DeliveryPipeline, InFlightBody};
 use crate::{
     lock::lock,
     queue::{Content, HeldRecord, Outgoing, StoreError},
     receipt::Stage,
 };
-
-/// Outcome of each body of a disabled device.
-pub(super) const BAD_KEY: &str = "bad_key";
 
 /// Maximum held bodies of one issuer, and of all: 80 MB of small bodies, 512 MiB at most. A further
 /// body gets its final receipt.
@@ -214,33 +208,22 @@ impl DeliveryPipeline {
         if due.is_empty() {
             return Ok(false);
         }
-        let (node, key) = (self.sender.node.clone(), self.sender.key.clone());
-        let poster = Poster::open(node, key, Attach::Here).await?;
         let mut posted = Vec::new();
         for (record, body) in due {
-            posted.push((poster.send(&body.sealed).await?.id, record, body));
+            posted.push((self.poster.attach_anew(&body.sealed).await?, record, body));
         }
         let mut has_progress = false;
-        for (tx, record, body) in posted {
-            let Ok(outcome) = timeout(OUTCOME_TIME, self.outcome_of(tx)).await else { break };
-            let TxOutcome { code, .. } = match outcome? {
-                outcome if outcome.is_settled() && outcome.code != BAD_KEY => outcome,
+        for (posted, record, body) in posted {
+            let TxOutcome { code, .. } = match self.poster.outcome_of(&posted, OUTCOME_TIME).await?
+            {
+                outcome if outcome.is_settled() && outcome.code != codes::BAD_KEY => outcome,
                 _ => continue,
             };
             let earlier = if code == "applied" { None } else { self.applied_before(&body).await? };
-            let stage = Stage::Final { body: body.id, tx: Some(tx), outcome: code };
+            let stage = Stage::Final { body: body.id, tx: Some(posted.id), outcome: code };
             has_progress |= self.complete_held(record, &body, earlier.unwrap_or(stage)).await;
         }
         Ok(has_progress)
-    }
-
-    async fn outcome_of(&self, tx: TxId) -> Result<TxOutcome, ClientError> {
-        loop {
-            if let Some(outcome) = self.sender.node.transaction(tx).await?.fate.outcome {
-                return Ok(outcome);
-            }
-            sleep(PAUSE_MIN).await;
-        }
     }
 
     /// Returns the final stage of a body that took effect through any attachment, such as one from
