@@ -124,6 +124,11 @@ groups:
         annotations:
           summary: "an approved config waits at {{ $labels.instance }}: see weft committee"
 
+      - alert: WeftRecoveryReported
+        expr: weft_recovery_reports > 0
+        annotations:
+          summary: "{{ $labels.instance }} may have missed a committee recovery: run `weft doctor`"
+
       - alert: WeftClockStepRefused
         expr: weft_clock_refused_step_seconds > 0
         annotations:

@@ -150,3 +150,14 @@ tests:
           - {labels: '{alertname="WeftValidatorSilent", instance="a"}', value: 1}
           - {labels: '{alertname="WeftEpochChangeWaits", instance="a"}', value: 1}
           - {labels: '{alertname="WeftUpgradeNeeded", instance="old"}', value: 1}
+
+  - name: a peer reports a recovery that the node lacks
+    interval: 1m
+    input_series:
+      - {series: 'weft_recovery_reports{instance="a"}', values: "1x5"}
+      - {series: 'weft_recovery_reports{instance="fine"}', values: "0x5"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="WeftRecoveryReported", instance="a"}', value: 1}

@@ -25,12 +25,13 @@ import { accountLink, commitLink, epochLink, moment, pill, short, span, whole } 
  * @property {Config} config
  * @property {Validator[]} validators
  * @property {{config: Config, deadline: number}} [pending]
- * @property {{id: string, changes: string[], deadline: number, approvals: string[],
- *   weight: number, expiry: number}[]} proposals
+ * @property {{id: string, changes: string[], effects: string[], deadline: number,
+ *   approvals: string[], weight: number, expiry: number}[]} proposals
  * @property {string} phase
  * @property {number} standstill_ms
  * @property {number} recovery_after_ms
  * @property {number} [needs_recovery_file]
+ * @property {{reporter: string, epoch: number}[]} recovery_reports
  * @property {string} node
  */
 
@@ -51,8 +52,9 @@ export function committee(main) {
       const { epoch, phase, config } = network;
       replace(state, phase === "open" ? pill("good", `epoch ${epoch}`)
         : pill("", `epoch ${epoch}, ${phase}`));
-      refresh(current, standstillNotice(network), validatorPanel(network), pendingPanel(network),
-        proposalPanel(network), panel("Config", "in force", factList(configFacts(config))));
+      refresh(current, recoveryNotice(network), standstillNotice(network), validatorPanel(network),
+        pendingPanel(network), proposalPanel(network),
+        panel("Config", "in force", factList(configFacts(config))));
       if (listed !== epoch) replace(history, await historyPanel(epoch));
       listed = epoch;
     } catch (error) {
@@ -63,6 +65,15 @@ export function committee(main) {
 
 /** @param {unknown[]} entries */
 const factList = (entries) => el("div", { class: "inside" }, facts(entries));
+
+/** @param {Network} network */
+function recoveryNotice({ recovery_reports }) {
+  if (!recovery_reports.length) return null;
+  const reporters = recovery_reports.map((report) => short(report.reporter)).join(", ");
+  return el("p", { class: "notice bad" },
+    `A committee recovery that this node lacks is reported by ${reporters}. `,
+    el("code", {}, "weft doctor"), " names the next step.");
+}
 
 /** @param {Network} network */
 function standstillNotice({ standstill_ms, recovery_after_ms, needs_recovery_file }) {
@@ -113,7 +124,7 @@ function pendingPanel({ pending, config, validators }) {
 function proposalPanel({ proposals, config }) {
   const lists = proposals.map((proposal) => factList([
     ["Proposal", el("a", { class: "id", href: `#/body/${proposal.id}` }, proposal.id)],
-    ...proposalFacts(proposal),
+    ...proposalFacts({ ...proposal, changes: proposal.effects }),
     ["Approved by", el("ul", {}, proposal.approvals.map((one) => el("li", {}, accountLink(one)))),
       `${whole(proposal.weight)} of ${whole(config.required_weight)} needed votes`],
     ["Expires", moment(proposal.expiry)],

@@ -65,6 +65,7 @@ use crate::{
         publisher::Publisher,
         queue::Queue,
         run::{Runner, WAKE_BYTES_MIN},
+        split_link::SplitLink,
         submission_link::SubmissionLink,
         submit::Submitter,
         verifier::CachingVerifier,
@@ -160,7 +161,8 @@ impl Components {
             patience: Duration::from_millis(self.config.api.submit_timeout_ms),
         };
         let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
-        let api = self.api(&shared, index, status, submitter.clone(), &stopping, &cause)?;
+        let links = (submitter.clone(), link.split.clone());
+        let api = self.api(&shared, index, status, links, &stopping, &cause)?;
         let SharedState { net, checks, feed, metrics, queue, activity, clock, wall } = shared;
         let publisher = Publisher {
             store: self.store.clone(),
@@ -287,7 +289,7 @@ impl Components {
         shared: &SharedState,
         index: IndexHandle,
         status: watch::Receiver<Arc<Status>>,
-        submitter: Submitter,
+        (submitter, split): (Submitter, SplitLink),
         stopping: &StopSignal,
         cause: &watch::Sender<Option<StopCause>>,
     ) -> Result<Arc<Api>, StartError> {
@@ -304,6 +306,7 @@ impl Components {
             metrics: shared.metrics.clone(),
             status,
             submitter,
+            split,
             queue: shared.queue.clone(),
             activity: shared.activity.clone(),
             disk: Arc::new(DiskMonitor::new(&self.config.node, &*self.store)),

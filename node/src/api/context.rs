@@ -44,7 +44,7 @@ use crate::{
     },
     pipeline::{
         activity::MachineActivity, checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue,
-        submit::Submitter,
+        split_link::SplitLink, submit::Submitter,
     },
     recent::Recent,
     stop::StopSignal,
@@ -65,6 +65,7 @@ pub(crate) struct Api {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) status: watch::Receiver<Arc<Status>>,
     pub(crate) submitter: Submitter,
+    pub(crate) split: SplitLink,
     pub(crate) queue: Arc<Queue<Input>>,
     pub(crate) activity: Arc<MachineActivity>,
     pub(crate) disk: Arc<DiskMonitor>,

@@ -9,14 +9,14 @@ use serde::Serialize;
 use weft_core::{
     committee::{Author, Committee},
     digest::NodeId,
-    machine::{Signing, Status, SubmissionStatus},
+    machine::{Signing, SplitStatus, Status, SubmissionStatus},
     time::{Span, Time},
     units::CommitIndex,
 };
 use weft_storage::{Stats, StoreError};
 
 use self::progress::sync_progress;
-use super::peer_check::describe_wait;
+use super::{peer_check::describe_wait, split};
 use crate::clock::ClockState;
 
 /// Longest time to handle one group of inputs before the machine counts as hanging.
@@ -98,7 +98,9 @@ pub(crate) struct Readiness {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Check {
     /// `store`, `machine`, `peers`, `sync`, `finality`, `validator`, `evidence` or `clock`; also
-    /// `protocol` while a new network starts, and `files` for a minute after a lack of open files.
+    /// `protocol` while a new network starts, `recovery` after a peer has reported a committee
+    /// recovery, `buyer` while the key for purchases is not in force, and `files` for a minute after
+    /// a lack of open files.
     name: &'static str,
     /// Whether the check passed.
     ok: bool,
@@ -115,6 +117,9 @@ pub(crate) struct HealthSnapshot<'a> {
     pub(crate) clocks: ClockState,
     pub(crate) status: &'a Status,
     pub(crate) submissions: SubmissionStatus,
+    pub(crate) split: SplitStatus,
+    /// The reason why the key of `market.key_file` cannot buy.
+    pub(crate) buyer: Option<String>,
     /// Peers in the configuration.
     pub(crate) fixed_peers: usize,
     pub(crate) own: NodeId,
@@ -141,7 +146,14 @@ impl HealthSnapshot<'_> {
             let next = "wait, and check their state with `weft committee`";
             Check::failed("protocol", format!("the validators start protocol {protocol}; {next}"))
         }));
-        // Passes, because a load balancer would move the connections to the other nodes.
+        let ok = !self.split.awaits_operator();
+        checks.extend(split::describe(&self.split).map(|detail| Check {
+            name: "recovery",
+            ok,
+            detail,
+        }));
+        // These pass, because a load balancer would move the connections to the other nodes.
+        checks.extend(self.buyer.clone().map(|cause| Check::passed("buyer", cause)));
         checks.extend(weft_tls::file_shortage().map(|cause| Check::passed("files", cause)));
         Readiness { ready: checks.iter().all(|check| check.ok), checks }
     }
@@ -314,6 +326,13 @@ impl HealthSnapshot<'_> {
                 "not a validator: this node's key is not in the committee",
             ),
             Signing::Active => Check::passed("validator", "signs checkpoints"),
+            Signing::Asking { .. } if self.split.has_stopped => Check::failed(
+                "validator",
+                "signing paused: other validators report a recovery; see the check `recovery`",
+            ),
+            Signing::Asking { .. } if self.split.is_asking => {
+                Check::failed("validator", split::ASKING)
+            }
             Signing::Asking { .. } if self.is_starting_epoch() => {
                 Check::passed("validator", "starts a new epoch")
             }

@@ -90,6 +90,7 @@ pub(crate) struct Metrics {
     gauges: GaugeMetrics,
     signing: Family<Kind, Gauge>,
     ready: Gauge,
+    recovery_reports: Gauge,
 }
 
 impl fmt::Debug for Metrics {
@@ -129,6 +130,7 @@ impl Metrics {
             gauges,
             signing: Family::default(),
             ready: Gauge::default(),
+            recovery_reports: Gauge::default(),
         };
         metrics.register(version);
         metrics.create_error_series();
@@ -165,6 +167,8 @@ impl Metrics {
         let help = "1 for the signing state: follower, asking, active, observer or alarmed";
         r.register("signing", help, m.signing.clone());
         r.register("ready", "Whether all checks of /readyz pass", m.ready.clone());
+        let help = "Peers that report a committee recovery which this node lacks";
+        r.register("recovery_reports", help, m.recovery_reports.clone());
     }
 
     /// Counts an input of the machine.
@@ -248,6 +252,7 @@ impl Metrics {
         self.signing.clear();
         self.signing.get_or_create(&Kind { kind: gauges.signing }).set(1);
         self.ready.set(gauges.ready.into());
+        self.recovery_reports.set(i64::try_from(gauges.recovery_reports).unwrap_or(i64::MAX));
         let mut out = String::new();
         text::encode(&mut out, &lock(&self.registry)).expect("a string takes any text");
         out

@@ -7,5 +7,6 @@ pub mod logging;
 pub(crate) mod metrics;
 pub(crate) mod peer_check;
 pub(crate) mod retention;
+pub(crate) mod split;
 pub(crate) mod throughput;
 pub mod tokens;

@@ -17,6 +17,7 @@ pub(crate) mod key_cache;
 pub(crate) mod publisher;
 pub(crate) mod queue;
 pub(crate) mod run;
+pub(crate) mod split_link;
 pub(crate) mod submission_link;
 pub(crate) mod submit;
 pub(crate) mod verifier;

@@ -179,6 +179,7 @@ impl Driver<'_, '_> {
         let at = self.wall.now();
         self.machine.set_wall_time(at);
         self.machine.prune_below(self.disk.usage().prune_below);
+        self.link.split.apply_dismissals(&mut self.machine);
         let (began, inputs) = (Instant::now(), group.len());
         if group.is_empty() {
             self.handle(now, Input::Tick, out);

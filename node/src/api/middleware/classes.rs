@@ -102,8 +102,13 @@ fn is_public_post(route: &str) -> bool {
         "/v1/transactions" | "/v1/transactions/batch" | "/v1/bodies" | "/v1/bodies/batch"
     );
     // These handlers require a signature: of the node key, or of the receiver of a Grant.
-    let is_signed =
-        matches!(route, "/v1/network/recovery" | "/v1/clock/accept" | "/v1/access/tokens");
+    let is_signed = matches!(
+        route,
+        "/v1/network/recovery"
+            | "/v1/network/recovery/dismissal"
+            | "/v1/clock/accept"
+            | "/v1/access/tokens"
+    );
     // A key is checked against the ledger.
     let is_key = route == "/v1/accounts/{address}/key";
     submits || is_signed || is_key

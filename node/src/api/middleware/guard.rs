@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use tokio::time::timeout;
+use weft_client::host::network::{RECOVERY_REPORTED, WARNING_HEADER};
 
 use crate::api::{
     context::SharedApi,
@@ -31,6 +32,9 @@ pub(crate) async fn guard(State(api): State<SharedApi>, request: Request, next: 
         Problem::timeout(detail).into_response()
     });
     api.metrics.request(&route, response.status().as_u16());
+    if api.split.status.borrow().awaits_operator() {
+        response.headers_mut().insert(WARNING_HEADER, HeaderValue::from_static(RECOVERY_REPORTED));
+    }
     if is_event_stream(&response) {
         // By default, nginx would delay events until its buffer is full.
         response.headers_mut().insert(UNBUFFERED, HeaderValue::from_static("no"));

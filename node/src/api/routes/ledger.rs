@@ -45,6 +45,8 @@ struct Account {
     gaps: Vec<Gap>,
     /// Id of the current key.
     key: String,
+    /// Whether the network admits all bodies of the account. False only on a network for members.
+    admitted: bool,
     /// Commit of this state.
     commit: u64,
 }
@@ -71,8 +73,9 @@ async fn account(
     let address = api.address(&text)?;
     api.submitter.joined().await?;
     api.whole_ledger()?;
-    let (kind, commit) = (api.genesis.kind, api.committed().0);
+    let (kind, status) = (api.genesis.kind, api.status.borrow().clone());
     let found = api.read(move |store| {
+        let (config, (_, time)) = (&status.epoch.current.config, status.committed);
         let account = Archive::new(store).account(&address);
         let exists = account.is_some();
         let account = account.unwrap_or_default();
@@ -86,7 +89,8 @@ async fn account(
             consumed: account.next().0,
             gaps: account.gaps().map(|gap| Gap { first: gap.start, end: gap.end }).collect(),
             key: account.key_in_force(&address).to_string(),
-            commit,
+            admitted: Archive::new(store).is_member(&address, config, time),
+            commit: status.anchor.index.0,
         }
     });
     Ok(Json(found.await?))

@@ -89,6 +89,8 @@ impl Api {
             clocks: self.wall.read(),
             status: &status,
             submissions: *self.submitter.status.borrow(),
+            split: self.split.status.borrow().clone(),
+            buyer: self.purchases.key_problem(),
             fixed_peers: self.net.fixed().len(),
             own: self.own,
             awaited_protocol: self.awaited_protocol(&status),
@@ -146,6 +148,7 @@ impl Api {
             clocks: self.wall.read(),
             expiries: Vec::new(),
             ready: self.readiness().ready,
+            recovery_reports: self.split.status.borrow().reports.len(),
         }
     }
 }

@@ -64,6 +64,8 @@ fn snapshot<'a>(status: &'a Status, committee: &'a Committee) -> HealthSnapshot<
     HealthSnapshot {
         stopped: None,
         submissions: SubmissionStatus::default(),
+        split: SplitStatus::default(),
+        buyer: None,
         store: Ok(Stats::default()),
         busy_since: None,
         now,

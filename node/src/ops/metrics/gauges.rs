@@ -59,6 +59,7 @@ pub(crate) struct Gauges {
     pub(crate) signing: &'static str,
     pub(crate) disk: DiskUsage,
     pub(crate) ready: bool,
+    pub(crate) recovery_reports: usize,
     pub(crate) clocks: ClockState,
     /// Seconds until the earliest expiry of each kind.
     pub(crate) expiries: Vec<(ExpiryKind, i64)>,

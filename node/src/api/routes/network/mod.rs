@@ -13,7 +13,7 @@ use weft_core::{
     machine::{Archive, Phase},
 };
 
-use self::{configs::ConfigInfo, validators::ValidatorInfo};
+use self::{configs::ConfigInfo, recovery::RecoveryReportInfo, validators::ValidatorInfo};
 use super::table::{Routes, routes};
 #[cfg(test)]
 use crate::api::http::problem::Problem;
@@ -29,6 +29,7 @@ pub(super) fn routes() -> Routes {
         get "/v1/network" => network,
         get "/v1/network/configs/{epoch}" => configs::network_config,
         post "/v1/network/recovery" => recovery::post_recovery,
+        post "/v1/network/recovery/dismissal" => recovery::post_dismissal,
     }
 }
 
@@ -67,6 +68,8 @@ struct NetworkInfo {
     /// An epoch that began with a recovery file which the node lacks, according to a peer.
     #[serde(skip_serializing_if = "Option::is_none")]
     needs_recovery_file: Option<u32>,
+    /// Reports of such a file that the operator has not answered.
+    recovery_reports: Vec<RecoveryReportInfo>,
     /// The last commit of the node.
     last_commit: LastCommit,
     /// Index of the last certified commit.
@@ -114,6 +117,8 @@ struct ProposalInfo {
     /// Changes and deadline.
     #[serde(flatten)]
     payload: ProposalPayload,
+    /// The changes, with only those parameters that an approval would change now.
+    effects: Vec<String>,
     /// Addresses that approved, the proposer first.
     approvals: Vec<String>,
     /// Weight of the approvals.
@@ -125,8 +130,11 @@ struct ProposalInfo {
 }
 
 impl ProposalInfo {
-    fn of(open: &OpenProposal, config: &NetworkConfig, kind: NetworkKind) -> Self {
+    /// `base` is the config that an approval would change: the pending one, or that in force.
+    fn of(open: &OpenProposal, [config, base]: [&NetworkConfig; 2], kind: NetworkKind) -> Self {
+        let changes = open.proposal.changes.iter();
         Self {
+            effects: changes.map(|change| change.describe_against(base, kind)).collect(),
             id: open.id.to_string(),
             payload: ProposalPayload::of(&open.proposal, kind),
             approvals: open.approvals.iter().map(|account| account.text(kind)).collect(),
@@ -150,11 +158,13 @@ async fn network(
     let status = api.status.borrow().clone();
     let (epoch, index, (id, time)) = (&status.epoch, status.anchor.index, status.committed);
     let (config, kind) = (epoch.current.config.clone(), api.genesis.kind);
+    let pending = epoch.pending.clone();
     let has_ledger = api.whole_ledger().is_ok();
     let stored = api.read(move |store| {
         let archive = Archive::new(store);
         let open = if has_ledger { archive.proposals(&config, time) } else { Vec::new() };
-        let open = open.iter().map(|open| ProposalInfo::of(open, &config, kind));
+        let base = pending.as_ref().map_or(&*config, |pending| &pending.config);
+        let open = open.iter().map(|open| ProposalInfo::of(open, [&*config, base], kind));
         (open.collect(), archive.record(index))
     });
     let (proposals, record) = stored.await?;
@@ -184,6 +194,7 @@ async fn network(
         standstill_ms: epoch.standstill.as_millis(),
         recovery_after_ms: recovery_after.as_millis(),
         needs_recovery_file: epoch.needs_recovery_file,
+        recovery_reports: api.split.status.borrow().reports.iter().map(Into::into).collect(),
         last_commit: LastCommit {
             index: index.0,
             id: id.to_string(),

@@ -1,10 +1,11 @@
-//! Recovery commands: authenticates the operator, and passes one command at a time to the machine.
+//! Recovery commands: authenticates the operator, and passes each command to the machine.
 
 use axum::{Json, extract::State, http::StatusCode};
+use data_encoding::HEXLOWER;
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::network::RecoveryCommand;
-use weft_core::machine::{Input, Recovery};
+use weft_client::host::network::{DismissReports, RecoveryCommand};
+use weft_core::machine::{Input, Recovery, RecoveryReport};
 
 use crate::api::{
     context::SharedApi,
@@ -23,6 +24,34 @@ const BYTES_MAX: usize = 512 << 10;
 pub(super) struct RecoveryAccepted {
     /// Number of the epoch in force after the command.
     epoch: u32,
+}
+
+/// Statement of a peer that an epoch began with a recovery file. Any peer can invent one.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct RecoveryReportInfo {
+    /// Node id of the peer.
+    reporter: String,
+    /// The epoch that the file starts.
+    epoch: u32,
+    /// Index of the last commit before that epoch.
+    commit: u64,
+    /// Id of the file.
+    file: String,
+    /// Whether the node is not ready until its operator answers.
+    awaits_operator: bool,
+}
+
+impl From<&RecoveryReport> for RecoveryReportInfo {
+    fn from(report: &RecoveryReport) -> Self {
+        Self {
+            reporter: report.reporter.to_string(),
+            epoch: report.epoch,
+            commit: report.last.0,
+            file: HEXLOWER.encode(&report.file),
+            awaits_operator: report.awaits_operator,
+        }
+    }
 }
 
 /// Takes a command of `weft committee recover`, signed by the key of this node. Responds once the
@@ -58,5 +87,39 @@ pub(super) async fn post_recovery(
     let result = queued.await.map_err(|_| Problem::stopping())??;
     let result = result.await.map_err(|_| Problem::stopping())?;
     result.map_err(|cause| Problem::new(StatusCode::CONFLICT, cause.code(), cause.to_string()))?;
+    Ok(Json(RecoveryAccepted { epoch: api.status.borrow().epoch.current.number() }))
+}
+
+/// Takes the command of `weft committee recover --dismiss`, signed by the key of this node: the
+/// reports of the named peers are false. Responds once the answer is on disk.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/v1/network/recovery/dismissal", tag = "network",
+    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    responses(
+        (status = 200, body = RecoveryAccepted),
+        (status = 400, description = "Malformed request", body = Problem),
+        (status = 403, description = "Not signed by the key of this node", body = Problem),
+        (status = 409, description = "Used challenge", body = Problem),
+        (status = 413, description = "Request too long", body = Problem),
+        (status = 503, description = "The node stops", body = Problem),
+    )
+))]
+pub(super) async fn post_dismissal(
+    State(api): State<SharedApi>,
+    Octets(request): Octets<BYTES_MAX>,
+) -> ApiResult<Json<RecoveryAccepted>> {
+    let (shared, mut status) = (api.clone(), api.split.status.subscribe());
+    let mut dismissed = status.borrow().reports.clone();
+    let queued = spawn_blocking(move || {
+        let (message, sender) = (DismissReports::message, "weft committee recover --dismiss");
+        let DismissReports(reporters) = shared.operator.authenticate(&request, message, sender)?;
+        shared.split.dismiss(reporters.clone());
+        shared.queue.put([(Input::Tick, 0)]).map(|()| reporters).map_err(|_| Problem::stopping())
+    });
+    let reporters = queued.await.map_err(|_| Problem::stopping())??;
+    dismissed.retain(|report| reporters.contains(&report.reporter));
+    let stored = status.wait_for(|now| dismissed.iter().all(|one| !now.reports.contains(one)));
+    stored.await.map(drop).map_err(|_| Problem::stopping())?;
+    tracing::warn!(reports = dismissed.len(), "the operator has dismissed reports of a recovery");
     Ok(Json(RecoveryAccepted { epoch: api.status.borrow().epoch.current.number() }))
 }

@@ -13,16 +13,17 @@ use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use axum::http::HeaderMap;
-use tokio::sync::broadcast;
+use tokio::{sync::broadcast, task::spawn_blocking, time::sleep};
 use weft_client::host::{
-    Attach, NodeClient, Poster,
+    Attach, NodeClient, Obstacle, Poster,
     market::{Bought, Budget, Buying, HttpLedger, MarketError, Progress},
 };
-use weft_core::digest::BodyId;
-use weft_keys::{Key, Location, key_file::KeyFileError};
+use weft_core::{digest::BodyId, keys::Sign as _};
+use weft_keys::{BackendError, Key, Location, key_file::KeyFileError};
 
 use self::token::Token;
 use crate::{
@@ -34,6 +35,9 @@ use crate::{
 
 /// Readings buffered for a slow reader; a reader that falls further behind is disconnected.
 const BEHIND_MAX: usize = 1_024;
+
+/// Interval at which the key of the paying account is compared with the ledger.
+const KEY_CHECK_PERIOD: Duration = Duration::from_secs(5);
 
 /// An event for the readers of a purchase.
 #[derive(Clone, Debug)]
@@ -61,6 +65,9 @@ pub(crate) enum PurchaseError {
     /// The key of the paying account cannot be used.
     #[error(transparent)]
     Key(#[from] KeyFileError),
+    /// The agent or the token of that key does not sign.
+    #[error(transparent)]
+    Signer(BackendError),
     /// The channel cannot be opened.
     #[error(transparent)]
     Market(#[from] MarketError),
@@ -73,6 +80,8 @@ pub(crate) struct Purchases {
     token: Option<Token>,
     /// The key of a URI. Opened once, so that requests cannot repeat a wrong PIN.
     key: Option<Arc<Key>>,
+    /// The reason why the key could not buy at its last check.
+    key_problem: Mutex<Option<String>>,
     /// Address of the node's own API, which purchases use like any client.
     api: SocketAddr,
     reader: ReaderToken,
@@ -99,7 +108,59 @@ impl Purchases {
         let key = buyer.filter(|uri| !Location::of(uri).is_file()).map(open_key).transpose()?;
         let (running, beginning) = (Mutex::default(), tokio::sync::Mutex::default());
         let config = config.market.clone();
-        Ok(Arc::new(Self { config, token, key, api, reader, running, beginning, stop }))
+        let key_problem = Mutex::default();
+        let purchases =
+            Self { config, token, key, key_problem, api, reader, running, beginning, stop };
+        let purchases = Arc::new(purchases);
+        if purchases.buys() {
+            tokio::spawn(purchases.clone().watch_key());
+        }
+        Ok(purchases)
+    }
+
+    /// The reason why the key of the paying account cannot buy, with the next step.
+    pub(crate) fn key_problem(&self) -> Option<String> {
+        lock(&self.key_problem).clone()
+    }
+
+    /// Checks the key until the node stops, and logs each change.
+    async fn watch_key(self: Arc<Self>) {
+        let mut stop = self.stop.clone();
+        loop {
+            let problem = tokio::select! {
+                () = stop.wait() => return,
+                problem = async {
+                    sleep(KEY_CHECK_PERIOD).await;
+                    self.check_key().await
+                } => problem,
+            };
+            let before = std::mem::replace(&mut *lock(&self.key_problem), problem.clone());
+            match problem {
+                problem if problem == before => {}
+                Some(problem) => tracing::error!("{problem}"),
+                None => tracing::info!("the key for purchases is in force again"),
+            }
+        }
+    }
+
+    async fn check_key(self: &Arc<Self>) -> Option<String> {
+        let purchases = self.clone();
+        let cause = match spawn_blocking(move || purchases.key()).await.ok()? {
+            Err(error) => error.to_string(),
+            Ok(key) => {
+                let node = self.node().ok()?;
+                let address = key.signs_for().text(node.tips().await.ok()?.kind);
+                let obstacle = node.obstacle(&address, key.public_key().id()).await.ok()?;
+                obstacle.filter(Obstacle::is_key)?.to_string()
+            }
+        };
+        Some(format!("this node cannot buy with market.key_file: {cause}"))
+    }
+
+    /// A key file is read for each use, so a rotated key needs no restart.
+    fn key(&self) -> Result<Arc<Key>, PurchaseError> {
+        let file = self.config.buyer().ok_or(PurchaseError::NoBuyer)?;
+        Ok(self.key.clone().map_or_else(|| open_key(file), Ok)?)
     }
 
     /// Whether purchases are enabled.
@@ -137,16 +198,19 @@ impl Purchases {
         Ok(receiver)
     }
 
-    async fn begin(&self, offer: BodyId) -> Result<Buying, PurchaseError> {
-        let file = self.config.buyer().ok_or(PurchaseError::NoBuyer)?;
-        let key = self.key.clone().map_or_else(|| open_key(file), Ok)?;
-        let node = self.node()?;
+    async fn begin(&self, offer: BodyId) -> Result<(Buying, Arc<Key>), PurchaseError> {
+        let (key, node) = (self.key()?, self.node()?);
         let poster = Poster::open(node.clone(), key.clone(), Attach::Here).await;
         let poster = Arc::new(poster.map_err(MarketError::from)?);
         let ledger = HttpLedger::open(node, poster).await.map_err(MarketError::from)?;
         let budget = Budget::of(self.config.max);
         let dir = self.dir(offer);
-        Ok(Buying::open(offer, budget, &dir, key, Arc::new(ledger)).await?)
+        let opened = Buying::open(offer, budget, &dir, key.clone(), Arc::new(ledger)).await;
+        let buying = opened.map_err(|error| match key.explain(&error.to_string()) {
+            Some((_, cause)) => PurchaseError::Signer(cause),
+            None => error.into(),
+        });
+        Ok((buying?, key))
     }
 
     fn node(&self) -> Result<NodeClient, MarketError> {
@@ -167,7 +231,7 @@ impl Purchases {
     async fn run(
         self: Arc<Self>,
         offer: BodyId,
-        mut buying: Buying,
+        (mut buying, key): (Buying, Arc<Key>),
         sender: broadcast::Sender<PurchaseEvent>,
     ) {
         let mut stop = self.stop.clone();
@@ -199,6 +263,7 @@ impl Purchases {
         };
         // Releases the directory before another purchase can start.
         drop(buying);
+        let end = key.explain(&end).map_or(end.clone(), |(_, cause)| cause.to_string());
         lock(&self.running).remove(&offer);
         tracing::info!(%offer, cause = %end, "purchase ended");
         // An error means that no reader is left.
