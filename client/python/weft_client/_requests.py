@@ -26,6 +26,7 @@ class Requests:
         operator_token: str | None = None,
         ca_file: FilePath | None = None,
         timeout: float | None = None,
+        committee: FilePath | None = None,
     ) -> None:
         """Connects with the first call. Several `nodes` of one network are tried in order.
 
@@ -35,7 +36,8 @@ class Requests:
         from a signature until a change without an outcome is reported as open; the default is 60.
 
         `devices` selects the gateway whose devices the client manages: its registry file, or its
-        URL with `operator_token`.
+        URL with `operator_token`. `committee` is the genesis or committee file against which proofs
+        are verified; the default is that of `weft committee trust`.
         """
         self._settings = {
             "nodes": nodes if nodes is None or isinstance(nodes, str) else ",".join(nodes),
@@ -45,6 +47,7 @@ class Requests:
             "operator_token": operator_token,
             "ca_file": expand_home(ca_file),
             "timeout": timeout,
+            "committee": expand_home(committee),
         }
 
     def _request(self, name: str, /, **arguments: object) -> bytes:

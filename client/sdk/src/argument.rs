@@ -22,6 +22,7 @@ pub struct Argument {
 pub const ADVERTISE: Argument = Argument::new("advertise", "--advertise HOST:PORT");
 pub const ALL_ISSUERS: Argument = Argument::new("issuer=\"all\"", "--all-issuers");
 pub const AT: Argument = Argument::new("at", "--at TIME");
+pub const COMMITTEE: Argument = Argument::new("committee", "--committee FILE");
 pub const CONTENT_TYPE: Argument = Argument::new("content_type", "--content-type raw");
 pub const DECIDE_BY: Argument = Argument::new("decide_by", "--decide-by TIME");
 pub const DEVICE: Argument = Argument::new("devices", "--device ADDRESS");

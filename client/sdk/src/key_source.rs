@@ -1,21 +1,15 @@
 //! Key sources: opens a key by path or URI, and locates the files that belong to the key.
-//!
-//! The files of a key file lie beside it. Those of a URI are named by the key id, so all URIs of
-//! one key share them.
 
 use std::{
-    env, fs,
+    fs,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use weft_core::keys::{KeyError, Scheme, Sign as _};
-use weft_keys::{Key, Location};
+use weft_core::keys::{Scheme, Sign as _};
+use weft_keys::{Key, Location, account_file};
 
-use crate::{
-    Error,
-    account::{default_key_file, is_taken},
-};
+use crate::{Error, account::is_taken};
 
 /// The keys that this command opened by URI: at most one per argument. A token then gets one
 /// login, and [`explain`] finds the cause of a failed signature.
@@ -51,20 +45,15 @@ pub fn create_missing_file(uri: &Path) -> Result<bool, Error> {
 
 /// The path to which the files of `key` append their endings, such as `.next`.
 pub fn stem(uri: &Path, key: &Key) -> Result<PathBuf, Error> {
-    if Location::of(uri).is_file() {
-        return Ok(uri.to_owned());
+    let stem = account_file::stem(uri, key.public_key().id()).ok_or_else(|| {
+        Error::usage("cannot find the folder for the files of the key: HOME is not set")
+            .next("set HOME or XDG_CONFIG_HOME, or StateDirectory= in a systemd unit")
+    })?;
+    if let Some(folder) = stem.parent().filter(|_| !Location::of(uri).is_file()) {
+        // The code that writes a file reports a missing folder, as for a read-only key file.
+        let _ = fs::create_dir_all(folder);
     }
-    let of_service = env::var_os("STATE_DIRECTORY").and_then(|all| env::split_paths(&all).next());
-    let of_user = || Some(default_key_file().ok()?.parent()?.to_owned());
-    let folder =
-        of_service.filter(|path| path.is_absolute()).or_else(of_user).ok_or_else(|| {
-            Error::usage("cannot find the folder for the files of the key: HOME is not set")
-                .next("set HOME or XDG_CONFIG_HOME, or StateDirectory= in a systemd unit")
-        })?;
-    let folder = folder.join("keys");
-    // The code that writes a file reports a missing folder, as for a read-only key file.
-    let _ = fs::create_dir_all(&folder);
-    Ok(folder.join(key.public_key().id().to_string()))
+    Ok(stem)
 }
 
 /// Sets the next step after a key file failed to open. The failure of a URI has its own.
@@ -73,15 +62,11 @@ pub fn next_for_file(failure: Error, uri: &Path, step: &str) -> Error {
 }
 
 /// Replaces the error of a failed signature by the cause that the agent or the token gave.
-/// [`KeyError`] is part of the released interface and has no room for that cause.
 pub fn explain(failure: Error) -> Error {
     let explained = opened().iter().find_map(|(_, key)| {
-        let generic = KeyError::Signing { scheme: key.public_key().scheme() }.to_string();
-        let (step, _) = failure.cause().split_once(&generic)?;
-        let actual = Error::from(key.last_failure()?);
-        Some(match step.trim_end_matches([':', ' ']) {
-            "" => actual,
-            step => actual.during(step),
+        Some(match key.explain(failure.cause())? {
+            ("", actual) => Error::from(actual),
+            (step, actual) => Error::from(actual).during(step),
         })
     });
     explained.unwrap_or(failure)

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde_json::Value;
+use weft_client::host::NodeClient;
 
 /// A warning or an explanation that does not end a call.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +33,12 @@ impl Notes {
     /// Reports a note.
     pub fn note(self, text: &str) {
         self.note_with(text, &[]);
+    }
+
+    /// Returns `node`, which then reports the warnings of its nodes as notes.
+    #[doc(hidden)]
+    pub fn attach(self, node: NodeClient) -> NodeClient {
+        node.with_warnings(move |warning| self.note(&format!("warning: {warning}")))
     }
 
     pub(crate) fn note_with(self, text: &str, fields: &[(&str, Value)]) {

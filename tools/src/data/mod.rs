@@ -10,6 +10,8 @@ use std::{
 
 use serde_json::Value;
 use weft_job::{Job, Task, VERSION};
+use weft_keys::committee_file::VARIABLE;
+use weft_sdk::files::committee_file;
 
 pub(crate) use self::arguments::{RemoteArgs, SourceArgs};
 use crate::{
@@ -39,7 +41,10 @@ pub(crate) fn run(task: Task, output: Output) -> Result<(), Failure> {
         write().map_err(not_started)?;
         drop(write);
     }
-    Err(not_started(program::replace(Command::new(program::find(PROGRAM)).stdin(reader))))
+    let mut command = Command::new(program::find(PROGRAM));
+    // The released job has no room for the trusted committee.
+    command.envs(committee_file::saved().map(|file| (VARIABLE, file)));
+    Err(not_started(program::replace(command.stdin(reader))))
 }
 
 /// Child process of `weft-data` with pipes. Killed when dropped.

@@ -4,10 +4,7 @@
 //! that number too, but may not have received yet what was posted through another node. The same
 //! file is locked while a command posts, so commands with the same key run one after the other.
 //!
-//! An address is the id of an account's first key and stays when the key rotates. `KEYFILE.account`
-//! beside the file of a later key holds the id of that key and the address of the account.
-//!
-//! For a key URI, `key_source` selects the place of these files.
+//! `weft_keys::account_file` finds the account of a key, and the place of these files.
 //!
 //! Invariant: commands on this machine never use a sequence number of an account twice. A number
 //! is on disk before its body is sent. The packages for Python and TypeScript keep the same rules.
@@ -16,25 +13,24 @@ pub(crate) mod lock;
 
 use std::{
     collections::BTreeMap,
-    env,
-    fmt::Display,
     fs::{self, File},
-    io::{self, Read as _, Seek as _},
+    io::{Read as _, Seek as _},
     mem,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 use weft_client::host::{Attach, NodeClient, Poster};
 use weft_core::{
     address::{Address, NetworkKind},
-    digest::KeyId,
     keys::{Scheme, Sign as _},
     units::Sequence,
 };
-use weft_keys::{Key, Location, Seed};
+use weft_keys::{
+    Key, Seed,
+    account_file::{self, AccountLink},
+};
 
 use self::lock::{LOCK_PAUSE, note_wait, open_counts, overwrite, try_lock, wait_for_lock};
 use crate::{
@@ -55,15 +51,7 @@ pub fn address_of(named: Option<&Path>) -> Result<Address, Error> {
 
 /// The address of the account that `key`, opened from `uri`, signs for.
 pub fn address_for(uri: &Path, key: &Key) -> Result<Address, Error> {
-    let id = key.public_key().id();
-    // Without a folder for its files, no command has rotated an account to the key.
-    let stems = [key_source::stem(uri, key).ok(), Location::of(uri).credential_file()];
-    for stem in stems.iter().flatten() {
-        if let Some(address) = address_beside(stem, id)? {
-            return Ok(address);
-        }
-    }
-    Ok(key.account().unwrap_or(Address::of(id)))
+    Ok(account_file::find(uri, key)?)
 }
 
 /// Reports the bodies that the key `named` has left open, for a command that posts nothing.
@@ -80,37 +68,6 @@ pub async fn report_open(
         Journal::new(&stem, tips.genesis, address).report(node, notes, false).await;
     }
     Ok(())
-}
-
-/// Content of `KEYFILE.account`, for a key that is not the first of its account.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Rotated {
-    /// Id of the key: another key may get the same file name later.
-    key: String,
-    /// Address of the account.
-    account: String,
-}
-
-/// The account that has rotated to the key `id`, according to the file beside `path`.
-fn address_beside(path: &Path, id: KeyId) -> Result<Option<Address>, Error> {
-    let file = beside(path, ".account");
-    let unusable = |error: &dyn Display| {
-        Error::usage(format!("{} does not name an account: {error}", file.display()))
-            .next("restore the file from a backup")
-    };
-    let text = match weft_durable::read_text(&file) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(unusable(&error)),
-    };
-    let Rotated { key, account } = serde_json::from_str(&text).map_err(|error| unusable(&error))?;
-    if key != id.to_string() {
-        return Ok(None);
-    }
-    let read = |kind| Address::parse(&account, kind);
-    let address = read(NetworkKind::Test).or_else(|_| read(NetworkKind::Public));
-    address.map(Some).map_err(|error| unusable(&error))
 }
 
 /// The path of the key file with `ending` appended.
@@ -133,14 +90,11 @@ pub struct Account {
 
 /// The key file for commands without `--key`.
 pub fn default_key_file() -> Result<PathBuf, Error> {
-    let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let config = set("XDG_CONFIG_HOME").or_else(|| Some(set("HOME")?.join(".config")));
-    let config = config.or_else(|| set("APPDATA").filter(|_| cfg!(windows)));
-    let config = config.ok_or_else(|| {
+    let folder = account_file::user_folder().ok_or_else(|| {
         Error::usage("cannot find the default key file: HOME is not set")
             .next(format!("select a key file with {KEY:#}"))
     })?;
-    Ok(config.join("weft").join("key"))
+    Ok(folder.join("key"))
 }
 
 /// The key file or URI `named`, or the default key file, which is created if it is missing.
@@ -208,7 +162,9 @@ impl Account {
     pub fn successor(&self, path: &Path, notes: Notes) -> Result<Self, Error> {
         let next = Self::with_next_key(self.address, path, notes)?;
         if next.key.public_key() == self.key.public_key() {
-            return Err(unfit_key(path, "holds the current key of the account"));
+            let cause = format!("{} holds the current key of the account", path.display());
+            return Err(Error::usage(cause)
+                .next("name the file of the new key; `weft key new FILE` creates one"));
         }
         let counts = open_counts(&next.stem, notes);
         counts.iter().try_for_each(|file| wait_for_lock(file, &next.stem, notes))?;
@@ -221,7 +177,11 @@ impl Account {
         let key = key_source::open(path)?;
         let id = key.public_key().id();
         if ![Address::of(id), address].contains(&address_for(path, &key)?) {
-            return Err(unfit_key(path, "is the key of another account"));
+            let cause = format!("{} is the key of another account", path.display());
+            return Err(Error::usage(cause).next(
+                "name another key; to use this key for both accounts, copy its file without the \
+                 .account file, and name the copy",
+            ));
         }
         Ok(Self { stem: key_source::stem(path, &key)?, key, address, counts: None, notes })
     }
@@ -232,10 +192,8 @@ impl Account {
         if id == self.address.first_key() {
             return Ok(());
         }
-        let rotated = Rotated { key: id.to_string(), account: self.address.text(kind) };
-        let text = serde_json::to_string_pretty(&rotated).map_err(Error::failed)?;
-        let file = beside(&key_source::stem(path, &self.key)?, ".account");
-        let written = weft_durable::replace_file(&file, text.as_bytes());
+        let file = account_file::path(&key_source::stem(path, &self.key)?);
+        let written = AccountLink { key: id, account: self.address }.store(&file, kind);
         let file = file.display();
         written.map_err(|error| Error::failed(format!("cannot write {file}: {error}")))
     }
@@ -352,11 +310,6 @@ impl Account {
         let read = file.rewind().and_then(|()| file.read_to_string(&mut text));
         read.ok().and_then(|_| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
-}
-
-fn unfit_key(path: &Path, cause: &str) -> Error {
-    Error::usage(format!("{} {cause}", path.display()))
-        .next("create a key with `weft key new FILE`")
 }
 
 /// Whether a file, a folder or a broken link exists at `path`.

@@ -33,7 +33,8 @@ pub struct BuyOptions {
     pub budget: Budget,
     /// The directory with the records of the purchase. A later run continues from them.
     pub directory: PathBuf,
-    /// A genesis or committee file. The default is the genesis that the node reported at first.
+    /// A genesis or committee file. The default is that of [`Settings`](crate::Settings), or else
+    /// the genesis that the node reported at first.
     pub committee: Option<PathBuf>,
 }
 

@@ -58,7 +58,7 @@ impl Client {
     /// Passes warnings and explanations to `notes`.
     #[must_use]
     pub fn with_notes(self, notes: Notes) -> Self {
-        Self { notes, ..self }
+        Self { notes, node: notes.attach(self.node), ..self }
     }
 
     /// The settings in use, with the values of the variables and of the context.

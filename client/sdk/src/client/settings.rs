@@ -5,7 +5,10 @@ use std::{env, fmt, path::PathBuf, time::Duration};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use weft_client::host::{Authorities, DEFAULT_NODES, NodeClient};
 
-use crate::{Error, advertise, files::contexts};
+use crate::{
+    Error, advertise,
+    files::{committee_file, contexts},
+};
 
 /// The nodes and the key of a [`Client`](crate::Client).
 ///
@@ -34,6 +37,9 @@ pub struct Settings {
     pub timeout: Option<Duration>,
     /// The name or IP address at which partners reach this machine. Shares and offers contain it.
     pub advertise: Option<String>,
+    /// The genesis or committee file against which proofs are verified. After `WEFT_COMMITTEE`, the
+    /// default is that of `weft committee trust`, and then the genesis that the node reports.
+    pub committee: Option<PathBuf>,
 }
 
 impl Settings {
@@ -73,6 +79,7 @@ impl Settings {
             token: self.token.or_else(|| variable("WEFT_TOKEN")),
             ca_file: self.ca_file.or_else(|| contexts::path("WEFT_CA_FILE")),
             timeout: self.timeout,
+            committee: self.committee.or_else(committee_file::saved),
             advertise: self.advertise.or(advertise::saved_host()?),
         })
     }
@@ -89,7 +96,8 @@ impl Settings {
     pub fn node_client(&self) -> Result<NodeClient, Error> {
         let urls = self.nodes.as_deref().unwrap_or(DEFAULT_NODES);
         let node = NodeClient::with_authorities(urls, self.authorities()?)?;
-        let node = node.with_outcome_timeout(self.timeout);
+        let committee = self.committee.clone().or_else(committee_file::saved);
+        let node = node.with_outcome_timeout(self.timeout).with_committee_file(committee);
         Ok(match self.token.as_deref() {
             None | Some("") => node,
             Some(token) => node.with_token(token),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Client;
+use crate::files::committee_file;
 use crate::{
     Error,
     account::open_unlocked,
@@ -72,8 +73,11 @@ impl Client {
     }
 
     /// The proof of a transaction or body, which `weft verify` checks without a node. `id` may be
-    /// the first digits of the id.
+    /// the first digits of the id. The proof begins at the trusted committee.
     pub async fn proof(&self, id: &str) -> Result<Vec<u8>, Error> {
-        proof::download(&self.node, &id.parse().map_err(Error::usage)?, 0, PROOF_TIME_MAX).await
+        let id = id.parse().map_err(Error::usage)?;
+        let trust = committee_file::select(&self.node, None).await?;
+        let epoch = trust.map_or(0, |trust| trust.config.number);
+        proof::download(&self.node, &id, epoch, PROOF_TIME_MAX).await
     }
 }

@@ -41,7 +41,7 @@ pub fn nearby_registry() -> &'static Path {
 }
 
 /// Whether the folder of `registry` has devices or a gateway.
-pub(super) fn is_in_use(registry: &Path) -> bool {
+pub(crate) fn is_in_use(registry: &Path) -> bool {
     let exists = |name| registry.with_file_name(name).exists();
     registry.exists() || ["claimed.toml", GATEWAY_FILE].into_iter().any(exists)
 }
@@ -62,10 +62,9 @@ pub fn resolve_offline(text: &str) -> Result<String, Error> {
 /// The account of the gateway that reads `registry`; `None` before its first start.
 pub fn gateway_account(registry: &Path) -> Option<Address> {
     let stated = weft_durable::read_text(registry.with_file_name(GATEWAY_FILE)).ok();
-    let of_key =
-        |file| Some(key_source::open(&registry.with_file_name(file)).ok()?.public_key().id());
-    let id = stated.and_then(|text| text.trim().parse().ok());
-    id.or_else(|| KEY_FILES.into_iter().find_map(of_key)).map(Address::of)
+    let of_key = |file| Some(key_source::open(&registry.with_file_name(file)).ok()?.signs_for());
+    let stated = stated.and_then(|text| text.trim().parse().ok()).map(Address::of);
+    stated.or_else(|| KEY_FILES.into_iter().find_map(of_key))
 }
 
 /// Addresses by name.

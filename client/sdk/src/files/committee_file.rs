@@ -1,22 +1,131 @@
-//! Trusted committees for `--committee`: a genesis file, or a file of `weft committee save`.
+//! Trusted committee: selects the file against which a call verifies proofs.
+//!
+//! The order is an argument of the call, the variable, and the file of the context, which
+//! `weft committee trust` writes.
+//!
+//! Invariant: once a committee is set, no node can make a call trust another one.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use weft_core::epoch::{Trust, TrustFileError};
-use weft_keys::genesis_file;
+use weft_client::host::NodeClient;
+use weft_core::epoch::Trust;
+use weft_keys::{
+    account_file::user_folder,
+    committee_file::{self, CommitteeFileError, VARIABLE},
+};
+use weft_registry::TRUSTED_FILE;
 
-use super::text_file;
-use crate::Error;
+use super::contexts::{self, Contexts};
+use crate::{
+    Error, ErrorKind, Notes,
+    account::is_taken,
+    argument::{COMMITTEE, DEVICES},
+    devices::{
+        names::{is_in_use, is_url},
+        registry::running::find_registry,
+    },
+};
 
 /// Reads a committee file or a genesis file.
 pub fn load(file: &Path) -> Result<Trust, Error> {
-    load_saved(file)?.map_or_else(|| Ok(Trust::from(&genesis_file::load(file)?)), Ok)
+    committee_file::load(file).map_err(unusable)
 }
 
 /// Reads a committee file. `None` for a file of another kind.
 pub fn load_saved(file: &Path) -> Result<Option<Trust>, Error> {
-    text_file::load(file, "valid", |text| match text.parse() {
-        Err(TrustFileError::OtherFormat) => Ok(None),
-        parsed => parsed.map(Some),
+    committee_file::load_saved(file).map_err(unusable)
+}
+
+fn unusable(error: CommitteeFileError) -> Error {
+    match error {
+        CommitteeFileError::Genesis(error) => error.into(),
+        other => Error::usage(other),
+    }
+}
+
+/// The file of the context with this name, or that of a user without a context.
+pub fn of_context(name: Option<&str>) -> Option<PathBuf> {
+    let file = name.map_or("trusted.toml".to_owned(), |name| format!("trusted-{name}.toml"));
+    Some(user_folder()?.join(file))
+}
+
+/// The file of the active context. It may be missing.
+pub fn of_active_context() -> Result<PathBuf, Error> {
+    of_context(Contexts::load()?.active_name().as_deref()).ok_or_else(|| {
+        Error::usage("cannot find the folder of this user: HOME is not set").next("set HOME")
     })
+}
+
+/// The file of the gateway with `registry`. It may be missing.
+pub fn of_gateway(registry: &Path) -> Result<PathBuf, Error> {
+    if is_in_use(registry) {
+        return Ok(registry.with_file_name(TRUSTED_FILE));
+    }
+    Err(Error::usage(format!("found no gateway with the registry {}", registry.display()))
+        .next(format!("select its registry file with {DEVICES:#}, as a user who may read it")))
+}
+
+/// The file of the gateway that commands manage. `None` if this machine has no gateway.
+pub fn of_local_gateway(notes: Notes) -> Result<Option<PathBuf>, Error> {
+    let (registry, conflict) = match contexts::path("WEFT_DEVICES") {
+        Some(url) if is_url(&url) => {
+            return Err(Error::usage("it is selected by a URL, so repeat this on its machine"));
+        }
+        Some(registry) => (registry, None),
+        None => find_registry(notes),
+    };
+    conflict.map_or_else(|| Ok(of_gateway(&registry).ok()), Err)
+}
+
+/// The file of the variable, or else that of the active context if it exists.
+pub fn saved() -> Option<PathBuf> {
+    contexts::path(VARIABLE).or_else(|| of_active_context().ok().filter(|file| is_taken(file)))
+}
+
+/// `known`, or the saved committee if that is a later one of the same network.
+pub fn newer_than(known: Trust) -> Result<Trust, Error> {
+    let saved = saved().as_deref().map(load).transpose()?;
+    let is_newer =
+        |one: &Trust| one.genesis == known.genesis && one.config.number > known.config.number;
+    Ok(saved.filter(is_newer).unwrap_or(known))
+}
+
+/// The committee in `named`, or else the saved one, for a call without a node.
+pub fn require(named: Option<&Path>) -> Result<Trust, Error> {
+    let file = named.map(Path::to_owned).or_else(saved).ok_or_else(|| {
+        Error::usage("no committee is trusted").next(format!(
+            "pass the genesis file of the network with {COMMITTEE:#}, or set it once with `weft \
+             committee trust FILE`"
+        ))
+    })?;
+    load(&file)
+}
+
+/// The committee in `named`, or else the one that is set for `node`. `None` if none is set.
+pub async fn select(node: &NodeClient, named: Option<&Path>) -> Result<Option<Trust>, Error> {
+    if let Some(file) = named {
+        return load(file).map(Some);
+    }
+    let Some(file) = node.committee_file() else { return Ok(None) };
+    let (trust, actual) = (load(file)?, node.tips().await?.genesis);
+    if trust.genesis == actual {
+        return Ok(Some(trust));
+    }
+    let cause = format!(
+        "the committee in {} is of genesis {}, but the node has genesis {actual}",
+        file.display(),
+        trust.genesis,
+    );
+    Err(Error::new(ErrorKind::NotProven, cause).next(
+        "select a node of that network, give each network a context with `weft context save`, or \
+         remove the file",
+    ))
+}
+
+/// As [`select`]. The last resort is the genesis that the node reports.
+pub async fn select_or_genesis(node: &NodeClient, named: Option<&Path>) -> Result<Trust, Error> {
+    match select(node, named).await? {
+        Some(trust) => Ok(trust),
+        None => Ok(Trust::from(&node.genesis().await?)),
+    }
 }

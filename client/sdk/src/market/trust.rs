@@ -14,7 +14,8 @@ use crate::{Error, files::committee_file};
 /// The committee that must certify each batch before its payment.
 #[derive(Clone, Debug, Default)]
 pub struct BatchTrust {
-    /// A genesis or committee file. The default is the genesis of the first run.
+    /// A genesis or committee file. The default is the trusted committee of the settings, or else
+    /// the genesis of the first run.
     pub committee: Option<PathBuf>,
     /// Whether proofs of batches are not verified.
     pub trust_node: bool,
@@ -27,8 +28,8 @@ impl BatchTrust {
         if self.trust_node {
             return Ok(None);
         }
-        if let Some(file) = &self.committee {
-            return Ok(Some(committee_file::load(file)?));
+        if let Some(trust) = committee_file::select(node, self.committee.as_deref()).await? {
+            return Ok(Some(trust));
         }
         if !stored.exists() {
             genesis_file::store(&node.genesis().await?, stored)?;

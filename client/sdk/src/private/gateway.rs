@@ -6,7 +6,7 @@ use weft_client::host::{
     FixedPeer, NodeClient, codes,
     market::{BatchProver, BuyerEndpoint, MarketError},
 };
-use weft_core::{address::Address, digest::BodyId, epoch::Trust, message::PeerAddress, tx::Data};
+use weft_core::{address::Address, digest::BodyId, message::PeerAddress, tx::Data};
 use weft_keys::Key;
 use weft_market::{
     access::{AccessClient, AccessClientError, Denial, Query, Request},
@@ -17,6 +17,7 @@ use weft_registry::PrivateDevices;
 use crate::{
     Error, ErrorKind,
     argument::{GATEWAY, GRANT},
+    files::committee_file,
 };
 
 /// A gateway, with the account that asks it and the node that proves its answers.
@@ -30,17 +31,14 @@ pub struct RemoteGateway {
 }
 
 impl RemoteGateway {
-    /// Opens a socket. The default of `trust` is the genesis that the node reports.
+    /// Opens a socket. `committee` is a file that replaces the trusted committee.
     pub async fn open(
         node: &NodeClient,
         peer: &FixedPeer,
         (account, key): (Address, Arc<Key>),
-        trust: Option<Trust>,
+        committee: Option<&Path>,
     ) -> Result<Self, Error> {
-        let trust = match trust {
-            Some(trust) => trust,
-            None => Trust::from(&node.genesis().await?),
-        };
+        let trust = committee_file::select_or_genesis(node, committee).await?;
         let (endpoint, socket) = (resolve_endpoint(peer).await?, BuyerEndpoint::open().await?);
         Ok(Self {
             account,

@@ -4,9 +4,7 @@
 //! balancer, and a node that has pruned an applied body gives its next attachment another outcome.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{
-    ClientError, Cursor, LedgerAccount, NodeClient, Problem, TxOutcome, TxStatus, codes,
-};
+use weft_client::host::{ClientError, Cursor, NodeClient, Problem, TxOutcome, TxStatus, codes};
 use weft_core::{digest::TxId, outcome::Outcome, tx::Body};
 
 /// A status that can never change.
@@ -57,7 +55,7 @@ pub(super) fn is_conclusive(status: &TxStatus) -> bool {
 
 /// Whether a change of the key or of the members can let the same body apply.
 pub(super) fn is_revocable(outcome: &TxOutcome) -> bool {
-    matches!(outcome.code.as_str(), "bad_key" | codes::NOT_MEMBER)
+    matches!(outcome.code.as_str(), codes::BAD_KEY | codes::NOT_MEMBER)
 }
 
 /// The problem of an error by which a node itself declines a body. A proxy sends no code.
@@ -94,7 +92,7 @@ pub(super) async fn inspect(
         return Ok(Finding::Settled(known));
     }
     let outcome = known.status.outcome.clone().filter(TxOutcome::is_settled);
-    if is_used(&account, body.sequence.0) {
+    if account.has_used(body.sequence) {
         return Ok(match outcome {
             Some(outcome) if is_new || outcome.code == codes::NOT_MEMBER => Finding::Settled(known),
             _ => match find_in_history(node, address, body).await {
@@ -113,11 +111,6 @@ pub(super) async fn inspect(
         Some(outcome) if is_revocable(&outcome) => Finding::Revocable(outcome),
         _ => Finding::Open,
     })
-}
-
-fn is_used(account: &LedgerAccount, sequence: u64) -> bool {
-    let is_skipped = account.gaps.iter().any(|gap| (gap.first..gap.end).contains(&sequence));
-    sequence < account.consumed && !is_skipped
 }
 
 /// The result of `body`, if the node shows the body that used its sequence.

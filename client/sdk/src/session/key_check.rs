@@ -32,20 +32,53 @@ pub async fn require_in_force(node: &NodeClient, address: &str, key: KeyId) -> R
     Ok(())
 }
 
-/// Refuses a new key that already has an account: one key file gives access to one account only.
-pub async fn must_be_unused(
-    next: &Account,
+/// Whether the key of `account` is in force for it.
+pub async fn is_in_force(
+    account: &Account,
     node: &NodeClient,
     kind: NetworkKind,
-) -> Result<(), Error> {
-    let own = Address::of(next.key().public_key().id());
-    if own == next.address() {
-        return Ok(());
+) -> Result<bool, Error> {
+    let known = node.account(&account.address().text(kind)).await?;
+    Ok(known.ledger.exists && known.ledger.key == account.key().public_key().id().to_string())
+}
+
+/// An account at the own address of a key that is to sign for another account. One key file gives
+/// access to one account only.
+pub struct OwnAccount {
+    address: String,
+    /// Only the holder of the key can post. Anybody can open the account by a payment.
+    pub has_posted: bool,
+}
+
+impl OwnAccount {
+    /// Looks up the own account of the key of `next`.
+    pub async fn find(
+        next: &Account,
+        node: &NodeClient,
+        kind: NetworkKind,
+    ) -> Result<Option<Self>, Error> {
+        let own = Address::of(next.key().public_key().id());
+        if own == next.address() {
+            return Ok(None);
+        }
+        let known = node.account(&own.text(kind)).await?;
+        let has_posted = known.next > 0;
+        Ok((has_posted || known.ledger.exists)
+            .then_some(Self { address: known.address, has_posted }))
     }
-    let known = node.account(&own.text(kind)).await?;
-    if !known.registered && !known.ledger.exists {
-        return Ok(());
+
+    /// The refusal of a key that can still be exchanged for another one.
+    pub fn refusal(&self) -> Error {
+        Error::usage(format!("the new key already has its own account {}", self.address))
+            .next("keep that key, and create another one with `weft key new FILE`")
     }
-    let cause = format!("the new key already has its own account {}", known.address);
-    Err(Error::usage(cause).next("create a key with `weft key new FILE`"))
+
+    /// The note for a key that is used in spite of this account.
+    pub fn note(&self) -> String {
+        format!(
+            "note: the new key also has its own account {}; a copy of the key file without its \
+             .account file signs for that account",
+            self.address
+        )
+    }
 }

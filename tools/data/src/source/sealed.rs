@@ -11,6 +11,8 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
     digest::{BodyId, Hasher, KeyId, NodeId, TxId},
+    epoch::{EpochProof, Trust},
+    keys::HostVerifier,
     message::PeerAddress,
     outcome::Outcome,
     proof::Proof,
@@ -18,7 +20,7 @@ use weft_core::{
 };
 use weft_formats::history::HistoryPosition;
 use weft_job::SealedStream;
-use weft_keys::{Fault, Key, Seed};
+use weft_keys::{Fault, Key, Seed, committee_file};
 use weft_market::{
     access::{
         AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query,
@@ -43,6 +45,7 @@ const PROOF_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) struct SealedReader {
     node: NodeClient,
+    trust: Option<Trust>,
     dialer: Dialer,
     /// Account of the gateway.
     issuer: Address,
@@ -88,7 +91,8 @@ impl SealedReader {
             FLEET_DEVICE => 0,
             device => node.device(&device.text(kind)).await?.generation,
         };
-        Ok(Self { node: node.clone(), dialer, issuer, generation, session: None, next: 0, output })
+        let (node, trust) = (node.clone(), trusted_committee()?);
+        Ok(Self { node, trust, dialer, issuer, generation, session: None, next: 0, output })
     }
 
     pub(super) fn feed(&self) -> Feed {
@@ -175,13 +179,16 @@ impl SealedReader {
     async fn proof(&self, body: BodyId) -> Result<Option<Proof>, Failure> {
         let mut tries = 0;
         loop {
-            // The newest epoch needs no handovers, which a recovery of the committee interrupts.
+            // Without a trusted committee, the node decides, as for public readings.
             let request = async || {
-                let epoch = self.node.status().await?.finality.epoch;
+                let epoch = match &self.trust {
+                    Some(trust) => trust.config.number,
+                    None => self.node.status().await?.finality.epoch,
+                };
                 self.node.epoch_proof(TxId(body.0), epoch).await
             };
             let error = match ask_node(self.output, request).await {
-                Ok(found) => return Ok(Some(found.proof)),
+                Ok(found) => return self.verify(found, body).map(Some),
                 Err(error) => error,
             };
             tries += 1;
@@ -195,6 +202,23 @@ impl SealedReader {
             tokio::time::sleep(PROOF_INTERVAL).await;
         }
     }
+
+    fn verify(&self, found: EpochProof, body: BodyId) -> Result<Proof, Failure> {
+        let Some(trust) = &self.trust else { return Ok(found.proof) };
+        let cause = match trust.verify_proof(&found, &HostVerifier) {
+            Ok((proven, _)) if proven.body == body => return Ok(found.proof),
+            Ok((proven, _)) => format!("it proves body {}", proven.body),
+            Err(error) => error.to_string(),
+        };
+        let cause = format!("the node's proof of batch {body} does not hold: {cause}");
+        Err(Failure::new(Exit::NotProven, cause).next("use another node of the network"))
+    }
+}
+
+/// The committee that `weft` passes in the variable.
+fn trusted_committee() -> Result<Option<Trust>, Failure> {
+    let file = std::env::var_os(committee_file::VARIABLE).filter(|file| !file.is_empty());
+    file.map(|file| committee_file::load(file.as_ref())).transpose().map_err(Failure::usage)
 }
 
 fn open_key(job: &SealedStream) -> Result<Key, Failure> {

@@ -17,7 +17,7 @@ use crate::{
     account::{Account, is_taken},
     devices::Session,
     key_source,
-    session::{Applied, key_check::must_be_unused},
+    session::{Applied, key_check::OwnAccount},
 };
 
 pub fn update(device: &Device, grant: Option<BodyId>, operation: DeviceOperation) -> Payload {
@@ -57,12 +57,22 @@ pub async fn next_key(session: &Session, device: &Device, file: &Path) -> Result
     key_source::create_missing_file(file)?;
     let next = Account::with_next_key(device.id, file, ledger.notes)?;
     let id = next.key().public_key().id();
-    if id == account.key().public_key().id() || Some(id) == device.key {
+    let is_current = Some(id) == device.key;
+    // Only an earlier change can have set a key other than the first one.
+    let is_repeat = is_current && id != device.id.first_key() && !device.needs_new_key();
+    if id == account.key().public_key().id() || (is_current && !is_repeat) {
         let cause =
             format!("{} holds your own key, or the current one of the device", file.display());
-        return Err(Error::usage(cause).next("name a new file"));
+        return Err(Error::usage(cause).next("keep that file, and name a new one"));
     }
-    must_be_unused(&next, &ledger.node, ledger.kind).await?;
+    match OwnAccount::find(&next, &ledger.node, ledger.kind).await? {
+        _ if is_repeat => {
+            ledger.notes.note(&format!("note: the key in {} is in force already", file.display()));
+        }
+        Some(own) if own.has_posted => return Err(own.refusal()),
+        Some(own) => ledger.notes.note(&own.note()),
+        None => {}
+    }
     next.keep_address(file, ledger.kind)?;
     Ok(next)
 }

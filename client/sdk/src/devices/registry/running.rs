@@ -39,7 +39,7 @@ pub(super) fn url_of(registry: &Path) -> Option<String> {
 
 /// The registry of the current folder, or else that of the only gateway of this machine. The error
 /// says why no registry may be created.
-pub(super) fn find_registry(notes: Notes) -> (PathBuf, Option<Error>) {
+pub(crate) fn find_registry(notes: Notes) -> (PathBuf, Option<Error>) {
     let nearby = nearby_registry();
     if is_in_use(nearby) {
         return (nearby.into(), None);
