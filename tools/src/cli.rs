@@ -204,7 +204,8 @@ mod tests {
     ];
 
     /// Flags whose command reads the context itself.
-    const OWN_DEFAULTS: [&str; 3] = ["init --ca", "gateway --devices", "backup gateway --devices"];
+    const OWN_DEFAULTS: [&str; 4] =
+        ["init --ca", "committee trust --devices", "gateway --devices", "backup gateway --devices"];
 
     fn without_context(command: &clap::Command, path: &str) -> Vec<String> {
         let own = command.get_arguments().filter_map(|argument| {

@@ -3,7 +3,10 @@
 //! Invariant: results go to standard output, everything else to standard error, so a pipe carries
 //! results only. A closed pipe ends the command without an error. No output controls a terminal.
 
-use std::io::{self, Write as _};
+use std::{
+    io::{self, Write as _},
+    sync::OnceLock,
+};
 
 use serde::Serialize;
 use serde_json::Value;
@@ -11,6 +14,9 @@ use weft_client::host::content::foreign;
 use weft_sdk::{Note, Notes, text::hex};
 
 use crate::failure::Failure;
+
+/// The format that the arguments of this process have selected.
+static SELECTED: OnceLock<Output> = OnceLock::new();
 
 /// The output format.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +28,16 @@ impl Output {
     /// Output as JSON, or as text for people.
     pub const fn new(json: bool) -> Self {
         Self { json }
+    }
+
+    /// Makes this the format of [`Self::selected`].
+    pub(crate) fn select(self) -> Self {
+        *SELECTED.get_or_init(|| self)
+    }
+
+    /// The format of this process, for warnings that any request to a node can bring.
+    pub(crate) fn selected() -> Self {
+        SELECTED.get().copied().unwrap_or(Self::new(false))
     }
 
     pub(crate) const fn is_json(self) -> bool {
@@ -87,6 +103,21 @@ impl Output {
         self.note(&format!("{question} [y/N]"));
         let answer = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
         matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+    }
+
+    /// Shows `preview`, and fails unless the user confirms. `is_yes` is the value of `--yes`.
+    pub(crate) fn require_consent(
+        self,
+        is_yes: bool,
+        preview: &str,
+        question: &str,
+    ) -> Result<(), Failure> {
+        self.note(preview.trim_end());
+        if is_yes || self.confirm(question) {
+            return Ok(());
+        }
+        Err(Failure::usage("the change was not confirmed; nothing was sent")
+            .next("answer y, or add --yes"))
     }
 }
 

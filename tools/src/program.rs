@@ -53,7 +53,7 @@ pub(crate) fn run_on_threads<A>(
     };
     argument::use_flags();
     let is_json = is_json(&args);
-    match block_on(threads(&args), command(args, Output::new(is_json))) {
+    match block_on(threads(&args), command(args, Output::new(is_json).select())) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => Failure(key_source::explain(failure.0)).report(is_json),
     }

@@ -37,9 +37,9 @@ pub struct Target {
 }
 
 impl Target {
-    /// A client for the selected node.
+    /// A client for the selected node. It prints the warnings of that node.
     pub fn client(&self) -> Result<NodeClient, Failure> {
-        Ok(self.settings().node_client()?)
+        Ok(Output::selected().notes().attach(self.settings().node_client()?))
     }
 
     /// The settings of the library, without a key.

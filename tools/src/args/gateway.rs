@@ -6,7 +6,6 @@ use weft_client::host::FixedPeer;
 use weft_sdk::{
     account::open_unlocked,
     devices::Ledger,
-    files::committee_file,
     private::gateway::{RemoteGateway, local_endpoint},
 };
 
@@ -20,7 +19,7 @@ pub(crate) struct GatewayArgs {
     #[arg(long, value_name = "ID@HOST:PORT")]
     gateway: Option<FixedPeer>,
     /// Genesis or committee file; that committee or a successor must certify the proofs [default:
-    /// the genesis that the node reports]
+    /// that of `weft committee trust`, or else the genesis that the node reports]
     #[arg(long, value_name = "FILE")]
     committee: Option<PathBuf>,
     #[command(flatten)]
@@ -34,8 +33,7 @@ impl GatewayArgs {
         ledger: &Ledger,
     ) -> Result<RemoteGateway, Failure> {
         let peer = self.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
-        let trust = self.committee.as_deref().map(committee_file::load).transpose()?;
         let reader = open_unlocked(self.signer.key.as_deref(), ledger.notes)?;
-        Ok(RemoteGateway::open(&ledger.node, &peer, reader, trust).await?)
+        Ok(RemoteGateway::open(&ledger.node, &peer, reader, self.committee.as_deref()).await?)
     }
 }

@@ -23,7 +23,8 @@ pub(crate) struct ContextArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct TrustArgs {
     /// Genesis or committee file; that committee or a successor must certify each batch before its
-    /// payment [default: the genesis that the node reported at the first run]
+    /// payment [default: that of `weft committee trust`, or else the genesis that the node reported
+    /// at the first run]
     #[arg(long, value_name = "FILE", conflicts_with = "trust_node")]
     committee: Option<PathBuf>,
     /// Trust the node: do not verify the proofs of batches

@@ -1,6 +1,6 @@
 //! `weft context`: saves, selects and lists contexts. Also works without a node.
 
-use std::path::PathBuf;
+use std::{fs, path::PathBuf};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde_json::json;
@@ -12,6 +12,7 @@ use weft_sdk::{
     advertise::Host,
     devices::registry::RegistryAccess,
     files::{
+        committee_file,
         contexts::{Context, Contexts, VARIABLE},
         labels,
     },
@@ -54,7 +55,7 @@ enum Action {
     },
     /// List the contexts of ~/.config/weft/contexts.toml
     List,
-    /// Remove a context; its key file stays
+    /// Remove a context and its trusted committee; its key file stays
     Remove {
         /// Name of the context
         name: String,
@@ -125,6 +126,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 all.selected.take_if(|selected| *selected == name);
                 Ok(())
             })?;
+            // A later context with this name can be of another network.
+            let _ = committee_file::of_context(Some(&name)).map(fs::remove_file);
             output.show(&json!({ "context": name }), || format!("removed {name}"))
         }
     }

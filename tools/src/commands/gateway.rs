@@ -16,14 +16,17 @@ use std::{
 
 use serde_json::json;
 use weft_client::host::FixedPeer;
-use weft_core::address::NetworkKind;
-use weft_gateway::{Addresses, Config, GatewayFiles, config::SealMode};
+use weft_core::{address::NetworkKind, keys::Sign as _};
+use weft_gateway::{Addresses, Config, Gateway, GatewayFiles, config::SealMode};
 use weft_node::config::LogConfig;
 use weft_sdk::{
-    Settings,
-    addresses::remembered_kind,
+    Error, Settings,
+    addresses::{self, remembered_kind},
     advertise::{Advertiser, PROBE_TIME, without_login},
     devices::private::ensure_endpoint,
+    files::labels,
+    key_source,
+    session::key_check::require_in_force,
 };
 
 use crate::{
@@ -67,6 +70,9 @@ pub(crate) struct Args {
     /// Note that a missing file or directory of the gateway is gone on purpose, and exit
     #[arg(long, value_name = "PATH")]
     forget: Vec<PathBuf>,
+    /// Choose the account for which the gateway posts with its key, and exit
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "forget")]
+    account: Option<String>,
     /// Log filter: a level such as debug, or TARGET=LEVEL, separated by commas
     #[arg(long, value_name = "FILTER", default_value = "info")]
     log: String,
@@ -86,6 +92,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     files.check()?;
     let mut settings = Settings::default().with_nodes(&config.gateway.node);
     settings.ca_file = Some(config.gateway.ca_file.clone()).filter(|file| *file != PathBuf::new());
+    if let Some(account) = &args.account {
+        return choose_account(account, &config, &settings, output).await;
+    }
     let fleet = fleet_endpoint(&config, &settings, output).await?;
     let mut ended = pin!(shutdown_signal());
     let is_stopping = Arc::new(AtomicBool::new(false));
@@ -106,6 +115,26 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     is_stopping.store(true, Ordering::Relaxed);
     gateway.shutdown().await;
     printed.and(asked)
+}
+
+async fn choose_account(
+    text: &str,
+    config: &Config,
+    settings: &Settings,
+    output: Output,
+) -> Result<(), Failure> {
+    let key = key_source::open(&config.gateway.key_file)?.public_key().id();
+    let node = settings.node_client()?;
+    let kind = node.tips().await?.kind;
+    let account = addresses::parse(&labels::resolve(text)?, kind, Error::usage)?;
+    let (address, dir) = (account.text(kind), config.gateway.data_dir.display());
+    require_in_force(&node, &address, key).await?;
+    Gateway::choose_account(config, key, account, kind).map_err(|error| {
+        Failure::failed(format!("cannot write to {dir}: {error}"))
+            .next("select the queue of the gateway with --data-dir DIR, as the user of the gateway")
+    })?;
+    let value = json!({ "account": address, "key": key.to_string() });
+    output.show(&value, || format!("from its next start on, the gateway posts for {address}"))
 }
 
 /// The endpoint for the readers of a fleet gateway.

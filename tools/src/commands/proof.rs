@@ -26,9 +26,10 @@ pub(crate) struct Args {
     /// Genesis or committee file that the verifier trusts; a newer committee gives a shorter proof
     #[arg(long, value_name = "FILE", conflicts_with = "trust")]
     committee: Option<PathBuf>,
-    /// Epoch whose committee the verifier trusts; 0 = the genesis
-    #[arg(long, value_name = "EPOCH", default_value_t = 0)]
-    trust: u32,
+    /// Epoch whose committee the verifier trusts; 0 = the genesis [default: that of `weft
+    /// committee trust`, or else 0]
+    #[arg(long, value_name = "EPOCH")]
+    trust: Option<u32>,
     /// How long to wait for the signatures of the committee
     #[arg(long, value_name = "SECONDS", default_value_t = 10)]
     patience: u64,
@@ -50,9 +51,24 @@ pub(crate) struct Args {
     target: Target,
 }
 
+impl Args {
+    async fn trusted_epoch(&self) -> Result<u32, Failure> {
+        let trusted = match (self.trust, &self.history) {
+            (Some(epoch), _) => return Ok(epoch),
+            (None, Some(_)) => {
+                let file = self.committee.clone().or_else(committee_file::saved);
+                file.as_deref().map(committee_file::load).transpose()?
+            }
+            (None, None) => {
+                committee_file::select(&self.target.client()?, self.committee.as_deref()).await?
+            }
+        };
+        Ok(trusted.map_or(0, |trusted| trusted.config.number))
+    }
+}
+
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let trusted = args.committee.as_deref().map(committee_file::load).transpose()?;
-    let trust = trusted.map_or(args.trust, |trusted| trusted.config.number);
+    let trust = args.trusted_epoch().await?;
     let id = match (args.id, args.history.zip(args.at)) {
         (_, Some((url, at))) => {
             let history = args.remote.remote(&url, &args.target)?;

@@ -7,10 +7,16 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::host::Attach;
-use weft_core::{keys::Sign as _, time::Time};
+use weft_core::{address::NetworkKind, keys::Sign as _, time::Time};
 use weft_sdk::{
+    Error,
     account::Account,
-    session::{change, expiry, journal::Journal, key_check::must_be_unused, last_commit},
+    session::{
+        change, expiry,
+        journal::Journal,
+        key_check::{OwnAccount, is_in_force},
+        last_commit,
+    },
 };
 
 use crate::{failure::Failure, output::Output, target::Target, time::now_ms};
@@ -19,7 +25,8 @@ use crate::{failure::Failure, output::Output, target::Target, time::now_ms};
 const AFTER_HELP: &str = "\
 The address of the account stays the same. FILE.account beside the new key file links the key to the
 account: keep both files. Once the change is final, transactions signed with the old key have no
-effect, including earlier ones that are not final yet.";
+effect, including earlier ones that are not final yet. After a failure, keep both keys and
+repeat the command: it completes the change, or says that the new key is in force.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
@@ -39,10 +46,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut account = Account::open(args.key.as_deref(), output.notes())?;
     let mut next = account.successor(&args.to, output.notes())?;
     let kind = node.tips().await?.kind;
-    must_be_unused(&next, &node, kind).await?;
+    if is_in_force(&next, &node, kind).await? {
+        next.keep_address(&args.to, kind)?;
+        return show_in_force(&next, kind, output);
+    }
+    // After an earlier try, the rotation can still be on its way.
+    let is_repeated = next.key().signs_for() == next.address();
+    if !is_repeated && let Some(own) = OwnAccount::find(&next, &node, kind).await? {
+        return Err(own.refusal().into());
+    }
     let beacon = last_commit(&node).await;
     let expires = expiry(&node).await;
-    let poster = account.poster(node, Attach::Here).await?;
+    let poster = account.poster(node.clone(), Attach::Here).await?;
     if poster.next_sequence().await.registers() {
         let cause =
             "the account has no transactions yet; the first one must be signed with its first key";
@@ -59,10 +74,34 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let sealed = sealed.await?;
     // Commands with the new key continue with this sequence number at any node.
     next.remember(&poster).await?;
-    let mut applied = change::apply(&mut account, &poster, sealed).await?;
+    let mut applied = match change::apply(&mut account, &poster, sealed).await {
+        Ok(applied) => applied,
+        Err(_) if is_in_force(&next, &node, kind).await.unwrap_or(false) => {
+            return show_in_force(&next, kind, output);
+        }
+        Err(error) => return Err(explain(error).into()),
+    };
     let (key, address) = (next.key().public_key().id(), poster.address());
     applied.describe(json!({ "account": address, "key": key.to_string() }));
     output.show(&applied.value, || {
         format!("{}\nkey {key} signs for {address}, final in commit {}", applied.id, applied.commit)
     })
+}
+
+/// Adds that a repeat is safe, since a rotation without an answer can still take effect.
+fn explain(error: Error) -> Error {
+    let repeat = "keep both keys, and repeat this command";
+    let next = error.next_step().map_or(repeat.to_owned(), |step| format!("{repeat}; {step}"));
+    error.next(next)
+}
+
+/// Prints that the key of `account` needs no change.
+pub(super) fn show_in_force(
+    account: &Account,
+    kind: NetworkKind,
+    output: Output,
+) -> Result<(), Failure> {
+    let (key, address) = (account.key().public_key().id(), account.address().text(kind));
+    let value = json!({ "account": address, "key": key.to_string(), "in_force": true });
+    output.show(&value, || format!("in force   key {key} already signs for {address}"))
 }

@@ -44,8 +44,9 @@ pub(crate) struct Args {
     /// Proof file, created by `weft proof`, `weft agree save` or `weft trace --out`
     file: PathBuf,
     /// Trusted committee: the genesis file of the network, or a file of `weft committee save`
+    /// [default: that of `weft committee trust`]
     #[arg(long, value_name = "FILE")]
-    committee: PathBuf,
+    committee: Option<PathBuf>,
     /// Show one reading of a batch, by its index from 0
     #[arg(long, value_name = "INDEX")]
     reading: Option<usize>,
@@ -56,7 +57,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let name = args.file.display();
-    let trust = committee_file::load(&args.committee)?;
+    let trust = committee_file::require(args.committee.as_deref())?;
     let bytes = weft_durable::read_file(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
     if saved_agreement::is_agreement(&bytes) {
@@ -69,7 +70,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     let linked = EpochProof::from_bytes(&bytes)
         .map_err(|error| Failure::usage(format!("{name} is not a proof: {error}")))?;
-    let verdict = linked.verify(&trust.config, trust.network(), &HostVerifier, None);
+    let verdict = trust.verify_proof(&linked, &HostVerifier);
     let (proven, signers) = verdict.map_err(|error| {
         Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(
             "download the proof again from a node of this network, with the same --committee; the \
@@ -87,7 +88,8 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let sealed = args.path.as_deref().map(|file| BatchReading::load(payload, file));
     let reading =
         args.reading.map(|place| BatchReading::of(payload, place)).or(sealed).transpose()?;
-    let later = linked.handovers.iter().filter(|one| one.config.number > trust.config.number);
+    let first = trust.config_for(&proof.certificate).unwrap_or(&trust.config).number;
+    let later = linked.handovers.iter().filter(|one| one.config.number > first);
     let (handovers, reading) = (later.count(), reading.as_ref());
     let shown = VerifiedProof { proof, proven, sizes, trust, handovers, reading };
     output.show(&shown.value(), || shown.text(signers.committee.quorum()) + &shown.trusted(signers))

@@ -26,7 +26,6 @@ use crate::{
 };
 
 /// The key file of a governor.
-#[derive(Clone)]
 pub(super) struct GovernorKey {
     file: PathBuf,
     pub(super) address: String,

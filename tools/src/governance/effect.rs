@@ -52,8 +52,24 @@ fn committee_differences(old: &Committee, new: &Committee) -> Vec<String> {
     lines
 }
 
+/// A warning if one validator of `new` can decide or halt alone, unless that held for `old`.
+pub(crate) fn dominance(old: &Committee, new: &Committee) -> Option<String> {
+    let heaviest = |committee: &Committee| {
+        let weights = committee.nodes().iter().map(|node| (weight_of(node, committee), *node));
+        let (weight, node) = weights.max()?;
+        let quorum = committee.quorum();
+        Some((node, weight >= quorum, committee.total() - weight < quorum))
+    };
+    let ((_, decided, halted), (node, decides, halts)) = (heaviest(old)?, heaviest(new)?);
+    let node = short(node);
+    if decides && !decided {
+        return Some(format!("node {node} then decides alone, and can certify anything"));
+    }
+    (halts && !halted).then(|| format!("one validator, such as {node}, can then halt the network"))
+}
+
 /// The weight of a node; zero outside the committee.
-fn weight_of(node: &NodeId, committee: &Committee) -> u64 {
+pub(super) fn weight_of(node: &NodeId, committee: &Committee) -> u64 {
     committee.author_of(node).map_or(0, |author| committee.weight(author))
 }
 
@@ -116,4 +132,40 @@ pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
 /// Puts `label` in front of each line.
 pub(crate) fn rows(label: &str, lines: impl IntoIterator<Item = impl Display>) -> String {
     lines.into_iter().map(|line| format!("{label:<10} {line}\n")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::{
+        committee::Validator,
+        keys::{HostKey, Scheme, Sign as _},
+    };
+
+    use super::*;
+
+    fn committee(weights: &[u32]) -> Committee {
+        let validator = |(seed, weight): (u8, &u32)| {
+            let key = HostKey::from_seed(Scheme::MlDsa44, &[seed; 32]).unwrap();
+            Validator { key: key.public_key().clone(), weight: *weight }
+        };
+        Committee::new((0..).zip(weights).map(validator).collect()).unwrap()
+    }
+
+    #[test]
+    fn only_new_power_of_one_validator_gets_a_warning() {
+        let cases: [(&[u32], &[u32], Option<&str>); 7] = [
+            (&[1, 1, 1, 1], &[11, 1, 1, 1], Some("decides alone")),
+            (&[1, 1], &[1], Some("decides alone")),
+            (&[1, 1, 1, 1], &[1, 1, 1], Some("halt")),
+            (&[1, 1, 1, 1], &[2, 1, 1, 1], Some("halt")),
+            (&[1], &[1, 1], None),
+            (&[1, 1], &[1, 1, 1], None),
+            (&[1, 1, 1, 1], &[1, 1, 1, 1, 1], None),
+        ];
+        for (old, new, part) in cases {
+            let warning = dominance(&committee(old), &committee(new));
+            assert_eq!(warning.is_some(), part.is_some(), "{old:?} to {new:?}: {warning:?}");
+            assert!(warning.unwrap_or_default().contains(part.unwrap_or_default()));
+        }
+    }
 }

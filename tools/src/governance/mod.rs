@@ -4,11 +4,14 @@
 //! ledger, shown effect and obstacles, and received a confirmation.
 
 mod approvals;
+mod conflict;
 pub(crate) mod effect;
 pub(crate) mod obstacles;
 pub(crate) mod operator;
+mod outcome;
 pub(crate) mod overview;
 pub(crate) mod progress;
+pub(crate) mod repeat;
 mod session;
 
 use std::{path::PathBuf, time::Duration};
@@ -21,7 +24,7 @@ use weft_core::{epoch::ConfigChange, time::Time};
 
 use crate::{failure::Failure, output::Output};
 
-pub(crate) use self::session::{GovernorSession, ProposalResult};
+pub(crate) use self::{outcome::ProposalResult, session::GovernorSession};
 
 /// Default time to wait for a new epoch, in seconds.
 const PATIENCE_S: u32 = 60;
@@ -34,7 +37,7 @@ pub(crate) struct ProposalArgs {
     /// Time until which all active validators must be ready, such as 2d, now or a date in UTC;
     /// later a quorum is enough [default: 7d for an upgrade, else 0]
     #[arg(long, global = true, value_name = "TIME", value_parser = parse_deadline)]
-    pub(crate) deadline: Option<Time>,
+    deadline: Option<Time>,
     #[command(flatten)]
     governor: GovernorArgs,
 }
@@ -74,10 +77,10 @@ impl ProposalArgs {
         self,
         node: NodeClient,
         output: Output,
-        change: impl FnOnce(&GovernorSession) -> Result<ConfigChange, Failure>,
+        change: impl AsyncFnOnce(&GovernorSession) -> Result<ConfigChange, Failure>,
     ) -> Result<(), Failure> {
         let session = GovernorSession::open(node, self.governor, output).await?;
-        let change = change(&session)?;
+        let change = change(&session).await?;
         session.propose(change, self.deadline).await?.show(output)
     }
 }
@@ -97,11 +100,6 @@ impl DialogArgs {
         question: &str,
         output: Output,
     ) -> Result<(), Failure> {
-        output.note(preview.trim_end());
-        if self.yes || output.confirm(question) {
-            return Ok(());
-        }
-        Err(Failure::usage("the change was not confirmed; nothing was sent")
-            .next("answer y, or add --yes"))
+        output.require_consent(self.yes, preview, question)
     }
 }

@@ -6,7 +6,8 @@ use weft_sdk::{ids::prefix::short, network::fetch};
 
 use super::{
     approvals::describe_approvals,
-    effect::{differences, governors, rows, settings, tolerance},
+    conflict::Conflict,
+    effect::{differences, dominance, governors, rows, settings, tolerance},
     obstacles,
     progress::describe_epoch,
 };
@@ -65,9 +66,28 @@ pub(crate) async fn show_proposals(node: &NodeClient, output: Output) -> Result<
     if info.proposals.is_empty() {
         output.note("no proposal is open");
     }
-    info.proposals.iter().try_for_each(|open| {
-        let changes = open.decoded().changes.iter().map(|change| change.describe(kind));
-        let (changes, approvals) = (rows("change", changes), describe_approvals(open, &info, kind));
-        output.show(open, || format!("proposal   {}\n{changes}approved   {approvals}", open.id))
-    })
+    let base = info.pending.as_ref().map_or(&info.config, |pending| &pending.config).decoded();
+    for open in &info.proposals {
+        if output.is_json() {
+            output.value(open)?;
+            continue;
+        }
+        let changes = &open.decoded().changes;
+        let conflict = Conflict::find(open, node, &info, kind).await?.map(|it| {
+            format!(
+                "undoes a later change with {}; propose it anew with {}",
+                it.undone, it.commands
+            )
+        });
+        let next = info.config.decoded().changed(Some(base), changes).ok();
+        let warning = next.and_then(|next| dominance(&base.committee, &next.committee));
+        output.line(&format!(
+            "proposal   {}\n{}{}approved   {}",
+            open.id,
+            rows("change", changes.iter().map(|change| change.describe_against(base, kind))),
+            rows("warning", conflict.into_iter().chain(warning)),
+            describe_approvals(open, &info, kind),
+        ))?;
+    }
+    Ok(())
 }

@@ -1,20 +1,19 @@
 //! Governor session: takes one proposal from its check to the new epoch.
 //!
-//! Invariant: a command reports a new epoch only if its config is the approved one, and one of its
-//! commits is certified. Validators that left can stop from then on.
+//! Invariant: a repeated command posts no second proposal. It completes the first one, or says that
+//! the change is in force.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
-use serde::Serialize;
 use weft_client::host::{
-    NodeClient,
+    NodeClient, machine_time,
     network::{NetworkInfo, ProposalInfo},
 };
 use weft_core::{
     address::NetworkKind,
     digest::BodyId,
     epoch::{ConfigChange, NetworkConfig, PROPOSALS_MAX, PROTOCOL_EPOCHS},
-    time::Time,
+    time::{Span, Time},
     tx::{GovernanceApproval, GovernanceProposal, Payload},
 };
 use weft_sdk::{
@@ -27,72 +26,36 @@ use weft_sdk::{
 use super::{
     DialogArgs, GovernorArgs,
     approvals::{GovernorKey, describe_approvals},
-    effect::{differences, rows},
+    conflict::Conflict,
+    effect::{differences, dominance, rows},
     obstacles,
-    progress::{describe_epoch, wait_for_epoch},
+    outcome::{Approved, ProposalResult},
+    repeat::{holds, past_proposal},
 };
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    time::ms,
 };
 
 /// Time in which the status of a node shows its last commit, and the signals of started validators.
 const STATUS_TIME: Duration = Duration::from_secs(10);
 
+/// Default time for which an upgrade waits for the last validator.
+const UPGRADE_TIME: Span = Span::from_secs(7 * 24 * 3_600);
+
 /// The keys of governors, connected to a node.
 pub(crate) struct GovernorSession {
-    node: NodeClient,
+    pub(crate) node: NodeClient,
     /// The last answer of the node.
     pub(crate) info: NetworkInfo,
     pub(crate) kind: NetworkKind,
-    proposer: GovernorKey,
-    others: Vec<GovernorKey>,
+    key_files: Vec<PathBuf>,
     dialog: DialogArgs,
     output: Output,
 }
 
-/// State of a proposal at the end of a command.
-#[derive(Default, Serialize)]
-pub(crate) struct ProposalResult {
-    proposal: String,
-    /// `open`, `pending` or `in_force`.
-    state: &'static str,
-    /// Number of the approved config.
-    config: Option<u32>,
-    epoch: Option<u32>,
-    protocol: Option<u16>,
-    first_commit: Option<u64>,
-    /// Time from the final outcome of the last approval to the new epoch.
-    switch_ms: Option<u64>,
-    /// Validators that left the committee.
-    can_stop: Vec<String>,
-    #[serde(skip)]
-    text: String,
-}
-
-impl ProposalResult {
-    /// Prints that the config in force needs no proposal.
-    pub(crate) fn show_needless(info: &NetworkInfo, output: Output) -> Result<(), Failure> {
-        let (epoch, protocol) = (Some(info.epoch), info.config.protocol);
-        let result = Self {
-            state: "in_force",
-            config: epoch,
-            epoch,
-            protocol: Some(protocol),
-            first_commit: Some(info.first_commit),
-            ..Self::default()
-        };
-        output.show(&result, || format!("protocol {protocol}, the newest one, is in force"))
-    }
-
-    pub(crate) fn show(&self, output: Output) -> Result<(), Failure> {
-        output.show(self, || format!("proposal   {}\n{}", self.proposal, self.text))
-    }
-}
-
 impl GovernorSession {
-    /// Fails unless all keys belong to governors, and the network takes proposals.
+    /// Fails unless the network takes proposals.
     pub(crate) async fn open(
         node: NodeClient,
         args: GovernorArgs,
@@ -108,11 +71,15 @@ impl GovernorSession {
             return Err(Failure::new(Exit::Refused, causes.concat().join("; "))
                 .next("upgrade and start the validators; `weft committee` shows their state"));
         }
-        let load = |file| GovernorKey::load(file, info.config.decoded(), kind);
-        let mut files = args.key.into_iter();
+        Ok(Self { node, info, kind, key_files: args.key, dialog: args.dialog, output })
+    }
+
+    /// The key that proposes, and the others. Fails unless all belong to governors.
+    fn keys(&self) -> Result<(GovernorKey, Vec<GovernorKey>), Failure> {
+        let load = |file| GovernorKey::load(file, self.info.config.decoded(), self.kind);
+        let mut files = self.key_files.iter().cloned();
         let proposer = load(files.next().map_or_else(default_key_file, Ok)?)?;
-        let others = files.map(load).collect::<Result<_, _>>()?;
-        Ok(Self { node, info, kind, proposer, others, dialog: args.dialog, output })
+        Ok((proposer, files.map(load).collect::<Result<_, _>>()?))
     }
 
     /// The config that a proposal changes: the pending one, or else the one in force.
@@ -126,34 +93,92 @@ impl GovernorSession {
         change: ConfigChange,
         deadline: Option<Time>,
     ) -> Result<ProposalResult, Failure> {
-        // The same protocol can be proposed again, with another deadline.
         let is_upgrade = matches!(change, ConfigChange::Protocol(_));
-        let deadline = deadline.unwrap_or(Time::ZERO);
-        let proposal = GovernanceProposal { deadline, changes: vec![change] };
-        let next = self.changed(&proposal)?;
-        if !is_upgrade && next == self.base().successor(next.number) {
-            let cause = format!("the proposal changes nothing in config {}", self.base().number);
-            return Err(Failure::usage(cause).next("`weft network` shows the config"));
+        let changes = vec![change];
+        // A pending protocol can be proposed again, with another deadline.
+        if self.has_all(&changes) && !(is_upgrade && deadline.is_some()) {
+            return self.finish_repeated(None, &changes).await;
         }
-        self.check_limit()?;
+        if let Some(id) = self.find_equal(&changes, deadline).await? {
+            return self.approve(&id.to_string()).await;
+        }
+        let keys = self.keys()?;
+        let default = if is_upgrade { machine_time() + UPGRADE_TIME } else { Time::ZERO };
+        let proposal = GovernanceProposal { deadline: deadline.unwrap_or(default), changes };
+        let next = self.changed(&proposal)?;
+        self.check_limit(&keys.0)?;
         self.confirm(&proposal, &next, "Propose this change?").await?;
         let before = self.info.config.decoded().clone();
-        let id = self.post(&self.proposer.clone(), Payload::GovernanceProposal(proposal)).await?;
-        self.complete(id, &before).await
+        let id = self.post(&keys.0, Payload::GovernanceProposal(proposal)).await?;
+        self.complete(id, keys, &before).await
     }
 
     /// Approves the open proposal whose id begins with `prefix`.
     pub(crate) async fn approve(self, prefix: &str) -> Result<ProposalResult, Failure> {
         let id = find(prefix, self.info.proposals.iter().map(|open| open.id))?;
         let Some(open) = id.and_then(|id| self.open_proposal(id)) else {
+            let past = past_proposal(prefix, &self.node).await;
+            if let Some((id, past)) = past.filter(|(_, past)| self.has_all(&past.changes)) {
+                return self.finish_repeated(Some(id), &past.changes).await;
+            }
             let cause = format!("proposal {prefix} does not exist, was applied or has expired");
             return Err(Failure::new(Exit::NotFound, cause)
                 .next("`weft network proposals` lists the open ones"));
         };
-        let next = self.changed(open.decoded())?;
+        let changes = &open.decoded().changes;
+        if self.has_all(changes) && !matches!(changes[..], [ConfigChange::Protocol(_)]) {
+            return self.finish_repeated(Some(open.id), changes).await;
+        }
+        let (keys, next) = (self.keys()?, self.changed(open.decoded())?);
+        if let Some(conflict) = Conflict::find(open, &self.node, &self.info, self.kind).await? {
+            return Err(conflict.refusal(open));
+        }
         self.confirm(open.decoded(), &next, "Approve this change?").await?;
         let (id, before) = (open.id, self.info.config.decoded().clone());
-        self.complete(id, &before).await
+        self.complete(id, keys, &before).await
+    }
+
+    /// Whether `changes` are approved or in force.
+    fn has_all(&self, changes: &[ConfigChange]) -> bool {
+        changes.iter().all(|change| holds(change, self.base()))
+    }
+
+    /// An open proposal with these changes that undoes no later one.
+    async fn find_equal(
+        &self,
+        changes: &[ConfigChange],
+        deadline: Option<Time>,
+    ) -> Result<Option<BodyId>, Failure> {
+        for open in self.info.proposals.iter().rev() {
+            let proposal = open.decoded();
+            if proposal.changes == changes
+                && deadline.is_none_or(|deadline| deadline == proposal.deadline)
+                && Conflict::find(open, &self.node, &self.info, self.kind).await?.is_none()
+            {
+                self.output.note(&format!("proposal   {} is open with this change", open.id));
+                return Ok(Some(open.id));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The outcome of `changes` that need no further approval.
+    async fn finish_repeated(
+        &self,
+        id: Option<BodyId>,
+        changes: &[ConfigChange],
+    ) -> Result<ProposalResult, Failure> {
+        let in_force = self.info.config.decoded();
+        let is_repeated = changes.iter().all(|change| holds(change, in_force));
+        let config = if is_repeated { in_force } else { self.base() };
+        let mut before = in_force.committee.nodes().to_vec();
+        for change in changes.iter().filter(|_| is_repeated) {
+            if let ConfigChange::Weight { node, .. } | ConfigChange::Replace { node, .. } = change {
+                before.push(*node);
+            }
+        }
+        let approved = Approved { id, config, before, is_repeated };
+        ProposalResult::of_approved(approved, &self.node, self.dialog).await
     }
 
     fn open_proposal(&self, id: BodyId) -> Option<&ProposalInfo> {
@@ -168,9 +193,9 @@ impl GovernorSession {
         })
     }
 
-    fn check_limit(&self) -> Result<(), Failure> {
+    fn check_limit(&self, proposer: &GovernorKey) -> Result<(), Failure> {
         let open = &self.info.proposals;
-        let has_one = open.iter().any(|one| one.approvals.first() == Some(&self.proposer.address));
+        let has_one = open.iter().any(|one| one.approvals.first() == Some(&proposer.address));
         match open.iter().rev().nth(PROPOSALS_MAX - 1).filter(|_| has_one) {
             None => Ok(()),
             Some(old) => {
@@ -194,6 +219,7 @@ impl GovernorSession {
         let replaced = info.pending.as_ref().map(|pending| pending.config.epoch);
         effects.extend(replaced.map(|number| format!("this replaces the pending config {number}")));
         let mut preview = rows("effect", effects);
+        preview += &rows("warning", dominance(&info.config.decoded().committee, &next.committee));
         if deadline > 0 || replaced.is_some() {
             preview += &rows("condition", [obstacles::required_readiness(deadline, info)]);
         }
@@ -217,9 +243,10 @@ impl GovernorSession {
     async fn complete(
         mut self,
         id: BodyId,
+        (first, others): (GovernorKey, Vec<GovernorKey>),
         before: &NetworkConfig,
     ) -> Result<ProposalResult, Failure> {
-        for key in [self.proposer.clone()].into_iter().chain(self.others.clone()) {
+        for key in [first].into_iter().chain(others) {
             let Some(open) = self.open_proposal(id) else { break };
             // After a threshold has fallen, a repeated approval applies the proposal.
             let has_enough = open.weight >= self.info.config.required_weight;
@@ -229,50 +256,16 @@ impl GovernorSession {
                 posted.map_err(|failure| failure.during(format!("approval of {}", short(id))))?;
             }
         }
-        let result = ProposalResult { proposal: id.to_string(), ..ProposalResult::default() };
         if let Some(open) = self.open_proposal(id) {
             let text = format!(
                 "approved   {}\nnext:      weft committee approve {} --key GOVERNOR_KEY",
                 describe_approvals(open, &self.info, self.kind),
                 short(id),
             );
-            return Ok(ProposalResult { state: "open", text, ..result });
+            return Ok(ProposalResult::open(id, text));
         }
-        let number = self.base().number;
-        let text = format!("approved   as config {number}; `weft committee` shows the progress");
-        let pending = ProposalResult { state: "pending", config: Some(number), text, ..result };
-        if self.dialog.no_wait { Ok(pending) } else { self.wait(pending, before).await }
-    }
-
-    async fn wait(
-        &self,
-        pending: ProposalResult,
-        before: &NetworkConfig,
-    ) -> Result<ProposalResult, Failure> {
-        let number = self.base().number;
-        let started = wait_for_epoch(&self.node, number, self.dialog.patience()).await;
-        let (info, took) =
-            started.map_err(|failure| failure.during(format!("config {number} is approved")))?;
-        let config = info.config.decoded();
-        if *config != self.base().successor(info.epoch) {
-            let cause = format!("config {number} was approved, but {} replaced it", info.epoch);
-            return Err(Failure::new(Exit::Refused, cause)
-                .next("check with `weft committee` and `weft network` that your change is kept"));
-        }
-        let old = before.committee.nodes().iter();
-        let left = old.filter(|node| config.committee.author_of(node).is_none());
-        let (epoch, seconds) = (describe_epoch(&info), took.as_secs_f64());
-        let mut text = format!("{epoch}, {seconds:.1} s after the last approval\n");
-        text.extend(left.clone().map(|node| format!("{} can be stopped\n", short(node))));
-        Ok(ProposalResult {
-            state: "in_force",
-            epoch: Some(info.epoch),
-            protocol: Some(config.protocol),
-            first_commit: Some(info.first_commit),
-            switch_ms: Some(ms(took)),
-            can_stop: left.map(ToString::to_string).collect(),
-            text,
-            ..pending
-        })
+        let (config, before) = (self.base(), before.committee.nodes().to_vec());
+        let approved = Approved { id: Some(id), config, before, is_repeated: false };
+        ProposalResult::of_approved(approved, &self.node, self.dialog).await
     }
 }

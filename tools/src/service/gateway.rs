@@ -9,7 +9,6 @@ use std::{
 };
 
 use serde_json::json;
-use weft_core::keys::Sign as _;
 use weft_gateway::{
     Addresses, Config, FilesError, Gateway, GatewayFiles, StartError, device::Registry,
 };
@@ -195,11 +194,11 @@ pub(crate) async fn open(
     }
     let key =
         RetryingKey::new(key_source::open(file)?, move || is_stopping.load(Ordering::Relaxed));
-    let id = format!("{}\n", key.public_key().id());
     let registry = config.gateway.devices_file.clone();
     let id_file = registry.with_file_name(GATEWAY_FILE);
     let gateway =
         Gateway::open(config, Arc::new(key)).await.map_err(|error| not_started(&error))?;
+    let id = format!("{}\n", gateway.account().first_key());
     // The folder may be read-only. Commands then ask for the account of the gateway.
     let _ = weft_durable::replace_file(&id_file, id.as_bytes());
     // The process ends with its gateway, which releases the lock.

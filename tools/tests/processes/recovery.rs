@@ -7,7 +7,7 @@ use crate::{
     support::json,
 };
 
-/// The shortest delay is an hour, so the ledger tests cover the activation.
+/// The shortest delay is an hour, so `testing/year` covers the activation.
 #[test]
 fn guardians_approve_a_key_and_the_account_objects() {
     let dev = Dev::start();
@@ -42,6 +42,13 @@ fn guardians_approve_a_key_and_the_account_objects() {
 
     dev.run(&format!("recovery end {ANN}")).ok();
     assert!(policy()["ends"].is_u64());
+    // The approved key now keeps the policy alive.
+    for guardian in [BOB, ACME] {
+        dev.run(&format!("{approve} {guardian}")).ok();
+    }
+    let withdraw = format!("recovery withdraw {ann} {BOB}");
+    dev.run(&withdraw).fails(2, &["the policy ends", "not confirmed"]);
+    dev.run(&format!("{withdraw} --yes")).ok();
     dev.run(&format!("recovery set {acme} {bob} --delay 60m {ANN}")).ok();
     assert!(policy()["ends"].is_null());
     assert!(dev.run(&format!("history {ANN}")).ok().contains("end the recovery policy"));

@@ -140,7 +140,10 @@ async fn rotation_refuses_a_key_with_its_own_account() {
     rotate("old.key", "net/demo1.key").fails(2, &["already has its own account", "weft key new"]);
     assert!(!dir.join("net/demo1.key.account").exists());
     rotate("old.key", "new.key").ok();
-    rotate("net/faucet.key", "new.key").fails(2, &["key of another account", "weft key new"]);
+    // The repeat also restores the link to the account.
+    std::fs::remove_file(dir.join("new.key.account")).unwrap();
+    assert!(rotate("old.key", "new.key").ok().contains("already signs for"));
+    rotate("net/faucet.key", "new.key").fails(2, &["key of another account", "name another key"]);
     let shown = run(dir, &["key", "show", "new.key"]).ok();
     assert!(shown.contains(&wallet.address), "{shown}");
     // A damaged account file is an error; no payment goes to another account.

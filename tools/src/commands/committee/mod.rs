@@ -1,9 +1,11 @@
-//! `weft committee`: shows, changes, saves and recovers the committee of validators.
+//! `weft committee`: shows, changes, saves, trusts and recovers the committee of validators.
 
 mod recover;
 mod recovery_file;
+mod reports;
 mod save;
 mod standstill;
+mod trust;
 
 use std::path::PathBuf;
 
@@ -13,9 +15,12 @@ use weft_core::{committee::Validator, digest::NodeId, epoch::ConfigChange};
 use weft_sdk::ids::prefix::{find_validator, parse_prefix};
 
 use crate::{
-    failure::Failure,
+    failure::{Exit, Failure},
     files::public_key_file,
-    governance::{GovernorArgs, GovernorSession, ProposalArgs, overview},
+    governance::{
+        GovernorArgs, GovernorSession, ProposalArgs, overview,
+        repeat::{former_validator, holds},
+    },
     output::Output,
     target::Target,
 };
@@ -67,6 +72,8 @@ enum Action {
     },
     /// Write the newest committee to a file, for `weft verify` and for buyers
     Save(save::Args),
+    /// Set the committee against which this machine verifies proofs, as after a recovery
+    Trust(trust::Args),
     /// Start a new epoch in a network whose finality has stopped
     Recover(recover::Args),
 }
@@ -89,7 +96,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match action {
         Action::Add { file, weight, proposal } => {
             let new = Validator { key: public_key_file::load(&file)?, weight };
-            proposal.run(client, output, |_| Ok(ConfigChange::Add(new))).await
+            proposal.run(client, output, async |_| Ok(ConfigChange::Add(new))).await
         }
         Action::Replace { validator, file } => {
             let key = public_key_file::load(&file)?;
@@ -105,6 +112,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             GovernorSession::open(client, governor, output).await?.approve(&id).await?.show(output)
         }
         Action::Save(args) => save::run(&args, &client, output).await,
+        Action::Trust(args) => trust::run(&args, &client, output).await,
         Action::Recover(args) => recover::run(&args, client, output).await,
     }
 }
@@ -116,8 +124,15 @@ impl ValidatorArgs {
         output: Output,
         change: impl FnOnce(NodeId) -> ConfigChange,
     ) -> Result<(), Failure> {
-        let change = |session: &GovernorSession| {
-            Ok(change(find_validator(&self.validator, &session.base().committee)?))
+        let change = async |session: &GovernorSession| {
+            let (prefix, base) = (&self.validator, session.base());
+            match find_validator(prefix, &base.committee) {
+                Err(error) if error.kind() == Exit::NotFound => {
+                    let former = former_validator(prefix, &session.node, &session.info).await?;
+                    former.map(change).filter(|done| holds(done, base)).ok_or_else(|| error.into())
+                }
+                found => Ok(change(found?)),
+            }
         };
         self.proposal.run(node, output, change).await
     }

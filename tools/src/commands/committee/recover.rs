@@ -25,14 +25,14 @@ use weft_sdk::{
     network::{fetch, watch},
 };
 
-use super::{recovery_file, standstill};
+use super::{recovery_file, reports, standstill};
 use crate::{
     args::environment,
     failure::{Exit, Failure},
     files::public_key_file,
     governance::{
         DialogArgs,
-        effect::{differences, rows},
+        effect::{differences, dominance, rows},
         obstacles,
         operator::node_key,
         progress::{describe_epoch, wait_for_epoch},
@@ -45,7 +45,8 @@ use crate::{
 const AFTER_HELP: &str = "\
 After the loss of disks, run `weft committee recover --config node.toml` on every running validator.
 If the remaining keys are no quorum, create a recovery file once with --committee and --out. Then
-run `weft committee recover FILE --config node.toml` on every node.";
+run `weft committee recover FILE --config node.toml` on every node, and `weft committee trust FILE`
+wherever proofs are verified.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("mode"))]
@@ -63,12 +64,15 @@ pub(super) struct Args {
     #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = parse_prefix)]
     #[arg(group = "mode")]
     without: Vec<String>,
+    /// Tell the node that the peers who report a recovery are wrong; ask the other operators first
+    #[arg(long, group = "mode")]
+    dismiss: bool,
     /// Create a recovery file for the validators with these public keys
     #[arg(long, value_name = "FILE", num_args = 1.., requires = "out", group = "mode")]
     committee: Vec<PathBuf>,
     /// New recovery file
     #[arg(long, value_name = "FILE", requires = "committee")]
-    #[arg(conflicts_with_all = ["file", "without"])]
+    #[arg(conflicts_with_all = ["file", "without", "dismiss"])]
     out: Option<PathBuf>,
     #[command(flatten)]
     dialog: DialogArgs,
@@ -82,6 +86,9 @@ pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result
         return create_file(args, out, &node, output).await;
     }
     let key = node_key(args.key.clone().or(config.map(|one| one.node.key_file)), &node).await?;
+    if args.dismiss {
+        return reports::dismiss(&node, &key, args.dialog, output).await;
+    }
     let (command, number) = match &args.file {
         Some(file) => confirm_file(args, file, &node, output).await?,
         None => confirm_commit(args, &node, output).await?,
@@ -182,7 +189,10 @@ async fn create_file(
         "file": file, "id": recovery_file::id(&handover), "epoch": handover.config.number,
         "commit": handover.last.index.0,
     });
-    let next = format!("next:      weft committee recover {file} --config FILE, on every node");
+    let next = format!(
+        "next:      weft committee recover {file} --config FILE, on every node\n\
+         then:      weft committee trust {file}, on each machine with a gateway, reader or buyer"
+    );
     output.show(&value, || standstill::describe(&info) + &described + &next)
 }
 
@@ -209,12 +219,20 @@ fn describe_file(
     info: &NetworkInfo,
     kind: NetworkKind,
 ) -> String {
+    let (old, new) = (info.config.decoded(), &handover.config);
+    let replaced =
+        old.committee.nodes().iter().filter(|one| new.committee.author_of(one).is_none());
+    let retire = replaced.map(|node| {
+        format!("node {}: if it still exists, disable its service and delete its key", short(node))
+    });
     format!(
-        "file       {}, id {}\neffect     epoch {} starts after commit {}\n{}",
+        "file       {}, id {}\neffect     epoch {} starts after commit {}\n{}{}{}",
         file.display(),
         recovery_file::id(handover),
-        handover.config.number,
+        new.number,
         handover.last.index,
-        rows("effect", differences(info.config.decoded(), &handover.config, kind)),
+        rows("effect", differences(old, new, kind)),
+        rows("warning", dominance(&old.committee, &new.committee)),
+        rows("retire", retire),
     )
 }

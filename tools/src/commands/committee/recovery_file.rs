@@ -39,6 +39,15 @@ pub(super) fn store(handover: &Handover, file: &Path) -> Result<(), Failure> {
     Ok(text_file::create(file, &text)?)
 }
 
+/// Whether `file` has the fields of a recovery file.
+pub(super) fn is_one(file: &Path) -> bool {
+    text_file::load(file, "a recovery file", toml_fields).is_ok()
+}
+
+fn toml_fields(text: &str) -> Result<Fields, String> {
+    toml::from_str(text).map_err(|error| error.message().to_owned())
+}
+
 /// Reads a recovery file of `network`.
 pub(super) fn load(file: &Path, network: NetworkId) -> Result<Handover, Failure> {
     let loaded = text_file::load(file, "a valid recovery file", |text| parse(text, network));
@@ -47,7 +56,7 @@ pub(super) fn load(file: &Path, network: NetworkId) -> Result<Handover, Failure>
 }
 
 fn parse(text: &str, network: NetworkId) -> Result<Handover, Box<dyn Error>> {
-    let fields: Fields = toml::from_str(text).map_err(|error| error.message().to_owned())?;
+    let fields = toml_fields(text)?;
     let handover = Handover::from_bytes(&HEXLOWER.decode(fields.handover.as_bytes())?)?;
     if id(&handover) != fields.id {
         return Err("the content differs from the id".into());

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::host::{NodeClient, network::TrustError};
-use weft_core::epoch::Trust;
 use weft_sdk::{
     account::is_taken,
     files::{committee_file, text_file},
@@ -25,7 +24,7 @@ pub(super) struct Args {
     /// New file, or a committee file to update
     file: PathBuf,
     /// Trusted genesis or committee file, from which the handovers are verified [default: the file
-    /// to update, or else the genesis of the node]
+    /// to update, or that of `weft committee trust` if it is newer; else the genesis of the node]
     #[arg(long, value_name = "FILE")]
     committee: Option<PathBuf>,
     /// Trust the committee of this recovery file, to which no signatures lead
@@ -42,17 +41,20 @@ pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Resul
     fetch(node).await?;
     let mut trust = match (&args.committee, &old) {
         (Some(trusted), _) => committee_file::load(trusted)?,
-        (None, Some(old)) => old.clone(),
-        (None, None) => Trust::from(&node.genesis().await?),
+        (None, Some(old)) => committee_file::newer_than(old.clone())?,
+        (None, None) => committee_file::select_or_genesis(node, None).await?,
     };
     if let Some(recovery) = &args.recovery {
-        trust.assume(&recovery_file::load(recovery, trust.network())?);
+        let handover = recovery_file::load(recovery, trust.network())?;
+        if handover.config.number > trust.config.number {
+            trust.recover(&handover);
+        }
     }
     let from = trust.config.number;
     node.advance_trust(&mut trust).await.map_err(|error| match error {
         TrustError::Client(error) => error.into(),
         TrustError::Unsigned(_) => Failure::new(Exit::NotProven, error)
-            .next("if you have the recovery file, add --recovery FILE"),
+            .next("--recovery FILE trusts it only for this file"),
         _ => Failure::new(Exit::NotProven, error),
     })?;
     let (epoch, genesis) = (trust.config.number, trust.genesis.to_string());

@@ -5,6 +5,7 @@ use weft_core::{
     address::Address,
     digest::KeyId,
     epoch::{ConfigChange, PROTOCOL_NEWEST},
+    time::Time,
 };
 use weft_sdk::network::fetch;
 
@@ -46,5 +47,5 @@ pub(super) async fn run(
     let key = governors.map(|(index, _)| network.key_file(index)).collect();
     let args = GovernorArgs { key, dialog: DialogArgs::CONFIRMED };
     let session = GovernorSession::open(node.clone(), args, output).await?;
-    session.propose(ConfigChange::Protocol(protocol), None).await.map(drop)
+    session.propose(ConfigChange::Protocol(protocol), Some(Time::ZERO)).await.map(drop)
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::{host::LoginError, peer::PeerError};
+use weft_core::digest::KeyId;
 use weft_sdk::{
     Error,
     account::address_of,
@@ -25,27 +26,34 @@ pub(super) struct Args {
     /// Key file of this device
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
-    /// Genesis or committee file of the network
+    /// Genesis or committee file of the network [default: that of `weft committee trust`]
     #[arg(long, value_name = "FILE")]
-    committee: PathBuf,
+    committee: Option<PathBuf>,
+    /// Id of the gateway's key after a rotation: `weft key show` at the gateway [default: the first
+    /// key of its account]
+    #[arg(long, value_name = "ID")]
+    gateway_key: Option<KeyId>,
     #[command(flatten)]
     gateway: GatewayArgs,
 }
 
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let trust = committee_file::load(&args.committee)?;
+    let trust = committee_file::require(args.committee.as_deref())?;
     let account = addresses::parse(&labels::resolve(&args.account)?, trust.kind, Error::usage)?;
     let (key, device) = (key_source::open(&args.key)?, address_of(Some(&args.key))?);
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).map_err(Failure::failed)?;
-    let login = args.gateway.client()?.login((trust, account), (device, &*key), &seed).await;
+    let (client, pinned) =
+        (args.gateway.client()?, args.gateway_key.unwrap_or(account.first_key()));
+    let login = client.login_at((trust, account), pinned, (device, &*key), &seed).await;
     let login = login.map_err(|error| match error {
         LoginError::Client(error) => gateway_failure(&args.gateway.gateway, error),
         LoginError::Handshake(refusal @ PeerError::Refused(_)) => {
             Failure::new(Exit::Refused, refusal)
                 .next("check the device with `weft device show`, and devices.owners of the gateway")
         }
-        other => Failure::new(Exit::NotProven, other).next("check the address of the gateway"),
+        other => Failure::new(Exit::NotProven, other)
+            .next("check the address of the gateway; after a rotation, add --gateway-key ID"),
     })?;
     let (name, token, seconds) = (login.name, login.token, login.validity.as_millis() / 1_000);
     let value = json!({ "device": name, "token": token, "valid_seconds": seconds });

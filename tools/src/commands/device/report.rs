@@ -86,7 +86,7 @@ pub(super) async fn run(
             .next("list the agreements with `weft agree list`")
     })?;
     let gateway = match &args.gateway_key {
-        Some(uri) => Some(Address::of(key_source::open(uri)?.public_key().id())),
+        Some(uri) => Some(key_source::open(uri)?.signs_for()),
         None => registry.account().await?,
     };
     let accounts = source_accounts(&agreement, &args.stream.name, gateway, kind)?;

@@ -70,6 +70,8 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
             "clock" => "time",
             "protocol" => "start",
             "files" => "files",
+            "recovery" => "recovery",
+            "buyer" => "buyer",
             _ => "other",
         };
         match (check.ok, name) {
@@ -80,7 +82,7 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
             }
             // The first upgrade takes seconds. Other checks fail if validators are missing.
             (_, "start") => Finding { ok: true, ..from_node(name, &detail) },
-            (_, "files") => from_node(name, &detail),
+            (_, "files" | "recovery" | "buyer") => from_node(name, &detail),
             (true, _) => Finding::fine(name, detail),
             (false, _) => from_node(name, &detail),
         }

@@ -26,9 +26,9 @@ pub(super) struct Args {
     manifest: PathBuf,
     /// File with the firmware
     image: PathBuf,
-    /// Trusted genesis or committee file
+    /// Trusted genesis or committee file [default: that of `weft committee trust`]
     #[arg(long, value_name = "FILE")]
-    committee: PathBuf,
+    committee: Option<PathBuf>,
     /// Address or label of the trusted manufacturer
     #[arg(long, value_name = "ADDRESS")]
     manufacturer: String,
@@ -41,7 +41,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let mut trust = committee_file::load(&args.committee)?;
+    let mut trust = committee_file::require(args.committee.as_deref())?;
     let manufacturer =
         addresses::parse(&labels::resolve(&args.manufacturer)?, trust.kind, |error| {
             Error::usage(error).during("--manufacturer")

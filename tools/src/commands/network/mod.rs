@@ -2,11 +2,8 @@
 
 mod setting;
 
-use weft_client::host::{machine_time, network::NetworkInfo};
-use weft_core::{
-    epoch::{ConfigChange, PROTOCOL_NEWEST},
-    time::Span,
-};
+use weft_client::host::network::NetworkInfo;
+use weft_core::epoch::{ConfigChange, PROTOCOL_NEWEST};
 use weft_sdk::network::fetch_started;
 
 use self::setting::NetworkSetting;
@@ -16,9 +13,6 @@ use crate::{
     output::Output,
     target::Target,
 };
-
-/// Default time for which an upgrade waits for the last validator.
-const UPGRADE_TIME: Span = Span::from_secs(7 * 24 * 3_600);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -48,17 +42,16 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.action {
         None => overview::show(&node, overview::parameters, output).await,
         Some(Action::Proposals) => overview::show_proposals(&node, output).await,
-        Some(Action::Upgrade(mut proposal)) => {
+        Some(Action::Upgrade(proposal)) => {
             let info = fetch_started(&node).await?;
             let supported = info.validators.iter().filter_map(|one| one.newest_protocol).max();
             if info.config.protocol == PROTOCOL_NEWEST && supported <= Some(PROTOCOL_NEWEST) {
                 return ProposalResult::show_needless(&info, output);
             }
-            proposal.deadline.get_or_insert(machine_time() + UPGRADE_TIME);
-            proposal.run(node, output, |session| upgrade(&session.info)).await
+            proposal.run(node, output, async |session| upgrade(&session.info)).await
         }
         Some(Action::Set { setting, proposal }) => {
-            let change = |session: &GovernorSession| {
+            let change = async |session: &GovernorSession| {
                 setting.change(&session.base().params, session.info.config.decoded(), session.kind)
             };
             proposal.run(node, output, change).await

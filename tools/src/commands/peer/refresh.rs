@@ -15,7 +15,6 @@ use weft_core::{
     codec::Encode as _,
     device::{Actions, Device, GrantState},
     digest::BodyId,
-    epoch::Trust,
     state_proof::StateProof,
     time::{Span, Time},
 };
@@ -40,8 +39,8 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Trusted genesis or committee file [default: that of the credentials, or else the genesis of
-    /// the node]
+    /// Trusted genesis or committee file [default: that of the credentials, or that of `weft
+    /// committee trust` if it is newer; else the genesis of the node]
     #[arg(long, value_name = "FILE")]
     committee: Option<PathBuf>,
     /// Also prove this grant, now and in later runs: a grant to anyone, or the parent of a token
@@ -60,8 +59,8 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let old = old.map_err(|failure| failure.next("remove the file, or select another one"))?;
     let trust = match (&args.committee, &old) {
         (Some(file), _) => committee_file::load(file)?,
-        (None, Some(old)) => old.trust.clone(),
-        (None, None) => Trust::from(&node.genesis().await?),
+        (None, Some(old)) => committee_file::newer_than(old.trust.clone())?,
+        (None, None) => committee_file::select_or_genesis(&node, None).await?,
     };
     let known = old.as_ref().and_then(|old| old.proved_grants().ok()).unwrap_or_default();
     let known = known.iter().map(|(grant, _)| grant.id).collect();

@@ -43,6 +43,9 @@ enum Action {
         account: String,
         /// Id of the new key, as `weft key show` prints it; confirm the id with the account holder
         new_key: KeyId,
+        /// Do not ask before a step that ends the policy earlier
+        #[arg(long)]
+        yes: bool,
         #[command(flatten)]
         signer: SignerArgs,
     },
@@ -50,6 +53,9 @@ enum Action {
     Withdraw {
         /// Address or label of the account
         account: String,
+        /// Do not ask before a step that ends the policy earlier
+        #[arg(long)]
+        yes: bool,
         #[command(flatten)]
         signer: SignerArgs,
     },
@@ -83,11 +89,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             policy::show(&recovery_policy(&ledger, &account).await?, &ledger, output)
         }
         Action::End(signer) => policy::end(open(&signer).await?, output).await,
-        Action::Approve { account, new_key, signer } => {
-            steps::approve(&account, Some(new_key), open(&signer).await?, output).await
+        Action::Approve { account, new_key, yes, signer } => {
+            steps::approve(&account, Some(new_key), yes, open(&signer).await?, output).await
         }
-        Action::Withdraw { account, signer } => {
-            steps::approve(&account, None, open(&signer).await?, output).await
+        Action::Withdraw { account, yes, signer } => {
+            steps::approve(&account, None, yes, open(&signer).await?, output).await
         }
         Action::Object(signer) => steps::object(open(&signer).await?, output).await,
         Action::Activate { account, to, signer } => {

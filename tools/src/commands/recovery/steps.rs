@@ -12,10 +12,14 @@ use weft_core::{
     tx::{KeyRotate, Payload, RecoveryApproval, RecoveryStep},
 };
 use weft_sdk::{
-    account::Account, devices::Session, session::key_check::must_be_unused, text::minute,
+    account::Account,
+    devices::Session,
+    session::key_check::{OwnAccount, is_in_force},
+    text::minute,
 };
 
 use crate::{
+    commands::rotate::show_in_force,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -23,14 +27,26 @@ use crate::{
 pub(super) async fn approve(
     account: &str,
     key: Option<KeyId>,
+    is_yes: bool,
     mut session: Session,
     output: Output,
 ) -> Result<(), Failure> {
     let (account, own) = (session.ledger.address(account)?, session.account.address());
     let name = session.ledger.named(&account);
-    if !super::recovery_policy(&session.ledger, &account).await?.terms.guardians().contains(&own) {
+    let before = super::recovery_policy(&session.ledger, &account).await?;
+    let (mut after, now) = (before.clone(), machine_time().max(session.ledger.time));
+    if !after.set_approval(&own, key, now) {
         let cause = format!("{} is no guardian of {name}", session.ledger.named(&own));
         return Err(Failure::new(Exit::Refused, cause).next("check --key and `weft recovery show`"));
+    }
+    if let Some(end) = after.due().filter(|end| before.due().is_some_and(|due| *end < due)) {
+        let when = if end < now { "at once".to_owned() } else { format!("at {}", minute(end)) };
+        let warning = format!(
+            "warning: the present key of {name} has asked to end the recovery policy, and only the \
+             approved key keeps it alive; after this step, the policy ends {when}, and nobody can \
+             recover the account from then on"
+        );
+        output.require_consent(is_yes, &warning, "Give up the approved key?")?;
     }
     let applied = session.apply(payload(account, RecoveryStep::Approve(key))).await?;
     let fields = [("account", account.text(session.ledger.kind))];
@@ -72,6 +88,10 @@ pub(super) async fn activate(
     let next = Account::with_next_key(account, file, ledger.notes)?;
     let (key, issuer) = (next.key().public_key().id(), session.account.address());
     let refused = |cause: String, next: &str| Err(Failure::new(Exit::Refused, cause).next(next));
+    if is_in_force(&next, &ledger.node, ledger.kind).await? {
+        next.keep_address(file, ledger.kind)?;
+        return show_in_force(&next, ledger.kind, output);
+    }
     let policy = super::recovery_policy(ledger, &account).await?;
     let Some(pending) = policy.pending().filter(|pending| pending.key == key) else {
         let cause = format!("key {key} lacks the required approvals");
@@ -84,7 +104,10 @@ pub(super) async fn activate(
         let next = "omit --key, or pass the key of any other account";
         return refused("the new key cannot post its own activation".to_owned(), next);
     }
-    must_be_unused(&next, &ledger.node, ledger.kind).await?;
+    // Anybody can open that account by a payment, so it must not block the approved key.
+    if let Some(own) = OwnAccount::find(&next, &ledger.node, ledger.kind).await? {
+        output.note(&own.note());
+    }
     next.keep_address(file, ledger.kind)?;
     let network = session.poster.network();
     let sealed = session.seal(|sequence| {
@@ -92,7 +115,11 @@ pub(super) async fn activate(
         Ok(payload(account, RecoveryStep::Activate(rotation)))
     });
     let sealed = sealed.await?;
-    let (applied, ledger) = (session.send(&sealed).await?, &session.ledger);
+    let (sent, ledger) = (session.send(&sealed).await, &session.ledger);
+    if sent.is_err() && is_in_force(&next, &ledger.node, ledger.kind).await.unwrap_or(false) {
+        return show_in_force(&next, ledger.kind, output);
+    }
+    let applied = sent?;
     let text = format!("{} signs for {}", file.display(), ledger.named(&account));
     let fields = [("account", account.text(ledger.kind)), ("key", key.to_string())];
     output.applied(&applied, "recovered", &text, &fields)

@@ -11,6 +11,7 @@ use weft_core::{
     codec::Decode as _,
     epoch::Trust,
     keys::HostVerifier,
+    state_proof::StateProof,
 };
 use weft_sdk::{
     agreements::{
@@ -49,14 +50,18 @@ pub(super) fn verify(
              (`weft committee save`)",
         )
     };
+    let committee = |state: &StateProof| match trust.config_for(state.certificate()) {
+        Ok(config) => Ok(&config.committee),
+        Err(error) => Err(invalid(error.to_string())),
+    };
     if bytes.starts_with(&PartialProof::HEADER) {
         let proof = PartialProof::from_bytes(bytes).map_err(|error| invalid(error.to_string()))?;
-        let proven = proof.verify(&trust.config.committee, trust.network(), &HostVerifier);
+        let proven = proof.verify(committee(&proof.state)?, trust.network(), &HostVerifier);
         let proven = proven.map_err(|error| invalid(error.to_string()))?;
         return show_partial(&proven, &proof.steps, trust, output);
     }
     let proof = AgreementProof::from_bytes(bytes).map_err(|error| invalid(error.to_string()))?;
-    let proven = proof.verify(&trust.config.committee, trust.network(), &HostVerifier);
+    let proven = proof.verify(committee(&proof.state)?, trust.network(), &HostVerifier);
     let proven = proven.map_err(|error| invalid(error.to_string()))?;
     let rules = Rules::load(proven.module)?;
     for call in &proven.invocations {

@@ -21,20 +21,27 @@ fn validators_are_added_replaced_and_removed_and_proofs_span_the_epochs() {
     assert_eq!((&proposed["state"], &proposed["epoch"]), (&json!("open"), &json!(null)));
     let id = field(&nodes, "network proposals", "id");
     assert_eq!(proposed["proposal"], id);
+    assert_eq!(result(&nodes, &format!("committee add third/node.pub {FIRST}")), proposed);
     assert!(command(&nodes, &format!("get {id}")).ok().contains(&node_id(&nodes, "third")));
     let approve = format!("committee approve {} {BOTH}", &id[..6]);
     assert_eq!(result(&nodes, &approve)["epoch"], 1);
-    command(&nodes, &approve).fails(5, &["was applied", "weft network proposals"]);
+    assert_eq!(result(&nodes, &approve)["state"], "in_force");
+    command(&nodes, &format!("committee approve 0123456789 {BOTH}"))
+        .fails(5, &["was applied", "weft network proposals"]);
 
     let old = node_id(&nodes, "net/node1");
     let replace = format!("committee replace {old} fourth/node.pub {BOTH} --key third/node.key");
-    assert_eq!(result(&nodes, &replace)["can_stop"], json!([old]));
+    for _ in 0..2 {
+        let replaced = result(&nodes, &replace);
+        assert_eq!((&replaced["epoch"], &replaced["can_stop"]), (&json!(2), &json!([old])));
+    }
     nodes.take(1).kill();
     let old = &node_id(&nodes, "third")[..8];
     let remove = format!("committee remove {old} {FIRST} --key third/node.key");
     let removed = command(&nodes, &format!("{remove} --key fourth/node.key")).ok();
     assert!(removed.ends_with(&format!("{old} can be stopped\n")), "{removed}");
     third.kill();
+    assert!(command(&nodes, &remove).ok().contains("in force already"));
 
     let paid = pay(&nodes, &nodes.url(0));
     result(&nodes, &format!("proof {paid} --out long"));
@@ -70,15 +77,37 @@ fn governors_change_parameters_and_cancel_a_pending_config() {
 }
 
 #[test]
+fn an_approval_that_would_undo_a_later_change_is_refused() {
+    let nodes = Nodes::init_old(1).started();
+    let [ann, ben] = ["ann", "ben"].map(|key| field(&nodes, &format!("key new {key}"), "address"));
+    result(&nodes, &format!("network set governors {ann},{ben} {FIRST}"));
+    let [work, dust] = ["work_bits 6", "dust 2000"]
+        .map(|value| field(&nodes, &format!("network set {value} --key ann --yes"), "proposal"));
+    let listed = command(&nodes, "network proposals").ok();
+    assert!(listed.contains("change dust from 1000 to 2000\n"), "{listed}");
+    result(&nodes, &format!("committee approve {work} --key ben --yes"));
+
+    let parts = ["work_bits from 6 to 4", "`weft network set dust 2000`"];
+    command(&nodes, &format!("committee approve {dust} --key ben --yes")).fails(4, &parts);
+    let listed = command(&nodes, "network proposals").ok();
+    assert!(parts.iter().all(|part| listed.contains(part)), "{listed}");
+    // The second governor's command approves the new proposal of the first.
+    for key in ["ann", "ben"] {
+        result(&nodes, &format!("network set dust 2000 --key {key} --yes"));
+    }
+    let params = result(&nodes, "network")["config"]["params"].take();
+    assert_eq!((&params["work_bits"], &params["dust"]), (&json!(6), &json!("2000")));
+}
+
+#[test]
 fn invalid_proposals_are_not_posted() {
     let nodes = Nodes::init_old(1).started();
     let own = node_id(&nodes, "net/node0");
     for (line, code, part) in [
-        ("committee add net/node0/node.pub", 2, "is a validator already"),
+        ("committee add net/node0/node.pub --weight 2", 2, "is a validator already"),
         ("committee add net/node0/node.key", 2, "is not a public key file"),
         (&format!("committee remove {own}"), 2, "number of validators is 0, allowed is 1 to 100"),
         ("committee weight 0123456789 2", 5, "node 0123456789 is not a validator"),
-        ("network set work_bits 4", 2, "changes nothing"),
         ("network set schemes ml-dsa-65", 2, "which a validator uses"),
         ("network set snapshot_every 17", 2, "multiple of 16"),
         ("network set round_ms 4", 2, "allowed is 5 to 50"),
@@ -87,6 +116,9 @@ fn invalid_proposals_are_not_posted() {
         ("network set nodes members", 2, "needs protocol 4"),
     ] {
         command(&nodes, &format!("{line} {FIRST}")).fails(code, &[part, "next:"]);
+    }
+    for line in ["committee add net/node0/node.pub", "network set work_bits 4"] {
+        assert_eq!(result(&nodes, &format!("{line} {FIRST}"))["state"], "in_force");
     }
     command(&nodes, "network set dust 5 --key net/node0/node.key")
         .fails(2, &["dust changes from 1000 to 5", "not confirmed"]);

@@ -1,9 +1,12 @@
 //! Tests of `weft committee recover`: lost disks and lost keys.
 
-use std::fs;
+use std::{
+    fs, thread,
+    time::{Duration, Instant},
+};
 
 use super::{command, join, node_id, pay, result, start};
-use crate::support::Nodes;
+use crate::support::{DEADLINE, Nodes};
 
 /// Starts validators that allow a recovery after a short standstill.
 fn validators(count: usize) -> Nodes {
@@ -55,6 +58,7 @@ fn recovery_file_replaces_a_lost_key() {
     command(&nodes, create).fails(4, &["finality has not stopped"]);
     nodes.take(1).kill();
     result(&nodes, create);
+    command(&nodes, "committee trust file --yes").fails(4, &["has not applied"]);
     let text = fs::read_to_string(nodes.dir().join("file")).unwrap();
     let changed = text.replace("handover = \"01", "handover = \"02");
     fs::write(nodes.dir().join("changed"), changed).unwrap();
@@ -67,8 +71,44 @@ fn recovery_file_replaces_a_lost_key() {
     let after = pay(&nodes, &api);
     command(&nodes, "committee save saved").fails(6, &["--recovery"]);
     result(&nodes, "committee save saved --recovery file");
-    for (id, committee) in [(before, "net/genesis.toml"), (after, "saved")] {
+    for (id, committee) in [(&before, "net/genesis.toml"), (&after, "saved")] {
         result(&nodes, &format!("proof {id} --out proof --committee {committee} --node {api}"));
         result(&nodes, &format!("verify proof --committee {committee}"));
     }
+    trust_the_recovery(&nodes, [&before, &after]);
+    return_of_the_replaced_validator(&mut nodes);
+}
+
+/// One command makes the proofs from before and after the recovery valid.
+fn trust_the_recovery(nodes: &Nodes, [before, after]: [&str; 2]) {
+    command(nodes, &format!("proof {after} --out new")).fails(4, &["weft committee trust"]);
+    command(nodes, "verify proof").fails(2, &["--committee", "weft committee trust"]);
+    result(nodes, &format!("proof {before} --out old"));
+    command(nodes, "committee trust file").fails(2, &["not confirmed"]);
+    for is_new in [true, false] {
+        assert_eq!(result(nodes, "committee trust file --yes")["changed"], is_new);
+    }
+    result(nodes, &format!("proof {after} --out new"));
+    for file in ["old", "new"] {
+        result(nodes, &format!("verify {file}"));
+    }
+    command(nodes, "committee trust net/genesis.toml --yes").fails(2, &["later", "--replace"]);
+    command(nodes, "committee trust file --out net/node0.toml --yes --replace")
+        .fails(2, &["no committee file"]);
+    assert_eq!(result(nodes, "committee trust")["epoch"], 1);
+}
+
+/// The lost machine starts again, and hears of the recovery from the other validator.
+fn return_of_the_replaced_validator(nodes: &mut Nodes) {
+    nodes.start(1);
+    let (node, start) = (format!("--node {}", nodes.url(1)), Instant::now());
+    while !command(nodes, &format!("network {node}")).err.contains("recovery has replaced") {
+        assert!(start.elapsed() < DEADLINE, "no command warns");
+        thread::sleep(Duration::from_millis(100));
+    }
+    let doctor = command(nodes, &format!("doctor {node}"));
+    assert!(doctor.code == 1 && doctor.out.contains(&node_id(nodes, "net/node0")), "{doctor:?}");
+    let dismiss = "committee recover --dismiss --config net/node1.toml";
+    command(nodes, dismiss).fails(2, &["do not count", "not confirmed"]);
+    assert_ne!(result(nodes, &format!("{dismiss} --yes"))["dismissed"], serde_json::json!([]));
 }

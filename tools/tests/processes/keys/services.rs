@@ -1,6 +1,6 @@
-//! Tests of a validator and a gateway whose agent is killed.
+//! Tests of a validator and a gateway whose key changes, or whose agent fails.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 use tokio::time::{sleep, timeout};
 
@@ -50,7 +50,7 @@ async fn validator_waits_for_its_agent_without_an_alarm() {
     agent.kill();
     waits_for_key(&node, 2).await;
     assert!(node.terminate().success());
-    let log = std::fs::read_to_string(dir.join("node0.log")).unwrap();
+    let log = fs::read_to_string(dir.join("node0.log")).unwrap();
     assert!(log.contains("shutdown ends the wait for the key") && !log.contains("alarm"), "{log}");
 
     let _agent = start("message");
@@ -92,4 +92,74 @@ async fn gateway_keeps_readings_while_its_agent_is_down() {
     let _agent = start();
     let _gateway = Process::start(dir, "gateway", &args);
     arrives("k/second");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gateway_that_has_posted_for_two_accounts_waits_for_the_choice() {
+    let nodes = Nodes::start_all(1);
+    let (dir, node) = (nodes.dir(), nodes.url(0));
+    let at_node = |args: &[&str]| run(dir, &[args, &["--node", &node]].concat());
+    let (account, device) =
+        (address(dir, "net/demo1.key"), json(&run(dir, &["device", "new", "k", "--json"]).ok()));
+    run(dir, &["key", "new", "key"]).ok();
+    at_node(&["post", "x", "--data", "1", "--key", "net/demo1.key"]).ok();
+    at_node(&["rotate", "--key", "net/demo1.key", "--to", "key"]).ok();
+    let free = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
+    let mut args = vec!["gateway", "--json", "--node", &node, "--key", "key"];
+    args.extend(free.iter().map(String::as_str));
+    let start_and_post = |path| {
+        let gateway = Process::start(dir, "gateway", &args);
+        let listener = gateway.json()["http"].as_str().unwrap().replace("http://", "");
+        let posted = http(&listener, "POST", path, device["token"].as_str().unwrap(), "21.4");
+        assert_eq!(posted.unwrap().0, 201);
+        (gateway, listener)
+    };
+    let issuer = |stream| {
+        let tail = ["tail", stream, "--from", "0", "--limit", "1", "--node", &node];
+        json(&Process::start(dir, "tail", &tail).line())["issuer"].take()
+    };
+
+    // Earlier programs ignored this file.
+    fs::rename(dir.join("key.account"), dir.join("hidden")).unwrap();
+    let (gateway, _) = start_and_post("/up/k/first");
+    assert_ne!(issuer("k/first"), account);
+    assert!(gateway.terminate().success());
+    fs::rename(dir.join("hidden"), dir.join("key.account")).unwrap();
+    fs::remove_file(dir.join("weft-gateway/account")).unwrap();
+
+    let (gateway, listener) = start_and_post("/up/k/second");
+    let reported = timeout(DEADLINE, async {
+        while !http(&listener, "GET", "/healthz", "", "").unwrap().1.contains("--account") {
+            sleep(Duration::from_millis(20)).await;
+        }
+    });
+    reported.await.unwrap();
+    assert!(gateway.terminate().success());
+    let choose = |account| at_node(&["gateway", "--key", "key", "--account", account]);
+    let stranger = address(dir, "net/faucet.key");
+    choose(&stranger).fails(4, &["not in force"]);
+    choose(&account).ok();
+    let _gateway = Process::start(dir, "gateway", &args);
+    assert_eq!(issuer("k/second"), account);
+}
+
+#[test]
+fn login_ends_with_the_permission_that_the_agent_lacks() {
+    let nodes = Nodes::start_all(1);
+    let (dir, node) = (nodes.dir(), nodes.url(0));
+    for key in ["key", "sensor.key"] {
+        run(dir, &["key", "new", key]).ok();
+    }
+    let claim = ["device", "claim", "--device-key", "sensor.key", "--key", "net/demo1.key"];
+    run(dir, &[&claim[..], &["--node", &node]].concat()).ok();
+    run(dir, &["device", "new", "k"]).ok();
+    let _agent = serve(dir, "key", &["--allow", "data"]);
+    let free = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
+    let owners = format!("--set=devices.owners={}", address(dir, "net/demo1.key"));
+    let mut args = vec!["gateway", "--json", "--node", &node, "--key", AGENT, &owners];
+    args.extend(free.iter().map(String::as_str));
+    let gateway = Process::start(dir, "gateway", &args);
+    let (url, account) = (gateway.json()["http"].take(), address(dir, "key"));
+    let login = ["device", "login", &account, "--key=sensor.key", "--committee=net/genesis.toml"];
+    run(dir, &[&login[..], &["--gateway", url.as_str().unwrap()]].concat()).fails(4, &["--allow"]);
 }
