@@ -96,7 +96,14 @@ fails 2 'needs a PIN' address --key "pkcs11:object=node?module-path=$module"
 fails 2 'no private ML-DSA key' address --key "$(uri other)"
 fails 1 'no token matches' address --key "pkcs11:token=other;object=node?module-path=$module"
 (export CREDENTIALS_DIRECTORY="$work" && weft address --key "$(uri node credential:pin)" >/dev/null)
-echo "errors    wrong PIN, no PIN, unknown key, unknown token, existing key"
+tries=0
+until weft address --key "$(uri node "$work/wrong-pin")" 2>&1 | grep -q 'one try left'; do
+    tries=$((tries + 1))
+    [ "$tries" -lt 20 ] || { echo "hsm: a command has used the final try" >&2 && exit 1; }
+done
+fails 2 WEFT_PIN_FINAL_TRY address --key "$(uri node)"
+(export WEFT_PIN_FINAL_TRY=1 && weft address --key "$(uri node)" >/dev/null)
+echo "errors    final try, wrong PIN, no PIN, unknown key, unknown token, existing key"
 
 weft init --nodes 1 --out net --base-port "$port" --work-bits 4 >/dev/null
 start first node --config net/node0.toml

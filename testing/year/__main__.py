@@ -11,6 +11,7 @@ from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING
 
+import changes
 import first_day
 import stages
 from checks import check_all
@@ -25,9 +26,9 @@ if TYPE_CHECKING:
 
 DAYS = 400
 # The stages in random order end before the first agreement does.
-STAGE_DAYS_MAX = 24
+STAGE_DAYS_MAX = 20
 # Quiet accounts: one for each check of the year, and some for later tests.
-SLEEPERS = 20
+SLEEPERS = 22
 
 
 def plan(random: Random) -> list[Stage]:
@@ -41,6 +42,8 @@ def plan(random: Random) -> list[Stage]:
         stages.correct_clock,
         stages.wrong_clock,
         stages.accept_clock,
+        changes.rotate_keys,
+        changes.recover_committee,
     ]
     random.shuffle(shuffled)
     shuffled.insert(random.randint(0, min(shuffled.index(stages.replace_stores), 2)), stages.prune)
@@ -76,19 +79,41 @@ def run(program: Path, folder: Path, validators: int, seed: int) -> None:
     print(f"the year passed with seed {seed}: {readings} readings, {validators} validators")
 
 
+def run_changes(program: Path, folder: Path, seed: int) -> None:
+    """Crosses each change with each service, on one validator and a follower."""
+    random = Random(seed)
+    start = time.monotonic()
+    with Plant(program, Record(1, reserve_ports(), str(folder))) as plant:
+        first_day.set_up(plant, len(changes.CHANGES) + 1)
+        plant.start_subscriber()
+        for change in (None, *changes.CHANGES):
+            if change:
+                change(plant, random)
+            # The agreement bills by the day.
+            stages.pass_days(plant, random, 1.1)
+            check_all(plant, random)
+            name = change.__name__ if change else "first_day"
+            print(f"{name:<18} ok  {time.monotonic() - start:4.0f} s", flush=True)
+    print(f"each service continued after each of {len(changes.CHANGES)} changes")
+
+
 def main() -> int:
     """Reads the command line."""
     parser = argparse.ArgumentParser(prog="sh testing/year/run.sh", description=__doc__)
     parser.add_argument("program", type=Path, help="the program `weft`, linked dynamically")
     parser.add_argument("--seed", type=int, default=1, help="selects order, days and nodes")
     parser.add_argument("--short", action="store_true", help="one validator in place of four")
+    parser.add_argument("--changes", action="store_true", help="only the table of changes")
     parser.add_argument("--keep", type=Path, help="new folder that keeps the aged network")
     args = parser.parse_args()
     if args.keep:
         args.keep.mkdir(parents=True)
     folder = (args.keep or Path(tempfile.mkdtemp(prefix="weft-year-"))).resolve()
     try:
-        run(args.program, folder, 1 if args.short else 4, args.seed)
+        if args.changes:
+            run_changes(args.program, folder, args.seed)
+        else:
+            run(args.program, folder, 1 if args.short else 4, args.seed)
     except StepError as error:
         print(f"FAILED with seed {args.seed}: {error}\nThe files and logs are in {folder}.")
         return 1

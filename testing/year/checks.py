@@ -11,6 +11,7 @@ from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING
 
+from first_day import SLEEPER_FUNDS
 from plant import (
     BANK,
     COLLEAGUE,
@@ -21,6 +22,7 @@ from plant import (
     PRIVATE,
     PUBLIC,
     READING_PRICE,
+    SHOP,
     SOLD,
     Plant,
 )
@@ -30,7 +32,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from random import Random
 
-GENESIS = ("--committee", "net/genesis.toml")
+# A saved agreement has no handovers, so its verifier needs the newest committee.
+NEWEST_COMMITTEE = "net/committee.toml"
 
 
 def check_all(plant: Plant, random: Random) -> None:
@@ -42,7 +45,7 @@ def check_all(plant: Plant, random: Random) -> None:
     node = random.choice(plant.net.indices)
     for check in (check_private_readings, check_agreement):
         require(plant, partial(check, plant, node))
-    for other in (check_reader, check_buyer, check_trace):
+    for other in (check_reader, check_buyer, check_subscriber, check_trace):
         require(plant, partial(other, plant))
     check_accounts(plant, random)
 
@@ -87,7 +90,7 @@ def check_private_readings(plant: Plant, node: int) -> str | None:
     page = plant.net.get(node, f"/v1/readings?stream={PRIVATE}&issuer=all&limit=1000")
     if public := [reading["text"] for reading in page["readings"] if reading.get("text")]:
         raise StepError(f"private readings are on the ledger: {public}")
-    place = ("--node", plant.net.url(node), *GENESIS)
+    place = ("--node", plant.net.url(node), *plant.trusted())
     read = plant.weft.run("--json", "grant", "read", PRIVATE, "--key", OWNER, *place)
     if read.code != 0:
         return f"{read.command}: ended with {read.code}: {read.err}"
@@ -101,7 +104,7 @@ def check_trace(plant: Plant) -> str | None:
     traced = plant.weft.run("--json", "trace", LOT, "--company", "packer", "--out", "lot.trace")
     if traced.code != 0:
         return f"{traced.command}: ended with {traced.code}: {traced.err}"
-    verified = plant.weft.value("verify", "lot.trace", *GENESIS)
+    verified = plant.weft.value("verify", "lot.trace", *plant.trusted())
     documents = [event["documents"][0]["id"] for event in verified["trace"]["events"]]
     found = sorted(document.rsplit(":", 1)[1] for document in documents)
     return compare_with_gap(plant, LOT, found, traced.out.decode() + traced.err)
@@ -133,6 +136,17 @@ def check_buyer(plant: Plant) -> str | None:
     return None
 
 
+def check_subscriber(plant: Plant) -> str | None:
+    """The application of the node that buys has each reading, and the node has paid for no more."""
+    if plant.subscriber is None:
+        return None
+    bought = list(plant.subscriber.texts)
+    if complaint := compare("the node that buys", bought, plant.record.sent[SOLD]):
+        return f"{complaint}; {plant.subscriber.problem}"
+    paid = SLEEPER_FUNDS - 1 - plant.funds(SHOP, 0)
+    return None if 0 <= paid <= READING_PRICE * len(bought) else f"the node paid {paid}"
+
+
 def check_agreement(plant: Plant, node: int) -> str | None:
     """The supplier has the price of each kWh, and both parties can prove the agreement."""
     which = (plant.record.agreement, "--node", plant.net.url(node))
@@ -143,7 +157,8 @@ def check_agreement(plant: Plant, node: int) -> str | None:
     plant.weft.run("agree", "show", *which, "--steps").ok()
     (plant.folder / "bill.proof").unlink(missing_ok=True)
     plant.weft.run("agree", "save", *which, "bill.proof").ok()
-    plant.weft.run("verify", "bill.proof", *GENESIS).ok()
+    plant.weft.run("committee", "save", NEWEST_COMMITTEE).ok()
+    plant.weft.run("verify", "bill.proof", "--committee", NEWEST_COMMITTEE).ok()
     return None
 
 

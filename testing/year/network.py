@@ -39,6 +39,8 @@ class Network:
         self.indices = range(max(validators, 2))
         self.nodes = [Service(weft, f"node{index}") for index in self.indices]
         self.governors = [f"--key=net/node{index}/node.key" for index in self.validators]
+        # Further flags of `weft node`.
+        self.flags: dict[int, list[str]] = {}
         weft.use(self.url(0))
 
     def create(self) -> None:
@@ -46,12 +48,7 @@ class Network:
         size = ("--nodes", str(len(self.validators)), "--base-port", str(self.base_port))
         self.weft.run("init", *size, "--out", "net", "--work-bits", "4").ok()
         for index in self.indices[len(self.validators) :]:
-            api = f"api.listen=127.0.0.1:{self.base_port + index}"
-            p2p = f"p2p.listen=127.0.0.1:{self.base_port + PEER_PORT_OFFSET + index}"
-            join = ("--join", "net/genesis.toml", "--peer", self._peer(0))
-            self.weft.run(
-                "init", *join, "--out", f"net/node{index}", "--set", api, "--set", p2p
-            ).ok()
+            self._join(index, peer=0)
 
     def url(self, index: int) -> str:
         """Returns the URL of a node's API."""
@@ -59,7 +56,8 @@ class Network:
 
     def config(self, index: int) -> str:
         """Returns the path of a node's configuration."""
-        return f"net/node{index}.toml" if index in self.validators else f"net/node{index}/node.toml"
+        joined = f"net/node{index}/node.toml"
+        return joined if (self.weft.folder / joined).exists() else f"net/node{index}.toml"
 
     def store(self, index: int) -> Path:
         """Returns the folder of a node's store."""
@@ -69,6 +67,7 @@ class Network:
         """Starts nodes, and does not wait for their peers."""
         for index in indices:
             flags = ["--config", self.config(index), "--retention", RETENTION]
+            flags += self.flags.get(index, [])
             if len(self.validators) == 1 and index == 0:
                 # A single validator can get a lost part of its chain only from configured peers.
                 flags.append(f"--set=p2p.peers={self._peer(1)}")
@@ -86,6 +85,18 @@ class Network:
         if copy is not None:
             copy.rename(self.store(index))
         self.start(index)
+
+    def renew_machine(self, index: int, peer: int) -> None:
+        """Replaces a node by one with a new key and an empty store, at the same ports."""
+        self.nodes[index].kill()
+        shutil.rmtree(self.weft.folder / f"net/node{index}")
+        self._join(index, peer)
+        self.start(index)
+
+    def node_id(self, index: int) -> str:
+        """Returns the id of a node."""
+        public_key = (self.weft.folder / f"net/node{index}/node.pub").read_text()
+        return public_key.split('node = "')[1].split('"')[0]
 
     def get(self, index: int, path: str) -> Any:
         """Returns the JSON of an answer, which can be a problem."""
@@ -146,7 +157,11 @@ class Network:
         finally:
             trickle.kill()
 
+    def _join(self, index: int, peer: int) -> None:
+        api = f"api.listen=127.0.0.1:{self.base_port + index}"
+        p2p = f"p2p.listen=127.0.0.1:{self.base_port + PEER_PORT_OFFSET + index}"
+        join = ("--join", "net/genesis.toml", "--peer", self._peer(peer))
+        self.weft.run("init", *join, "--out", f"net/node{index}", "--set", api, "--set", p2p).ok()
+
     def _peer(self, index: int) -> str:
-        public_key = (self.weft.folder / f"net/node{index}/node.pub").read_text()
-        node = public_key.split('node = "')[1].split('"')[0]
-        return f"{node}@127.0.0.1:{self.base_port + PEER_PORT_OFFSET + index}"
+        return f"{self.node_id(index)}@127.0.0.1:{self.base_port + PEER_PORT_OFFSET + index}"

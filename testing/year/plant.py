@@ -17,6 +17,7 @@ from network import Network
 from ports import reserve_ports
 from program import StepError, Weft, ask, poll
 from service import Service
+from subscriber import Subscriber
 
 if TYPE_CHECKING:
     from typing import Self
@@ -28,6 +29,8 @@ RECORD = "year.record"
 # The owner has the devices, sells a stream and supplies energy; the customer buys both.
 OWNER, CUSTOMER, BANK = (f"net/demo{index}.key" for index in range(3))
 COLLEAGUE = "colleague.key"
+# The account with which the last node buys for its applications.
+SHOP = "shop.key"
 PUBLIC, PRIVATE, METER, SOLD = "hall/temp", "lab/ppm", "meter/energy", "prices"
 LOT = "B1217"
 READING_PRICE = 2
@@ -35,6 +38,7 @@ KWH_PRICE = 30
 BUDGET = 100_000
 METER_DEPOSIT = 50_000
 GATEWAY_FILES = ("--devices", "devices.toml", "--data-dir", "queue", "--key", "gateway.key")
+CAPTURE = ("trace", "capture", "shipment.csv", "--company", "packer")
 # Ports of the gateway and the seller, above the base port.
 MQTT_PORT, HTTP_PORT, COAP_PORT, READERS_PORT, SELLER_PORT = range(4, 9)
 
@@ -62,6 +66,8 @@ class Record:
     # First value of the meter under the agreement.
     meter_start: int = 0
     offer: str = ""
+    # Whether `weft committee trust` has set the committee of a recovery.
+    is_recovered: bool = False
     # Acknowledged texts by stream, in order. The events of the trace count as the stream `LOT`.
     sent: dict[str, list[str]] = field(default_factory=dict)
     # Texts whose only copy was in a store that was replaced by an older one.
@@ -84,6 +90,10 @@ class Plant:
         self.seller = Service(self.weft, "seller")
         self.buyer = Service(self.weft, "buyer")
         self.reader = Service(self.weft, "reader")
+        self.capture = Service(self.weft, "capture")
+        self.subscriber: Subscriber | None = None
+        # Batches that the seller had published before it got the last reading.
+        self._published = 0
         self.gateway_url = f"http://{self.endpoint(HTTP_PORT)}"
 
     @classmethod
@@ -120,6 +130,8 @@ class Plant:
         return self
 
     def __exit__(self, *_error: object) -> None:
+        if self.subscriber:
+            self.subscriber.end()
         for service in self._services():
             service.kill()
 
@@ -149,6 +161,21 @@ class Plant:
         """Starts the buyer of the offer in the record."""
         terms = ("--max", str(BUDGET), "--dir", "buyer", "--key", CUSTOMER)
         self.buyer.start("market", "buy", self.record.offer, *terms, *more)
+
+    def start_subscriber(self) -> None:
+        """Makes the last node buy the offer for an application, before the first reading."""
+        node = self.net.indices[-1]
+        self.net.stop(node)
+        self.net.flags[node] = [f"--set=market.key_file={SHOP}", f"--set=market.max={BUDGET}"]
+        self.net.start(node)
+        token = (self.folder / f"net/node{node}/market.token").read_text().strip()
+        self.subscriber = Subscriber(self.net.url(node), self.record.offer, token)
+        if not self.subscriber.is_served.wait(PATIENCE):
+            raise StepError(f"the node does not buy: {self.subscriber.problem}")
+
+    def trusted(self) -> tuple[str, ...]:
+        """Returns the flags with which a command verifies proofs."""
+        return () if self.record.is_recovered else ("--committee", "net/genesis.toml")
 
     def start_reader(self) -> None:
         """Follows the private stream with the colleague's Grant, after the last chunk read."""
@@ -212,23 +239,36 @@ class Plant:
 
     def sell(self) -> None:
         """Gives the seller the next reading, and waits until the reading is for sale."""
+        self.offer_reading()
+        self.await_sale()
+
+    def offer_reading(self) -> None:
+        """Gives the seller the next reading."""
         text = self._next_text(SOLD)
-        earlier = len(self.seller.events("published"))
+        self._published = len(self.seller.events("published"))
         self.seller.write(text)
+        self.record.sent[SOLD].append(text)
+
+    def await_sale(self) -> None:
+        """Waits until the last offered reading is for sale."""
 
         def is_published() -> bool:
             self.seller.require_running()
-            return len(self.seller.events("published")) > earlier
+            return len(self.seller.events("published")) > self._published
 
-        poll(f"the seller to publish {text}", is_published, PATIENCE)
-        self.record.sent[SOLD].append(text)
+        poll(f"the seller to publish {self.record.sent[SOLD][-1]}", is_published, PATIENCE)
 
     def ship(self) -> None:
         """Captures the next shipment of the lot."""
+        self.note_shipment()
+        self.weft.run(*CAPTURE).ok()
+
+    def note_shipment(self) -> None:
+        """Writes the next shipment to the file of `CAPTURE`."""
         text = self._next_text(LOT)
         rows = "time,step,gtin,lot,quantity,to,document\n"
         rows += f"{int(self.clock.now())},shipping,09521321100015,{LOT},6,Shop North,{text}\n"
-        self.weft.run("trace", "capture", "-", "--company", "packer", stdin=rows).ok()
+        (self.folder / "shipment.csv").write_text(rows)
         self.record.sent[LOT].append(text)
 
     def funds(self, key: str, node: int) -> int:
@@ -243,4 +283,4 @@ class Plant:
         return str(number) if stream == METER else f"{stream.split('/')[0]}-{number:04}"
 
     def _services(self) -> list[Service]:
-        return [self.reader, self.buyer, self.seller, self.gateway, *self.net.nodes]
+        return [self.capture, self.reader, self.buyer, self.seller, self.gateway, *self.net.nodes]

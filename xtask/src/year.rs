@@ -11,7 +11,7 @@ use crate::{compat, suites};
 /// Other steps run meanwhile, and can replace the program in `target/debug`.
 const COPY: &str = "target/debug/weft-year";
 
-/// Runs the year with one validator and the program of step `test`.
+/// Runs the table of changes and the year, with one validator and the program of step `test`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if !shell.has("python3") {
         let line = "not checked: the test of a year; install python3 first";
@@ -21,7 +21,9 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     let root = shell.root();
     fs::copy(root.join("target/debug/weft"), root.join(COPY))
         .with_context(|| format!("cannot write {COPY}"))?;
-    shell.run(&Command::new(&format!("sh testing/year/run.sh {COPY} --short")))?;
+    for part in ["--changes", "--short"] {
+        shell.run(&Command::new(&format!("sh testing/year/run.sh {COPY} {part}")))?;
+    }
     Ok(Passed::default())
 }
 
