@@ -35,7 +35,10 @@ pub(crate) struct GatewayAccount {
 /// Reason why a gateway posts nothing. Its messages stay in the queue.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AccountProblem {
-    #[error("messages stay in the queue: {0}{then}", then = if .0.is_key() { ", and restart" } else { "" })]
+    #[error(
+        "messages stay in the queue: {0}{then}",
+        then = if .0.is_key() { ", and restart" } else { "" }
+    )]
     Obstacle(Obstacle),
     #[error(
         "messages stay in the queue: this gateway has posted for {before}, but the files of its \

@@ -77,8 +77,8 @@ pub trait Ledger: Send + Sync {
     }
 
     /// Decides how to continue with a body that the ledger has refused for its key, its membership
-    /// or its sequence. Fails as passing while key or membership are the obstacle. `None` if this
-    /// ledger cannot tell, so that the refusal stays.
+    /// or its sequence. Fails as passing while key or membership are the obstacle. `None` if the
+    /// refusal stays.
     fn resume<'a>(&'a self, _refused: &'a SealedBody) -> LedgerFuture<'a, Option<Resumption>> {
         Box::pin(async { Ok(None) })
     }

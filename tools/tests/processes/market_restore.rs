@@ -1,10 +1,15 @@
-//! Tests of a seller whose directory is restored from an older copy, or lost.
+//! Tests of a seller whose directory is restored, lost or copied, or whose key changes.
 
-use std::{collections::BTreeSet, process::Command};
+use std::{
+    collections::BTreeSet,
+    process::Command,
+    thread,
+    time::{Duration, Instant},
+};
 
 use weft_client::host::Cursor;
 
-use crate::support::{Nodes, Process, base_port, json};
+use crate::support::{DEADLINE, Nodes, Process, base_port, ended, json, run};
 
 /// Starts a seller, and publishes `readings` as the chunks from `first` on.
 fn sell(nodes: &Nodes, port: u16, first: u64, readings: &[&str]) -> (Process, String) {
@@ -59,4 +64,72 @@ async fn a_restored_seller_continues_above_its_batches_and_reports_the_gap() {
     let readings = nodes.client(0).readings("s", Cursor::START, 100, None).await.unwrap().items;
     let commitment = |one: &weft_client::host::Reading| one.content.bytes().unwrap().split_off(91);
     assert_eq!(readings.iter().map(commitment).collect::<BTreeSet<_>>().len(), 5);
+}
+
+#[test]
+fn a_batch_whose_sequence_the_new_key_has_used_is_signed_again() {
+    let (nodes, port) = (Nodes::start_all(1), base_port());
+    let (dir, url) = (nodes.dir(), nodes.url(0));
+    let at_node = |line: &str| run(dir, &Vec::from_iter(line.split(' ').chain(["--node", &url])));
+    let (mut seller, offer) = sell(&nodes, port, 0, &["a"]);
+    run(dir, &["key", "new", "next"]).ok();
+    at_node("rotate --key net/demo1.key --to next").ok();
+    seller.write("b");
+    let start = Instant::now();
+    while !seller.errors().contains("is not in force") {
+        assert!(start.elapsed() < DEADLINE, "the seller names no cause");
+        thread::sleep(Duration::from_millis(20));
+    }
+    seller.kill();
+    at_node("post x --data 1 --key next").ok();
+    for ending in ["", ".account", ".next"] {
+        weft_durable::rename(
+            &dir.join(format!("next{ending}")),
+            &dir.join(format!("net/demo1.key{ending}")),
+        )
+        .unwrap();
+    }
+
+    let (seller, _) = sell(&nodes, port, 0, &[]);
+    assert_eq!(json(&seller.line_with("published"))["chunk"], 1);
+    let buy =
+        format!("market buy {offer} --json --max 1000 --from 0 --limit 2 --key net/demo0.key");
+    let texts = Vec::from_iter(at_node(&buy).ok().lines().map(|line| json(line)["text"].take()));
+    assert_eq!(texts[..2], ["a", "b"]);
+}
+
+#[test]
+fn a_second_copy_of_a_running_seller_sells_no_chunk_number_again() {
+    let (nodes, port) = (Nodes::start_all(1), base_port());
+    let (mut first, _) = sell(&nodes, port, 0, &["a"]);
+    let (advertise, url) = (format!("127.0.0.1:{port}"), nodes.url(0));
+    let copy = "mkdir copy && cp -R seller net/demo1.key net/demo1.key.next copy";
+    ended(Command::new("sh").args(["-c", copy]).current_dir(nodes.dir())).ok();
+    let args = ["market", "sell", "s", "-", "--json", "--price", "2", "--node", &url];
+    let desk = ["--key", "copy/demo1.key", "--dir", "copy/seller", "--listen", "127.0.0.1:0"];
+    let args = [&args[..], &desk, &["--advertise", &advertise]].concat();
+    let mut second = Process::start(nodes.dir(), "second", &args);
+    second.line();
+    first.write("b");
+    assert_eq!(json(&first.line_with("published"))["chunk"], 1);
+    second.write("c");
+    assert!(!second.wait().success());
+}
+
+#[test]
+fn a_seller_with_a_replaced_key_names_its_unclaimed_payments() {
+    let (nodes, port) = (Nodes::start_all(1), base_port());
+    let (dir, url) = (nodes.dir(), nodes.url(0));
+    let at_node = |line: &str| run(dir, &Vec::from_iter(line.split(' ').chain(["--node", &url])));
+    let (seller, offer) = sell(&nodes, port, 0, &["a", "b"]);
+    for (old, new) in [("net/demo1.key", "seller.key"), ("net/demo0.key", "buyer.key")] {
+        run(dir, &["key", "new", new]).ok();
+        at_node(&format!("rotate --key {old} --to {new}")).ok();
+    }
+    let buy = format!("market buy {offer} --max 1000 --from 0 --limit 2 --key");
+    at_node(&format!("{buy} net/demo0.key")).fails(4, &["is not in force"]);
+    at_node(&format!("{buy} buyer.key")).ok();
+    seller.send_sigterm();
+    assert_ne!(json(&seller.line_with("summary"))["unclaimed"], "0");
+    assert!(seller.errors().contains("weft market claim"));
 }

@@ -56,6 +56,7 @@ impl Purchase {
     ) -> Result<Self, Error> {
         let offer = args.resolve(offer, IdKind::Offer).await?;
         let context = args.open(notes).await?;
+        context.ledger.require_key().await.map_err(MarketError::from)?;
         let ledger = match trust.load(&context.node, &args.genesis_file(offer)).await? {
             Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
             None => context.ledger,

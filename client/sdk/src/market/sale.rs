@@ -38,7 +38,7 @@ use super::{
     context::MarketContext,
     offers::wait_for_end,
     private_source::PrivateSource,
-    sale_notes::{describe_expiry, report_blinding, report_start},
+    sale_notes::{describe_expiry, report_blinding, report_start, report_unclaimed},
     source_choice::select_source,
 };
 use crate::{
@@ -151,6 +151,8 @@ pub struct SaleSummary {
     pub channels: usize,
     /// The units that they have paid.
     pub ticks: u64,
+    /// The paid units whose claims the ledger does not show. Their proofs stay in the directory.
+    pub unclaimed: u64,
 }
 
 impl SellOptions {
@@ -338,7 +340,8 @@ impl Sale {
         let revenue = self.stream.revenue().await?;
         self.stream.stop().await?;
         let ticks = revenue.iter().map(|one| u64::from(one.paid)).sum();
-        Ok(SaleSummary { channels: revenue.len(), ticks })
+        let unclaimed = report_unclaimed(&revenue, &self.ledger, self.notes).await;
+        Ok(SaleSummary { channels: revenue.len(), ticks, unclaimed })
     }
 
     fn handle_event(

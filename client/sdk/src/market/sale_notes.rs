@@ -1,7 +1,8 @@
-//! Notes for the operator of a seller: gaps at the start, and the end of the offer.
+//! Notes for the operator of a seller: gaps, the end of the offer, and unclaimed payments.
 
-use weft_client::host::market::{SaleStart, StreamSale};
+use weft_client::host::market::{HttpLedger, SaleStart, StreamSale};
 use weft_core::market::{objects::Listing, terms::Unit};
+use weft_market::seller::Revenue;
 
 use crate::{
     Error, ErrorKind, Notes,
@@ -45,4 +46,33 @@ pub(super) fn describe_expiry(listing: &Listing) -> Error {
         "start the seller again, which lists a new offer with the same chunks; buyers continue \
          there with {FIRST_CHUNK}"
     ))
+}
+
+/// Warns of the paid units that a stopped seller has not claimed, and returns their number.
+pub(super) async fn report_unclaimed(
+    revenue: &[Revenue],
+    ledger: &HttpLedger,
+    notes: Notes,
+) -> u64 {
+    let (mut unclaimed, mut has_node) = (0, true);
+    let is_open = |one: &&Revenue| one.worth.is_none() || one.claimed < one.worth;
+    for one in revenue.iter().filter(is_open) {
+        let shown = if has_node { Some(ledger.node().channel(one.channel).await) } else { None };
+        unclaimed += u64::from(match shown {
+            Some(Ok(channel)) => one.paid.saturating_sub(channel.claimed),
+            // The channel has ended.
+            Some(Err(error)) if !error.is_transient() => 0,
+            _ => {
+                has_node = false;
+                one.paid
+            }
+        });
+    }
+    if unclaimed > 0 {
+        notes.note(&format!(
+            "warning: up to {unclaimed} paid units are not claimed; before their channels expire, \
+             start the seller again or run `weft market claim`, with the current key"
+        ));
+    }
+    unclaimed
 }

@@ -80,8 +80,8 @@ impl NodeClient {
         self.submit::<IgnoredAny>(&["v1", "network", "recovery"], request).await.map(drop)
     }
 
-    /// Tells the node whose node key is `key` that reports of a recovery are false. Returns once the
-    /// node has stored the answer. Repeating it is safe.
+    /// Tells the node whose node key is `key` that reports of a recovery are false. Returns once
+    /// the node has stored the answer. Repeating it is safe.
     pub async fn dismiss_reports(
         &self,
         key: &dyn Sign,
@@ -121,7 +121,7 @@ impl NodeClient {
         Ok([challenge.as_slice(), command, signature.as_bytes()].concat())
     }
 
-    pub(super) fn invalid(&self, what: impl std::fmt::Display) -> ClientError {
+    pub(in crate::host) fn invalid(&self, what: impl std::fmt::Display) -> ClientError {
         ClientError::NotANode { url: self.url().to_owned(), reason: format!("invalid {what}") }
     }
 }

@@ -91,6 +91,7 @@ impl StreamPurchase {
         key: Arc<dyn Sign>,
         ledger: Arc<HttpLedger>,
     ) -> Result<Self, MarketError> {
+        ledger.require_key().await?;
         let store = blocking(&dir.to_owned(), |dir| FjallStore::open(&dir)).await?;
         let store: Arc<dyn Store> = Arc::new(store);
         let caller = BuyerEndpoint::open().await?;

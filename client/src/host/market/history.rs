@@ -18,6 +18,10 @@ const PAGE: u16 = 1_000;
 /// Maximum number of requests in a search for the newest batch. Older sequences count as unknown.
 const PAGES_MAX: usize = 64;
 
+/// A batch that is signed again after a change of the key can follow its successors. A seller has
+/// fewer batches in flight than this, so the highest chunk is among so many last ones.
+const REORDERED_MAX: usize = 128;
+
 /// Interval and time limit of polls for a recent commit.
 pub(super) const POLL: Duration = Duration::from_millis(200);
 const CATCH_UP_TIME: Duration = Duration::from_secs(10);
@@ -55,25 +59,50 @@ pub(super) struct BatchSearch {
     pub(super) is_partial: bool,
 }
 
-/// Searches the `sequences` of the account at `address` for the newest batch of `stream`.
+/// Searches the `sequences` of the account at `address` for the highest chunk of `stream`.
 pub(super) async fn newest_batch(
     node: &NodeClient,
     (address, stream): (&str, &str),
     mut sequences: Range<u64>,
 ) -> Result<BatchSearch, ClientError> {
-    let mut search = BatchSearch::default();
+    let (mut search, mut count) = (BatchSearch::default(), 0);
     for _ in 0..PAGES_MAX {
-        if sequences.is_empty() || search.newest.is_some() {
+        if sequences.is_empty() || count == REORDERED_MAX {
             return Ok(search);
         }
         let start = sequences.end.saturating_sub(PAGE.into()).max(sequences.start);
         let Some((mut entries, _)) = page(node, address, Cursor(start)).await? else { break };
         entries.retain(|entry| entry.sequence < sequences.end);
         search.seen += entries.len() as u64;
-        search.newest = entries.iter().rev().find_map(|entry| batch_of(entry, stream));
+        let batches = entries.iter().rev().filter_map(|entry| batch_of(entry, stream));
+        let batches = batches.take(REORDERED_MAX - count).inspect(|_| count += 1);
+        search.newest = batches.chain(search.newest).max_by_key(|batch| batch.chunk);
         sequences.end = start;
     }
     Ok(BatchSearch { is_partial: true, ..search })
+}
+
+/// Whether the node shows all `sequences` of the account, and none of them has a batch of `chunk`.
+pub(super) async fn lacks_chunk(
+    node: &NodeClient,
+    (address, stream): (&str, &str),
+    chunk: u64,
+    sequences: Range<u64>,
+) -> Result<bool, ClientError> {
+    let mut after = Cursor(sequences.start);
+    for index in 0..PAGES_MAX {
+        let Some((entries, next)) = page(node, address, after).await? else { break };
+        let is_pruned = index == 0 && entries.first().is_none_or(|it| it.sequence != after.0);
+        let has_it = |entry| batch_of(entry, stream).is_some_and(|batch| batch.chunk == chunk);
+        if is_pruned || entries.iter().any(has_it) {
+            break;
+        }
+        if next.0 >= sequences.end || next <= after {
+            return Ok(true);
+        }
+        after = next;
+    }
+    Ok(false)
 }
 
 /// Implements [`weft_market::drive::Ledger::first_unpruned`] for the account at `source`.

@@ -314,7 +314,7 @@ impl Ledger for HttpLedger {
     }
 
     fn resume<'a>(&'a self, refused: &'a SealedBody) -> LedgerFuture<'a, Option<Resumption>> {
-        Box::pin(async move { resume::decide(&self.poster, refused).await.map(Some) })
+        Box::pin(resume::decide(self, refused))
     }
 
     fn post_anew<'a>(&'a self, sealed: &'a SealedBody) -> LedgerFuture<'a, ()> {

@@ -165,14 +165,18 @@ fn count_used(account: &LedgerAccount, from: u64) -> u64 {
     unused.fold(account.consumed.saturating_sub(from), u64::saturating_sub)
 }
 
-/// Whether the batch of a chunk cannot become final: its sequence is used, either by another body
-/// or in pruned history. No buyer could verify the chunk at this node.
+/// Whether the batch of a chunk cannot become final: its sequence is used, either in pruned
+/// history, or by a body after which the batch gets no new one. No buyer could verify the
+/// chunk at this node.
 async fn is_void(ledger: &HttpLedger, chunk: &StoredChunk) -> bool {
     let Some(sealed) = &chunk.waiting else { return false };
     let posted = async {
         ledger.send(sealed).await?;
         ledger.finish(chunk.body).await
     };
-    let outcome = timeout(OUTCOME_TIME, posted).await;
-    matches!(outcome, Ok(Err(error)) if error.has_code_in(&["seq_used", codes::PRUNED]))
+    let Ok(Err(error)) = timeout(OUTCOME_TIME, posted).await else { return false };
+    let refusals = ["seq_used", codes::BAD_KEY, codes::UNKNOWN_KEY, codes::NOT_MEMBER];
+    error.has_code_in(&[codes::PRUNED])
+        || (error.has_code_in(&refusals)
+            && ledger.resume(sealed).await.is_ok_and(|it| it.is_none()))
 }

@@ -2,11 +2,15 @@
 
 use std::time::Duration;
 
-use weft_core::tx::{Payload, SealedBody};
+use weft_core::tx::{Body, Payload, SealedBody};
 use weft_market::drive::{LedgerError, Resumption};
 
-use super::ledger::{ledger_error, refused};
-use crate::host::{self, Obstacle, Poster};
+use super::{
+    HttpLedger,
+    history::lacks_chunk,
+    ledger::{ledger_error, refused},
+};
+use crate::host::{self, ClientError, Obstacle, Poster};
 
 /// Refuses a payload that the ledger would refuse, so that no signed body stays open. A batch is
 /// signed anyway, because its chunk waits on disk. An outsider may still claim and close.
@@ -19,24 +23,48 @@ pub(super) async fn refuse_futile(poster: &Poster, payload: &Payload) -> Result<
     refuse(obstacle.filter(|obstacle| obstacle.is_key() || needs_membership))
 }
 
-/// Fails unless the key of `poster` is in force.
-pub(super) async fn require_key(poster: &Poster) -> Result<(), LedgerError> {
-    refuse(poster.obstacle().await.map_err(ledger_error)?.filter(Obstacle::is_key))
+impl HttpLedger {
+    /// Fails unless the key of the poster is in force.
+    pub async fn require_key(&self) -> Result<(), LedgerError> {
+        refuse(self.poster().obstacle().await.map_err(ledger_error)?.filter(Obstacle::is_key))
+    }
 }
 
 fn refuse(obstacle: Option<Obstacle>) -> Result<(), LedgerError> {
     obstacle.map_or(Ok(()), |obstacle| Err(refused(obstacle.code(), &obstacle.to_string())))
 }
 
-pub(super) async fn decide(poster: &Poster, body: &SealedBody) -> Result<Resumption, LedgerError> {
-    match poster.resume(body).await.map_err(ledger_error)? {
-        host::Resumption::Applied(id) => Ok(Resumption::Applied(id)),
-        host::Resumption::Void => Ok(Resumption::Void),
-        host::Resumption::Send(sealed) => Ok(Resumption::Send(sealed)),
+/// Implements [`weft_market::drive::Ledger::resume`].
+pub(super) async fn decide(
+    ledger: &HttpLedger,
+    body: &SealedBody,
+) -> Result<Option<Resumption>, LedgerError> {
+    Ok(match ledger.poster().resume(body).await.map_err(ledger_error)? {
+        host::Resumption::Applied(id) => Some(Resumption::Applied(id)),
+        host::Resumption::Pruned => Some(Resumption::Applied(body.body.id())),
+        host::Resumption::Void => may_sign_anew(ledger, &body.body)
+            .await
+            .map_err(ledger_error)?
+            .then_some(Resumption::Void),
+        host::Resumption::Send(sealed) => Some(Resumption::Send(sealed)),
         host::Resumption::Wait(obstacle) => {
-            Err(LedgerError::Passing { cause: obstacle.to_string(), retry_after: None })
+            return Err(LedgerError::Passing { cause: obstacle.to_string(), retry_after: None });
         }
-    }
+    })
+}
+
+/// Whether a batch whose sequence another body has used may get a new one.
+///
+/// Only a change of the key explains such a collision. Under one key, it shows a second copy of the
+/// seller, whose chunk with this number has other readings under the same key.
+async fn may_sign_anew(ledger: &HttpLedger, void: &Body) -> Result<bool, ClientError> {
+    let (node, address) = (ledger.node(), ledger.poster().address());
+    let Payload::Data(data) = &void.payload else { return Ok(false) };
+    let account = node.account(&address).await?.ledger;
+    let is_earlier_key = account.key != void.signing_key().to_string();
+    let Some(batch) = data.sealed_batch().filter(|_| is_earlier_key) else { return Ok(false) };
+    let later = void.sequence.0..account.consumed;
+    lacks_chunk(node, (&address, data.stream.as_str()), batch.chunk, later).await
 }
 
 pub(super) async fn post_anew(

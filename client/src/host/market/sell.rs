@@ -27,7 +27,6 @@ use weft_net::{AlpnEndpoint, AlpnListener};
 use super::{
     HttpLedger, MarketError, SellerEndpoint, blocking, post,
     restart::{SaleStart, find_start, keep_recording, record_sequences},
-    resume::require_key,
 };
 use crate::host::machine_time;
 
@@ -121,7 +120,7 @@ impl StreamSale {
         ledger: Arc<HttpLedger>,
     ) -> Result<Self, MarketError> {
         let offer = sale.offer(&ledger, &endpoint)?;
-        require_key(ledger.poster()).await?;
+        ledger.require_key().await?;
         let (stream, fresh) = (offer.stream.clone(), super::random_secret()?);
         let dir = dir.to_owned();
         let opened = blocking(&dir, move |dir| {
@@ -216,7 +215,13 @@ impl StreamSale {
     /// Notifies all buyers, claims their payments, and waits for the ledger for at most 30 s.
     pub async fn stop(self) -> Result<(), MarketError> {
         self.acceptor.abort();
-        self.service.stop().await?;
+        // The ledger would refuse the claims.
+        match self.ledger.poster().obstacle().await {
+            Ok(Some(obstacle)) if obstacle.is_key() => {
+                self.service.stop_within(Duration::ZERO).await?
+            }
+            _ => self.service.stop().await?,
+        }
         if self.start.is_certain {
             record_sequences(&self.ledger, &self.records).await;
         }

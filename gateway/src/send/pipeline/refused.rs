@@ -17,7 +17,7 @@ use std::{
 };
 
 use tokio::{sync::Notify, time::timeout};
-use weft_client::host::{ClientError, Posted, Resumption};
+use weft_client::host::{ClientError, Posted, Resumption, codes};
 use weft_core::{codec::Encode as _, time::Span, tx::SealedBody, units::Sequence};
 
 use super::{DeliveryPipeline, InFlightBody};
@@ -115,6 +115,11 @@ impl DeliveryPipeline {
                 Resumption::Send(sealed) => sent.push(self.send_anew(body, *sealed).await?),
                 Resumption::Applied(id) => {
                     let stage = Stage::Final { body: id, tx: None, outcome: "applied".to_owned() };
+                    has_progress |= self.complete_refused(&body, stage).await;
+                }
+                Resumption::Pruned => {
+                    let outcome = codes::PRUNED.to_owned();
+                    let stage = Stage::Final { body: body.id, tx: None, outcome };
                     has_progress |= self.complete_refused(&body, stage).await;
                 }
                 Resumption::Void => {

@@ -25,9 +25,6 @@ use crate::{
 /// Maximum number of events per group. The outputs of a group share one sync and one packet.
 const GROUP_MAX: usize = 256;
 
-/// Timeout for the last claims during shutdown.
-const STOP_TIMEOUT: Duration = Duration::from_secs(30);
-
 /// Maximum time between two ticks of the state machine.
 const TICK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
@@ -127,8 +124,8 @@ impl SellerActor {
                 // The caller may have dropped its future.
                 let _ = result.send(self.seller.revenue().collect());
             }
-            ServiceCommand::Stop(stopped) => {
-                self.stopping = Some((stopped, Instant::now() + STOP_TIMEOUT));
+            ServiceCommand::Stop(stopped, patience) => {
+                self.stopping = Some((stopped, Instant::now() + patience));
                 self.seller.handle(clock::steady(), Input::Stop, out);
             }
         }

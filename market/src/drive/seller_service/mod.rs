@@ -17,7 +17,7 @@ mod connection;
 mod ledger_tasks;
 mod task_event;
 
-use std::{any::Any, collections::HashMap, sync::Arc};
+use std::{any::Any, collections::HashMap, sync::Arc, time::Duration};
 
 use tokio::{
     sync::{broadcast, mpsc, oneshot},
@@ -139,7 +139,7 @@ pub(crate) enum ServiceCommand {
     /// Return the revenue of each channel.
     Revenue(oneshot::Sender<Vec<Revenue>>),
     /// Close all connections and claim all payments. The sender is notified afterwards.
-    Stop(oneshot::Sender<()>),
+    Stop(oneshot::Sender<()>, Duration),
 }
 
 /// Running seller service. Dropping it stops the service without a last claim.
@@ -265,8 +265,13 @@ impl SellerService {
     /// Closes all connections, claims all payments, and waits until the ledger shows the claims, at
     /// most 30 s.
     pub async fn stop(&self) -> Result<(), SellerServiceError> {
+        self.stop_within(Duration::from_secs(30)).await
+    }
+
+    /// As [`Self::stop`], with `patience` for the claims. Unclaimed payments stay on disk.
+    pub async fn stop_within(&self, patience: Duration) -> Result<(), SellerServiceError> {
         let (sender, stopped) = oneshot::channel();
-        self.send(ServiceCommand::Stop(sender)).await?;
+        self.send(ServiceCommand::Stop(sender, patience)).await?;
         stopped.await.map_err(|_| SellerServiceError::Closed)
     }
 

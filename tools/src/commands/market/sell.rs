@@ -154,9 +154,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if args.once {
         sale.end_offer().await?;
     }
-    let SaleSummary { channels, ticks, .. } = sale.stop().await?;
-    let value = json!({ "event": "summary", "channels": channels, "ticks": ticks.to_string() });
+    let SaleSummary { channels, ticks, unclaimed, .. } = sale.stop().await?;
+    let value = json!({ "event": "summary", "channels": channels, "ticks": ticks.to_string(),
+        "unclaimed": unclaimed.to_string() });
     output.show(&value, || {
+        let ticks = ticks.saturating_sub(unclaimed);
         format!("stopped: payments for {ticks} units from {channels} channels collected")
     })?;
     served

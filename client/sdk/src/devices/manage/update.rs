@@ -60,6 +60,8 @@ pub async fn next_key(session: &Session, device: &Device, file: &Path) -> Result
     let is_current = Some(id) == device.key;
     // Only an earlier change can have set a key other than the first one.
     let is_repeat = is_current && id != device.id.first_key() && !device.needs_new_key();
+    // A buyer must not keep the key that the seller knows.
+    let is_repeat = is_repeat && device.open_sale(ledger.time).is_none();
     if id == account.key().public_key().id() || (is_current && !is_repeat) {
         let cause =
             format!("{} holds your own key, or the current one of the device", file.display());

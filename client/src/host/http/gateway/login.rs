@@ -46,7 +46,8 @@ pub enum LoginError {
 
 impl GatewayClient {
     /// Logs in as the claimed `device` of the network of `trust`. `gateway` is the address of the
-    /// gateway's first key. `seed` must come from a secure random source, and must never be used again.
+    /// gateway's first key. `seed` must come from a secure random source, and must never be used
+    /// again.
     pub async fn login(
         &self,
         (trust, gateway): (Trust, Address),
