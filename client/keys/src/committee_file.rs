@@ -1,8 +1,15 @@
 //! Trusted committees on disk: a genesis file, or a file of `weft committee save` or `trust`.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
+};
 
-use weft_core::epoch::{Trust, TrustFileError};
+use weft_core::{
+    digest::GenesisId,
+    epoch::{Trust, TrustFileError},
+};
 
 use crate::genesis_file::{self, GenesisFileError};
 
@@ -37,10 +44,50 @@ pub fn load_saved(file: &Path) -> Result<Option<Trust>, CommitteeFileError> {
         return Err(unusable(format!("{name} is not valid: more than {FILE_BYTES_MAX} bytes")));
     }
     let text = weft_durable::read_text(file);
-    match text.map_err(|error| unusable(format!("cannot read {name}: {error}")))?.parse() {
+    let text = text.map_err(|error| unusable(format!("cannot read {name}: {error}")))?;
+    match text.parse() {
+        Err(TrustFileError::OtherFormat) if text.lines().any(|it| it.starts_with("handover =")) => {
+            Err(unusable(format!(
+                "{name} is a recovery file; trust it with `weft committee trust {name}`"
+            )))
+        }
         Err(TrustFileError::OtherFormat) => Ok(None),
         parsed => {
             parsed.map(Some).map_err(|error| unusable(format!("{name} is not valid: {error}")))
         }
+    }
+}
+
+/// Returns a function with the network and the epoch of the last recovery in `file`. That function
+/// reads the file again after each change. A missing or unusable file has no recovery.
+pub fn watch_recovery(file: PathBuf) -> impl Fn() -> Option<(GenesisId, u32)> + Send + Sync {
+    let known = Mutex::new((None, None));
+    move || {
+        let version = fs::metadata(&file).ok().map(|found| (found.len(), found.modified().ok()));
+        let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.0 != version {
+            let last = |trust: Trust| Some((trust.genesis, trust.replaced.last()?.recovery_epoch));
+            *known = (version, load_saved(&file).ok().flatten().and_then(last));
+        }
+        known.1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_released_file_with_a_recovery_is_found_while_it_exists() {
+        let text = include_str!("../../../testing/compat/files/trusted.toml");
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("trusted.toml");
+        let last = watch_recovery(file.clone());
+        assert_eq!(last(), None);
+        fs::write(&file, text).unwrap();
+        let trust = load(&file).unwrap();
+        assert_eq!((last(), trust.to_string()), (Some((trust.genesis, 7)), text.to_owned()));
+        fs::remove_file(&file).unwrap();
+        assert_eq!(last(), None);
     }
 }

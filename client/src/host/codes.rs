@@ -34,6 +34,8 @@ pub const NOT_PROVEN: &str = "not_proven";
 pub const PARAMETER: &str = "parameter";
 /// The node has removed the requested data.
 pub const PRUNED: &str = "pruned";
+/// The node lacks a committee recovery that the client trusts.
+pub const REPLACED_CHAIN: &str = "replaced_chain";
 /// The device is retired.
 pub const RETIRED: &str = "retired";
 /// The request lacks valid credentials.

@@ -76,6 +76,7 @@ pub struct NodeClient {
     outcome_timeout: Option<Duration>,
     committee_file: Option<Arc<Path>>,
     warnings: Option<trust::Warnings>,
+    recovery: Option<trust::TrustedRecovery>,
 }
 
 impl NodeClient {
@@ -92,8 +93,17 @@ impl NodeClient {
     /// Creates a client that also trusts certificates of these authorities.
     pub fn with_authorities(url: &str, authorities: Authorities) -> Result<Self, ClientError> {
         let nodes = Arc::new(NodeList::parse(url, &authorities)?);
-        let (pinned, authorization, outcome_timeout, committee_file, warnings) = Default::default();
-        Ok(Self { nodes, pinned, authorization, outcome_timeout, committee_file, warnings })
+        let (pinned, authorization, outcome_timeout) = Default::default();
+        let (committee_file, warnings, recovery) = Default::default();
+        Ok(Self {
+            nodes,
+            pinned,
+            authorization,
+            outcome_timeout,
+            committee_file,
+            warnings,
+            recovery,
+        })
     }
 
     /// URL of the current node.
@@ -258,9 +268,14 @@ impl NodeClient {
         bytes: Vec<u8>,
     ) -> Result<T, ClientError> {
         let bytes = Bytes::from(bytes);
-        let answer = self.fetch(|node| {
+        let (bytes, is_for_ledger) = (&bytes, matches!(path, [_, "transactions" | "bodies", ..]));
+        let answer = self.fail_over(|node| async move {
+            if is_for_ledger {
+                node.check_recovery().await?;
+            }
             let request = node.request(Method::POST, node.route(path, &[]));
-            request.header(CONTENT_TYPE, OCTETS).body(bytes.clone()).timeout(SUBMIT_TIMEOUT)
+            let request = request.header(CONTENT_TYPE, OCTETS).body(bytes.clone());
+            node.exchange(request.timeout(SUBMIT_TIMEOUT)).await
         });
         self.parsed(&answer.await?)
     }

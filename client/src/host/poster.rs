@@ -205,6 +205,7 @@ impl Poster {
         key: Arc<dyn Sign>,
         attach: Attach,
     ) -> Result<Self, ClientError> {
+        node.select_recovered().await?;
         let tips = node.tips().await?;
         let scheme = key.public_key().scheme();
         // Governors may use every scheme.

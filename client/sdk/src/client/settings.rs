@@ -4,6 +4,7 @@ use std::{env, fmt, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Deserializer, de::Error as _};
 use weft_client::host::{Authorities, DEFAULT_NODES, NodeClient};
+use weft_keys::committee_file::watch_recovery;
 
 use crate::{
     Error, advertise,
@@ -97,6 +98,10 @@ impl Settings {
         let urls = self.nodes.as_deref().unwrap_or(DEFAULT_NODES);
         let node = NodeClient::with_authorities(urls, self.authorities()?)?;
         let committee = self.committee.clone().or_else(committee_file::saved);
+        let node = match committee.clone() {
+            Some(file) => node.with_trusted_recovery(watch_recovery(file)),
+            None => node,
+        };
         let node = node.with_outcome_timeout(self.timeout).with_committee_file(committee);
         Ok(match self.token.as_deref() {
             None | Some("") => node,

@@ -11,7 +11,7 @@ mod watchdog;
 use std::{
     sync::{
         OnceLock,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -36,6 +36,8 @@ pub(super) struct Endpoint {
     last_probe: watchdog::LastProbe,
     /// Whether the last response had a warning.
     pub(super) has_warned: AtomicBool,
+    /// The epoch of the last trusted recovery that the node has shown.
+    pub(super) recovery_epoch: AtomicU32,
 }
 
 /// Nodes of a client and its clones; at least one.
@@ -63,6 +65,7 @@ impl NodeList {
                 is_verified: OnceLock::new(),
                 last_probe: None.into(),
                 has_warned: false.into(),
+                recovery_epoch: 0.into(),
             })
         };
         Ok(Self {
