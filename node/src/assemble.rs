@@ -161,8 +161,7 @@ impl Components {
             patience: Duration::from_millis(self.config.api.submit_timeout_ms),
         };
         let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
-        let links = (submitter.clone(), link.split.clone());
-        let api = self.api(&shared, index, status, links, &stopping, &cause)?;
+        let api = self.api(&shared, index, status, (&submitter, &link.split), &stopping, &cause)?;
         let SharedState { net, checks, feed, metrics, queue, activity, clock, wall } = shared;
         let publisher = Publisher {
             store: self.store.clone(),
@@ -289,7 +288,7 @@ impl Components {
         shared: &SharedState,
         index: IndexHandle,
         status: watch::Receiver<Arc<Status>>,
-        (submitter, split): (Submitter, SplitLink),
+        (submitter, split): (&Submitter, &SplitLink),
         stopping: &StopSignal,
         cause: &watch::Sender<Option<StopCause>>,
     ) -> Result<Arc<Api>, StartError> {
@@ -305,8 +304,8 @@ impl Components {
             net: shared.net.clone(),
             metrics: shared.metrics.clone(),
             status,
-            submitter,
-            split,
+            submitter: submitter.clone(),
+            split: split.clone(),
             queue: shared.queue.clone(),
             activity: shared.activity.clone(),
             disk: Arc::new(DiskMonitor::new(&self.config.node, &*self.store)),

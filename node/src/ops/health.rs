@@ -4,12 +4,13 @@
 
 mod clock;
 mod progress;
+mod validator;
 
 use serde::Serialize;
 use weft_core::{
     committee::{Author, Committee},
     digest::NodeId,
-    machine::{Signing, SplitStatus, Status, SubmissionStatus},
+    machine::{SplitStatus, Status, SubmissionStatus},
     time::{Span, Time},
     units::CommitIndex,
 };
@@ -99,8 +100,8 @@ pub(crate) struct Readiness {
 pub(crate) struct Check {
     /// `store`, `machine`, `peers`, `sync`, `finality`, `validator`, `evidence` or `clock`; also
     /// `protocol` while a new network starts, `recovery` after a peer has reported a committee
-    /// recovery, `buyer` while the key for purchases is not in force, and `files` for a minute after
-    /// a lack of open files.
+    /// recovery, `buyer` while the key for purchases is not in force, and `files` for a minute
+    /// after a lack of open files.
     name: &'static str,
     /// Whether the check passed.
     ok: bool,
@@ -312,64 +313,6 @@ impl HealthSnapshot<'_> {
         }
         let index = anchor.index;
         Check::passed("finality", format!("at commit {index}, certified up to {certified}"))
-    }
-
-    fn validator(&self) -> Check {
-        if let Some(wait) = describe_wait(&self.submissions)
-            && self.status.signing != Signing::Alarmed
-        {
-            return Check::failed("validator", wait);
-        }
-        match self.status.signing {
-            Signing::Follower => Check::passed(
-                "validator",
-                "not a validator: this node's key is not in the committee",
-            ),
-            Signing::Active => Check::passed("validator", "signs checkpoints"),
-            Signing::Asking { .. } if self.split.has_stopped => Check::failed(
-                "validator",
-                "signing paused: other validators report a recovery; see the check `recovery`",
-            ),
-            Signing::Asking { .. } if self.split.is_asking => {
-                Check::failed("validator", split::ASKING)
-            }
-            Signing::Asking { .. } if self.is_starting_epoch() => {
-                Check::passed("validator", "starts a new epoch")
-            }
-            Signing::Asking { answered, quorum } => {
-                let detail = format!(
-                    "recovering its last signed round from the other validators: {answered} of \
-                     {quorum} needed answers; start the others and let UDP reach them, then \
-                     signing resumes"
-                );
-                Check::failed("validator", detail)
-            }
-            Signing::Observer if self.submissions.lacks_chain => {
-                Check::failed("validator", LACKS_CHAIN)
-            }
-            Signing::Observer => {
-                let detail = match self.status.signs_from {
-                    None => "signing paused: the disk lacks checkpoints that this validator \
-                             signed; start all other validators and let UDP reach them, then \
-                             signing resumes"
-                        .to_owned(),
-                    Some(from) => format!(
-                        "signing paused: the disk lacks checkpoints that this validator signed; \
-                         signing resumes at round {}, the committee is at round {}; wait, and \
-                         restart no other validator meanwhile",
-                        from.count(),
-                        self.status.round.count()
-                    ),
-                };
-                Check::failed("validator", detail)
-            }
-            Signing::Alarmed => {
-                let detail = "consensus safety violation: validator stopped signing; do not \
-                              restart the node, keep its data directory and log, and tell the \
-                              other operators";
-                Check::failed("validator", detail)
-            }
-        }
     }
 
     /// Evidence against a validator is permanent and does not affect this node, so the check

@@ -4,7 +4,7 @@ use weft_core::{
     digest::CommitId,
     genesis::Genesis,
     keys::{HostKey, Scheme, Sign as _},
-    machine::{By, Epoch, EpochStatus, PeerStatus, Phase, SyncStatus, WaitsFor},
+    machine::{By, Epoch, EpochStatus, PeerStatus, Phase, Signing, SyncStatus, WaitsFor},
     params::Params,
     tx::CommitRef,
     units::{Position, Round},
