@@ -7,14 +7,14 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::host::Attach;
-use weft_core::{address::NetworkKind, keys::Sign as _, time::Time};
+use weft_core::{keys::Sign as _, time::Time};
 use weft_sdk::{
     Error,
     account::Account,
     session::{
         change, expiry,
         journal::Journal,
-        key_check::{OwnAccount, is_in_force},
+        key_check::{OwnAccount, is_in_force, require_in_force},
         last_commit,
     },
 };
@@ -48,8 +48,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let kind = node.tips().await?.kind;
     if is_in_force(&next, &node, kind).await? {
         next.keep_address(&args.to, kind)?;
-        return show_in_force(&next, kind, output);
+        return output.key_in_force(&next, kind);
     }
+    let current = account.key().public_key().id();
+    require_in_force(&node, &account.address().text(kind), current).await?;
     // After an earlier try, the rotation can still be on its way.
     let is_repeated = next.key().signs_for() == next.address();
     if !is_repeated && let Some(own) = OwnAccount::find(&next, &node, kind).await? {
@@ -77,7 +79,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut applied = match change::apply(&mut account, &poster, sealed).await {
         Ok(applied) => applied,
         Err(_) if is_in_force(&next, &node, kind).await.unwrap_or(false) => {
-            return show_in_force(&next, kind, output);
+            return output.key_in_force(&next, kind);
         }
         Err(error) => return Err(explain(error).into()),
     };
@@ -93,15 +95,4 @@ fn explain(error: Error) -> Error {
     let repeat = "keep both keys, and repeat this command";
     let next = error.next_step().map_or(repeat.to_owned(), |step| format!("{repeat}; {step}"));
     error.next(next)
-}
-
-/// Prints that the key of `account` needs no change.
-pub(super) fn show_in_force(
-    account: &Account,
-    kind: NetworkKind,
-    output: Output,
-) -> Result<(), Failure> {
-    let (key, address) = (account.key().public_key().id(), account.address().text(kind));
-    let value = json!({ "account": address, "key": key.to_string(), "in_force": true });
-    output.show(&value, || format!("in force   key {key} already signs for {address}"))
 }

@@ -18,7 +18,7 @@ use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,
     codec::{Decode as _, Encode as _},
-    epoch::{EpochProof, NetworkConfig, Trust},
+    epoch::{EpochProof, EpochProofError, NetworkConfig, Trust},
     keys::HostVerifier,
     proof::{Proof, Proven},
     time::Time,
@@ -72,10 +72,13 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         .map_err(|error| Failure::usage(format!("{name} is not a proof: {error}")))?;
     let verdict = trust.verify_proof(&linked, &HostVerifier);
     let (proven, signers) = verdict.map_err(|error| {
-        Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(
+        let next = if matches!(error, EpochProofError::Replaced { .. }) {
+            "do not rely on the transaction, which may not exist on the recovered network"
+        } else {
             "download the proof again from a node of this network, with the same --committee; the \
-             file was changed, or belongs to another network or committee",
-        )
+             file was changed, or belongs to another network or committee"
+        };
+        Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(next)
     })?;
     let (proof, proven, trust) = (&linked.proof, &proven, &trust);
     if Authentic::executed(&proof.body, proven.outcome).is_none() {

@@ -63,7 +63,8 @@ impl GovernorKey {
             Ok(builder.payload(sequence, payload.clone())?.time(machine_time()))
         });
         let applied = change::apply(&mut account, &poster, sealed.await?).await;
-        let next = "check `weft committee` and `weft network proposals` before you repeat this";
+        let next = "check `weft committee`, and repeat this; if finality has stopped for good, see \
+                    `weft committee recover --help`";
         let applied = applied.map_err(|failure| failure.next(next))?;
         Ok((applied.body, applied.commit))
     }

@@ -41,7 +41,12 @@ impl Conflict {
         let mut configs = earlier_epochs(node, info, |epoch| epoch.since >= proposed).await?;
         configs.reverse();
         configs.extend(info.pending.as_ref().map(|pending| pending.config.decoded().clone()));
-        Ok(Self::among(&configs, info.pending.is_some(), &open.decoded().changes, kind))
+        let mut found =
+            Self::among(&configs, info.pending.is_some(), &open.decoded().changes, kind);
+        if let Some((found, pending)) = found.as_mut().zip(info.pending.as_ref()) {
+            found.commands += &format!(", once config {} is in force", pending.config.epoch);
+        }
+        Ok(found)
     }
 
     /// `configs` begin with the one that was in force at the proposal, and end with the newest.
@@ -54,9 +59,10 @@ impl Conflict {
         let changed = |config: &NetworkConfig| config.changed(None, changes).ok();
         let distance =
             |config| changed(config).map_or(usize::MAX, |it| differing(config, &it, kind).len());
-        // The second config may have been pending at the proposal, which was then made for it.
         let configs = match configs {
-            [_, pending] if is_last_pending && distance(pending) <= 1 => return None,
+            // The proposal cancels the pending config.
+            [in_force, _] if is_last_pending && distance(in_force) == 0 => return None,
+            // The second config was pending at the proposal, which was made for it.
             [first, second, ..] if distance(second) < distance(first) => configs.get(1..)?,
             all => all,
         };
@@ -202,8 +208,10 @@ mod tests {
             let expected = ("work_bits from 6 to 4".into(), "`weft network set dust 20`".into());
             assert_eq!(found, Some(expected));
         }
-        let found = conflict(&[&first, &second], false, &set(&first, "work_bits", 8));
-        assert_eq!(found.unwrap().0, "work_bits from 6 to 8");
+        for is_pending in [false, true] {
+            let found = conflict(&[&first, &second], is_pending, &set(&first, "work_bits", 8));
+            assert_eq!(found.unwrap().0, "work_bits from 6 to 8");
+        }
     }
 
     #[test]

@@ -90,7 +90,7 @@ impl ProposalResult {
         let (info, took) =
             started.map_err(|failure| failure.during(format!("config {number} is approved")))?;
         let in_force = info.config.decoded();
-        if *in_force != config.successor(info.epoch) {
+        if in_force != config && *in_force != config.successor(info.epoch) {
             let cause = format!("config {number} was approved, but {} replaced it", info.epoch);
             return Err(Failure::new(Exit::Refused, cause)
                 .next("check with `weft committee` and `weft network` that your change is kept"));

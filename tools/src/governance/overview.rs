@@ -79,12 +79,17 @@ pub(crate) async fn show_proposals(node: &NodeClient, output: Output) -> Result<
                 it.undone, it.commands
             )
         });
-        let next = info.config.decoded().changed(Some(base), changes).ok();
-        let warning = next.and_then(|next| dominance(&base.committee, &next.committee));
+        let (effects, warning) = match info.config.decoded().changed(Some(base), changes) {
+            Ok(next) => {
+                (differences(base, &next, kind), dominance(&base.committee, &next.committee))
+            }
+            Err(error) => (Vec::new(), Some(format!("nobody can approve this now: {error}"))),
+        };
         output.line(&format!(
-            "proposal   {}\n{}{}approved   {}",
+            "proposal   {}\n{}{}{}approved   {}",
             open.id,
             rows("change", changes.iter().map(|change| change.describe_against(base, kind))),
+            rows("effect", effects),
             rows("warning", conflict.into_iter().chain(warning)),
             describe_approvals(open, &info, kind),
         ))?;

@@ -14,8 +14,8 @@ use crate::failure::{Exit, Failure};
 const COMMIT_TIME: Duration = Duration::from_secs(3);
 
 /// Waits for a certified commit in the epoch `number` or a later one. Also returns the time until
-/// the node switched to that epoch. A node that the new validators do not admit gets no such commit,
-/// so for it the start of the epoch is enough.
+/// the node switched to that epoch. A node that the new validators do not admit gets no such
+/// commit, so for it the start of the epoch is enough.
 pub(crate) async fn wait_for_epoch(
     node: &NodeClient,
     number: u32,

@@ -1,16 +1,22 @@
 //! Repeated commands: recognises a change that an earlier command has already made.
 
-use weft_client::host::{NodeClient, network::NetworkInfo};
+use std::collections::BTreeSet;
+
+use weft_client::host::{Cursor, NodeClient, network::NetworkInfo};
 use weft_core::{
+    address::NetworkKind,
     codec::Decode as _,
     digest::{BodyId, NodeId},
-    epoch::{ConfigChange, NetworkConfig},
+    epoch::{ConfigChange, NetworkConfig, PROPOSAL_LIFETIME},
     tx::{GovernanceProposal, Payload, Transaction},
 };
-use weft_sdk::ids::{IdKind, ShortId, prefix::find};
+use weft_sdk::ids::prefix::find;
 
 use super::{conflict::earlier_epochs, effect::weight_of};
 use crate::failure::Failure;
+
+/// Transactions of each governor in which an applied proposal is searched.
+const SEARCHED_MAX: u16 = 100;
 
 /// Whether `config` has the result of `change`.
 pub(crate) fn holds(change: &ConfigChange, config: &NetworkConfig) -> bool {
@@ -40,15 +46,27 @@ pub(crate) async fn former_validator(
     Ok(epochs.await?.last().map(has_it).transpose()?.flatten())
 }
 
-/// The final proposal whose id begins with `prefix`, if the node still has it.
+/// The final proposal whose id begins with `prefix`, if it is among the last transactions of a
+/// governor of its lifetime.
 pub(super) async fn past_proposal(
     prefix: &str,
     node: &NodeClient,
+    info: &NetworkInfo,
+    kind: NetworkKind,
 ) -> Option<(BodyId, GovernanceProposal)> {
-    let id = prefix.parse::<ShortId>().ok()?.resolve(node, IdKind::Transaction).await.ok()?;
-    let bytes = node.transaction_bytes(node.body(id).await.ok()?.id).await.ok()?;
-    match Transaction::from_bytes(&bytes).ok()?.body.payload {
-        Payload::GovernanceProposal(proposal) => Some((id, proposal)),
-        _ => None,
+    let since = info.last_commit.time.saturating_sub(PROPOSAL_LIFETIME.as_millis());
+    let configs = earlier_epochs(node, info, |epoch| epoch.since >= since).await.ok()?;
+    let governors = configs.iter().flat_map(NetworkConfig::governor_weights);
+    for address in BTreeSet::from_iter(governors.map(|(account, _)| account.text(kind))) {
+        let first = node.account(&address).await.ok()?.next.saturating_sub(SEARCHED_MAX.into());
+        let page = node.history(&address, Cursor(first), SEARCHED_MAX).await.ok()?;
+        for entry in page.items.iter().filter(|it| it.body.to_string().starts_with(prefix)) {
+            let bytes = node.transaction_bytes(entry.id).await.ok()?;
+            let payload = Transaction::from_bytes(&bytes).ok()?.body.payload;
+            if let Payload::GovernanceProposal(proposal) = payload {
+                return Some((entry.body, proposal));
+            }
+        }
     }
+    None
 }

@@ -117,7 +117,7 @@ impl GovernorSession {
     pub(crate) async fn approve(self, prefix: &str) -> Result<ProposalResult, Failure> {
         let id = find(prefix, self.info.proposals.iter().map(|open| open.id))?;
         let Some(open) = id.and_then(|id| self.open_proposal(id)) else {
-            let past = past_proposal(prefix, &self.node).await;
+            let past = past_proposal(prefix, &self.node, &self.info, self.kind).await;
             if let Some((id, past)) = past.filter(|(_, past)| self.has_all(&past.changes)) {
                 return self.finish_repeated(Some(id), &past.changes).await;
             }
@@ -218,6 +218,10 @@ impl GovernorSession {
         }
         let replaced = info.pending.as_ref().map(|pending| pending.config.epoch);
         effects.extend(replaced.map(|number| format!("this replaces the pending config {number}")));
+        if replaced.is_some() {
+            let changed = differences(self.base(), next, self.kind).into_iter();
+            effects.extend(changed.map(|line| format!("compared with that config, {line}")));
+        }
         let mut preview = rows("effect", effects);
         preview += &rows("warning", dominance(&info.config.decoded().committee, &next.committee));
         if deadline > 0 || replaced.is_some() {

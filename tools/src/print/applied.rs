@@ -1,8 +1,9 @@
 //! Output of changes that took effect.
 
 use serde_json::json;
-use weft_core::{digest::BodyId, time::Time};
+use weft_core::{address::NetworkKind, digest::BodyId, keys::Sign as _, time::Time};
 use weft_sdk::{
+    account::Account,
     devices::manage::ChangedDevice,
     files::labels::labelled,
     session::{Applied, payment::Payment},
@@ -24,6 +25,13 @@ impl Output {
             all.extend(fields.iter().map(|(name, value)| ((*name).to_owned(), json!(value))));
         }
         self.show(&value, || format!("{verb:<10} {text}, final in commit {}", applied.commit))
+    }
+
+    /// Prints that an earlier command has made the key of `account` its key in force.
+    pub(crate) fn key_in_force(self, account: &Account, kind: NetworkKind) -> Result<(), Failure> {
+        let (key, address) = (account.key().public_key().id(), account.address().text(kind));
+        let value = json!({ "account": address, "key": key.to_string(), "in_force": true });
+        self.show(&value, || format!("in force   key {key} already signs for {address}"))
     }
 
     /// Prints `verb` with the changed device.

@@ -143,6 +143,9 @@ async fn rotation_refuses_a_key_with_its_own_account() {
     // The repeat also restores the link to the account.
     std::fs::remove_file(dir.join("new.key.account")).unwrap();
     assert!(rotate("old.key", "new.key").ok().contains("already signs for"));
+    run(dir, &["key", "new", "third.key"]).ok();
+    rotate("old.key", "third.key").fails(4, &["is not in force"]);
+    assert!(!dir.join("third.key.account").exists());
     rotate("net/faucet.key", "new.key").fails(2, &["key of another account", "name another key"]);
     let shown = run(dir, &["key", "show", "new.key"]).ok();
     assert!(shown.contains(&wallet.address), "{shown}");

@@ -91,9 +91,11 @@ pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result
     }
     let (command, number) = match &args.file {
         Some(file) => confirm_file(args, file, &node, output).await?,
-        None => confirm_commit(args, &node, output).await?,
+        None => confirm_commit(args, &node, output).await.map(|(sign, at)| (Some(sign), at))?,
     };
-    node.recover(&*key, &command).await?;
+    if let Some(command) = &command {
+        node.recover(&*key, command).await?;
+    }
     let info = if args.dialog.no_wait {
         fetch(&node).await?
     } else {
@@ -148,23 +150,33 @@ fn describe_signing(info: &NetworkInfo, without: &[NodeId]) -> String {
     rows("effect", effects) + data
 }
 
-/// Returns the command to trust a recovery file, and the number of its epoch.
+/// Returns the command to trust a recovery file unless the node has the file, and its epoch.
 async fn confirm_file(
     args: &Args,
     file: &Path,
     node: &NodeClient,
     output: Output,
-) -> Result<(RecoveryCommand, u32), Failure> {
+) -> Result<(Option<RecoveryCommand>, u32), Failure> {
     let genesis = node.genesis().await?;
     let handover = recovery_file::load(file, genesis.network())?;
+    if recovery_file::is_applied(&handover, node).await? {
+        output.note(&format!("in force   the node has applied {} before", file.display()));
+        return Ok((None, handover.config.number));
+    }
     // A new node must first learn the handovers before that of the file.
     let (before, number) = (handover.last.leader.round.epoch(), handover.config.number);
     let knows = |info: &NetworkInfo| info.epoch >= before || info.needs_recovery_file.is_some();
     let info = watch(node, args.dialog.patience(), knows).await?;
+    if !knows(&info) {
+        let cause = format!("the node is in epoch {}, and the file follows {before}", info.epoch);
+        return Err(Failure::new(Exit::Refused, cause).next(
+            "apply the file to the remaining nodes first, and let this node fetch their ledger",
+        ));
+    }
     let preview = describe_file(file, &handover, &info, genesis.kind);
     let question = "No validator signed this file. Compare its id with the other operators. Apply?";
     args.dialog.confirm(&preview, question, output)?;
-    Ok((RecoveryCommand::Trust { handover: Box::new(handover) }, number))
+    Ok((Some(RecoveryCommand::Trust { handover: Box::new(handover) }), number))
 }
 
 async fn create_file(

@@ -7,9 +7,10 @@ use std::{error::Error, path::Path};
 
 use data_encoding::HEXLOWER;
 use serde::Deserialize;
+use weft_client::host::{NodeClient, network::TrustError};
 use weft_core::{
     codec::{Decode as _, Encode as _},
-    epoch::Handover,
+    epoch::{Handover, Trust},
     tx::NetworkId,
 };
 use weft_sdk::{files::text_file, text::hex};
@@ -37,6 +38,32 @@ pub(super) fn store(handover: &Handover, file: &Path) -> Result<(), Failure> {
         hex(&handover.to_bytes()),
     );
     Ok(text_file::create(file, &text)?)
+}
+
+/// Whether the node has started an epoch with `handover`.
+pub(super) async fn is_applied(handover: &Handover, node: &NodeClient) -> Result<bool, Failure> {
+    match node.network_config(handover.config.number).await {
+        Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => Ok(false),
+        known => Ok(known?.handover() == Some(handover)),
+    }
+}
+
+/// Fails unless signatures lead from `trust` to the committee that `handover` replaces. Otherwise
+/// an earlier recovery lies between, after which the trusted committee proves nothing.
+pub(super) async fn check_next(
+    trust: &Trust,
+    handover: &Handover,
+    node: &NodeClient,
+) -> Result<(), TrustError> {
+    let (mut reached, epoch) = (trust.clone(), handover.config.number);
+    let replaced = handover.last.leader.round.epoch();
+    match node.advance_trust(&mut reached).await {
+        Err(TrustError::Unsigned(next)) if next == epoch && reached.config.number >= replaced => {
+            Ok(())
+        }
+        Err(error) if !matches!(error, TrustError::Unsigned(next) if next >= epoch) => Err(error),
+        _ => Err(TrustError::OtherConfig(replaced)),
+    }
 }
 
 /// Whether `file` has the fields of a recovery file.

@@ -46,8 +46,10 @@ pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Resul
     };
     if let Some(recovery) = &args.recovery {
         let handover = recovery_file::load(recovery, trust.network())?;
-        if handover.config.number > trust.config.number {
+        if recovery_file::check_next(&trust, &handover, node).await.is_ok() {
             trust.recover(&handover);
+        } else if handover.config.number > trust.config.number {
+            trust.assume(&handover);
         }
     }
     let from = trust.config.number;

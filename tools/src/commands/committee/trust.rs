@@ -1,4 +1,4 @@
-//! `weft committee trust`: sets the committee against which the programs of a machine verify proofs.
+//! `weft committee trust`: sets the committee against which a machine verifies proofs.
 //!
 //! Invariant: the committee comes from a file that the user has named and confirmed. A node only
 //! checks that the file belongs to its chain.
@@ -9,7 +9,7 @@ use std::{
 };
 
 use serde_json::{Map, Value, json};
-use weft_client::host::{NodeClient, network::TrustError};
+use weft_client::host::NodeClient;
 use weft_core::epoch::{Handover, Trust};
 use weft_keys::committee_file::VARIABLE;
 use weft_sdk::{
@@ -67,7 +67,7 @@ pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Resul
         let known = present.iter().map(|(_, trust)| trust);
         let known = known.filter(|trust| trust.genesis == genesis.genesis);
         let base = known.max_by_key(|trust| trust.config.number).unwrap_or(&genesis).clone();
-        (recovered(base, &handover, node).await?, Some(recovery_file::id(&handover)))
+        (recovered(base, genesis, &handover, node).await?, Some(recovery_file::id(&handover)))
     } else {
         (named(source, &present, node, output).await?, None)
     };
@@ -127,6 +127,7 @@ fn load_present(file: &Path) -> Result<Trust, Failure> {
 /// `base` after the recovery with `handover`.
 async fn recovered(
     mut base: Trust,
+    mut genesis: Trust,
     handover: &Handover,
     node: &NodeClient,
 ) -> Result<Trust, Failure> {
@@ -136,29 +137,21 @@ async fn recovered(
     if same_start && (base.config.number > epoch || base.config == handover.config) {
         return Ok(base);
     }
-    let applied = match node.network_config(epoch).await {
-        Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => None,
-        known => known?.handover().cloned(),
-    };
-    if applied.as_ref() != Some(handover) {
+    if !recovery_file::is_applied(handover, node).await? {
         let cause = format!("the node at {} has not applied this recovery file", node.url());
         return Err(Failure::new(Exit::Refused, cause)
             .next("select a node of the recovered network with --node, and check the file's id"));
     }
-    if base.config.number >= epoch {
-        // A committee file of this or a later epoch. The genesis proves the commits before.
-        let mut first = Trust::from(&node.genesis().await?);
-        first.recover(handover);
-        base.replaced.retain(|one| one.recovery_epoch != epoch);
-        base.replaced.extend(first.replaced);
-        base.replaced.sort_by_key(|one| one.recovery_epoch);
-        return Ok(base);
+    if base.config.number < epoch {
+        recovery_file::check_next(&base, handover, node).await?;
+        base.recover(handover);
+    } else if base.replaced.is_empty()
+        && recovery_file::check_next(&genesis, handover, node).await.is_ok()
+    {
+        // A committee file of this or a later epoch, without the replaced committee.
+        genesis.recover(handover);
+        base.replaced = genesis.replaced;
     }
-    match node.advance_trust(&mut base.clone()).await {
-        Err(TrustError::Unsigned(first)) if first == epoch => {}
-        result => result?,
-    }
-    base.recover(handover);
     Ok(base)
 }
 

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use weft_client::{host::LoginError, peer::PeerError};
+use weft_client::{
+    host::LoginError,
+    peer::{PeerError, Refusal},
+};
 use weft_core::digest::KeyId;
 use weft_sdk::{
     Error,
@@ -52,8 +55,11 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             Failure::new(Exit::Refused, refusal)
                 .next("check the device with `weft device show`, and devices.owners of the gateway")
         }
-        other => Failure::new(Exit::NotProven, other)
-            .next("check the address of the gateway; after a rotation, add --gateway-key ID"),
+        LoginError::Handshake(PeerError::Unverified(Refusal::WrongKey)) => {
+            Failure::new(Exit::NotProven, format!("the gateway does not sign with key {pinned}"))
+                .next("check its address; after its rotation, name its key with --gateway-key ID")
+        }
+        other => Failure::new(Exit::NotProven, other).next("check the address of the gateway"),
     })?;
     let (name, token, seconds) = (login.name, login.token, login.validity.as_millis() / 1_000);
     let value = json!({ "device": name, "token": token, "valid_seconds": seconds });

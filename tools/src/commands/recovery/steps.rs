@@ -19,7 +19,6 @@ use weft_sdk::{
 };
 
 use crate::{
-    commands::rotate::show_in_force,
     failure::{Exit, Failure},
     output::Output,
 };
@@ -90,7 +89,7 @@ pub(super) async fn activate(
     let refused = |cause: String, next: &str| Err(Failure::new(Exit::Refused, cause).next(next));
     if is_in_force(&next, &ledger.node, ledger.kind).await? {
         next.keep_address(file, ledger.kind)?;
-        return show_in_force(&next, ledger.kind, output);
+        return output.key_in_force(&next, ledger.kind);
     }
     let policy = super::recovery_policy(ledger, &account).await?;
     let Some(pending) = policy.pending().filter(|pending| pending.key == key) else {
@@ -117,7 +116,7 @@ pub(super) async fn activate(
     let sealed = sealed.await?;
     let (sent, ledger) = (session.send(&sealed).await, &session.ledger);
     if sent.is_err() && is_in_force(&next, &ledger.node, ledger.kind).await.unwrap_or(false) {
-        return show_in_force(&next, ledger.kind, output);
+        return output.key_in_force(&next, ledger.kind);
     }
     let applied = sent?;
     let text = format!("{} signs for {}", file.display(), ledger.named(&account));

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{command, join, node_id, pay, result, start};
+use super::{command, field, join, node_id, pay, result, start};
 use crate::support::{DEADLINE, Nodes};
 
 /// Starts validators that allow a recovery after a short standstill.
@@ -66,7 +66,9 @@ fn recovery_file_replaces_a_lost_key() {
     command(&nodes, "committee recover file --config net/node0.toml").fails(2, &["not confirmed"]);
     result(&nodes, "committee recover file --config net/node0.toml --yes --no-wait");
     let apply = format!("committee recover file --key new/node.key --node {api} --yes");
-    assert_eq!(result(&nodes, &apply)["epoch"], 1);
+    for _ in 0..2 {
+        assert_eq!(result(&nodes, &apply)["epoch"], 1);
+    }
 
     let after = pay(&nodes, &api);
     command(&nodes, "committee save saved").fails(6, &["--recovery"]);
@@ -81,15 +83,15 @@ fn recovery_file_replaces_a_lost_key() {
 
 /// One command makes the proofs from before and after the recovery valid.
 fn trust_the_recovery(nodes: &Nodes, [before, after]: [&str; 2]) {
-    command(nodes, &format!("proof {after} --out new")).fails(4, &["weft committee trust"]);
+    command(nodes, &format!("proof {after} --out later")).fails(4, &["weft committee trust"]);
     command(nodes, "verify proof").fails(2, &["--committee", "weft committee trust"]);
     result(nodes, &format!("proof {before} --out old"));
     command(nodes, "committee trust file").fails(2, &["not confirmed"]);
     for is_new in [true, false] {
         assert_eq!(result(nodes, "committee trust file --yes")["changed"], is_new);
     }
-    result(nodes, &format!("proof {after} --out new"));
-    for file in ["old", "new"] {
+    result(nodes, &format!("proof {after} --out later"));
+    for file in ["old", "later"] {
         result(nodes, &format!("verify {file}"));
     }
     command(nodes, "committee trust net/genesis.toml --yes").fails(2, &["later", "--replace"]);
@@ -108,6 +110,10 @@ fn return_of_the_replaced_validator(nodes: &mut Nodes) {
     }
     let doctor = command(nodes, &format!("doctor {node}"));
     assert!(doctor.code == 1 && doctor.out.contains(&node_id(nodes, "net/node0")), "{doctor:?}");
+    let receiver = field(nodes, "key show net/demo1.key", "address");
+    command(nodes, &format!("send {receiver} 5 --key net/demo0.key {node}"))
+        .fails(4, &["lacks the trusted recovery"]);
+    pay(nodes, &format!("{},{}", nodes.url(1), nodes.url(0)));
     let dismiss = "committee recover --dismiss --config net/node1.toml";
     command(nodes, dismiss).fails(2, &["do not count", "not confirmed"]);
     assert_ne!(result(nodes, &format!("{dismiss} --yes"))["dismissed"], serde_json::json!([]));

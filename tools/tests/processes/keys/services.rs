@@ -120,11 +120,11 @@ async fn gateway_that_has_posted_for_two_accounts_waits_for_the_choice() {
     };
 
     // Earlier programs ignored this file.
-    fs::rename(dir.join("key.account"), dir.join("hidden")).unwrap();
+    weft_durable::rename(&dir.join("key.account"), &dir.join("hidden")).unwrap();
     let (gateway, _) = start_and_post("/up/k/first");
     assert_ne!(issuer("k/first"), account);
     assert!(gateway.terminate().success());
-    fs::rename(dir.join("hidden"), dir.join("key.account")).unwrap();
+    weft_durable::rename(&dir.join("hidden"), &dir.join("key.account")).unwrap();
     fs::remove_file(dir.join("weft-gateway/account")).unwrap();
 
     let (gateway, listener) = start_and_post("/up/k/second");
