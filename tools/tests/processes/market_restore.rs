@@ -33,6 +33,15 @@ fn gaps(process: &Process) -> Vec<(u64, u64)> {
     gaps.filter_map(bounds).collect()
 }
 
+/// Waits for a note that contains `part`.
+fn notes(process: &Process, part: &str) {
+    let start = Instant::now();
+    while !process.errors().contains(part) {
+        assert!(start.elapsed() < DEADLINE, "no note with {part:?}");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_seller_continues_above_its_batches_and_reports_the_gap() {
     let (nodes, port) = (Nodes::start_all(1), base_port());
@@ -75,11 +84,7 @@ fn a_batch_whose_sequence_the_new_key_has_used_is_signed_again() {
     run(dir, &["key", "new", "next"]).ok();
     at_node("rotate --key net/demo1.key --to next").ok();
     seller.write("b");
-    let start = Instant::now();
-    while !seller.errors().contains("is not in force") {
-        assert!(start.elapsed() < DEADLINE, "the seller names no cause");
-        thread::sleep(Duration::from_millis(20));
-    }
+    notes(&seller, "is not in force");
     seller.kill();
     at_node("post x --data 1 --key next").ok();
     for ending in ["", ".account", ".next"] {
@@ -113,7 +118,8 @@ fn a_second_copy_of_a_running_seller_sells_no_chunk_number_again() {
     first.write("b");
     assert_eq!(json(&first.line_with("published"))["chunk"], 1);
     second.write("c");
-    assert!(!second.wait().success());
+    notes(&second, "publishing has stopped");
+    assert!(second.kill().iter().all(|line| !line.contains("published")));
 }
 
 #[test]
@@ -122,6 +128,7 @@ fn a_seller_with_a_replaced_key_names_its_unclaimed_payments() {
     let (dir, url) = (nodes.dir(), nodes.url(0));
     let at_node = |line: &str| run(dir, &Vec::from_iter(line.split(' ').chain(["--node", &url])));
     let (seller, offer) = sell(&nodes, port, 0, &["a", "b"]);
+    at_node("post x --data 1 --key net/demo0.key").ok();
     for (old, new) in [("net/demo1.key", "seller.key"), ("net/demo0.key", "buyer.key")] {
         run(dir, &["key", "new", new]).ok();
         at_node(&format!("rotate --key {old} --to {new}")).ok();
