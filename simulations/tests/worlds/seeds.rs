@@ -38,11 +38,12 @@ const FAILED_UNSOLD: [u64; 2] = [
 ];
 
 /// Failed runs with epoch changes.
-const FAILED_EPOCHS: [u64; 4] = [
+const FAILED_EPOCHS: [u64; 5] = [
     11,  // the last leader replaced the config that it started
     26,  // the reference ledger refunded a bond by the dust of a later epoch
     268, // a proposal had enough approvals only under later governors, and needed one more
     27,  // a proposal of a round time was malformed at a node with an anchor before the upgrade
+    197, // a recovery began while a validator withheld a checkpoint to ask the others
 ];
 
 /// A seed with all rare events of [`SOMETIMES_FINAL`].

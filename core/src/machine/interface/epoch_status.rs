@@ -75,7 +75,7 @@ pub struct Report {
     pub commit: Vote,
     /// The newest protocol version that the node supports.
     pub protocol: u16,
-    /// Whether state sync runs.
+    /// Whether state sync runs, or a validator asks the others after an outage.
     pub is_syncing: bool,
     /// Whether the node is a validator without signing memory.
     pub lacks_memory: bool,

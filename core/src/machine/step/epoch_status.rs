@@ -16,7 +16,8 @@ impl Components {
             epoch: shared.epoch.number(),
             commit: self.execution.chain.vote(),
             protocol: shared.limits.protocol_max,
-            is_syncing: self.sync.is_active(),
+            // A withheld checkpoint can decide a further commit, so no recovery may begin yet.
+            is_syncing: self.sync.is_active() || self.split.is_asking(),
             lacks_memory: signing == Some(Signing::Observer),
             signs_from: validator.and_then(Validator::signs_from),
         }
