@@ -106,7 +106,7 @@ pub struct StreamSale {
     acceptor: JoinHandle<()>,
     recorder: Option<JoinHandle<()>>,
     /// Socket, closed with the service.
-    _door: Option<AlpnEndpoint>,
+    door: Option<AlpnEndpoint>,
 }
 
 impl StreamSale {
@@ -150,8 +150,8 @@ impl StreamSale {
         let acceptor = tokio::spawn(accept_buyers(endpoint.guests, service.clone()));
         let recorder =
             start.is_certain.then(|| tokio::spawn(keep_recording(ledger.clone(), records.clone())));
-        let _door = endpoint.door;
-        Ok(Self { service, ledger, listing, is_blinded, start, records, acceptor, recorder, _door })
+        let door = endpoint.door;
+        Ok(Self { service, ledger, listing, is_blinded, start, records, acceptor, recorder, door })
     }
 
     /// Returns the findings at the start, such as chunks that a restored directory lacks.
@@ -213,7 +213,7 @@ impl StreamSale {
     }
 
     /// Notifies all buyers, claims their payments, and waits for the ledger for at most 30 s.
-    pub async fn stop(self) -> Result<(), MarketError> {
+    pub async fn stop(mut self) -> Result<(), MarketError> {
         self.acceptor.abort();
         // The ledger would refuse the claims.
         match self.ledger.poster().obstacle().await {
@@ -221,6 +221,10 @@ impl StreamSale {
                 self.service.stop_within(Duration::ZERO).await?
             }
             _ => self.service.stop().await?,
+        }
+        // A connection that is closing would keep the port from the next sale.
+        if let Some(door) = self.door.take() {
+            door.close().await;
         }
         if self.start.is_certain {
             record_sequences(&self.ledger, &self.records).await;
