@@ -125,6 +125,7 @@ const ROUTES: &[&str] = &[
     "/v1/network",
     "/v1/network/configs/{epoch}",
     "/v1/network/recovery",
+    "/v1/network/recovery/dismissal",
     "/v1/peers",
     "/v1/proofs/objects/agreement/{id}",
     "/v1/proofs/objects/device/{address}",
