@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from checks import require
 from clock import HOUR, MINUTE
+from network import RECOVERY_FILE
 from plant import BANK, CAPTURE, COLLEAGUE, CUSTOMER, METER, OWNER, PRIVATE, PUBLIC, SHOP, Plant
 from program import StepError, ask
 
@@ -106,13 +107,12 @@ def recover_committee(plant: Plant, random: Random) -> None:
         net.renew_machine(node, peer=survivor)
     plant.clock.advance(2 * MINUTE)
     keys = [f"net/node{node}/node.pub" for node in net.validators]
-    create = ("committee", "recover", "--committee", *keys, "--out", "net/recovery.toml")
+    create = ("committee", "recover", "--committee", *keys, "--out", RECOVERY_FILE)
     weft.run(*create, "--node", net.url(survivor)).ok()
     for node in net.indices:
-        apply = ("net/recovery.toml", "--config", net.config(node), "--yes", "--no-wait")
-        weft.run("committee", "recover", *apply).ok()
+        net.apply_recovery(node)
     net.settle()
-    weft.run("committee", "trust", "net/recovery.toml", "--yes").ok()
+    weft.run("committee", "trust", RECOVERY_FILE, "--yes").ok()
     plant.record.is_recovered = True
     plant.reader.stop()
     plant.buyer.stop()

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 # The only setting that is not the default, which is to prune at the disk limit.
 RETENTION = "7d"
 PROTOCOL = 7
+RECOVERY_FILE = "net/recovery.toml"
 # The ledger time follows the system clock within this many seconds.
 CLOCK_TOLERANCE = 120
 # Distance from the API port of a node to its port for peers, as `weft init` chooses it.
@@ -85,6 +86,13 @@ class Network:
         if copy is not None:
             copy.rename(self.store(index))
         self.start(index)
+        if (self.weft.folder / RECOVERY_FILE).exists():
+            self.apply_recovery(index)
+
+    def apply_recovery(self, index: int) -> None:
+        """Gives a node the recovery file, which it needs again after the loss of its store."""
+        flags = ("--config", self.config(index), "--yes", "--no-wait")
+        self.weft.run("committee", "recover", RECOVERY_FILE, *flags).ok()
 
     def renew_machine(self, index: int, peer: int) -> None:
         """Replaces a node by one with a new key and an empty store, at the same ports."""
