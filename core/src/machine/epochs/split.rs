@@ -29,6 +29,9 @@ use crate::{
 /// Longest time for which a returning validator waits for the reports of the others.
 pub(crate) const ASKING_TIME_MAX: Span = Span::from_secs(10);
 
+/// Time after the asking in which the withheld checkpoints reach the others.
+const SETTLING_TIME: Span = Span::from_secs(2);
+
 /// Reports of peers that are neither validators nor configured. Further ones are ignored.
 const STRANGERS_MAX: usize = 8;
 
@@ -53,7 +56,7 @@ enum Outage {
     /// Signing pauses until all other validators have answered, or until this time.
     Asking { answered: BTreeSet<NodeId>, until: Time },
     /// The validator signs again. The next commit ends the outage.
-    Asked { had_quorum: bool },
+    Asked { had_quorum: bool, settles_at: Option<Time> },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -113,11 +116,15 @@ impl SplitGuard {
                 Some(Outage::Asking { answered: BTreeSet::new(), until: now + asking_time })
             }
             Outage::Asking { answered, until } if *until <= now || is_complete(answered) => {
-                Some(Outage::Asked { had_quorum: has_quorum })
+                let settles_at = Some(now + SETTLING_TIME);
+                Some(Outage::Asked { had_quorum: has_quorum, settles_at })
             }
             Outage::Asked { .. } if has_committed => None,
             // A recovery can happen while this validator is cut off again.
-            Outage::Asked { had_quorum: true } if !has_quorum => Some(Outage::Away),
+            Outage::Asked { had_quorum: true, .. } if !has_quorum => Some(Outage::Away),
+            Outage::Asked { had_quorum, settles_at: Some(at) } if *at <= now => {
+                Some(Outage::Asked { had_quorum: *had_quorum, settles_at: None })
+            }
             _ => return false,
         };
         self.outage = next.map(|stage| (stage, last_commit));
@@ -126,6 +133,12 @@ impl SplitGuard {
 
     pub(crate) const fn is_asking(&self) -> bool {
         matches!(self.outage, Some((Outage::Asking { .. }, _)))
+    }
+
+    /// Whether a checkpoint that the asking has delayed can still decide a commit.
+    pub(crate) const fn delays_checkpoints(&self) -> bool {
+        self.is_asking()
+            || matches!(self.outage, Some((Outage::Asked { settles_at: Some(_), .. }, _)))
     }
 
     /// Whether the validator waits for the report of the validator `peer`.

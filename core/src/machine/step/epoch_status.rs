@@ -17,7 +17,7 @@ impl Components {
             commit: self.execution.chain.vote(),
             protocol: shared.limits.protocol_max,
             // A withheld checkpoint can decide a further commit, so no recovery may begin yet.
-            is_syncing: self.sync.is_active() || self.split.is_asking(),
+            is_syncing: self.sync.is_active() || self.split.delays_checkpoints(),
             lacks_memory: signing == Some(Signing::Observer),
             signs_from: validator.and_then(Validator::signs_from),
         }

@@ -5,6 +5,7 @@ use weft_core::{
     epoch::Handover,
     machine::{Phase, Recovery, RecoveryRefusal, Signing},
     params::JUMP_MIN,
+    time::Span,
 };
 use weft_simulations::{
     World,
@@ -14,6 +15,9 @@ use weft_simulations::{
 use super::{change, conclude, epoch, local, params, propose, started, status};
 use crate::{ms, secs};
 
+/// Time for the standstill, and for the question whether a recovery was missed.
+const STANDSTILL: Span = Span::from_secs(16);
+
 /// A network without finality: validator 0 is down, and validator 1 lost its disk.
 fn stopped(seed: u64) -> World {
     let mut world = started(local(seed, 4), 4, secs(1));
@@ -21,7 +25,7 @@ fn stopped(seed: u64) -> World {
     world.fault(&Fault::Crash(0));
     world.run(secs(3)).unwrap();
     world.fault(&Fault::Rollback(1));
-    world.run(secs(10)).unwrap();
+    world.run(STANDSTILL).unwrap();
     assert_eq!(status(&world, 1).signing, Signing::Observer);
     world
 }
@@ -89,7 +93,7 @@ fn recovery_after_three_lost_disks_keeps_a_long_history() {
     change(&mut world, &[1, 2, 3].map(|node| Change::Add(node, 1)));
     new.iter().for_each(|node| world.fault(&Fault::Rollback(*node)));
     world.fault(&Fault::Recover(Vec::new()));
-    world.run_until_changed(secs(10)).unwrap();
+    world.run_until_changed(secs(20)).unwrap();
     conclude(&mut world);
     assert!(epoch(&world, 1) == 2 && status(&world, 1).lowest.0 > 1);
 }
@@ -119,7 +123,7 @@ fn recovery_needs_a_standstill_and_one_commit_on_a_quorum() {
     // Without timers the node answers, but requests no checkpoints.
     world.fault(&Fault::Rollback(1));
     world.fault(&Fault::FreezeClock(1));
-    world.run(secs(5)).unwrap();
+    world.run(secs(10)).unwrap();
     assert!(matches!(sign(&mut world, 1, &[0]), Err(RecoveryRefusal::TooEarly { .. })));
     let (node, actual) = (world.id(1), status(&world, 1).anchor.index);
     assert_eq!(sign(&mut world, 2, &[0]), Err(RecoveryRefusal::OtherCommit { node, actual }));
@@ -132,7 +136,7 @@ fn recovery_is_abandoned_if_the_others_continue() {
     world.run(secs(1)).unwrap();
     world.fault(&Fault::Crash(0));
     world.fault(&Fault::FreezeClock(1));
-    world.run(secs(10)).unwrap();
+    world.run(STANDSTILL).unwrap();
     sign(&mut world, 2, &[0]).unwrap();
     world.fault(&Fault::Install(2, 3));
     assert_eq!(status(&world, 2).epoch.phase, Phase::Recovering { signed: 1 });
