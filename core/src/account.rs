@@ -3,8 +3,8 @@
 //! A sequence is unused if it is at or above `next` or inside a gap. Bodies can therefore be
 //! ordered out of sequence, an outage leaves one gap that can be filled days later, and gaps stay
 //! visible (docs/spec/ledger.md). Invariant: gaps ascend, do not touch, end below the
-//! highest used sequence, and are at most [`GAPS_MAX`]. A used sequence stays used. Only an excess
-//! of gaps closes one.
+//! highest used sequence, and are at most [`GAPS_MAX`]. Only an excess of gaps closes one. A used
+//! sequence stays used, unless it lies above the ledger time at a change of the key (`replay`).
 //!
 //! Left out on purpose: the address, which is the account's key in the ledger.
 
@@ -70,6 +70,14 @@ impl Account {
         while self.gaps.len() > GAPS_MAX {
             self.gaps.remove(0);
         }
+    }
+
+    /// Makes all sequences from `next` on unused, and closes the one below.
+    #[cfg(feature = "machine")]
+    pub(crate) fn restart(&mut self, next: Sequence) {
+        let clipped = |gap: Gap| Gap { end: gap.end.min(next.0 - 1), ..gap }.present();
+        self.gaps = self.gaps.drain(..).filter_map(clipped).collect();
+        self.next = next;
     }
 
     /// The id of the key that must sign for the account.

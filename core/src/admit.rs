@@ -164,7 +164,7 @@ impl Candidate {
     /// Verifies the signatures. `key` must have the id [`Self::signing_key`].
     pub fn verify(self, key: &PublicKey, verify: &dyn Verify) -> Result<Verified, Refusal> {
         check_signatures(&self.tx, &self.body_id, key, verify)?;
-        proven_claim(&self.tx.body, &self.genesis, verify)?;
+        proven_consent(&self.tx.body, &self.genesis, verify)?;
         let Self { tx, id, body_id, bytes, .. } = self;
         Ok(Verified { tx, id, body_id, bytes })
     }
@@ -188,6 +188,7 @@ fn listed_scheme(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
     let listed = |scheme| rules.allows(scheme, &tx.body.issuer);
     let in_payload = match &tx.body.payload {
         Payload::DeviceClaim(claim) => Some(&claim.key),
+        Payload::CountStart(start) => start.consent.as_ref().map(|consent| &consent.key),
         other => other.next_key().map(|next| &next.key),
     };
     let next = in_payload.map_or(tx.seal.scheme(), PublicKey::scheme);
@@ -233,10 +234,20 @@ fn proven_rotation(body: &Body, verify: &dyn Verify) -> Result<(), Refusal> {
     verify.verify(key, &message, proof).map_err(Refusal::Proof)
 }
 
-fn proven_claim(body: &Body, genesis: &GenesisId, verify: &dyn Verify) -> Result<(), Refusal> {
-    let Payload::DeviceClaim(claim) = &body.payload else { return Ok(()) };
-    let message = DeviceClaim::message(genesis, &body.issuer, body.sequence, &claim.device);
-    verify.verify(&claim.key, &message, &claim.signature).map_err(Refusal::Proof)
+/// Verifies the signature of a claimed device, or of an issuer that consents to a count.
+fn proven_consent(body: &Body, genesis: &GenesisId, verify: &dyn Verify) -> Result<(), Refusal> {
+    let verdict = match &body.payload {
+        Payload::DeviceClaim(claim) => {
+            let message = DeviceClaim::message(genesis, &body.issuer, body.sequence, &claim.device);
+            verify.verify(&claim.key, &message, &claim.signature)
+        }
+        Payload::CountStart(start) if let Some(consent) = &start.consent => {
+            let message = start.message(genesis, &body.issuer, body.sequence);
+            verify.verify(&consent.key, &message, &consent.signature)
+        }
+        _ => Ok(()),
+    };
+    verdict.map_err(Refusal::Proof)
 }
 
 /// A transaction that passed all stateless checks. Only [`Candidate::verify`] and [`reattached`]

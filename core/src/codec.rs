@@ -190,6 +190,13 @@ impl<'a> Reader<'a> {
         Ok(nested)
     }
 
+    /// The next `count` bytes, as a separate reader.
+    pub fn part(&mut self, field: &'static str, count: usize) -> Result<Self, DecodeError> {
+        let mut part = self.clone();
+        part.rest = self.take(field, count)?;
+        Ok(part)
+    }
+
     /// A UTF-8 text with a `u8` length of at most `limit` in front.
     pub fn text(&mut self, field: &'static str, limit: usize) -> Result<&'a str, DecodeError> {
         let actual = usize::from(self.u8()?);

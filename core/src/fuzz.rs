@@ -18,8 +18,9 @@ use crate::{
     codec::{Decode, Encode as _},
     commit::{Certificate, CommitRecord},
     committee::Committee,
+    count::RangeProof,
     device::BatchProof,
-    epoch::{EpochProof, Handover},
+    epoch::{Handover, InclusionProof},
     genesis::Genesis,
     keys::{DeviceVerifier, PublicKey, Scheme},
     market::{
@@ -101,7 +102,8 @@ pub fn certificate_round_trip(data: &[u8]) {
 /// Proof: like [`certificate_round_trip`].
 pub fn proof_round_trip(data: &[u8]) {
     round_trip::<Proof>(data);
-    round_trip::<EpochProof>(data);
+    round_trip::<InclusionProof>(data);
+    round_trip::<RangeProof>(data);
     round_trip::<Handover>(data);
     round_trip::<StateProof>(data);
     round_trip::<BatchProof>(data);

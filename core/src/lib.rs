@@ -39,6 +39,8 @@ pub mod commit;
 #[cfg(feature = "alloc")]
 pub mod committee;
 #[cfg(feature = "alloc")]
+pub mod count;
+#[cfg(feature = "alloc")]
 pub mod device;
 pub mod digest;
 #[cfg(feature = "alloc")]
@@ -48,6 +50,8 @@ pub mod epoch;
 pub mod fuzz;
 #[cfg(feature = "alloc")]
 pub mod genesis;
+#[cfg(feature = "alloc")]
+pub mod halt;
 #[cfg(feature = "machine")]
 pub mod ingest;
 pub mod keys;
@@ -67,6 +71,8 @@ pub mod pow;
 pub mod proof;
 #[cfg(feature = "alloc")]
 pub mod recovery;
+#[cfg(feature = "alloc")]
+pub mod replay;
 #[cfg(feature = "alloc")]
 pub mod state_proof;
 pub mod time;

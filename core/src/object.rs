@@ -9,13 +9,21 @@ use alloc::{boxed::Box, vec::Vec};
 use crate::{
     account::Account,
     address::Address,
-    agreement::{Agreement, ComputeBudget, StoredModule},
+    agreement::{Agreement, ComputeBudget, StoredModule, StoredSelector},
     codec::{Decode, DecodeError, Encode, Reader},
+    count::CountedStream,
     device::{Device, Grant, RetiredDevice},
-    digest::{BodyId, DIGEST_BYTES, Domain, Hasher, ModuleId},
+    digest::{BodyId, DIGEST_BYTES, Domain, Hasher, ModuleId, StreamId},
     epoch::{NetworkState, OpenProposal},
-    market::objects::{Channel, Listing},
+    halt::Halts,
+    market::{
+        details::OfferDetails,
+        objects::{Channel, Listing},
+    },
     recovery::RecoveryPolicy,
+    replay::SequenceRestart,
+    time::Time,
+    tx::StreamName,
     units::Amount,
 };
 
@@ -52,6 +60,32 @@ pub enum Object {
     ComputeBudget(ComputeBudget),
     /// A retired device, at its address.
     RetiredDevice(RetiredDevice),
+    /// The details of an offer, at its id.
+    OfferDetails(OfferDetails),
+    /// A count: at issuer and stream while it runs, and at its id after its end.
+    CountedStream(Box<CountedStream>),
+    /// The last halts. There is at most one such object.
+    Halts(Halts),
+    /// The reopened sequences of an account, at its address.
+    SequenceRestart(SequenceRestart),
+    /// A refused registration that must not take effect later, at the id of its body.
+    RefusedBody {
+        /// The body.
+        id: BodyId,
+        /// Last ledger time of the object.
+        until: Time,
+    },
+    /// A selector, at its stream name.
+    Selector(Box<StoredSelector>),
+    /// The ledger time at which the account in the terms of a Grant confirmed it, at the Grant's id.
+    Confirmation(Time),
+    /// The delay of a pending recovery, by which a halt finds the policy. At the account's address.
+    RecoveryDelay {
+        /// The account.
+        account: Address,
+        /// The end of the delay.
+        until: Time,
+    },
 }
 
 impl Object {
@@ -68,6 +102,14 @@ impl Object {
     const AGREEMENT: u8 = 26;
     const COMPUTE_BUDGET: u8 = 27;
     const RETIRED_DEVICE: u8 = 28;
+    const OFFER_DETAILS: u8 = 29;
+    const COUNTED_STREAM: u8 = 30;
+    const HALTS: u8 = 31;
+    const SEQUENCE_RESTART: u8 = 32;
+    const REFUSED_BODY: u8 = 33;
+    const SELECTOR: u8 = 34;
+    const CONFIRMATION: u8 = 35;
+    const RECOVERY_DELAY: u8 = 36;
 
     /// Whether `encoded` is the governance state or a proposal.
     #[cfg(feature = "machine")]
@@ -83,7 +125,15 @@ impl Object {
             | Self::NetworkState(_)
             | Self::OpenProposal(_)
             | Self::ComputeBudget(_)
-            | Self::RetiredDevice(_) => Amount::ZERO,
+            | Self::RetiredDevice(_)
+            | Self::OfferDetails(_)
+            | Self::Halts(_)
+            | Self::SequenceRestart(_)
+            | Self::RefusedBody { .. }
+            | Self::Confirmation(_)
+            | Self::RecoveryDelay { .. } => Amount::ZERO,
+            Self::CountedStream(count) => count.bond,
+            Self::Selector(selector) => selector.bond,
             Self::Listing(listing) => listing.bond,
             Self::Channel(channel) => channel.rest(),
             Self::Device(device) => device.bond,
@@ -110,6 +160,12 @@ impl From<Grant> for Object {
 impl From<RecoveryPolicy> for Object {
     fn from(policy: RecoveryPolicy) -> Self {
         Self::RecoveryPolicy(Box::new(policy))
+    }
+}
+
+impl From<CountedStream> for Object {
+    fn from(count: CountedStream) -> Self {
+        Self::CountedStream(Box::new(count))
     }
 }
 
@@ -183,6 +239,51 @@ impl ObjectKey {
         Self::of(Object::COMPUTE_BUDGET, &[])
     }
 
+    /// The key of the details of an offer.
+    pub fn offer_details(id: &BodyId) -> Self {
+        Self::of(Object::OFFER_DETAILS, id.as_bytes())
+    }
+
+    /// The key of a running count.
+    pub fn counted_stream(issuer: &Address, stream: &StreamId) -> Self {
+        Self::of(Object::COUNTED_STREAM, &[issuer.to_bytes(), stream.to_bytes()].concat())
+    }
+
+    /// The key of an ended count.
+    pub fn ended_count(id: &BodyId) -> Self {
+        Self::of(Object::COUNTED_STREAM, id.as_bytes())
+    }
+
+    /// The key of the halts.
+    pub fn halts() -> Self {
+        Self::of(Object::HALTS, &[])
+    }
+
+    /// The key of the reopened sequences of an account.
+    pub fn sequence_restart(account: &Address) -> Self {
+        Self::of(Object::SEQUENCE_RESTART, &account.to_bytes())
+    }
+
+    /// The key of a refused registration.
+    pub fn refused_body(id: &BodyId) -> Self {
+        Self::of(Object::REFUSED_BODY, id.as_bytes())
+    }
+
+    /// The key of the selector that has this [stream name](crate::agreement::Selector::stream).
+    pub fn selector(stream: &StreamName) -> Self {
+        Self::of(Object::SELECTOR, &stream.to_bytes())
+    }
+
+    /// The key of the confirmation of a Grant.
+    pub fn confirmation(grant: &BodyId) -> Self {
+        Self::of(Object::CONFIRMATION, grant.as_bytes())
+    }
+
+    /// The key of the delay of a pending recovery.
+    pub fn recovery_delay(account: &Address) -> Self {
+        Self::of(Object::RECOVERY_DELAY, &account.to_bytes())
+    }
+
     fn of(kind: u8, id: &[u8]) -> Self {
         Self(Hasher::new(Domain::State).chain(&[kind]).chain(id).finish())
     }
@@ -190,58 +291,33 @@ impl ObjectKey {
 
 impl Encode for Object {
     fn encode(&self, out: &mut Vec<u8>) {
+        let mut tagged = |kind: u8, fields: &[&dyn Encode]| {
+            out.push(kind);
+            fields.iter().for_each(|field| field.encode(out));
+        };
         match self {
-            Self::Account(account) => {
-                out.push(Self::ACCOUNT);
-                account.encode(out);
-            }
-            Self::Supply(amount) => {
-                out.push(Self::SUPPLY);
-                amount.encode(out);
-            }
-            Self::Listing(listing) => {
-                out.push(Self::LISTING);
-                listing.encode(out);
-            }
-            Self::Channel(channel) => {
-                out.push(Self::CHANNEL);
-                channel.encode(out);
-            }
-            Self::Device(device) => {
-                out.push(Self::DEVICE);
-                device.encode(out);
-            }
-            Self::Grant(grant) => {
-                out.push(Self::GRANT);
-                grant.encode(out);
-            }
-            Self::RecoveryPolicy(policy) => {
-                out.push(Self::RECOVERY_POLICY);
-                policy.encode(out);
-            }
-            Self::NetworkState(state) => {
-                out.push(Self::NETWORK_STATE);
-                state.encode(out);
-            }
-            Self::OpenProposal(proposal) => {
-                out.push(Self::OPEN_PROPOSAL);
-                proposal.encode(out);
-            }
-            Self::Module(module) => {
-                out.push(Self::MODULE);
-                module.encode(out);
-            }
-            Self::Agreement(agreement) => {
-                out.push(Self::AGREEMENT);
-                agreement.encode(out);
-            }
-            Self::ComputeBudget(budget) => {
-                out.push(Self::COMPUTE_BUDGET);
-                budget.encode(out);
-            }
-            Self::RetiredDevice(device) => {
-                out.push(Self::RETIRED_DEVICE);
-                device.encode(out);
+            Self::Account(account) => tagged(Self::ACCOUNT, &[account]),
+            Self::Supply(amount) => tagged(Self::SUPPLY, &[amount]),
+            Self::Listing(listing) => tagged(Self::LISTING, &[listing]),
+            Self::Channel(channel) => tagged(Self::CHANNEL, &[channel]),
+            Self::Device(device) => tagged(Self::DEVICE, &[&**device]),
+            Self::Grant(grant) => tagged(Self::GRANT, &[&**grant]),
+            Self::RecoveryPolicy(policy) => tagged(Self::RECOVERY_POLICY, &[&**policy]),
+            Self::NetworkState(state) => tagged(Self::NETWORK_STATE, &[state]),
+            Self::OpenProposal(proposal) => tagged(Self::OPEN_PROPOSAL, &[proposal]),
+            Self::Module(module) => tagged(Self::MODULE, &[&**module]),
+            Self::Agreement(agreement) => tagged(Self::AGREEMENT, &[&**agreement]),
+            Self::ComputeBudget(budget) => tagged(Self::COMPUTE_BUDGET, &[budget]),
+            Self::RetiredDevice(device) => tagged(Self::RETIRED_DEVICE, &[device]),
+            Self::OfferDetails(details) => tagged(Self::OFFER_DETAILS, &[details]),
+            Self::CountedStream(count) => tagged(Self::COUNTED_STREAM, &[&**count]),
+            Self::Halts(halts) => tagged(Self::HALTS, &[halts]),
+            Self::SequenceRestart(restart) => tagged(Self::SEQUENCE_RESTART, &[restart]),
+            Self::RefusedBody { id, until } => tagged(Self::REFUSED_BODY, &[id, until]),
+            Self::Selector(selector) => tagged(Self::SELECTOR, &[&**selector]),
+            Self::Confirmation(time) => tagged(Self::CONFIRMATION, &[time]),
+            Self::RecoveryDelay { account, until } => {
+                tagged(Self::RECOVERY_DELAY, &[account, until])
             }
         }
     }
@@ -263,6 +339,19 @@ impl Decode for Object {
             Self::AGREEMENT => Agreement::decode(reader).map(Box::new).map(Self::Agreement),
             Self::COMPUTE_BUDGET => ComputeBudget::decode(reader).map(Self::ComputeBudget),
             Self::RETIRED_DEVICE => RetiredDevice::decode(reader).map(Self::RetiredDevice),
+            Self::OFFER_DETAILS => OfferDetails::decode(reader).map(Self::OfferDetails),
+            Self::COUNTED_STREAM => CountedStream::decode(reader).map(Self::from),
+            Self::HALTS => Halts::decode(reader).map(Self::Halts),
+            Self::SEQUENCE_RESTART => SequenceRestart::decode(reader).map(Self::SequenceRestart),
+            Self::REFUSED_BODY => {
+                Ok(Self::RefusedBody { id: BodyId::decode(reader)?, until: Time::decode(reader)? })
+            }
+            Self::SELECTOR => StoredSelector::decode(reader).map(Box::new).map(Self::Selector),
+            Self::CONFIRMATION => Time::decode(reader).map(Self::Confirmation),
+            Self::RECOVERY_DELAY => Ok(Self::RecoveryDelay {
+                account: Address::decode(reader)?,
+                until: Time::decode(reader)?,
+            }),
             kind => Err(DecodeError::UnknownTag { field: "object kind", actual: kind.into() }),
         }
     }

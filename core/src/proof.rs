@@ -182,8 +182,19 @@ impl Proof {
         verify: &dyn Verify,
         key: Option<&PublicKey>,
     ) -> Result<Proven, ProofError> {
+        self.verify_as(self.body.id(), committee, network, verify, key)
+    }
+
+    /// Verifies the proof for the signed id `body`, which differs for a member of a bundle.
+    pub(crate) fn verify_as(
+        &self,
+        body: BodyId,
+        committee: &Committee,
+        network: NetworkId,
+        verify: &dyn Verify,
+        key: Option<&PublicKey>,
+    ) -> Result<Proven, ProofError> {
         self.check_network(network)?;
-        let body = self.body.id();
         let tx = self.attachment.id(&body);
         let leaf = Leaf { tx, body, outcome: self.outcome };
         if !self.record.ordered(&leaf, self.leaf, &self.path) {
@@ -192,7 +203,7 @@ impl Proof {
         let certified = certified_record(&self.record, self.later.as_ref(), &self.certificate)?;
         let not_before = self.lower_bound(certified)?;
         let weight = self.certificate.verify(committee, network, verify)?;
-        self.check_seal(verify, key)?;
+        self.check_seal(&body, verify, key)?;
         let signed_by = self.certificate.signed_by(committee).unwrap_or_default();
         Ok(Proven {
             tx,
@@ -243,7 +254,12 @@ impl Proof {
         })
     }
 
-    fn check_seal(&self, verify: &dyn Verify, key: Option<&PublicKey>) -> Result<(), ProofError> {
+    fn check_seal(
+        &self,
+        body: &BodyId,
+        verify: &dyn Verify,
+        key: Option<&PublicKey>,
+    ) -> Result<(), ProofError> {
         let Some(Signed { seal, key: along }) = &self.signed else {
             return Ok(());
         };
@@ -254,7 +270,7 @@ impl Proof {
         if actual != expected {
             return Err(ProofError::Key { expected, actual });
         }
-        Ok(verify.verify(key, self.body.id().as_bytes(), &seal.signature)?)
+        Ok(verify.verify(key, body.as_bytes(), &seal.signature)?)
     }
 }
 

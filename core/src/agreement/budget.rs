@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-use super::{FUEL_MAX, STORED_CODE_BYTES_MAX};
+use super::{FUEL_MAX, LONG_STORED_CODE_BYTES_MAX};
 use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::ModuleId,
@@ -37,7 +37,7 @@ const LOADED_MAX: usize = 32;
 
 const _: () = {
     let call = ComputeBudget::call_cost(FUEL_MAX, PAYLOAD_BYTES_MAX);
-    let cost = call + ComputeBudget::load_cost(STORED_CODE_BYTES_MAX);
+    let cost = call + ComputeBudget::load_cost(LONG_STORED_CODE_BYTES_MAX);
     assert!(cost * RESERVE <= BODY_BURST, "a full budget admits every body");
 };
 

@@ -40,6 +40,10 @@ impl Payload {
                     CallInput::Evidence(evidence) => {
                         format!("present transaction {} to agreement {id}", evidence.tx)
                     }
+                    CallInput::MemberEvidence(member) => {
+                        let tx = member.evidence.tx.member(member.opening.index());
+                        format!("present transaction {tx} to agreement {id}")
+                    }
                 }
             }
             Self::AgreementSettlement(settlement) => describe_vote(settlement),

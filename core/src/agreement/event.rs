@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! input   now 8 | start 8 | end 8 | count 1, parties (accepted 1, remaining 8) | terms | state
+//!         | after a halt, for a module that reads halts: 255, count 2, halts (from 8, to 8)
 //!         | event or topic
 //! event   0 start | 1 timer | 2 statement: by 1, address 32, text
 //!         | 3 readings: source 1, origin 1, by 1, posted 8, chunk
@@ -14,11 +15,14 @@ use bytes::Bytes;
 use super::{Agreement, STATEMENT_BYTES_MAX, decode_short, encode_short};
 use crate::{
     address::Address,
-    codec::{Decode, DecodeError, Encode, Reader},
+    codec::{Decode, DecodeError, Encode, Reader, encode_list},
     market::batch::{Chunk, Reading},
     time::Time,
     tx::Data,
 };
+
+/// First byte of the halts in an input. No event and no topic has this tag.
+const HALTS_TAG: u8 = 255;
 
 /// The reason for a call of a module.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,7 +95,7 @@ impl Agreement {
     /// The input of the module at the ledger time `now`, for an [`Event`] or a [`Topic`].
     pub fn input(&self, now: Time, subject: &impl Encode) -> Vec<u8> {
         let mut out = Vec::new();
-        for time in [now, self.start.unwrap_or(now), self.spec.end] {
+        for time in [self.clock(now), self.start.unwrap_or(now), self.end_in_force()] {
             time.encode(&mut out);
         }
         out.push(u8::try_from(self.deposits.len()).expect("an agreement has at most 8 parties"));
@@ -101,6 +105,10 @@ impl Agreement {
         }
         encode_short(&self.spec.terms, &mut out);
         encode_short(&self.state, &mut out);
+        if let Some(extension) = self.extension.as_ref().filter(|one| !one.halts.is_empty()) {
+            out.push(HALTS_TAG);
+            encode_list(&extension.halts, &mut out);
+        }
         subject.encode(&mut out);
         out
     }

@@ -5,6 +5,8 @@
 //! | 0, or 1 and the chunk of a sealed batch
 //! ```
 //!
+//! Evidence of a member of a bundle has the opening of that member in front.
+//!
 //! Invariant: evidence of a sealed batch shows the whole chunk, so it omits no reading.
 
 use alloc::vec::Vec;
@@ -16,11 +18,11 @@ use crate::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader, encode_option},
     commit::{CommitRecord, Leaf, Path},
-    digest::TxId,
+    digest::{BodyId, TxId},
     market::batch::Chunk,
     outcome::Outcome,
     params::PAYLOAD_BYTES_MAX,
-    tx::Body,
+    tx::{Body, Opening},
     units::CommitIndex,
 };
 
@@ -46,11 +48,33 @@ pub struct ReadingEvidence {
     pub chunk: Option<Chunk>,
 }
 
+/// Evidence that an account posted a reading in a bundle. It shows no other member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberEvidence {
+    /// The link from the member to its bundle.
+    pub opening: Opening,
+    /// The paths of the bundle, with the member in place of the body ([`Body::member`]).
+    pub evidence: ReadingEvidence,
+}
+
+impl MemberEvidence {
+    /// Whether the paths lead from the member of an applied bundle to the history root of `recent`.
+    pub fn leads_to(&self, recent: &CommitRecord) -> bool {
+        let member = Body::from_bytes(&self.evidence.body).ok();
+        let bundle = member.and_then(|member| self.opening.bundle_id(&member));
+        bundle.is_some_and(|bundle| self.evidence.links(bundle, recent))
+    }
+}
+
 impl ReadingEvidence {
     /// Whether the paths lead from the applied body to the history root of `recent`.
     pub fn leads_to(&self, recent: &CommitRecord) -> bool {
         let Ok(body) = Body::from_bytes(&self.body) else { return false };
-        let leaf = Leaf { tx: self.tx, body: body.id(), outcome: Outcome::Applied };
+        self.links(body.id(), recent)
+    }
+
+    fn links(&self, body: BodyId, recent: &CommitRecord) -> bool {
+        let leaf = Leaf { tx: self.tx, body, outcome: Outcome::Applied };
         self.record.ordered(&leaf, self.leaf, &self.order_path)
             && recent.follows(self.record.vote(), &self.history_path)
     }
@@ -96,5 +120,18 @@ impl Decode for ReadingEvidence {
             history_path: Path::decode(reader)?,
             chunk: reader.option("chunk")?,
         })
+    }
+}
+
+impl Encode for MemberEvidence {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.opening.encode(out);
+        self.evidence.encode(out);
+    }
+}
+
+impl Decode for MemberEvidence {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { opening: Opening::decode(reader)?, evidence: ReadingEvidence::decode(reader)? })
     }
 }

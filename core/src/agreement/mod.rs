@@ -15,10 +15,12 @@ mod budget;
 mod describe;
 mod event;
 mod evidence;
+mod extension;
 mod module;
 mod object;
 mod partial_proof;
 mod proof;
+mod selector;
 mod spec;
 mod step;
 #[cfg(test)]
@@ -33,11 +35,13 @@ pub use self::{
     answer::{Answer, Effect, Level},
     budget::ComputeBudget,
     event::{Event, Member, Origin, Topic},
-    evidence::ReadingEvidence,
+    evidence::{MemberEvidence, ReadingEvidence},
+    extension::{Extension, REACTION_PERIOD},
     module::StoredModule,
     object::{Agreement, SettlementVote, Status, VotePeriod},
     partial_proof::PartialProof,
     proof::{AgreementProof, Invocation, ProvenAgreement, ReplayError},
+    selector::{Selector, StoredSelector},
     spec::{Party, Pledge, Source, Spec},
     step::{Action, Step},
     transition::InvalidStep,
@@ -63,10 +67,14 @@ pub const TERMS_BYTES_MAX: usize = 1024;
 pub const STATE_BYTES_MAX: usize = 4 * 1024;
 /// Maximum length of a statement, in bytes.
 pub const STATEMENT_BYTES_MAX: usize = 8 * 1024;
-/// Maximum length of published code, in bytes.
+/// Maximum length of published code up to protocol 7, in bytes.
 pub const CODE_BYTES_MAX: usize = 16 * 1024;
-/// Maximum length of code with its counters, in bytes.
+/// Maximum length of code with its counters up to protocol 7, in bytes.
 pub const STORED_CODE_BYTES_MAX: usize = 20 * 1024;
+/// Maximum length of published code from protocol 8 on, in bytes.
+pub const LONG_CODE_BYTES_MAX: usize = 24_000;
+/// Maximum length of code with its counters from protocol 8 on, in bytes.
+pub const LONG_STORED_CODE_BYTES_MAX: usize = 30_000;
 /// Maximum number of timer events of one agreement.
 pub const TIMERS_MAX: u8 = 32;
 /// Maximum fuel that a body declares.

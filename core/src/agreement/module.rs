@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::STORED_CODE_BYTES_MAX;
+use super::LONG_STORED_CODE_BYTES_MAX;
 use crate::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader},
@@ -55,7 +55,7 @@ impl Decode for StoredModule {
             holder: Address::decode(reader)?,
             bond: Amount::decode(reader)?,
             expiry: Time::decode(reader)?,
-            code: Bytes::copy_from_slice(reader.blob("code", STORED_CODE_BYTES_MAX)?),
+            code: Bytes::copy_from_slice(reader.blob("code", LONG_STORED_CODE_BYTES_MAX)?),
         })
     }
 }

@@ -7,8 +7,8 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use bytes::Bytes;
 
 use super::{
-    ARBITERS_MAX, Member, PARTIES_MAX, RESULT_LIFETIME, STATE_BYTES_MAX, Spec, decode_short,
-    encode_short,
+    ARBITERS_MAX, Extension, Member, PARTIES_MAX, RESULT_LIFETIME, STATE_BYTES_MAX, Spec,
+    decode_short, encode_short,
 };
 use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option},
@@ -39,8 +39,11 @@ pub struct Agreement {
     pub vote_periods: BTreeMap<Member, VotePeriod>,
     /// Ledger time of a proposal under protocol 7 or later, while the status is `Proposed`.
     pub proposed_at: Option<Time>,
-    /// Expiry of the last Grant, if that Grant keeps an ended agreement beyond 30 days.
+    /// Last ledger time of an ended agreement, in place of 30 days: the expiry of its last Grant,
+    /// or the end of a proposal that never started.
     pub kept_until: Option<Time>,
+    /// The effect of halts, while the status is `Active`.
+    pub extension: Option<Extension>,
     /// The state of the module.
     pub state: Bytes,
     /// Number of timer events that may follow.
@@ -92,6 +95,8 @@ pub struct VotePeriod {
 
 /// Added to the tag of the status if the periods of the votes follow the votes.
 const HAS_PERIODS: u8 = 4;
+/// Added to the tag of the status if an extension follows the tag.
+const HAS_EXTENSION: u8 = 8;
 
 impl Agreement {
     /// Whether the steps that gave `replayed` are those of this object. No step sets
@@ -109,7 +114,13 @@ impl Agreement {
     /// The agreement without the fields that programs of protocol 6 cannot decode.
     #[must_use]
     pub fn for_protocol_6(&self) -> Self {
-        Self { vote_periods: BTreeMap::new(), proposed_at: None, kept_until: None, ..self.clone() }
+        Self {
+            vote_periods: BTreeMap::new(),
+            proposed_at: None,
+            kept_until: None,
+            extension: None,
+            ..self.clone()
+        }
     }
 
     /// The value that the object holds: the bond and the remaining deposits.
@@ -122,14 +133,14 @@ impl Agreement {
     pub fn status_until(&self) -> Time {
         match self.status {
             Status::Proposed => self.spec.deadline,
-            Status::Active => self.spec.end,
+            Status::Active => self.end_in_force(),
             Status::Ended { at, .. } => self.kept_until.unwrap_or(at + RESULT_LIFETIME),
         }
     }
 
     /// Ledger time after which the ledger changes the object without a body.
     pub fn due(&self) -> Time {
-        self.timer.unwrap_or_else(|| self.status_until())
+        self.timer_in_force().unwrap_or_else(|| self.status_until())
     }
 
     /// Whether the agreement has ended.
@@ -162,6 +173,10 @@ impl Encode for Agreement {
         let periods = if self.vote_periods.is_empty() { 0 } else { HAS_PERIODS };
         match self.status {
             Status::Proposed => out.push(periods),
+            Status::Active if let Some(extension) = &self.extension => {
+                out.push(1 + periods + HAS_EXTENSION);
+                extension.encode(out);
+            }
             Status::Active => out.push(1 + periods),
             Status::Ended { result, at } => {
                 out.push(2);
@@ -197,10 +212,11 @@ impl Decode for Agreement {
         let tag = reader.u8()?;
         let status = match tag {
             0 | 4 => Status::Proposed,
-            1 | 5 => Status::Active,
+            1 | 5 | 9 | 13 => Status::Active,
             2 => Status::Ended { result: reader.u16()?, at: Time::decode(reader)? },
             tag => return Err(DecodeError::UnknownTag { field: "status", actual: tag.into() }),
         };
+        let extension = (tag & HAS_EXTENSION > 0).then(|| Extension::decode(reader)).transpose()?;
         let start = reader.option("start")?;
         let deposits = spec.parties.iter().map(|_| reader.option("deposit"));
         let deposits = deposits.collect::<Result<_, _>>()?;
@@ -208,7 +224,7 @@ impl Decode for Agreement {
         let holders = holders.collect::<Result<_, _>>()?;
         let votes = reader.list("votes", PARTIES_MAX + ARBITERS_MAX)?;
         let vote_periods =
-            if tag < HAS_PERIODS { BTreeMap::new() } else { decode_periods(&votes, reader)? };
+            if tag & HAS_PERIODS == 0 { BTreeMap::new() } else { decode_periods(&votes, reader)? };
         let state = decode_short(reader, "state", STATE_BYTES_MAX)?;
         let (timers_left, time) = (reader.u8()?, reader.option("timer")?);
         Ok(Self {
@@ -222,6 +238,7 @@ impl Decode for Agreement {
             vote_periods,
             proposed_at: time.filter(|_| status == Status::Proposed),
             kept_until: time.filter(|_| matches!(status, Status::Ended { .. })),
+            extension,
             state,
             timers_left,
             timer: time.filter(|_| status == Status::Active),

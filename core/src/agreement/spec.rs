@@ -12,9 +12,8 @@ use super::{
 };
 use crate::{
     address::Address,
-    codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_text},
+    codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::ModuleId,
-    params::STREAM_BYTES_MAX,
     time::Time,
     tx::StreamName,
     units::Amount,
@@ -219,13 +218,13 @@ impl Decode for Pledge {
 impl Encode for Source {
     fn encode(&self, out: &mut Vec<u8>) {
         self.account.encode(out);
-        encode_text(self.stream.as_str(), out);
+        self.stream.encode(out);
     }
 }
 
 impl Decode for Source {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let account = Address::decode(reader)?;
-        Ok(Self { account, stream: StreamName::parse(reader.text("stream", STREAM_BYTES_MAX)?)? })
+        Ok(Self { account, stream: StreamName::decode(reader)? })
     }
 }

@@ -5,7 +5,7 @@
 //! action   0 propose: specification, bond 8 | 1 accept: party 1 | 2 run: event, fuel 4, answer
 //!          | 3 timer failed | 4 vote: member 1, effects | 5 expire
 //!          | 6 expiring vote: member 1, effects, expiry 8, sold voters
-//!          | 7 top-up: party 1, amount 8
+//!          | 7 top-up: party 1, amount 8 | 8 halt: from 8, to 8, read 1
 //! ```
 
 use alloc::{boxed::Box, vec::Vec};
@@ -14,6 +14,7 @@ use super::{ARBITERS_MAX, Answer, Effect, Event, Member, PARTIES_MAX, Spec};
 use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::BodyId,
+    halt::Halt,
     time::Time,
     units::{Amount, CommitIndex},
 };
@@ -25,7 +26,7 @@ pub struct Step {
     pub commit: CommitIndex,
     /// The ledger time of that commit.
     pub time: Time,
-    /// The body that caused the step; `None` for a timer and for the expiry.
+    /// The body that caused the step; `None` for a timer, a halt and the expiry.
     pub body: Option<BodyId>,
     /// The change.
     pub action: Action,
@@ -62,7 +63,7 @@ pub enum Action {
         /// The payments and transfers of the settlement.
         effects: Vec<Effect>,
     },
-    /// The deadline or the end has passed.
+    /// The deadline or the end has passed. With a body, an invited party declined the proposal.
     Expire,
     /// A party or an arbiter voted for a settlement under protocol 7 or later.
     ExpiringVote {
@@ -81,6 +82,13 @@ pub enum Action {
         party: u8,
         /// The added amount.
         amount: Amount,
+    },
+    /// A halt of the ledger extended the agreement.
+    Halt {
+        /// The part of the halt that extends periods.
+        halt: Halt,
+        /// Whether the module reads halts. Otherwise its clock stands still below its timer.
+        is_read: bool,
     },
 }
 
@@ -127,6 +135,11 @@ impl Encode for Step {
                 [7, *party].encode(out);
                 amount.encode(out);
             }
+            Action::Halt { halt, is_read } => {
+                out.push(8);
+                halt.encode(out);
+                out.push((*is_read).into());
+            }
         }
     }
 }
@@ -159,6 +172,7 @@ impl Decode for Step {
                 sold: reader.list("sold voters", PARTIES_MAX + ARBITERS_MAX)?,
             },
             7 => Action::TopUp { party: reader.u8()?, amount: Amount::decode(reader)? },
+            8 => Action::Halt { halt: Halt::decode(reader)?, is_read: reader.flag()? },
             tag => return Err(DecodeError::UnknownTag { field: "action", actual: tag.into() }),
         };
         Ok(Self { commit, time, body, action })

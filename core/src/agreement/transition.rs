@@ -67,6 +67,7 @@ impl Agreement {
             vote_periods: BTreeMap::new(),
             proposed_at: None,
             kept_until: None,
+            extension: None,
             state: Bytes::new(),
             timers_left: spec.timers,
             timer: None,
@@ -102,6 +103,11 @@ impl Agreement {
                 next.settle_if_agreed(*member, effects, now)?
             }
             Action::TopUp { party, amount } => next.top_up(*party, *amount).map(|()| Vec::new())?,
+            Action::Halt { halt, is_read } if self.status == Status::Active => {
+                next.extend(*halt, *is_read);
+                Vec::new()
+            }
+            Action::Halt { .. } => return Err(InvalidStep::Status),
             Action::Expire if self.status == Status::Active => {
                 next.end(RESULT_EXPIRED, &[], now)?
             }
@@ -109,6 +115,7 @@ impl Agreement {
         };
         if let Action::Run { event, .. } = &step.action {
             next.drop_outdated_votes(self, event);
+            next.renew_hold(self, event, now);
         }
         next.proposed_at = next.proposed_at.filter(|_| next.status == Status::Proposed);
         next.extend_history(step);
@@ -168,8 +175,9 @@ impl Agreement {
                 }
                 self.state = state.clone();
                 // A timer in the past is due in the next commit.
-                let timer = timer.map(|timer| timer.max(now));
-                self.timer = timer.filter(|timer| self.timers_left > 0 && *timer < self.spec.end);
+                let timer = timer.map(|timer| timer.max(self.clock(now)));
+                let end = self.end_in_force();
+                self.timer = timer.filter(|timer| self.timers_left > 0 && *timer < end);
                 self.book(effects).map(|()| effects.clone())
             }
         }
@@ -178,6 +186,7 @@ impl Agreement {
     fn use_timer(&mut self) -> Result<(), InvalidStep> {
         self.timer.take().ok_or(InvalidStep::Status)?;
         self.timers_left = self.timers_left.checked_sub(1).ok_or(InvalidStep::Status)?;
+        self.extension.iter_mut().for_each(|extension| extension.hold = None);
         Ok(())
     }
 
@@ -252,6 +261,7 @@ impl Agreement {
             }
         }
         (self.status, self.timer) = (Status::Ended { result, at: now }, None);
+        self.extension = None;
         (self.spec.terms, self.state) = (Bytes::new(), Bytes::new());
         self.retain_votes(|_, _| false);
         Ok(effects)

@@ -78,7 +78,7 @@ impl Path {
     }
 
     /// Creates a path from digests, lowest first.
-    pub(super) const fn of(digests: Vec<[u8; DIGEST_BYTES]>) -> Self {
+    pub(crate) const fn of(digests: Vec<[u8; DIGEST_BYTES]>) -> Self {
         Self(digests)
     }
 

@@ -65,7 +65,12 @@ impl Mountain {
 
     /// Appends the next commit. Returns the new nodes: the leaf and the merged nodes above it.
     pub fn append(&mut self, id: &CommitId) -> Vec<Placed> {
-        let mut new = Placed { height: 0, number: self.count, digest: leaf(id.as_bytes()) };
+        self.append_node(0, leaf(id.as_bytes()))
+    }
+
+    /// Appends the root of a perfect tree. The count must be a multiple of its `1 << height` leaves.
+    pub(crate) fn append_node(&mut self, height: u8, digest: [u8; DIGEST_BYTES]) -> Vec<Placed> {
+        let mut new = Placed { height, number: self.count >> height, digest };
         let mut placed = Vec::from([new]);
         while new.number % 2 == 1 {
             let left = self.peaks.pop().expect("a peak for each bit of the count");
@@ -74,7 +79,7 @@ impl Mountain {
             placed.push(new);
         }
         self.peaks.push(new.digest);
-        self.count += 1;
+        self.count += 1 << height;
         placed
     }
 

@@ -15,6 +15,7 @@ mod config;
 mod describe;
 mod handover;
 mod horizon;
+mod inclusion;
 mod objects;
 mod proof;
 mod signal;
@@ -27,11 +28,14 @@ pub use self::{
     config::{GOVERNORS_MAX, Governors, NetworkConfig, NodePolicy},
     handover::Handover,
     horizon::{Horizon, Horizons},
+    inclusion::InclusionProof,
     objects::{NetworkState, OpenProposal, PROPOSAL_LIFETIME, PROPOSALS_MAX, PendingConfig},
     proof::{EpochProof, EpochProofError},
     signal::Signal,
     trust::{ReplacedCommittee, Trust, TrustFileError},
 };
+
+pub(crate) use self::proof::{HANDOVERS_MAX, follow};
 
 /// Protocol version of every genesis.
 pub const PROTOCOL_GENESIS: u16 = 1;
@@ -47,9 +51,11 @@ pub const PROTOCOL_RECOVERY: u16 = 5;
 pub const PROTOCOL_AGREEMENTS: u16 = 6;
 /// Protocol version that corrects the rules of devices, members and agreements, and adds top-ups.
 pub const PROTOCOL_CORRECTIONS: u16 = 7;
+/// Protocol version that introduces bundles, counted streams, halts and updates of offers.
+pub const PROTOCOL_BUNDLES: u16 = 8;
 /// Newest protocol version whose rules this program contains.
-pub const PROTOCOL_NEWEST: u16 = 7;
+pub const PROTOCOL_NEWEST: u16 = 8;
 /// Newest protocol version for which validators signal support by default.
-pub const PROTOCOL_RELEASED: u16 = 7;
+pub const PROTOCOL_RELEASED: u16 = 8;
 
 const _: () = assert!(PROTOCOL_RELEASED <= PROTOCOL_NEWEST);

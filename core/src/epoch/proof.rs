@@ -21,7 +21,7 @@ use crate::{
 
 const HEADER: [u8; 9] = *b"weft.prf\x02";
 /// Maximum number of handovers in a proof. A longer chain needs a newer trusted committee.
-const HANDOVERS_MAX: usize = 1_024;
+pub(crate) const HANDOVERS_MAX: usize = 1_024;
 
 /// A proof for a verifier that trusts the committee of an earlier epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,15 +94,26 @@ impl EpochProof {
         verify: &dyn Verify,
         key: Option<&PublicKey>,
     ) -> Result<(Proven, &'a NetworkConfig), EpochProofError> {
-        let mut known = trusted;
-        for handover in self.handovers.iter().filter(|one| one.config.number > trusted.number) {
-            let (from, to) = (known.number, handover.config.number);
-            let verdict = handover.verify(&known.committee, network, verify);
-            verdict.map_err(|cause| EpochProofError::Handover { from, to, cause })?;
-            known = &handover.config;
-        }
+        let known = follow(trusted, &self.handovers, network, verify)?;
         Ok((self.proof.verify(&known.committee, network, verify, key)?, known))
     }
+}
+
+/// Verifies the `handovers` after `trusted`, and returns the last config.
+pub(crate) fn follow<'a>(
+    trusted: &'a NetworkConfig,
+    handovers: &'a [Handover],
+    network: NetworkId,
+    verify: &dyn Verify,
+) -> Result<&'a NetworkConfig, EpochProofError> {
+    let mut known = trusted;
+    for handover in handovers.iter().filter(|one| one.config.number > trusted.number) {
+        let (from, to) = (known.number, handover.config.number);
+        let verdict = handover.verify(&known.committee, network, verify);
+        verdict.map_err(|cause| EpochProofError::Handover { from, to, cause })?;
+        known = &handover.config;
+    }
+    Ok(known)
 }
 
 impl Encode for EpochProof {

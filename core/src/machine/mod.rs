@@ -57,7 +57,7 @@ use crate::{
 pub(crate) use self::dag::{IdHasher, IdMap};
 
 pub use self::{
-    execution::{Archive, NoProof, Place, Verdict, recount},
+    execution::{Archive, NoProof, NoRange, Place, RangeRequest, Verdict, recount},
     interface::{
         Attached, Batch, By, DropReason, Epoch, EpochStatus, Event, Fault, History, Input, Limits,
         LogEntry, Outbox, PeerStatus, Phase, Reads, Records, Recovery, RecoveryRefusal,

@@ -163,7 +163,7 @@ impl Components {
         mut admitted: Vec<ReadyTx>,
         cx: &mut Context<'_>,
     ) {
-        let was_awake = self.is_awake(cx);
+        let pace = (self.is_awake(cx), self.is_slowed(cx));
         let mut accepted = Vec::new();
         loop {
             for ready in admitted.drain(..) {
@@ -196,7 +196,7 @@ impl Components {
             }
         }
         // Rounds depend on nothing else that can have changed.
-        if !accepted.is_empty() || self.is_awake(cx) != was_awake {
+        if !accepted.is_empty() || (self.is_awake(cx), self.is_slowed(cx)) != pace {
             self.accept_checkpoints(accepted, None, cx);
             self.advance_rounds(cx);
         }

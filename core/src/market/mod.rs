@@ -14,5 +14,6 @@
 
 pub mod batch;
 pub mod chain;
+pub mod details;
 pub mod objects;
 pub mod terms;

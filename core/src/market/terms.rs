@@ -42,12 +42,23 @@ pub const DUE_AT_ONCE: usize = 1_024;
 /// Maximum length of an offer's title, in bytes of UTF-8.
 pub const TITLE_BYTES_MAX: usize = 128;
 
+/// Maximum length of an offer's description, in bytes.
+pub const DESCRIPTION_BYTES_MAX: usize = 1_024;
+
+/// Time before its expiry in which a halt extends an offer, so that the seller can renew the offer.
+pub const RENEWAL_PERIOD: Span = Span::from_secs(3_600);
+
 /// Maximum number of addresses in an offer.
 pub const REACH_MAX: usize = 4;
 
 /// Bond of a listed offer, where `dust` is the minimum account balance.
 pub const fn offer_bond(dust: Amount) -> Amount {
     Amount(dust.0.saturating_mul(BOND_DUSTS))
+}
+
+/// Additional bond of an offer with a description of `bytes`: 1 dust per 256 bytes.
+pub const fn description_bond(dust: Amount, bytes: usize) -> Amount {
+    Amount(dust.0.saturating_mul(bytes.div_ceil(256) as u64))
 }
 
 /// Whether `expiry` is valid at `time`: later than `time`, by at most [`EXPIRY_AHEAD_MAX`].

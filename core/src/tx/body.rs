@@ -39,7 +39,10 @@ impl Body {
 
     /// The body id, which is also the signed message.
     pub fn id(&self) -> BodyId {
-        BodyId(digest(Domain::Body, &self.to_bytes()))
+        match &self.payload {
+            Payload::Bundle(bundle) => bundle.id(&self.head()),
+            _ => BodyId(digest(Domain::Body, &self.to_bytes())),
+        }
     }
 
     /// All fields except the payload.

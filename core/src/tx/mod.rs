@@ -12,6 +12,8 @@
 //! BodyId = H("weft.bdy", body)        TxId = H("weft.txn", parents | anchor | BodyId | nonce)
 //! ```
 //!
+//! The id of a bundle covers a Merkle root in place of its members (`members`).
+//!
 //! Invariant: decoded values encode to the same bytes. [`admit`](crate::admit) checks work and
 //! signature.
 
@@ -19,6 +21,8 @@ mod attachment;
 #[cfg(feature = "alloc")]
 mod body;
 mod head;
+#[cfg(feature = "alloc")]
+mod members;
 #[cfg(feature = "alloc")]
 mod payload;
 mod reading;
@@ -33,13 +37,16 @@ pub use attachment::{Attachment, CommitRef, WORK_PREFIX_BYTES, choose_parents};
 pub use body::Body;
 pub use head::{Head, NetworkId};
 #[cfg(feature = "alloc")]
+pub use members::{BodyReading, Opening};
+#[cfg(feature = "alloc")]
 pub use payload::{
-    AgreementCall, AgreementProposal, AgreementSettlement, AgreementTopUp, AgreementVote,
-    CallInput, ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Data,
-    DeviceClaim, DeviceOperation, DevicePurchase, DeviceUpdate, GovernanceApproval,
-    GovernanceProposal, GrantIssuance, GrantRequest, GrantUpdate, KeyRotate, ModulePublication,
-    Offer, OfferEnd, Output, Payload, RecoveryApproval, RecoveryPolicyUpdate, RecoveryStep,
-    StreamName, Title, Transfer,
+    AgreementCall, AgreementProposal, AgreementSettlement, AgreementTopUp, AgreementVote, Bundle,
+    BundleMember, CallInput, ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp,
+    ChannelWithdraw, Claim, CountConsent, CountEnd, CountStart, Data, DescribedOffer, DeviceClaim,
+    DeviceOperation, DevicePurchase, DeviceUpdate, GovernanceApproval, GovernanceProposal,
+    GrantConfirmation, GrantIssuance, GrantRequest, GrantUpdate, KeyRotate, ModulePublication,
+    Offer, OfferEnd, OfferUpdate, Output, Payload, RecoveryApproval, RecoveryPolicyUpdate,
+    RecoveryStep, SelectorPublication, StreamName, Title, Transfer,
 };
 pub use reading::{ContentType, Reading};
 #[cfg(feature = "alloc")]

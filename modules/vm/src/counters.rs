@@ -22,7 +22,7 @@ use wasmparser::{
 };
 
 use crate::{
-    CODE_BYTES_MAX, STORED_BYTES_MAX,
+    CODE_BYTES_MAX, LONG_CODE_BYTES_MAX, LONG_STORED_BYTES_MAX, STORED_BYTES_MAX,
     invalid::{InvalidModule, check_limit},
     sections::{FEATURES, Sections, parser},
 };
@@ -56,6 +56,24 @@ const LOCALS_PER_FUEL: u32 = 8;
 pub fn instrument(code: &[u8]) -> Result<Vec<u8>, InvalidModule> {
     check_limit("bytes of code", code.len(), CODE_BYTES_MAX)?;
     let mut sections = Sections::read(code, FEATURES)?;
+    sections.halts = None;
+    add_counters(code, sections, STORED_BYTES_MAX)
+}
+
+/// [`instrument`] for protocol 8 and later: the limits are higher, and the export `halts` stays.
+///
+/// # Errors
+/// Those of [`instrument`].
+pub fn instrument_long(code: &[u8]) -> Result<Vec<u8>, InvalidModule> {
+    check_limit("bytes of code", code.len(), LONG_CODE_BYTES_MAX)?;
+    add_counters(code, Sections::read(code, FEATURES)?, LONG_STORED_BYTES_MAX)
+}
+
+fn add_counters(
+    code: &[u8],
+    mut sections: Sections<'_>,
+    stored_max: usize,
+) -> Result<Vec<u8>, InvalidModule> {
     check_limit("globals", sections.globals.count, GLOBALS_MAX)?;
     let plans = validate(code)?;
     let counters = Counters {
@@ -68,7 +86,7 @@ pub fn instrument(code: &[u8]) -> Result<Vec<u8>, InvalidModule> {
         bodies.raw(&counters.rewrite(body, plan));
     }
     let stored = sections.write(&bodies);
-    check_limit("bytes of code with counters", stored.len(), STORED_BYTES_MAX)?;
+    check_limit("bytes of code with counters", stored.len(), stored_max)?;
     Ok(stored)
 }
 

@@ -15,7 +15,7 @@ use wasmi::{
 };
 
 use crate::{
-    OUTPUT_BYTES_MAX, STORED_BYTES_MAX,
+    LONG_STORED_BYTES_MAX, OUTPUT_BYTES_MAX,
     counters::{FRAME_VALUES, FUEL, FUNCTION_VALUES_MAX, STACK, STACK_VALUES_MAX},
     invalid::{InvalidModule, check_limit},
     sections::{FEATURES, Sections},
@@ -89,7 +89,7 @@ impl Module {
     /// # Errors
     /// If the code is damaged, or has no counters.
     pub fn load(stored: &[u8]) -> Result<Self, InvalidModule> {
-        check_limit("bytes of code with counters", stored.len(), STORED_BYTES_MAX)?;
+        check_limit("bytes of code with counters", stored.len(), LONG_STORED_BYTES_MAX)?;
         Sections::read(stored, FEATURES)?;
         let module = wasmi::Module::new(&Engine::new(&config()), stored)
             .map_err(|error| InvalidModule::Stored(error.to_string()))?;

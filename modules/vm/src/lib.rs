@@ -24,17 +24,24 @@ mod invalid;
 mod lower;
 mod sections;
 
-pub use counters::instrument;
+pub use counters::{instrument, instrument_long};
 pub use engine::{Entry, Fault, Module, Run};
 pub use invalid::InvalidModule;
 #[cfg(feature = "lower")]
 pub use lower::lower;
+pub use sections::reads_halts;
 
 /// Size of published code. Larger code is invalid.
 pub const CODE_BYTES_MAX: usize = 16 * 1024;
 
 /// Size of code with counters. Code that would grow larger is invalid.
 pub const STORED_BYTES_MAX: usize = 20 * 1024;
+
+/// Size of published code for [`instrument_long`].
+pub const LONG_CODE_BYTES_MAX: usize = 24_000;
+
+/// Size of code with counters for [`instrument_long`].
+pub const LONG_STORED_BYTES_MAX: usize = 30_000;
 
 /// Size of an answer. A longer answer is a [`Fault::Length`].
 pub const OUTPUT_BYTES_MAX: usize = 8 * 1024;

@@ -48,6 +48,14 @@ const INTERFACE: [(&str, &[ValType], ValType, &str); 3] = [
     ("describe", &[], I64, "describe() -> i64"),
 ];
 
+/// Name of the function by which a module states that it reads halts. The ledger never calls it.
+const HALTS: &str = "halts";
+
+/// Whether valid `code`, with or without counters, states that it reads halts in its input.
+pub fn reads_halts(code: &[u8]) -> bool {
+    Sections::read(code, FEATURES).is_ok_and(|sections| sections.halts.is_some())
+}
+
 /// Parts of a module. Indices and function bodies are not validated.
 #[derive(Default)]
 pub(crate) struct Sections<'a> {
@@ -57,6 +65,8 @@ pub(crate) struct Sections<'a> {
     pub(crate) pages: u64,
     pub(crate) globals: Entries,
     pub(crate) exports: ExportSection,
+    /// The function that is exported as [`HALTS`].
+    pub(crate) halts: Option<u32>,
     elements: Entries,
     pub(crate) bodies: Vec<FunctionBody<'a>>,
     data: Entries,
@@ -138,6 +148,8 @@ impl<'a> Sections<'a> {
             }
         }
         this.exports = required_exports(&exports, &functions, &types)?;
+        let is_halts = |one: &&Export<'_>| one.name == HALTS && one.kind == ExternalKind::Func;
+        this.halts = exports.iter().find(is_halts).map(|export| export.index);
         Ok(this)
     }
 
@@ -163,7 +175,11 @@ impl<'a> Sections<'a> {
             page_size_log2: None,
         }));
         self.globals.write(SectionId::Global, &mut module);
-        module.section(&self.exports);
+        let mut exports = self.exports.clone();
+        if let Some(function) = self.halts {
+            exports.export(HALTS, ExportKind::Func, function);
+        }
+        module.section(&exports);
         self.elements.write(SectionId::Element, &mut module);
         module.section(bodies);
         self.data.write(SectionId::Data, &mut module);

@@ -8,6 +8,7 @@ mod evidence;
 mod exchange;
 mod known_checkpoints;
 mod reached_rounds;
+mod round_budget;
 mod validator;
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc};
@@ -45,6 +46,8 @@ pub(crate) struct Consensus {
     pub(crate) reached: ReachedRounds,
     /// Checkpoints that each validator has.
     pub(crate) known: KnownCheckpoints,
+    /// Slows the rounds under a trickle of readings.
+    pub(crate) budget: round_budget::RoundBudget,
     pub(crate) requests: CheckpointRequests,
     /// Quorum round at the end of the last request for missing checkpoints.
     requested_at: Round,
@@ -62,6 +65,7 @@ impl Consensus {
             validator: key.and_then(|key| Validator::find(committee, epoch, key, tables)),
             reached: ReachedRounds::new(committee.len()),
             known: KnownCheckpoints::default(),
+            budget: round_budget::RoundBudget::default(),
             requests: CheckpointRequests::default(),
             requested_at: Round::ZERO,
             convicted: evidence::convicted(epoch, tables.store),

@@ -6,6 +6,7 @@
 //! Left out on purpose: uncommitted transactions (events), and writing (`chain`, `ledger`).
 
 mod agreements;
+mod counts;
 mod devices;
 mod epochs;
 mod issuers;
@@ -16,7 +17,10 @@ mod state_proof;
 use alloc::vec::Vec;
 use core::iter;
 
-pub use self::epochs::NoProof;
+pub use self::{
+    counts::{NoRange, RangeRequest},
+    epochs::NoProof,
+};
 use super::{
     chain::{Leaves, Node, Place, Verdict},
     ledger::{Ledger, address_index, consumed_key},
@@ -92,6 +96,11 @@ impl<'a> Archive<'a> {
             Object::Account(account) => Some(account),
             _ => None,
         }
+    }
+
+    /// A ledger object as of the last commit.
+    pub fn object(&self, key: &ObjectKey) -> Option<Object> {
+        self.read(Table::Object, &key.0)
     }
 
     /// Proof of a ledger object under the last state root. `None` if the object changed since.

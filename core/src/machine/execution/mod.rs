@@ -20,7 +20,7 @@ mod unused_keys;
 use alloc::{sync::Arc, vec::Vec};
 
 pub use self::{
-    archive::{Archive, NoProof},
+    archive::{Archive, NoProof, NoRange, RangeRequest},
     chain::{Place, Verdict},
     ledger::recount,
 };
@@ -252,6 +252,7 @@ impl Execution {
         let mut tables = cx.tables();
         let time = self.chain.next_time(header.time);
         let at = ledger::Moment { index: self.chain.next(), time };
+        self.ledger.note_gap(self.chain.time(), at, &mut tables);
         self.ledger.settle_due(at, &mut tables);
         let mut leaves = Vec::with_capacity(transactions.len());
         for tx in transactions {
@@ -259,9 +260,12 @@ impl Execution {
                 id: tx.id,
                 body_id: tx.body_id,
                 body: tx.body(),
-                anchor_ok: self.chain.has_anchor(&tx.anchor),
+                anchor_ok: self.chain.has_anchor(&tx.attachment.anchor),
             };
             let outcome = self.ledger.execute(at, executed, &mut tables);
+            if outcome == Outcome::Applied {
+                self.ledger.count_readings(at, executed, &tx.attachment, &mut tables);
+            }
             leaves.push(Leaf { tx: tx.id, body: tx.body_id, outcome });
         }
         let bodies = transactions.iter().map(OrderedTx::body);

@@ -7,14 +7,14 @@ use crate::{
     codec::Decode as _,
     digest::{BodyId, TxId},
     machine::interface::Reads,
-    tx::{Body, CommitRef, SealedBody},
+    tx::{Attachment, Body, SealedBody},
 };
 
 /// A transaction that a commit orders.
 pub(crate) struct OrderedTx {
     pub(crate) id: TxId,
     pub(crate) body_id: BodyId,
-    pub(crate) anchor: CommitRef,
+    pub(crate) attachment: Attachment,
     body: OrderedBody,
 }
 
@@ -27,8 +27,8 @@ enum OrderedBody {
 impl OrderedTx {
     /// A transaction in memory.
     pub(crate) fn live(tx: Arc<Verified>) -> Self {
-        let anchor = tx.transaction().attachment.anchor;
-        Self { id: tx.id(), body_id: tx.body_id(), anchor, body: OrderedBody::Live(tx) }
+        let attachment = tx.transaction().attachment;
+        Self { id: tx.id(), body_id: tx.body_id(), attachment, body: OrderedBody::Live(tx) }
     }
 
     /// A transaction in the store.
@@ -39,8 +39,8 @@ impl OrderedTx {
         let entry = reads.entry(id).expect("an ordered transaction is attached");
         let sealed = reads.sealed_body(&entry.body).expect("an attached transaction has its body");
         let sealed = SealedBody::from_bytes(&sealed).expect("a stored body decodes");
-        let (body_id, anchor) = (entry.body, entry.attachment.anchor);
-        Self { id: *id, body_id, anchor, body: OrderedBody::Stored(sealed.body.into()) }
+        let body = OrderedBody::Stored(sealed.body.into());
+        Self { id: *id, body_id: entry.body, attachment: entry.attachment, body }
     }
 
     pub(crate) fn body(&self) -> &Body {

@@ -44,7 +44,8 @@ pub enum Table {
     Object = 7,
     /// Inner nodes of the state trie: depth 2 (big-endian), prefix 32 -> branch.
     Branch = 8,
-    /// Objects changed since the last state root: their key in the state trie -> nothing.
+    /// Objects changed since the last state root: their key in the state trie -> nothing, or the
+    /// value of a count under that root.
     Changed = 9,
     /// Peaks and nodes of the mountain range over commits: height 1, number 8 -> digest.
     Mountain = 10,

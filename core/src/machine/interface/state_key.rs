@@ -11,9 +11,9 @@ use crate::{
     address::Address,
     codec::{Decode, Encode},
     committee::Author,
-    digest::{BodyId, KeyId},
+    digest::{BodyId, KeyId, StreamId, TxId},
     object::ObjectKey,
-    units::Position,
+    units::{CommitIndex, Position},
 };
 
 /// A value in [`Table::State`].
@@ -31,6 +31,14 @@ pub(crate) enum StateKey {
     Consensus,
     /// The handover that this node votes for, in the closing phase of an epoch.
     Closing,
+    /// Index entry of a count: issuer, stream and id.
+    Count(Address, StreamId, BodyId),
+    /// The leaves of a count that this node has no records of.
+    CountBase(BodyId),
+    /// Record of a leaf of a count, by its index.
+    CountLeaf(BodyId, u64),
+    /// The leaves that a transaction of a commit has appended.
+    CountedBy(CommitIndex, TxId),
     /// Head of the chain of commits.
     ChainHead,
     /// Position of the audit of keys, and the number of missing keys.
@@ -81,6 +89,16 @@ impl StateKey {
             Self::OpenUntil(id) => return [b"W".as_slice(), id.as_bytes()].concat(),
             Self::Consensus => b'c',
             Self::Closing => b'e',
+            Self::Count(issuer, stream, id) => {
+                return [b"C".as_slice(), &issuer.to_bytes(), &stream.0, &id.0].concat();
+            }
+            Self::CountBase(id) => return [b"G".as_slice(), id.as_bytes()].concat(),
+            Self::CountLeaf(id, index) => {
+                return [b"L".as_slice(), id.as_bytes(), &index.to_be_bytes()].concat();
+            }
+            Self::CountedBy(commit, tx) => {
+                return [b"I".as_slice(), &commit.0.to_be_bytes(), tx.as_bytes()].concat();
+            }
             Self::ChainHead => b'h',
             Self::KeyAudit => b'K',
             Self::MissingKey(name) => return [b"k".as_slice(), &name.0].concat(),

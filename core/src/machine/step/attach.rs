@@ -41,6 +41,7 @@ impl Components {
                 }
             };
         self.mempool.scheduler.handle_attached(cx.now, id);
+        self.consensus.budget.note_attached(&tx.transaction().body.payload);
         self.add_keys_of(&tx, cx);
         self.network.end_requests(id);
         // Other nodes did not queue it, so it is new to them.

@@ -16,6 +16,7 @@ use crate::{
     address::Address,
     checkpoint::{Checkpoint, Content, VerifiedCheckpoint},
     digest::{NodeId, TxId},
+    epoch::PROTOCOL_BUNDLES,
     keys::Sign,
     params::{TIPS_MAX, VOTES_MAX},
     units::Round,
@@ -60,7 +61,9 @@ impl Components {
         }
         while let Some(key) = self.signing_key(cx) {
             let is_awake = self.is_awake(cx);
+            self.consensus.engine.set_slow(self.is_slowed(cx));
             let Some(create) = self.consensus.engine.create_due(cx.now, is_awake) else { break };
+            self.consensus.budget.note_round(cx.now);
             self.sign_checkpoint(create.round, &*key, cx);
             self.commit_leaders(cx);
         }
@@ -104,6 +107,15 @@ impl Components {
         self.dag.citations.has_citable_tips()
             || self.execution.has_vote_due()
             || self.is_changing_epoch(cx)
+    }
+
+    /// Whether the round budget slows the rounds. A single validator sends no checkpoints, and
+    /// programs of earlier protocols have no budget.
+    pub(super) fn is_slowed(&self, cx: &Context<'_>) -> bool {
+        self.consensus.budget.is_empty()
+            && cx.shared.epoch.config.protocol >= PROTOCOL_BUNDLES
+            && cx.shared.committee.len() > 1
+            && !self.is_changing_epoch(cx)
     }
 
     /// The key of this validator, if it may sign. State sync pauses signing.

@@ -8,6 +8,8 @@
 //! 30 settlement    agreement 32 | effects
 //! 31 vote          settlement | expiry 8 | deposits
 //! 32 top-up        agreement 32 | amount 8
+//! 34 call          agreement 32 | fuel 4 | evidence of a member
+//! 39 selector      expiry 8 | selector
 //! ```
 
 use alloc::{boxed::Box, vec::Vec};
@@ -17,8 +19,9 @@ use bytes::Bytes;
 use super::{Data, Payload};
 use crate::{
     agreement::{
-        CODE_BYTES_MAX, ComputeBudget, Effect, FUEL_MAX, PARTIES_MAX, ReadingEvidence,
-        STATEMENT_BYTES_MAX, Spec, TIMER_FUEL, decode_short, encode_short,
+        ComputeBudget, Effect, FUEL_MAX, LONG_CODE_BYTES_MAX, MemberEvidence, PARTIES_MAX,
+        ReadingEvidence, STATEMENT_BYTES_MAX, Selector, Spec, TIMER_FUEL, decode_short,
+        encode_short,
     },
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::BodyId,
@@ -37,6 +40,15 @@ pub struct ModulePublication {
     pub expiry: Time,
     /// WebAssembly 1.0 without floats and imports.
     pub code: Bytes,
+}
+
+/// Stores a selector, or extends its expiry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SelectorPublication {
+    /// Last ledger time at which the issuer needs the selector.
+    pub expiry: Time,
+    /// The selector.
+    pub selector: Selector,
 }
 
 /// Proposes an agreement, and accepts it as party 0.
@@ -71,6 +83,8 @@ pub enum CallInput {
     Statement(Bytes),
     /// Evidence of an earlier reading (kind 29).
     Evidence(Box<ReadingEvidence>),
+    /// Evidence of one member of an earlier bundle (kind 34).
+    MemberEvidence(Box<MemberEvidence>),
 }
 
 /// A vote of a party or an arbiter to end an agreement.
@@ -157,6 +171,7 @@ impl AgreementCall {
     const READING: u8 = 27;
     const STATEMENT: u8 = 28;
     pub(super) const EVIDENCE: u8 = 29;
+    pub(super) const MEMBER_EVIDENCE: u8 = 34;
 
     /// The kind and the content's bytes.
     pub(super) fn content(&self) -> (u8, Vec<u8>) {
@@ -176,11 +191,15 @@ impl AgreementCall {
                 evidence.encode(&mut out);
                 Self::EVIDENCE
             }
+            CallInput::MemberEvidence(evidence) => {
+                evidence.encode(&mut out);
+                Self::MEMBER_EVIDENCE
+            }
         };
         (kind, out)
     }
 
-    /// Decodes the content of a payload of `kind` 26 to 29.
+    /// Decodes the content of a payload of `kind` 26 to 29, or 34.
     pub(super) fn from_content(kind: u8, mut content: Reader<'_>) -> Result<Self, DecodeError> {
         let reader = &mut content;
         let (agreement, fuel) = (BodyId::decode(reader)?, decode_fuel(reader)?);
@@ -189,6 +208,9 @@ impl AgreementCall {
             Self::READING => CallInput::Reading(Data::decode(reader)?),
             Self::STATEMENT => {
                 CallInput::Statement(decode_short(reader, "statement", STATEMENT_BYTES_MAX)?)
+            }
+            Self::MEMBER_EVIDENCE => {
+                CallInput::MemberEvidence(MemberEvidence::decode(reader)?.into())
             }
             _ => CallInput::Evidence(ReadingEvidence::decode(reader)?.into()),
         };
@@ -213,7 +235,20 @@ impl Encode for ModulePublication {
 impl Decode for ModulePublication {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let expiry = Time::decode(reader)?;
-        Ok(Self { expiry, code: decode_short(reader, "code", CODE_BYTES_MAX)? })
+        Ok(Self { expiry, code: decode_short(reader, "code", LONG_CODE_BYTES_MAX)? })
+    }
+}
+
+impl Encode for SelectorPublication {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.expiry.encode(out);
+        self.selector.encode(out);
+    }
+}
+
+impl Decode for SelectorPublication {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { expiry: Time::decode(reader)?, selector: Selector::decode(reader)? })
     }
 }
 

@@ -12,7 +12,7 @@ use core::fmt;
 use bytes::Bytes;
 
 use crate::{
-    codec::{Decode, DecodeError, Encode, Reader},
+    codec::{Decode, DecodeError, Encode, Reader, encode_text},
     digest::{Domain, StreamId, digest},
     market::batch::{Chunk, SealedBatch},
     params::STREAM_BYTES_MAX,
@@ -60,7 +60,7 @@ impl Encode for Data {
 impl Decode for Data {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let data = Self {
-            stream: StreamName::parse(reader.text("stream", STREAM_BYTES_MAX)?)?,
+            stream: StreamName::decode(reader)?,
             content_type: ContentType(reader.u16()?),
             bytes: reader.bytes("content", reader.remaining())?,
         };
@@ -90,6 +90,18 @@ impl StreamName {
     /// The stream's id in indexes.
     pub fn id(&self) -> StreamId {
         StreamId(digest(Domain::Stream, self.0.as_bytes()))
+    }
+}
+
+impl Encode for StreamName {
+    fn encode(&self, out: &mut Vec<u8>) {
+        encode_text(&self.0, out);
+    }
+}
+
+impl Decode for StreamName {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Self::parse(reader.text("stream", STREAM_BYTES_MAX)?)
     }
 }
 

@@ -4,9 +4,10 @@
 
 use alloc::vec::Vec;
 
+use super::ascending;
 use crate::{
     address::Address,
-    codec::{Decode, DecodeError, Encode, Reader},
+    codec::{Decode, DecodeError, Encode, Reader, encode_list},
     device::{Actions, BatchProof, Grant, NO_ADDRESS, Purpose, Rights, Scope, optional_address},
     digest::{BodyId, DIGEST_BYTES},
     epoch::{PROTOCOL_DEVICES, PROTOCOL_RECOVERY},
@@ -61,6 +62,13 @@ pub enum GrantUpdate {
     Revoke(Vec<BodyId>),
     /// Sets the expiry of Grants.
     SetExpiry(Vec<BodyId>, Option<Time>),
+}
+
+/// Confirms Grants whose `terms` are the address of the issuer, such as published names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GrantConfirmation {
+    /// 1 to [`GrantUpdate::GRANTS_MAX`] Grants, ascending. Grants that have ended are skipped.
+    pub grants: Vec<BodyId>,
 }
 
 impl GrantIssuance {
@@ -172,13 +180,22 @@ impl Decode for GrantUpdate {
         }
         let grants = (0..actual).map(|_| BodyId::decode(reader)).collect::<Result<Vec<_>, _>>()?;
         // A Grant that is listed twice would return its bond twice.
-        if grants.is_empty() || !grants.is_sorted_by(|a, b| a < b) {
-            let rule = "at least one, ascending, none twice";
-            return Err(DecodeError::NotCanonical { field, rule });
-        }
+        let grants = ascending(field, grants)?;
         Ok(match expiry {
             None => Self::Revoke(grants),
             Some(expiry) => Self::SetExpiry(grants, expiry),
         })
+    }
+}
+
+impl Encode for GrantConfirmation {
+    fn encode(&self, out: &mut Vec<u8>) {
+        encode_list(&self.grants, out);
+    }
+}
+
+impl Decode for GrantConfirmation {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { grants: ascending("grants", reader.list("grants", GrantUpdate::GRANTS_MAX)?)? })
     }
 }

@@ -12,11 +12,10 @@ use core::net::SocketAddr;
 use super::StreamName;
 use crate::{
     address::Address,
-    codec::{Decode, DecodeError, Encode, Reader, encode_text},
+    codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_text},
     digest::{BodyId, DIGEST_BYTES, NodeId},
     market::terms::{REACH_MAX, Sample, TITLE_BYTES_MAX, Unit},
     message::{decode_socket, encode_socket},
-    params::STREAM_BYTES_MAX,
     time::Time,
     units::Amount,
 };
@@ -111,17 +110,24 @@ impl Encode for Reach {
     }
 }
 
+pub(super) fn encode_addresses(addresses: &[SocketAddr], out: &mut Vec<u8>) {
+    encode_list(&Vec::from_iter(addresses.iter().copied().map(Reach)), out);
+}
+
+pub(super) fn decode_addresses(reader: &mut Reader<'_>) -> Result<Vec<SocketAddr>, DecodeError> {
+    Ok(reader.list("addresses", REACH_MAX)?.into_iter().map(|Reach(address)| address).collect())
+}
+
 impl Encode for Offer {
     fn encode(&self, out: &mut Vec<u8>) {
-        encode_text(self.stream.as_str(), out);
+        self.stream.encode(out);
         self.source.encode(out);
         encode_text(self.title.as_str(), out);
         self.unit.encode(out);
         self.price.encode(out);
         self.sample.encode(out);
         self.endpoint.encode(out);
-        let addresses: Vec<Reach> = self.addresses.iter().copied().map(Reach).collect();
-        crate::codec::encode_list(&addresses, out);
+        encode_addresses(&self.addresses, out);
         out.extend_from_slice(&self.terms);
         self.expiry.encode(out);
     }
@@ -130,18 +136,14 @@ impl Encode for Offer {
 impl Decode for Offer {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let offer = Self {
-            stream: StreamName::parse(reader.text("stream", STREAM_BYTES_MAX)?)?,
+            stream: StreamName::decode(reader)?,
             source: Address::decode(reader)?,
             title: Title::parse(reader.text("title", TITLE_BYTES_MAX)?)?,
             unit: Unit::decode(reader)?,
             price: Amount::decode(reader)?,
             sample: Sample::decode(reader)?,
             endpoint: NodeId::decode(reader)?,
-            addresses: reader
-                .list("addresses", REACH_MAX)?
-                .into_iter()
-                .map(|Reach(address)| address)
-                .collect(),
+            addresses: decode_addresses(reader)?,
             terms: reader.array()?,
             expiry: Time::decode(reader)?,
         };

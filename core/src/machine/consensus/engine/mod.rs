@@ -336,6 +336,11 @@ impl Engine {
         pacemaker.next_deadline(&input)
     }
 
+    /// Sets whether rounds with transactions have the pause of an empty round budget.
+    pub(crate) const fn set_slow(&mut self, is_slow: bool) {
+        self.pacemaker.is_slow = is_slow;
+    }
+
     fn pacemaker_input(&mut self, awake: bool) -> (&mut Pacemaker, PacemakerInput<'_>) {
         let input = PacemakerInput {
             dag: &self.dag,

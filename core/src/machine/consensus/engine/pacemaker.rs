@@ -23,6 +23,7 @@
 use alloc::collections::BTreeSet;
 
 use super::{
+    super::round_budget::SLOW_PAUSE,
     dag::{Dag, Node},
     decide::is_skippable,
     schedule::Schedule,
@@ -83,12 +84,21 @@ pub(super) struct Pacemaker {
     quiet_since: Option<Time>,
     /// The last round for which a checkpoint was requested from the caller.
     requested: Round,
+    /// Whether the round budget is empty.
+    pub(super) is_slow: bool,
 }
 
 impl Pacemaker {
     pub(super) fn new(limits: RoundLimits, dag: &Dag) -> Self {
         let round = dag.own_round().max(Round(dag.start().0 + 1));
-        Self { limits, round, entered: None, quiet_since: None, requested: Round::ZERO }
+        Self {
+            limits,
+            round,
+            entered: None,
+            quiet_since: None,
+            requested: Round::ZERO,
+            is_slow: false,
+        }
     }
 
     pub(super) const fn round(&self) -> Round {
@@ -146,8 +156,12 @@ impl Pacemaker {
         select::left_out(input.dag, self.round, input.convicted)
     }
 
-    const fn pause(&self, input: &PacemakerInput<'_>) -> Span {
-        if input.awake { self.limits.min } else { self.limits.idle }
+    fn pause(&self, input: &PacemakerInput<'_>) -> Span {
+        match (input.awake, self.is_slow) {
+            (true, false) => self.limits.min,
+            (true, true) => self.limits.min.max(SLOW_PAUSE),
+            (false, _) => self.limits.idle,
+        }
     }
 
     /// L1. Always true for decided slots.

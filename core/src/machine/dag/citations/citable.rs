@@ -10,14 +10,14 @@ pub(crate) struct Citable {
     pub(crate) anchor: Round,
     /// The flow in fair queueing: the issuer of an authentic body.
     pub(crate) issuer: Address,
-    /// Cost in fair queueing: the length, and the cost of computing.
+    /// Cost in fair queueing: the length, the members of a bundle, and the cost of computing.
     pub(crate) bytes: u32,
 }
 
 impl Citable {
     pub(crate) fn new(entry: &LogEntry, body: &Body, flow: Address) -> Self {
         let (parents, anchor) = (entry.attachment.parents, entry.attachment.anchor.round);
-        let bytes = entry.bytes + body.payload.fuel_bytes();
+        let bytes = entry.bytes + body.payload.member_bytes() + body.payload.fuel_bytes();
         Self { id: entry.id, parents, anchor, issuer: flow, bytes }
     }
 }

@@ -5,13 +5,16 @@ use alloc::vec::Vec;
 use super::{Archive, Place, Verdict};
 use crate::{
     address::Address,
-    agreement::{Agreement, ReadingEvidence, Step, StoredModule},
+    agreement::{Agreement, MemberEvidence, ReadingEvidence, Step, StoredModule},
     codec::{Decode as _, Encode as _},
     commit::Path,
     digest::{BodyId, DIGEST_BYTES, ModuleId, TxId},
-    machine::execution::ledger::agreements::{self, steps},
+    machine::{
+        LogEntry,
+        execution::ledger::agreements::{self, steps},
+    },
     outcome::Outcome,
-    tx::SealedBody,
+    tx::{Body, SealedBody},
     units::CommitIndex,
 };
 
@@ -63,9 +66,29 @@ impl Archive<'_> {
     /// Evidence of the applied reading in transaction `id`, without a chunk. `recent` is a stored
     /// commit after that of the reading. The ledger accepts the evidence for 600 rounds of 50 ms.
     pub fn reading_evidence(&self, id: &TxId, recent: CommitIndex) -> Option<ReadingEvidence> {
+        self.evidence_of(id, &self.stored_body(id)?.1, recent)
+    }
+
+    /// The same for member `index` of the bundle in transaction `id`.
+    pub fn member_evidence(
+        &self,
+        id: &TxId,
+        index: u16,
+        recent: CommitIndex,
+    ) -> Option<MemberEvidence> {
+        let (_, bundle) = self.stored_body(id)?;
+        let evidence = self.evidence_of(id, &bundle.member(index)?, recent)?;
+        Some(MemberEvidence { opening: bundle.opening(index)?, evidence })
+    }
+
+    /// The log entry and the body of a stored transaction.
+    pub(super) fn stored_body(&self, id: &TxId) -> Option<(LogEntry, Body)> {
+        let entry = self.reads().entry(id)?;
+        Some((entry, SealedBody::from_shared(&self.reads().sealed_body(&entry.body)?).ok()?.body))
+    }
+
+    fn evidence_of(&self, id: &TxId, body: &Body, recent: CommitIndex) -> Option<ReadingEvidence> {
         let Verdict { place: Place { index, number }, outcome } = self.verdict(id)?;
-        let sealed = self.reads().sealed_body(&self.reads().entry(id)?.body)?;
-        let body = SealedBody::from_bytes(&sealed).ok()?.body;
         body.payload.reading().filter(|_| outcome == Outcome::Applied)?;
         Some(ReadingEvidence {
             body: body.to_bytes().into(),

@@ -14,6 +14,7 @@ use crate::{
             devices::{self, index, recovery},
         },
     },
+    object::{Object, ObjectKey},
     recovery::RecoveryPolicy,
     time::Time,
 };
@@ -32,6 +33,14 @@ impl Archive<'_> {
     /// A Grant or request. One that is over stays until a commit returns its bond.
     pub fn grant(&self, id: &BodyId) -> Option<Grant> {
         self.with_tables(|tables| devices::stored_grant(id, tables))
+    }
+
+    /// The ledger time at which the account in the terms of a Grant confirmed the Grant.
+    pub fn confirmation(&self, grant: &BodyId) -> Option<Time> {
+        match self.object(&ObjectKey::confirmation(grant))? {
+            Object::Confirmation(time) => Some(time),
+            _ => None,
+        }
     }
 
     /// The chain for [`check_access`](crate::device::check_access) that ends with Grant `id`. Empty

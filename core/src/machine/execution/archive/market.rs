@@ -10,7 +10,10 @@ use crate::{
         Table,
         execution::ledger::market::{channels_of, offers_from},
     },
-    market::objects::{Channel, Listing, Settlement},
+    market::{
+        details::OfferDetails,
+        objects::{Channel, Listing, Settlement},
+    },
     object::{Object, ObjectKey},
 };
 
@@ -20,6 +23,14 @@ impl Archive<'_> {
         match self.read(Table::Object, &ObjectKey::listing(id).0)? {
             Object::Listing(listing) => Some(listing),
             _ => None,
+        }
+    }
+
+    /// The details of a listed offer, as of the last commit. A plain offer has the default.
+    pub fn offer_details(&self, id: &BodyId) -> OfferDetails {
+        match self.object(&ObjectKey::offer_details(id)) {
+            Some(Object::OfferDetails(details)) => details,
+            _ => OfferDetails::default(),
         }
     }
 

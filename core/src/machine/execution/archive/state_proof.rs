@@ -5,10 +5,10 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::Archive;
 use crate::{
     commit::Certificate,
-    machine::Table,
-    object::ObjectKey,
+    object::{Object, ObjectKey},
     proof::Linked,
     state_proof::{ObjectProof, StateProof},
+    trie::TrieProof,
     units::CommitIndex,
 };
 
@@ -21,6 +21,16 @@ impl Archive<'_> {
         keys: &BTreeSet<ObjectKey>,
         certificate: &Certificate,
     ) -> Option<StateProof> {
+        self.state_proof_with(keys, certificate, |key| self.object(key).zip(self.prove(key)))
+    }
+
+    /// The same, with the values and paths that `prove` finds.
+    pub(super) fn state_proof_with(
+        &self,
+        keys: &BTreeSet<ObjectKey>,
+        certificate: &Certificate,
+        prove: impl Fn(&ObjectKey) -> Option<(Object, TrieProof)>,
+    ) -> Option<StateProof> {
         if !(1..=StateProof::OBJECTS_MAX).contains(&keys.len()) {
             return None;
         }
@@ -31,7 +41,7 @@ impl Archive<'_> {
             (1..=certified.index.0).rev().map_while(|at| self.record(CommitIndex(at)));
         let record = earlier.find(|record| record.state_root.is_some())?;
         let prove = |key: &ObjectKey| {
-            let (object, path) = (self.read(Table::Object, &key.0)?, self.prove(key)?);
+            let (object, path) = prove(key)?;
             Some(ObjectProof { key: *key, object, path }).filter(|proof| proof.leads_to(&record))
         };
         let objects = keys.iter().map(prove).collect::<Option<Vec<_>>>()?;

@@ -3,13 +3,14 @@
 //! Applying cannot fail. The supply is asserted here for each plan, and once more for each commit.
 
 use super::{
-    Executed, Ledger, agreements, consumed_key,
+    Executed, Ledger, Moment, agreements, consumed_key, counts,
     devices::retirement,
     market, object_index,
     plan::{Effect, Plan},
-    put, remove,
+    put, remove, replay,
 };
 use crate::{
+    epoch::PROTOCOL_BUNDLES,
     machine::interface::{Table, Tables},
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -19,17 +20,21 @@ use crate::{
 impl Ledger {
     pub(super) fn apply(
         &mut self,
+        at: Moment,
         tx: Executed<'_>,
         plan: Plan,
         tables: &mut Tables<'_>,
     ) -> Outcome {
-        self.write(plan.effect, tables);
+        self.write(plan.effect, at, tables);
         let key = consumed_key(&tx.body.issuer, tx.body.sequence);
         tables.write(Table::Consumed, &key, &tx.id);
         plan.outcome
     }
 
-    pub(super) fn write(&mut self, mut effect: Effect, tables: &mut Tables<'_>) {
+    pub(super) fn write(&mut self, mut effect: Effect, at: Moment, tables: &mut Tables<'_>) {
+        if self.config.protocol >= PROTOCOL_BUNDLES {
+            replay::restart_sequences(&mut effect, at, tables);
+        }
         retirement::forward_balances(&mut effect.accounts, tables);
         let (debits, credits) = effect.sums();
         assert_eq!(debits, credits, "a plan neither creates nor destroys value");
@@ -47,8 +52,10 @@ impl Ledger {
             if let Some(due) = change.after.as_ref().and_then(object_index::due) {
                 self.quiet_until = self.quiet_until.min(due);
             }
-            if let (Some(Object::Module(expired)), None) = (&change.before, &change.after) {
-                self.modules.forget(&expired.id);
+            match (&change.before, &change.after) {
+                (Some(removed), None) => self.remove_dependants(removed, tables),
+                (None, Some(Object::CountedStream(count))) => self.counted.add(count),
+                _ => {}
             }
             self.members.handle_change(change.after.as_ref().or(change.before.as_ref()));
         }
@@ -57,6 +64,23 @@ impl Ledger {
         }
         for step in &effect.steps {
             agreements::steps::write(step, tables);
+        }
+    }
+
+    /// Removes what belongs to a removed object. None of that holds value or has an index entry.
+    fn remove_dependants(&mut self, removed: &Object, tables: &mut Tables<'_>) {
+        let key = match removed {
+            Object::Module(module) => return self.modules.forget(&module.id),
+            Object::CountedStream(count) if count.end.is_some() => {
+                return counts::leaves::forget(&count.id, tables);
+            }
+            Object::Listing(listing) => ObjectKey::offer_details(&listing.id),
+            Object::Grant(grant) => ObjectKey::confirmation(&grant.id),
+            _ => return,
+        };
+        if self.config.protocol >= PROTOCOL_BUNDLES && tables.bytes(Table::Object, &key.0).is_some()
+        {
+            remove(&key, self.snapshot, tables);
         }
     }
 }

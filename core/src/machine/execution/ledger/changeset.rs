@@ -1,7 +1,7 @@
 //! Changeset: collects the changes of one payload, so that a failed rule leaves no change.
 
 use super::{
-    account,
+    Moment, account,
     agreements::steps::NumberedStep,
     market::{MarketContext, ObjectChange},
     object,
@@ -11,6 +11,7 @@ use crate::{
     account::Account,
     address::Address,
     digest::BodyId,
+    epoch::NetworkConfig,
     machine::interface::Tables,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -18,7 +19,7 @@ use crate::{
     units::{Amount, Sequence},
 };
 
-/// Bond of a Device, a Grant or a recovery policy, as a multiple of the minimum balance (dust).
+/// Bond of a Device, a Grant, a count or a recovery policy, in minimum balances (dust).
 const BOND_DUSTS: u64 = 10;
 
 /// The changes of one payload or timer so far.
@@ -30,10 +31,14 @@ pub(super) struct Changeset<'a> {
     pub(super) issuer: Address,
     /// Ledger time.
     pub(super) now: Time,
-    /// Bond of a new Device, Grant or recovery policy.
+    /// Bond of a new Device, Grant, count or recovery policy.
     pub(super) bond: Amount,
     /// Whether the corrections of protocol 7 are in force.
     pub(super) is_corrected: bool,
+    /// The protocol in force.
+    pub(super) protocol: u16,
+    /// Minimum amount that opens an account.
+    pub(super) dust: Amount,
     effect: Effect,
 }
 
@@ -43,11 +48,21 @@ impl<'a> Changeset<'a> {
         issuer: &Account,
         tables: &'a Tables<'a>,
     ) -> Self {
-        let MarketContext { at, id, by, dust, is_corrected } = context;
+        let MarketContext { at, id, by, dust, is_corrected, protocol } = context;
         let accounts = Changes::from([(*by, Change::to(issuer.clone()))]);
         let effect = Effect { accounts, ..Effect::default() };
         let bond = Amount(dust.0.saturating_mul(BOND_DUSTS));
-        Self { tables, id, issuer: *by, now: at.time, bond, is_corrected, effect }
+        Self { tables, id, issuer: *by, now: at.time, bond, is_corrected, protocol, dust, effect }
+    }
+
+    /// Begins changes that no body causes. The account `by` takes the place of the issuer.
+    pub(super) fn without_body(
+        by: &Address,
+        (at, config): (Moment, &NetworkConfig),
+        tables: &'a Tables<'a>,
+    ) -> Self {
+        let issuer = account(by, tables).expect("the holder of a bond has an account");
+        Self::new(MarketContext::new(at, BodyId::ZERO, by, config), &issuer, tables)
     }
 
     /// An account with its changes. Opens the account if it does not exist.

@@ -57,7 +57,7 @@ impl Ledger {
                     Effect { accounts, objects, settled, ..Effect::default() }
                 }
             };
-            self.write(effect, tables);
+            self.write(effect, at, tables);
         }
         let next_timer = next_due(Table::Timers, self.timers_from, tables);
         self.quiet_until = next_due(Table::Due, self.due_from, tables).min(next_timer);
@@ -71,7 +71,7 @@ impl Ledger {
                 panic!("a timer belongs to an agreement");
             };
             match self.modules.run_timer(*agreement, (at, &self.config), tables) {
-                Some(effect) => self.write(effect, tables),
+                Some(effect) => self.write(effect, at, tables),
                 None => return,
             }
         }
@@ -96,6 +96,12 @@ fn returned(object: Object, key: ObjectKey, at: Moment) -> MarketEffect {
         Object::RecoveryPolicy(ref policy) => policy.account,
         Object::Module(ref module) => module.holder,
         Object::Agreement(ref agreement) => agreements::proposer(agreement),
+        Object::CountedStream(ref count) => count.payer,
+        Object::Selector(ref selector) => selector.holder,
+        Object::RefusedBody { .. } | Object::RecoveryDelay { .. } => {
+            let object = Some(ObjectChange { key, before: Some(object), after: None });
+            return MarketEffect { object, ..MarketEffect::default() };
+        }
         other => panic!("this object is never due: {other:?}"),
     };
     let pays = Vec::from([(payer, object.value())]);

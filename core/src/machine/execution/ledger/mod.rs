@@ -4,9 +4,9 @@
 //! body -> checks, first failure ends it -> Plan -> objects, index of sequences -> Outcome
 //! ```
 //!
-//! The rules are a list in `plan.rs`, further ones in `market`, `devices` and `agreements`.
-//! `apply.rs` writes a plan and cannot fail. `trie.rs` computes the state root from the changed
-//! objects (docs/spec/ledger.md).
+//! The rules are a list in `plan.rs`, further ones in `market`, `devices`, `agreements`, `counts`
+//! and `replay`. `apply.rs` writes a plan and cannot fail. `trie.rs` computes the state root from
+//! the changed objects (docs/spec/ledger.md).
 //!
 //! Invariants: an outcome depends on the objects and the ledger time alone, so a node that started
 //! from a snapshot gets the same one. No rule creates or destroys value. An object changes together
@@ -18,12 +18,15 @@ pub(crate) mod address_index;
 pub(crate) mod agreements;
 mod apply;
 mod changeset;
+pub(crate) mod counts;
 pub(crate) mod devices;
 mod due;
 pub(super) mod governance;
+mod halts;
 pub(crate) mod market;
 mod object_index;
 mod plan;
+mod replay;
 mod snapshots;
 mod subtrees;
 #[cfg(test)]
@@ -93,6 +96,7 @@ pub(crate) struct Ledger {
     quiet_until: Time,
     members: devices::MemberCache,
     modules: agreements::Modules,
+    counted: counts::CountFilter,
 }
 
 impl Ledger {
@@ -125,14 +129,17 @@ impl Ledger {
         tables: &Tables<'_>,
     ) -> Self {
         match object(&ObjectKey::supply(), tables) {
-            Some(Object::Supply(supply)) => Self::new(config, supply, snapshot),
+            Some(Object::Supply(supply)) => Self {
+                counted: counts::CountFilter::restore(tables),
+                ..Self::new(config, supply, snapshot)
+            },
             other => panic!("the stored ledger has no supply, but {other:?}"),
         }
     }
 
     fn new(config: Arc<NetworkConfig>, supply: Amount, snapshot: Option<CommitIndex>) -> Self {
         let (total, [due_from, timers_from, quiet_until]) = (supply.0.into(), [Time::ZERO; 3]);
-        let (members, modules) = Default::default();
+        let (members, modules, counted) = Default::default();
         Self {
             config,
             supply,
@@ -143,6 +150,7 @@ impl Ledger {
             quiet_until,
             members,
             modules,
+            counted,
         }
     }
 
@@ -154,7 +162,11 @@ impl Ledger {
         tables: &mut Tables<'_>,
     ) -> Outcome {
         match plan::plan(at, &self.config, (&mut self.members, &mut self.modules), tx, tables) {
-            Ok(plan) => self.apply(tx, plan, tables),
+            Ok(plan) => self.apply(at, tx, plan, tables),
+            Err(Outcome::NotMember) => {
+                self.write(replay::remember_refusal(tx, at.time, &self.config, tables), at, tables);
+                Outcome::NotMember
+            }
             Err(outcome) => outcome,
         }
     }

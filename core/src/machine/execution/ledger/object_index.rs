@@ -5,7 +5,8 @@
 //! Timers     the same, for agreements with a timer
 //! ```
 //!
-//! `market::index`, `devices::index` and `agreements` define the other keys, with empty values.
+//! `market::index`, `devices::index`, `counts` and `agreements` define the other keys, with empty
+//! values.
 //!
 //! Invariant: the indexes depend on the objects alone. Only [`update`] writes them, and each change
 //! of an object calls it.
@@ -16,6 +17,7 @@ use bytes::Bytes;
 
 use super::{
     agreements::agreement_keys,
+    counts,
     devices::index::{device_key, grant_keys},
     key_at,
     market::index::{channel_keys, listing_keys},
@@ -49,18 +51,35 @@ pub(super) fn due(object: &Object) -> Option<Time> {
         Object::RecoveryPolicy(one) => one.due(),
         Object::Module(one) => Some(one.expiry),
         Object::Agreement(one) => Some(one.due()),
+        Object::CountedStream(one) => one.due(),
+        Object::Selector(one) => Some(one.expiry),
+        Object::RefusedBody { until, .. } | Object::RecoveryDelay { until, .. } => Some(*until),
         _ => None,
     }
 }
 
 fn entries(object: &Object) -> Vec<(Table, Vec<u8>, Bytes)> {
+    // The key serves as the id, which then differs from the ids of all other kinds.
+    let own_id = |keys, key: ObjectKey| (keys, key.0, key);
     let (keys, id, key) = match object {
         Object::Account(_)
         | Object::Supply(_)
         | Object::NetworkState(_)
         | Object::OpenProposal(_)
         | Object::RetiredDevice(_)
+        | Object::OfferDetails(_)
+        | Object::Halts(_)
+        | Object::SequenceRestart(_)
+        | Object::Confirmation(_)
         | Object::ComputeBudget(_) => return Vec::new(),
+        Object::CountedStream(one) => {
+            own_id(Vec::from([counts::index_key(one)]), counts::key_of(one))
+        }
+        Object::Selector(one) => own_id(Vec::new(), ObjectKey::selector(&one.selector.stream())),
+        Object::RefusedBody { id, .. } => own_id(Vec::new(), ObjectKey::refused_body(id)),
+        Object::RecoveryDelay { account, .. } => {
+            own_id(Vec::new(), ObjectKey::recovery_delay(account))
+        }
         Object::Listing(one) => (listing_keys(one), one.id.0, ObjectKey::listing(&one.id)),
         Object::Channel(one) => (channel_keys(one), one.id.0, ObjectKey::channel(&one.id)),
         Object::Device(one) => {

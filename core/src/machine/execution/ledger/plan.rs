@@ -10,15 +10,19 @@ use alloc::{
 
 use super::{
     Executed, Moment, account,
-    agreements::{Modules, steps::NumberedStep},
+    agreements::{Modules, publication, steps::NumberedStep},
+    changeset::Changeset,
+    counts,
     devices::{self, MemberCache, retirement},
     governance,
-    market::{self, MarketContext, MarketEffect, ObjectChange},
+    market::{self, MarketContext, MarketEffect, ObjectChange, revisions},
+    replay,
 };
 use crate::{
     account::Account,
     address::Address,
     authenticity::Authentic,
+    digest::KeyId,
     epoch::NetworkConfig,
     machine::interface::Tables,
     market::objects::Settlement,
@@ -66,13 +70,15 @@ pub(super) type Changes = BTreeMap<Address, Change>;
 pub(super) struct Change {
     /// Balance before the change.
     pub(super) before: Amount,
+    /// The key before the change, unless that is the first key.
+    pub(super) key: Option<KeyId>,
     /// The account after the change.
     pub(super) after: Account,
 }
 
 impl Change {
     pub(super) fn to(account: Account) -> Self {
-        Self { before: account.balance, after: account }
+        Self { before: account.balance, key: account.rotated_key(), after: account }
     }
 }
 
@@ -91,11 +97,12 @@ pub(super) fn plan(
     let context = MarketContext::new(at, tx.body_id, &body.issuer, config);
     let is_admitted =
         config.members.is_none() || members.admits_body(body, config, at.time, tables);
-    if !is_admitted && (!context.is_corrected || devices::may_register_again(body, tables)) {
+    if !is_admitted && !replay::is_refusal_final(body, config, tables) {
         return Err(Outcome::NotMember);
     }
     not_expired(body, at.time)?;
     fresh(body, &issuer.after)?;
+    replay::check(tx, at.time, config, tables)?;
     issuer.after.consume(body.sequence);
     let mut plan = if !is_admitted {
         Plan::from(Err(Outcome::NotMemberFinal))
@@ -141,7 +148,19 @@ fn effect(
     issuer: &mut Account,
     tables: &Tables<'_>,
 ) -> Result<Effect, Outcome> {
+    let mut change = |rule: &dyn Fn(&mut Changeset<'_>) -> Result<(), Outcome>| {
+        let mut set = Changeset::new(context, issuer, tables);
+        rule(&mut set).map(|()| set.finish(issuer))
+    };
     match &body.payload {
+        Payload::CountStart(start) => change(&|set| counts::start(start, set)),
+        Payload::CountEnd(end) => change(&|set| counts::end(end, set)),
+        Payload::DescribedOffer(offer) => change(&|set| revisions::list(offer, set)),
+        Payload::OfferUpdate(update) => change(&|set| revisions::update(update, set)),
+        Payload::SelectorPublication(text) => {
+            change(&|set| publication::publish_selector(text, set))
+        }
+        Payload::GrantConfirmation(grants) => change(&|set| devices::confirm(grants, set)),
         Payload::Transfer(transfer) => {
             let mut payer = issuer.clone();
             let accounts = pay(transfer, context.by, &mut payer, context.dust, tables)?;

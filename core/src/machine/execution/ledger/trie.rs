@@ -61,6 +61,15 @@ pub(super) fn mark_changed(key: &ObjectKey, tables: &mut Tables<'_>) {
     tables.pending.set(Table::Changed, &key.0, Some(Bytes::new()));
 }
 
+/// Marks an object as changed, and keeps its value under the last root for [`Ledger::prove_kept`].
+/// The caller writes the new value afterwards.
+pub(super) fn mark_changed_and_keep(key: &ObjectKey, tables: &mut Tables<'_>) {
+    if tables.bytes(Table::Changed, &key.0).is_none() {
+        let value = tables.bytes(Table::Object, &key.0).unwrap_or_default();
+        tables.pending.set(Table::Changed, &key.0, Some(value));
+    }
+}
+
 /// Calls `visit` for the topmost nodes whose leaves share their first `bits` bits.
 pub(super) fn at_depth(
     bits: u16,
@@ -104,9 +113,18 @@ impl Ledger {
     /// Proof of an object under the last root. `None` if the object is absent, or changed since: a
     /// proof always belongs to the value that a reader gets.
     pub(crate) fn prove(key: &ObjectKey, tables: &Tables<'_>) -> Option<TrieProof> {
-        if tables.bytes(Table::Changed, &key.0).is_some() {
-            return None;
-        }
+        tables.bytes(Table::Changed, &key.0).is_none().then(|| Self::path(key, tables))?
+    }
+
+    /// The value of an object under the last root, with its proof. `None` if the object is absent,
+    /// or changed since without [`mark_changed_and_keep`].
+    pub(crate) fn prove_kept(key: &ObjectKey, tables: &Tables<'_>) -> Option<(Bytes, TrieProof)> {
+        let value = tables.bytes(Table::Object, &key.0);
+        let kept = tables.bytes(Table::Changed, &key.0).or(value);
+        kept.filter(|value| !value.is_empty()).zip(Self::path(key, tables))
+    }
+
+    fn path(key: &ObjectKey, tables: &Tables<'_>) -> Option<TrieProof> {
         let mut node: Link = tables.read_state(StateKey::TrieTop)?;
         let mut steps = Vec::new();
         while node.depth < KEY_BITS {

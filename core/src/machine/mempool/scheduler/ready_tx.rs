@@ -39,9 +39,10 @@ impl ReadyTx {
         self.byte_cost() + self.fuel_cost()
     }
 
-    /// Cost of the length, in bytes. A local submission costs a quarter more.
+    /// Cost of the length and of the members, in bytes. A local submission costs a quarter more.
     pub(super) fn byte_cost(&self) -> u64 {
-        let bytes = self.tx.bytes().len() as u64;
+        let members = self.tx.transaction().body.payload.member_bytes();
+        let bytes = self.tx.bytes().len() as u64 + u64::from(members);
         match self.source {
             Source::Local => bytes + bytes / 4,
             Source::Gossip(_) | Source::Answer(_) => bytes,

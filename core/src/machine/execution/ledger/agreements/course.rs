@@ -9,6 +9,7 @@ use crate::{
     address::Address,
     agreement::{Action, Agreement, Answer, Effect, Event, InvalidStep, Spec, Step},
     digest::{BodyId, DIGEST_BYTES},
+    epoch::PROTOCOL_BUNDLES,
     object::{Object, ObjectKey},
     outcome::Outcome,
     units::{Amount, CommitIndex},
@@ -89,6 +90,10 @@ impl Course {
             }
         }
         if self.agreement.has_ended() {
+            if self.agreement.start.is_none() && set.protocol >= PROTOCOL_BUNDLES {
+                // The next record removes the proposal, and returns its bond.
+                self.agreement.kept_until = Some(self.at.time);
+            }
             if matches!(step.action, Action::ExpiringVote { .. }) {
                 self.possible_grants().for_each(|(device, to)| device.revoke(&to, set));
             }

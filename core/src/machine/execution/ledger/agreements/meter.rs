@@ -5,7 +5,7 @@
 
 use alloc::collections::BTreeMap;
 
-use weft_vm::{Entry, Module};
+use weft_vm::{Entry, Fault, Module};
 
 use super::{
     super::{market::ObjectChange, object},
@@ -24,6 +24,8 @@ use crate::{
 
 const _: () = assert!(agreement::CODE_BYTES_MAX == weft_vm::CODE_BYTES_MAX);
 const _: () = assert!(agreement::STORED_CODE_BYTES_MAX == weft_vm::STORED_BYTES_MAX);
+const _: () = assert!(agreement::LONG_CODE_BYTES_MAX == weft_vm::LONG_CODE_BYTES_MAX);
+const _: () = assert!(agreement::LONG_STORED_CODE_BYTES_MAX == weft_vm::LONG_STORED_BYTES_MAX);
 
 /// Cache of compiled modules.
 #[derive(Debug, Default)]
@@ -44,6 +46,7 @@ pub(super) struct Meter<'a> {
     before: Option<Object>,
     budget: ComputeBudget,
     is_timer: bool,
+    has_run_out: bool,
 }
 
 impl<'a> Meter<'a> {
@@ -53,7 +56,14 @@ impl<'a> Meter<'a> {
             Some(Object::ComputeBudget(budget)) => budget.clone(),
             _ => ComputeBudget::default(),
         };
-        Self { modules, tables, before, budget: budget.at(now), is_timer: false }
+        Self {
+            modules,
+            tables,
+            before,
+            budget: budget.at(now),
+            is_timer: false,
+            has_run_out: false,
+        }
     }
 
     /// Admits a payload that may run `module` with all declared fuel. Charges the fixed cost.
@@ -96,10 +106,16 @@ impl<'a> Meter<'a> {
         let compiled = self.modules.0.get(id).expect("the module was inserted");
         let run = compiled.call(Entry::Step, input, fuel);
         self.charge(run.fuel_used.into());
+        self.has_run_out = run.output == Err(Fault::Fuel);
         let bytes = run.output.or(Err(Outcome::ModuleFailed))?;
         let answer = Answer::from_bytes(&bytes).or(Err(Outcome::ModuleFailed))?;
         self.charge(ComputeBudget::answer_cost(bytes.len(), answer.effects().len()));
         Ok((answer, run.fuel_used))
+    }
+
+    /// Whether the module has used all declared fuel.
+    pub(super) const fn has_run_out(&self) -> bool {
+        self.has_run_out
     }
 
     /// The change of the budget.

@@ -12,7 +12,7 @@
 
 mod course;
 mod meter;
-mod publication;
+pub(super) mod publication;
 mod rules;
 mod sales;
 pub(crate) mod steps;
@@ -23,7 +23,7 @@ pub(super) use self::meter::Modules;
 
 use self::{course::Course, meter::Meter};
 use super::{
-    Moment, account,
+    Moment,
     changeset::Changeset,
     market::MarketContext,
     object,
@@ -33,9 +33,12 @@ use super::{
 use crate::{
     account::Account,
     address::Address,
-    agreement::{Action, Agreement, Event, StoredModule, TIMER_FUEL, VOTE_LIFETIME},
+    agreement::{
+        Action, Agreement, Event, REACTION_PERIOD, Status, StoredModule, TIMER_FUEL, VOTE_LIFETIME,
+    },
     digest::{BodyId, ModuleId},
-    epoch::NetworkConfig,
+    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
+    halt::Halt,
     machine::interface::{Table, Tables},
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -88,7 +91,9 @@ impl Modules {
             }
             _ => Ok(()),
         };
-        let is_applied_anyway = body.payload.reading().is_some();
+        // Otherwise an issuer could hide a report from the module by giving it too little fuel.
+        let lacks_fuel = meter.has_run_out() && config.protocol >= PROTOCOL_BUNDLES;
+        let is_applied_anyway = body.payload.reading().is_some() && !lacks_fuel;
         let mut plan = Plan::from(match result {
             Ok(()) => Ok(set.finish(issuer)),
             // The log of a sensor loses no reading.
@@ -130,6 +135,26 @@ pub(super) fn expire(over: Agreement, at: (Moment, &NetworkConfig), tables: &Tab
     set.into_effect()
 }
 
+/// Extends an agreement by a halt. `None` if the halt is of no concern to the agreement.
+pub(super) fn extend(
+    agreement: Agreement,
+    halt: Halt,
+    at: (Moment, &NetworkConfig),
+    tables: &Tables<'_>,
+) -> Option<Effect> {
+    if agreement.status != Status::Active {
+        return None;
+    }
+    let stored = module(&agreement.spec.module, tables);
+    let is_read = stored.is_some_and(|module| weft_vm::reads_halts(&module.code));
+    if !is_read && agreement.due().before(REACTION_PERIOD) >= halt.to {
+        return None;
+    }
+    let (mut course, mut set) = without_body(agreement, at, tables);
+    course.take(Action::Halt { halt, is_read }, &mut set).expect("the agreement is active");
+    Some(set.into_effect())
+}
+
 /// Keeps an ended agreement, and so its bond, until its last Grant expires. `None` without Grants.
 pub(super) fn keep_for_grants(
     ended: &Agreement,
@@ -151,9 +176,7 @@ fn without_body<'a>(
     (at, config): (Moment, &NetworkConfig),
     tables: &'a Tables<'a>,
 ) -> (Course, Changeset<'a>) {
-    let by = proposer(&agreement);
-    let issuer = account(&by, tables).expect("a party has an account");
-    let set = Changeset::new(MarketContext::new(at, agreement.id, &by, config), &issuer, tables);
+    let set = Changeset::without_body(&proposer(&agreement), (at, config), tables);
     (Course::new(agreement, at, None), set)
 }
 

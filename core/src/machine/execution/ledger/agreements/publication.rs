@@ -1,14 +1,15 @@
-//! Rules of modules: publication, and the bond of the account that needs a module longest.
+//! Rules of modules and selectors: publication, and the bond of the account that needs one longest.
 
 use super::{super::changeset::Changeset, module};
 use crate::{
-    agreement::{self, StoredModule},
+    agreement::{self, StoredModule, StoredSelector},
     digest::ModuleId,
+    epoch::PROTOCOL_BUNDLES,
     market::terms::may_expire,
     object::{Object, ObjectKey},
     outcome::Outcome,
     time::Time,
-    tx::ModulePublication,
+    tx::{ModulePublication, SelectorPublication},
     units::Amount,
 };
 
@@ -21,7 +22,9 @@ pub(super) fn publish(
     let module = match module(&id, set.tables) {
         Some(stored) => stored,
         None => {
-            let code = weft_vm::instrument(&publication.code).or(Err(Outcome::NoModule))?.into();
+            let is_long = set.protocol >= PROTOCOL_BUNDLES;
+            let instrument = if is_long { weft_vm::instrument_long } else { weft_vm::instrument };
+            let code = instrument(&publication.code).or(Err(Outcome::NoModule))?.into();
             StoredModule { id, holder: set.issuer, bond: Amount::ZERO, expiry: Time::ZERO, code }
         }
     };
@@ -46,5 +49,27 @@ pub(super) fn keep_until(
     set.debit(holder, bond)?;
     let module = StoredModule { holder, bond, expiry, ..module };
     set.set(ObjectKey::module(&module.id), Some(Object::Module(module.into())));
+    Ok(())
+}
+
+/// Keeps a selector at least until its expiry. A later expiry moves the bond to the issuer.
+pub(in super::super) fn publish_selector(
+    SelectorPublication { expiry, selector }: &SelectorPublication,
+    set: &mut Changeset<'_>,
+) -> Result<(), Outcome> {
+    if !may_expire(*expiry, set.now) {
+        return Err(Outcome::BadExpiry);
+    }
+    let key = ObjectKey::selector(&selector.stream());
+    match set.get(&key) {
+        Some(Object::Selector(stored)) if *expiry <= stored.expiry => return Ok(()),
+        Some(Object::Selector(stored)) => set.credit(stored.holder, stored.bond),
+        _ => {}
+    }
+    let bond = agreement::bond(set.dust, selector.as_str().len());
+    set.debit(set.issuer, bond)?;
+    let stored =
+        StoredSelector { selector: selector.clone(), holder: set.issuer, bond, expiry: *expiry };
+    set.set(key, Some(Object::Selector(stored.into())));
     Ok(())
 }

@@ -18,15 +18,20 @@ use crate::{
     agreement::{Action, Agreement, Event, Member, RESULT_LIFETIME, ReadingEvidence, Status},
     commit::CommitRecord,
     digest::BodyId,
-    epoch::NetworkConfig,
+    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
     machine::interface::{Table, Tables},
     market::terms::may_expire,
+    object::{Object, ObjectKey},
     outcome::Outcome,
     params::ORDER_LAG,
-    time::Time,
+    time::{Span, Time},
     tx::{AgreementCall, AgreementProposal, AgreementTopUp, AgreementVote, CallInput},
     units::{Amount, CommitIndex},
 };
+
+/// Time by which a reading must be ahead of its commit to show that it was made during a halt. The
+/// released modules ignore readings that are further ahead.
+const CLOCK_AHEAD_MAX: Span = Span::from_secs(120);
 
 pub(super) fn propose(
     proposal: &AgreementProposal,
@@ -83,8 +88,14 @@ pub(super) fn call(
         CallInput::Statement(text) => Some(agreement.statement(issuer, text.clone())),
         CallInput::Reading(data) => agreement.live_reading(issuer, data, time, set.now),
         CallInput::Evidence(evidence) => {
-            let is_proven = is_proven(evidence, course.commit(), config, set.tables);
-            is_proven.then(|| evidence.event(agreement, issuer)).flatten()
+            recent_record(evidence, course.commit(), config, set.tables)
+                .filter(|recent| evidence.leads_to(recent))
+                .and_then(|_| evidence_event(evidence, agreement, set))
+        }
+        CallInput::MemberEvidence(member) => {
+            recent_record(&member.evidence, course.commit(), config, set.tables)
+                .filter(|recent| member.leads_to(recent))
+                .and_then(|_| evidence_event(&member.evidence, agreement, set))
         }
     };
     sales::check_arbiter(agreement, set)?;
@@ -104,6 +115,15 @@ pub(super) fn settle(
         return Err(Outcome::OutdatedVote);
     }
     let (member, effects) = (open.spec.member(&set.issuer), vote.settlement.effects.clone());
+    if set.protocol >= PROTOCOL_BUNDLES {
+        if open.status == Status::Active && open.spec.parties.len() == 1 {
+            // Others rely on such an agreement, and its only party has chosen the arbiters.
+            return Err(Outcome::NotAllowed);
+        }
+        if effects.is_empty() && vote.expiry >= set.now && is_invited(member, &open) {
+            return Course::new(open, at, Some(set.id)).take(Action::Expire, set);
+        }
+    }
     let action = if set.is_corrected {
         let sold = sales::sold_voters(&open, set);
         Action::ExpiringVote { member, effects, expiry: vote.expiry, sold }
@@ -111,6 +131,13 @@ pub(super) fn settle(
         Action::Vote { member, effects }
     };
     Course::new(open, at, Some(set.id)).take(action, set)
+}
+
+/// Whether the start of an agreement waits for the acceptance by `member`.
+fn is_invited(member: Member, agreement: &Agreement) -> bool {
+    let Member::Party(index) = member else { return false };
+    let party = agreement.spec.parties.get(usize::from(index));
+    party.is_some_and(|party| party.must_accept) && !agreement.has_accepted(index)
 }
 
 pub(super) fn top_up(
@@ -155,22 +182,37 @@ fn start_if_ready(
     Ok(())
 }
 
-/// Whether the paths of `evidence` lead to a commit that is recent before commit `next`.
+/// The commit that `evidence` names, if that commit is recent before commit `next`.
 ///
 /// A recent commit is of this epoch and within the keep window, so every node has its record.
-fn is_proven(
+fn recent_record(
     evidence: &ReadingEvidence,
     next: CommitIndex,
     config: &NetworkConfig,
     tables: &Tables<'_>,
-) -> bool {
+) -> Option<CommitRecord> {
     let record = |index: u64| tables.read::<CommitRecord>(Table::Commit, &index.to_be_bytes());
-    let Some((recent, last)) = record(evidence.recent.0).zip(record(next.0 - 1)) else {
-        return false;
-    };
+    let (recent, last) = record(evidence.recent.0).zip(record(next.0 - 1))?;
     let (round, lag) = (recent.leader.round, config.round_time().scale(ORDER_LAG));
-    recent.index < next
+    let is_recent = recent.index < next
         && round.epoch() == config.number
-        && !round.is_older(lag, last.leader.round)
-        && evidence.leads_to(&recent)
+        && !round.is_older(lag, last.leader.round);
+    is_recent.then_some(recent)
+}
+
+/// The event of proven evidence. The first commits after a halt have the time before the halt, so
+/// readings that are ahead of such a commit count as posted at the restart.
+fn evidence_event(
+    evidence: &ReadingEvidence,
+    agreement: &Agreement,
+    set: &Changeset<'_>,
+) -> Option<Event> {
+    let mut event = evidence.event(agreement, &set.issuer)?;
+    if let Event::Readings { posted, chunk, .. } = &mut event
+        && chunk.readings().iter().any(|reading| reading.time > *posted + CLOCK_AHEAD_MAX)
+        && let Some(Object::Halts(halts)) = set.get(&ObjectKey::halts())
+    {
+        *posted = halts.restart_after(*posted).unwrap_or(*posted);
+    }
+    Some(event)
 }

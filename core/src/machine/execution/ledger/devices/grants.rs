@@ -1,17 +1,18 @@
-//! Rules of Grants: request, issuance, approval, revocation and new expiry.
+//! Rules of Grants: request, issuance, approval, revocation, new expiry and confirmation.
 //!
 //! Invariant: a bond returns to the account that paid it.
 
 use super::{Changeset, device, generation, grant, pledges::Pledged, retirement::last_owner};
 use crate::{
     address::Address,
-    device::{AccountRef, Grant, GrantState, Receiver, Rights},
+    device::{AccountRef, Actions, Grant, GrantState, Receiver, Rights},
     digest::BodyId,
+    epoch::PROTOCOL_BUNDLES,
     market::terms::may_expire,
-    object::ObjectKey,
+    object::{Object, ObjectKey},
     outcome::Outcome,
     time::Time,
-    tx::{GrantRequest, GrantUpdate},
+    tx::{GrantConfirmation, GrantRequest, GrantUpdate},
     units::Amount,
 };
 
@@ -115,7 +116,30 @@ fn set_expiry(
     let is_unpaid = grant.bond == Amount::ZERO && Pledged::of(&grant).is_some();
     let unpaid = if is_unpaid { set.bond } else { Amount::ZERO };
     set.debit(payer(&grant), unpaid)?;
-    store(Grant { expiry, bond: grant.bond.max(unpaid), ..grant }, set);
+    // Only a Grant without an expiry publishes a name, and the oldest name counts.
+    let is_published = set.protocol >= PROTOCOL_BUNDLES
+        && grant.rights.actions == Actions::COMMAND
+        && (grant.expiry.is_some() && expiry.is_none());
+    let created = if is_published { set.now } else { grant.created };
+    store(Grant { expiry, created, bond: grant.bond.max(unpaid), ..grant }, set);
+    Ok(())
+}
+
+/// Notes that the issuer confirms Grants whose terms are its address. The first time stays.
+pub(in super::super) fn confirm(
+    confirmation: &GrantConfirmation,
+    set: &mut Changeset<'_>,
+) -> Result<(), Outcome> {
+    let (now, tables) = (set.now, set.tables);
+    for found in confirmation.grants.iter().filter_map(|id| grant(id, now, tables)) {
+        if found.rights.terms != set.issuer.first_key().0 {
+            return Err(Outcome::NotYours);
+        }
+        let key = ObjectKey::confirmation(&found.id);
+        if set.get(&key).is_none() {
+            set.set(key, Some(Object::Confirmation(now)));
+        }
+    }
     Ok(())
 }
 

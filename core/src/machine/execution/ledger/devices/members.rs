@@ -20,9 +20,7 @@ use crate::{
     machine::interface::Tables,
     object::Object,
     time::Time,
-    tx::{
-        Body, CallInput, DeviceOperation, GrantIssuance, GrantUpdate, Payload, RecoveryPolicyUpdate,
-    },
+    tx::{Body, CallInput, DeviceOperation, GrantUpdate, Payload, RecoveryPolicyUpdate},
 };
 
 /// Maximum number of cached issuers, about 5 MB. A full cache is emptied.
@@ -107,6 +105,7 @@ fn admitted_until(
 fn is_exit(payload: &Payload) -> bool {
     match payload {
         Payload::OfferEnd(_)
+        | Payload::CountEnd(_)
         | Payload::ChannelClaim(_)
         | Payload::ChannelClose(_)
         | Payload::ChannelWithdraw(_)
@@ -138,14 +137,4 @@ fn has_role(body: &Body, now: Time, tables: &Tables<'_>) -> bool {
                 || spec.sources.iter().any(|source| source.account == body.issuer)
         }
     }
-}
-
-/// Whether a refused registration leaves no account. A late reading or join harms nobody, and a
-/// join needs sequence 0.
-pub(in super::super) fn may_register_again(body: &Body, tables: &Tables<'_>) -> bool {
-    let is_harmless = match &body.payload {
-        Payload::GrantIssuance(issuance) => matches!(**issuance, GrantIssuance::Join(_)),
-        other => matches!(other, Payload::Data(_)),
-    };
-    is_harmless && account(&body.issuer, tables).is_none()
 }

@@ -22,8 +22,8 @@ pub(super) mod retirement;
 use alloc::vec::Vec;
 
 pub(super) use self::{
-    grants::payer,
-    members::{MemberCache, may_register_again},
+    grants::{confirm, payer},
+    members::MemberCache,
 };
 
 use super::{

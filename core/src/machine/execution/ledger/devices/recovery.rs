@@ -3,10 +3,15 @@
 //! Invariant: the key of the account changes only if enough guardians have approved that key for
 //! the whole delay. The account cannot remove or change its guardians in less than the delay.
 
-use super::{super::object, Changeset, device};
+use super::{
+    super::{Moment, object, plan::Effect},
+    Changeset, device,
+};
 use crate::{
     address::Address,
     digest::KeyId,
+    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
+    halt::Halt,
     machine::interface::Tables,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -87,7 +92,32 @@ fn approve(
 fn store(mut policy: RecoveryPolicy, set: &mut Changeset<'_>) {
     // A recovery that kept the policy beyond its end can have stopped. No record searches the past.
     policy.ends = policy.ends.map(|ends| ends.max(set.now));
-    set.set(ObjectKey::recovery(&policy.account), Some(policy.into()));
+    let account = policy.account;
+    if set.protocol >= PROTOCOL_BUNDLES {
+        let until = policy.pending().map(|pending| pending.from).filter(|from| *from > set.now);
+        let delay = until.map(|until| Object::RecoveryDelay { account, until });
+        if set.get(&ObjectKey::recovery_delay(&account)) != delay {
+            set.set(ObjectKey::recovery_delay(&account), delay);
+        }
+    }
+    set.set(ObjectKey::recovery(&account), Some(policy.into()));
+}
+
+/// Extends the time to object to a pending key, and the time until a requested end.
+pub(in super::super) fn extend(
+    account: &Address,
+    halt: Halt,
+    at: (Moment, &NetworkConfig),
+    tables: &Tables<'_>,
+) -> Option<Effect> {
+    let mut policy = policy(account, halt.from, tables)?;
+    policy.ends = policy.due().map(|due| due + halt.span());
+    for pending in policy.pending.iter_mut().filter(|pending| pending.from > halt.from) {
+        pending.from = pending.from + halt.span();
+    }
+    let mut set = Changeset::without_body(account, at, tables);
+    store(policy, &mut set);
+    Some(set.into_effect())
 }
 
 /// The policy of an account, unless the policy is over at `now`.

@@ -20,7 +20,7 @@ pub(super) fn open(
     open: &ChannelOpen,
     tables: &Tables<'_>,
 ) -> Result<MarketEffect, Outcome> {
-    let listing = listing(&open.offer, context.at, tables)?;
+    let listing = listing(&open.offer, context.at.time, tables)?;
     if (open.price, open.payee) != (listing.offer.price, listing.seller) {
         return Err(Outcome::OfferDiffers);
     }

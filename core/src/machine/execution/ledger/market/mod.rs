@@ -15,6 +15,7 @@
 mod channels;
 pub(super) mod index;
 mod offers;
+pub(super) mod revisions;
 mod settled;
 
 use alloc::vec::Vec;
@@ -34,6 +35,7 @@ use crate::{
     market::objects::{Channel, Listing, Settlement},
     object::{Object, ObjectKey},
     outcome::Outcome,
+    time::Time,
     tx::Payload,
     units::Amount,
 };
@@ -49,6 +51,8 @@ pub(super) struct MarketContext<'a> {
     pub(super) dust: Amount,
     /// Whether the corrections of protocol 7 are in force.
     pub(super) is_corrected: bool,
+    /// The protocol in force.
+    pub(super) protocol: u16,
 }
 
 impl<'a> MarketContext<'a> {
@@ -59,7 +63,7 @@ impl<'a> MarketContext<'a> {
         config: &NetworkConfig,
     ) -> Self {
         let is_corrected = config.protocol >= PROTOCOL_CORRECTIONS;
-        Self { at, id, by, dust: config.params.dust, is_corrected }
+        Self { at, id, by, dust: config.params.dust, is_corrected, protocol: config.protocol }
     }
 }
 
@@ -119,6 +123,13 @@ pub(super) fn effect(
         | Payload::AgreementCall(_)
         | Payload::AgreementVote(_)
         | Payload::AgreementTopUp(_)
+        | Payload::Bundle(_)
+        | Payload::CountStart(_)
+        | Payload::CountEnd(_)
+        | Payload::DescribedOffer(_)
+        | Payload::OfferUpdate(_)
+        | Payload::SelectorPublication(_)
+        | Payload::GrantConfirmation(_)
         | Payload::AgreementSettlement(_) => Ok(MarketEffect::default()),
         Payload::Offer(offer) => offers::list(context, offer),
         Payload::OfferEnd(end) => offers::end(context, end, tables),
@@ -131,9 +142,9 @@ pub(super) fn effect(
 }
 
 /// An offer that is listed at this time.
-fn listing(id: &BodyId, at: Moment, tables: &Tables<'_>) -> Result<Listing, Outcome> {
+fn listing(id: &BodyId, now: Time, tables: &Tables<'_>) -> Result<Listing, Outcome> {
     match object(&ObjectKey::listing(id), tables) {
-        Some(Object::Listing(listing)) if !listing.is_over(at.time) => Ok(listing),
+        Some(Object::Listing(listing)) if !listing.is_over(now) => Ok(listing),
         _ => Err(Outcome::NoOffer),
     }
 }

@@ -28,7 +28,7 @@ pub(super) fn end(
     end: &OfferEnd,
     tables: &Tables<'_>,
 ) -> Result<MarketEffect, Outcome> {
-    let listing = listing(&end.offer, context.at, tables)?;
+    let listing = listing(&end.offer, context.at.time, tables)?;
     owned(&listing.seller, context)?;
     let pays = vec![(listing.seller, listing.bond)];
     Ok(MarketEffect {
