@@ -1,5 +1,8 @@
 //! Problem codes on which programs act; see [`has_code`](super::ClientError::has_code).
 
+/// The header in which a client states the newest protocol whose data it can decode.
+pub const PROTOCOL_HEADER: &str = "weft-protocol";
+
 /// Several accounts post to a stream whose name is not published.
 pub const AMBIGUOUS: &str = "ambiguous";
 /// The node lacks the anchor of the attachment, or its epoch.

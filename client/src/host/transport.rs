@@ -20,8 +20,9 @@ use rustls::{
     RootCertStore,
     pki_types::{CertificateDer, pem::PemObject as _},
 };
+use weft_core::epoch::PROTOCOL_NEWEST;
 
-use super::ClientError;
+use super::{ClientError, codes::PROTOCOL_HEADER};
 
 /// Timeout for opening a connection, TLS handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -95,7 +96,7 @@ impl Transport {
 
     /// Starts building a request.
     pub(super) fn request(&self, method: Method, url: Url) -> RequestBuilder {
-        self.plain.request(method, url)
+        self.plain.request(method, url).header(PROTOCOL_HEADER, PROTOCOL_NEWEST)
     }
 
     /// Sends a request and follows redirects. Errors contain `base` as the URL of the node.

@@ -5,7 +5,7 @@ use serde::de::IgnoredAny;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::TxId,
-    epoch::{EpochProof, Handover},
+    epoch::{EpochProof, Handover, InclusionProof},
     keys::{HostVerifier, Sign},
 };
 
@@ -38,6 +38,22 @@ impl NodeClient {
         let (path, query) = (["v1", "proofs", &id.to_string()], [("trust", trust.to_string())]);
         let bytes = self.fetch(|node| node.get(&path, &query)).await?;
         EpochProof::from_bytes(&bytes).map_err(|error| self.invalid(format!("proof: {error}")))
+    }
+
+    /// The same for any id, also that of a member of a bundle. Refuses the proof of another id.
+    pub async fn inclusion_proof(
+        &self,
+        id: TxId,
+        trust: u32,
+    ) -> Result<InclusionProof, ClientError> {
+        let (path, query) = (["v1", "proofs", &id.to_string()], [("trust", trust.to_string())]);
+        let bytes = self.fetch(|node| node.get(&path, &query)).await?;
+        let proof = InclusionProof::from_bytes(&bytes);
+        let proof = proof.map_err(|error| self.invalid(format!("proof: {error}")))?;
+        match proof.claimed_ids() {
+            Some((tx, body)) if tx == id || body.0 == id.0 => Ok(proof),
+            _ => Err(self.invalid(format!("the proof is not that of {id}"))),
+        }
     }
 
     /// Advances `trust` to the newest epoch of the node, and verifies each handover on the way.

@@ -1,5 +1,6 @@
 //! HTTP without the state of the node: the server, parameters, headers and errors.
 
+mod client_protocol;
 pub(crate) mod params;
 pub(crate) mod problem;
 pub(crate) mod serve;
@@ -8,6 +9,8 @@ use axum::{
     http::{HeaderMap, header},
     response::Response,
 };
+
+pub(crate) use self::client_protocol::ClientProtocol;
 
 /// Returns the token in the header `Authorization` (RFC 6750 section 2.1).
 pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {

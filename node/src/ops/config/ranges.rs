@@ -59,8 +59,8 @@ const SUBMIT_RULE: &str = "it must be at least 1 and not above api.request_timeo
 const TIMEOUT_RULE: &str = "it must be between 1 and 3,600,000 (an hour)";
 const BURST_RULE: &str = "it must be between 2^16 and 2^48: one body must fit into it";
 const CACHE_RULE: &str = "it must be between 1 MiB and 1 TiB";
-const PROTOCOL_RULE: &str = "it must be 1 to 7, the protocol versions of this program";
-const _: () = assert!(PROTOCOL_NEWEST == 7, "PROTOCOL_RULE lists the versions");
+const PROTOCOL_RULE: &str = "it must be 1 to 8, the protocol versions of this program";
+const _: () = assert!(PROTOCOL_NEWEST == 8, "PROTOCOL_RULE lists the versions");
 const TAKE_RULE: &str = "it must be between 64 KiB and 1 TiB";
 const QUEUE_RULE: &str = "it must be between 64 KiB and 4 GiB";
 const HELD_RULE: &str = "a transaction must fit, and one peer cannot have more than all";

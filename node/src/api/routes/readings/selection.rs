@@ -26,7 +26,7 @@ pub(in crate::api) const LAST_MAX: usize = 1_000_000;
 pub(in crate::api) const EVERY_MAX_MS: u64 = 366 * 86_400_000;
 
 /// Parameters that other parts of the API read.
-const READ_ELSEWHERE: [&str; 4] = ["stream", "after", "limit", "access_token"];
+const READ_ELSEWHERE: [&str; 5] = ["protocol", "stream", "after", "limit", "access_token"];
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
