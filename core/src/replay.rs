@@ -3,6 +3,9 @@
 //! A key can use up all sequences of its account. So a change of the key lowers the next sequence
 //! to the ledger time in ms, where devices without a counter continue. A [`SequenceRestart`] keeps
 //! earlier bodies out of the reopened range.
+//!
+//! Invariant: no body but a plain reading takes effect twice, whatever its issuer states in it. The
+//! ids of objects depend on that.
 
 use alloc::vec::Vec;
 
@@ -10,7 +13,7 @@ use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::KeyId,
     time::Time,
-    tx::{Body, CommitRef},
+    tx::{Body, CommitRef, Payload},
     units::{CommitIndex, Sequence},
 };
 
@@ -61,17 +64,18 @@ impl SequenceRestart {
         Self { floor, ceiling, commit, time, former }
     }
 
-    /// Whether `body` cannot have taken effect before the restart.
+    /// Whether `body` cannot have taken effect before the restart. `is_true` checks its beacon.
     ///
-    /// A beacon shows that for each key. Small devices have no beacon, and some have no clock, so a
-    /// new key also counts with a later time, and its readings count without any time.
-    pub fn admits(&self, body: &Body) -> bool {
-        let is_new_key = body.signer.is_some_and(|key| !self.former.contains(&key));
-        let is_undated = body.time == Time::ZERO && body.beacon == CommitRef::NONE;
+    /// Only a true beacon shows that. Small devices have no beacon, and some have no clock. So plain
+    /// readings of a new key also count, unless their time is earlier.
+    pub fn admits(&self, body: &Body, is_true: impl FnOnce(&CommitRef) -> bool) -> bool {
+        let is_new_reading = matches!(body.payload, Payload::Data(_) | Payload::Bundle(_))
+            && body.signer.is_some_and(|key| !self.former.contains(&key))
+            && (body.time >= self.time
+                || (body.time, body.beacon) == (Time::ZERO, CommitRef::NONE));
         !(self.floor..self.ceiling).contains(&body.sequence)
-            || body.beacon.index >= self.commit
-            || (is_new_key
-                && (body.time >= self.time || (is_undated && body.payload.has_readings())))
+            || is_new_reading
+            || (body.beacon.index >= self.commit && is_true(&body.beacon))
     }
 }
 

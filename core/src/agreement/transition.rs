@@ -155,6 +155,7 @@ impl Agreement {
         answer: &Answer,
         now: Time,
     ) -> Result<Vec<Effect>, InvalidStep> {
+        let clock = self.clock(now);
         match event {
             Event::Start if self.is_ready_to_start() => {
                 // A vote to cancel the proposal is no vote to end the agreement.
@@ -175,7 +176,7 @@ impl Agreement {
                 }
                 self.state = state.clone();
                 // A timer in the past is due in the next commit.
-                let timer = timer.map(|timer| timer.max(self.clock(now)));
+                let timer = timer.map(|timer| timer.max(clock));
                 let end = self.end_in_force();
                 self.timer = timer.filter(|timer| self.timers_left > 0 && *timer < end);
                 self.book(effects).map(|()| effects.clone())
@@ -186,7 +187,7 @@ impl Agreement {
     fn use_timer(&mut self) -> Result<(), InvalidStep> {
         self.timer.take().ok_or(InvalidStep::Status)?;
         self.timers_left = self.timers_left.checked_sub(1).ok_or(InvalidStep::Status)?;
-        self.extension.iter_mut().for_each(|extension| extension.hold = None);
+        self.release_clock();
         Ok(())
     }
 

@@ -52,7 +52,7 @@ pub struct CountedStream {
     pub issuer: Address,
     /// The stream.
     pub stream: StreamName,
-    /// The account that paid the bond, and can end the count.
+    /// The account that paid the bond.
     pub payer: Address,
     /// Locked value, which returns [`ENDED_LIFETIME`] after the end.
     pub bond: Amount,

@@ -31,7 +31,7 @@ pub(crate) enum StateKey {
     Consensus,
     /// The handover that this node votes for, in the closing phase of an epoch.
     Closing,
-    /// Index entry of a count: issuer, stream and id.
+    /// Start of the index entry of a count: issuer, stream and id.
     Count(Address, StreamId, BodyId),
     /// The leaves of a count that this node has no records of.
     CountBase(BodyId),

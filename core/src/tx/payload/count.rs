@@ -39,7 +39,8 @@ pub struct CountConsent {
     pub signature: Signature,
 }
 
-/// Ends counts whose bonds the sender has paid. Streams that are not counted are skipped.
+/// Ends counts, as their payer or as the owner of the payer's or the issuer's Device. Streams that
+/// are not counted are skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountEnd {
     /// The account that posts the readings.

@@ -50,7 +50,9 @@ impl Ledger {
             }
             object_index::update(change.before.as_ref(), change.after.as_ref(), tables);
             if let Some(due) = change.after.as_ref().and_then(object_index::due) {
-                self.quiet_until = self.quiet_until.min(due);
+                for bound in [&mut self.quiet_until, &mut self.due_from, &mut self.timers_from] {
+                    *bound = due.min(*bound);
+                }
             }
             match (&change.before, &change.after) {
                 (Some(removed), None) => self.remove_dependants(removed, tables),

@@ -43,11 +43,13 @@ pub(crate) use self::{
 use crate::{
     account::Account,
     address::Address,
+    commit::CommitRecord,
     digest::{BodyId, TxId},
     epoch::NetworkConfig,
     machine::interface::{Reads, Records, Table, Tables},
     object::{Object, ObjectKey},
     outcome::Outcome,
+    params::ORDER_LAG,
     time::Time,
     tx::Body,
     units::{Amount, CommitIndex, Sequence},
@@ -265,6 +267,24 @@ pub(crate) fn consumed_key(issuer: &Address, sequence: Sequence) -> Vec<u8> {
 /// If the length is wrong: the checksums of the store passed, so the cause is a bug.
 fn key_at(key: &[u8]) -> ObjectKey {
     ObjectKey(key.try_into().expect("a stored object has a key of 32 bytes"))
+}
+
+/// The record of commit `index`, if that commit is recent before commit `next`.
+///
+/// A recent commit is of this epoch and within the keep window, so every node has its record.
+fn recent_record(
+    index: CommitIndex,
+    next: CommitIndex,
+    config: &NetworkConfig,
+    tables: &Tables<'_>,
+) -> Option<CommitRecord> {
+    let record = |index: u64| tables.read::<CommitRecord>(Table::Commit, &index.to_be_bytes());
+    let (recent, last) = record(index.0).zip(record(next.0 - 1))?;
+    let (round, lag) = (recent.leader.round, config.round_time().scale(ORDER_LAG));
+    let is_recent = recent.index < next
+        && round.epoch() == config.number
+        && !round.is_older(lag, last.leader.round);
+    is_recent.then_some(recent)
 }
 
 fn object(key: &ObjectKey, tables: &Tables<'_>) -> Option<Object> {

@@ -102,7 +102,7 @@ pub(super) fn plan(
     }
     not_expired(body, at.time)?;
     fresh(body, &issuer.after)?;
-    replay::check(tx, at.time, config, tables)?;
+    replay::check(tx, at, config, tables)?;
     issuer.after.consume(body.sequence);
     let mut plan = if !is_admitted {
         Plan::from(Err(Outcome::NotMemberFinal))

@@ -3,7 +3,9 @@
 //!
 //! Invariant: from protocol 8 on, a refused body of an outsider leaves nothing for good.
 
-use super::{Executed, Moment, account, devices, market::ObjectChange, object, plan::Effect};
+use super::{
+    Executed, Moment, account, devices, market::ObjectChange, object, plan::Effect, recent_record,
+};
 use crate::{
     epoch::{NetworkConfig, PROTOCOL_BUNDLES, PROTOCOL_CORRECTIONS},
     machine::interface::Tables,
@@ -11,7 +13,7 @@ use crate::{
     outcome::Outcome,
     replay::SequenceRestart,
     time::{Span, Time},
-    tx::{Body, GrantIssuance, Payload},
+    tx::{Body, CommitRef, GrantIssuance, Payload},
 };
 
 /// Age from which a network for members refuses a registration that is more than a reading.
@@ -56,7 +58,7 @@ pub(super) fn remember_refusal(
 /// Refuses a body with an unused sequence, if the body can have had an outcome before.
 pub(super) fn check(
     Executed { body, body_id, .. }: Executed<'_>,
-    now: Time,
+    Moment { index, time: now }: Moment,
     config: &NetworkConfig,
     tables: &Tables<'_>,
 ) -> Result<(), Outcome> {
@@ -73,10 +75,14 @@ pub(super) fn check(
             return Err(Outcome::Expired);
         }
     }
+    let is_true = |beacon: &CommitRef| {
+        recent_record(beacon.index, index, config, tables)
+            .is_some_and(|one| one.reference() == *beacon)
+    };
     if body.sequence >= SequenceRestart::FLOOR_MIN
         && let Some(Object::SequenceRestart(restart)) =
             object(&ObjectKey::sequence_restart(&body.issuer), tables)
-        && !restart.admits(body)
+        && !restart.admits(body, is_true)
     {
         return Err(Outcome::SeqUsed);
     }

@@ -5,6 +5,7 @@ use super::{
         Moment, account,
         changeset::Changeset,
         devices::{generation, pledges::Pledged},
+        recent_record,
     },
     agreement,
     course::Course,
@@ -16,17 +17,14 @@ use super::{
 use crate::{
     address::Address,
     agreement::{Action, Agreement, Event, Member, RESULT_LIFETIME, ReadingEvidence, Status},
-    commit::CommitRecord,
     digest::BodyId,
     epoch::{NetworkConfig, PROTOCOL_BUNDLES},
-    machine::interface::{Table, Tables},
     market::terms::may_expire,
     object::{Object, ObjectKey},
     outcome::Outcome,
-    params::ORDER_LAG,
     time::{Span, Time},
     tx::{AgreementCall, AgreementProposal, AgreementTopUp, AgreementVote, CallInput},
-    units::{Amount, CommitIndex},
+    units::Amount,
 };
 
 /// Time by which a reading must be ahead of its commit to show that it was made during a halt. The
@@ -88,12 +86,12 @@ pub(super) fn call(
         CallInput::Statement(text) => Some(agreement.statement(issuer, text.clone())),
         CallInput::Reading(data) => agreement.live_reading(issuer, data, time, set.now),
         CallInput::Evidence(evidence) => {
-            recent_record(evidence, course.commit(), config, set.tables)
+            recent_record(evidence.recent, course.commit(), config, set.tables)
                 .filter(|recent| evidence.leads_to(recent))
                 .and_then(|_| evidence_event(evidence, agreement, set))
         }
         CallInput::MemberEvidence(member) => {
-            recent_record(&member.evidence, course.commit(), config, set.tables)
+            recent_record(member.evidence.recent, course.commit(), config, set.tables)
                 .filter(|recent| member.leads_to(recent))
                 .and_then(|_| evidence_event(&member.evidence, agreement, set))
         }
@@ -180,24 +178,6 @@ fn start_if_ready(
         course.run(Event::Start, fuel, meter, set)?;
     }
     Ok(())
-}
-
-/// The commit that `evidence` names, if that commit is recent before commit `next`.
-///
-/// A recent commit is of this epoch and within the keep window, so every node has its record.
-fn recent_record(
-    evidence: &ReadingEvidence,
-    next: CommitIndex,
-    config: &NetworkConfig,
-    tables: &Tables<'_>,
-) -> Option<CommitRecord> {
-    let record = |index: u64| tables.read::<CommitRecord>(Table::Commit, &index.to_be_bytes());
-    let (recent, last) = record(evidence.recent.0).zip(record(next.0 - 1))?;
-    let (round, lag) = (recent.leader.round, config.round_time().scale(ORDER_LAG));
-    let is_recent = recent.index < next
-        && round.epoch() == config.number
-        && !round.is_older(lag, last.leader.round);
-    is_recent.then_some(recent)
 }
 
 /// The event of proven evidence. The first commits after a halt have the time before the halt, so

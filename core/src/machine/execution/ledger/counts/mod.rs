@@ -13,8 +13,10 @@ use alloc::{
 };
 
 use super::{
-    Executed, Ledger, Moment, account, changeset::Changeset, devices::device, object, snapshots,
-    trie,
+    Executed, Ledger, Moment, account,
+    changeset::Changeset,
+    devices::{device, retirement::last_owner},
+    object, snapshots, trie,
 };
 use crate::{
     address::Address,
@@ -73,7 +75,15 @@ pub(super) fn start(start: &CountStart, set: &mut Changeset<'_>) -> Result<(), O
 pub(super) fn end(end: &CountEnd, set: &mut Changeset<'_>) -> Result<(), Outcome> {
     let tables = set.tables;
     for count in end.streams.iter().filter_map(|stream| running(&end.issuer, stream, tables)) {
-        if count.payer != set.issuer {
+        // A sold or retired device can no longer end what it or its former owner has started.
+        let owner = |account| device(account, tables).map(|device| device.owner);
+        let entitled = [
+            Some(count.payer),
+            owner(&count.payer),
+            last_owner(&count.payer, tables),
+            owner(&count.issuer),
+        ];
+        if !entitled.contains(&Some(set.issuer)) {
             return Err(Outcome::NotYours);
         }
         set.set(key_of(&count), None);
@@ -158,9 +168,9 @@ pub(crate) fn listed(
 ) -> impl Iterator<Item = (Address, StreamId, BodyId)> {
     let from = StateKey::Count(issuer, stream, id).to_bytes();
     scan(Table::State, from, reads).map_while(|(key, _)| {
-        let (&[issuer, stream, id], []) = key.get(1..)?.as_chunks() else { return None };
+        let (&[issuer, stream, id], _) = key.get(1..)?.as_chunks() else { return None };
         let found = (Address::of(KeyId(issuer)), StreamId(stream), BodyId(id));
-        (StateKey::Count(found.0, found.1, found.2).to_bytes() == key).then_some(found)
+        key.starts_with(&StateKey::Count(found.0, found.1, found.2).to_bytes()).then_some(found)
     })
 }
 
@@ -184,5 +194,8 @@ pub(crate) fn key_of(count: &CountedStream) -> ObjectKey {
 }
 
 pub(super) fn index_key(count: &CountedStream) -> (Table, Vec<u8>) {
-    (Table::State, StateKey::Count(count.issuer, count.stream.id(), count.id).to_bytes())
+    let mut key = StateKey::Count(count.issuer, count.stream.id(), count.id).to_bytes();
+    // State sync can remove the running count after it has added the ended one.
+    key.push(count.end.is_some().into());
+    (Table::State, key)
 }

@@ -59,7 +59,7 @@ pub(super) fn retired(address: &Address, tables: &Tables<'_>) -> Option<RetiredD
 }
 
 /// The account that takes the place of a device that was retired under protocol 7 or later.
-pub(super) fn last_owner(address: &Address, tables: &Tables<'_>) -> Option<Address> {
+pub(in super::super) fn last_owner(address: &Address, tables: &Tables<'_>) -> Option<Address> {
     let owner = |address: &Address| Some(retired(address, tables)?.owner);
     iter::successors(owner(address), owner).take(OWNERS_MAX).last()
 }

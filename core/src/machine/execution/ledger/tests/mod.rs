@@ -27,7 +27,7 @@ use crate::{
     units::Position,
 };
 
-/// A store with records alone, and the pending batch.
+/// A store with records and some sealed bodies, and the pending batch.
 #[derive(Default)]
 pub(crate) struct TestStore {
     written: Written,
@@ -35,7 +35,7 @@ pub(crate) struct TestStore {
 }
 
 #[derive(Default)]
-struct Written(BTreeMap<(Table, Vec<u8>), Bytes>);
+struct Written(BTreeMap<(Table, Vec<u8>), Bytes>, Vec<(LogEntry, Bytes)>);
 
 impl TestStore {
     pub(crate) fn tables(&mut self) -> Tables<'_> {
@@ -60,12 +60,12 @@ impl TestStore {
 }
 
 impl Reads for Written {
-    fn entry(&self, _: &TxId) -> Option<LogEntry> {
-        None
+    fn entry(&self, id: &TxId) -> Option<LogEntry> {
+        self.1.iter().map(|(entry, _)| *entry).find(|entry| entry.id == *id)
     }
 
-    fn sealed_body(&self, _: &BodyId) -> Option<Bytes> {
-        None
+    fn sealed_body(&self, id: &BodyId) -> Option<Bytes> {
+        self.1.iter().find(|(entry, _)| entry.body == *id).map(|(_, sealed)| sealed.clone())
     }
 
     fn key(&self, _: &KeyId) -> Option<PublicKey> {

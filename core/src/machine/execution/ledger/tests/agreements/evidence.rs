@@ -10,11 +10,11 @@ use crate::{
     market::batch::{Chunk, Reading, SealLevel, SealedBatch},
     params::ORDER_LAG,
     time::Span,
-    tx::{DeviceOperation, NetworkId},
+    tx::{Body, DeviceOperation, NetworkId},
     units::Round,
 };
 
-fn record(index: u64, round: Round) -> CommitRecord {
+pub(super) fn record(index: u64, round: Round) -> CommitRecord {
     CommitRecord {
         network: NetworkId([0; 4]),
         index: CommitIndex(index),
@@ -32,9 +32,18 @@ fn record(index: u64, round: Round) -> CommitRecord {
 
 /// Evidence of a body of `by` in commit 1, and the record of commit 2 in `round`.
 fn evidence(by: u8, data: Data, outcome: Outcome, round: Round) -> (ReadingEvidence, CommitRecord) {
-    let body = body(by, 0, Payload::Data(data));
+    evidence_of(&body(by, 0, Payload::Data(data)), Time::from_millis(1), outcome, round)
+}
+
+/// The same for any body, in a commit with this `time`.
+pub(super) fn evidence_of(
+    body: &Body,
+    time: Time,
+    outcome: Outcome,
+    round: Round,
+) -> (ReadingEvidence, CommitRecord) {
     let leaves = [Leaf { tx: TxId([1; 32]), body: body.id(), outcome }];
-    let posted = CommitRecord { order_root: merkle::root(&leaves), ..record(1, Round(1)) };
+    let posted = CommitRecord { order_root: merkle::root(&leaves), time, ..record(1, Round(1)) };
     let mut range = Mountain::default();
     let nodes = [range.append(&CommitId::ZERO), range.append(&posted.id())].concat();
     let node = |height, number| {
@@ -66,13 +75,18 @@ fn present_to(
     (evidence, recent): (ReadingEvidence, CommitRecord),
     lag: u64,
 ) -> Result<u16, Outcome> {
+    store_recent(net, recent, lag);
+    net.run(LAB, call(id, CallInput::Evidence(evidence.into())))?;
+    Ok(net.result(id).unwrap())
+}
+
+/// Stores `recent`, and a last commit that is `lag` rounds later.
+pub(super) fn store_recent(net: &mut Network, recent: CommitRecord, lag: u64) {
     for one in [record(net.index, Round(recent.leader.round.0 + lag)), recent] {
         for (_, store) in &mut net.ledgers {
             store.tables().write(Table::Commit, &one.index.0.to_be_bytes(), &one);
         }
     }
-    net.run(LAB, call(id, CallInput::Evidence(evidence.into())))?;
-    Ok(net.result(id).unwrap())
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod failures;
 mod lifecycle;
 mod members;
 mod ownership;
+mod protocol_8;
 mod random;
 mod sales;
 mod votes;
@@ -134,12 +135,18 @@ impl Network {
 
     /// Executes a record without bodies, `ms` later.
     fn wait(&mut self, ms: u64) {
+        self.wait_from(self.now + ms, ms);
+    }
+
+    /// The same, as if the record before had the time `last`.
+    fn wait_from(&mut self, last: u64, ms: u64) {
         (self.now, self.index) = (self.now + ms, self.index + 1);
         let at = self.moment();
         let (ledger, store) = &mut self.ledgers[1];
         store.flush();
         *ledger = Ledger::restore(ledger.config.clone(), None, &store.tables());
         for (ledger, store) in &mut self.ledgers {
+            ledger.note_gap(Time::from_millis(last), at, &mut store.tables());
             ledger.settle_due(at, &mut store.tables());
         }
         self.check();
