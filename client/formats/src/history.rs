@@ -10,6 +10,8 @@
 //! Invariant: positions, records, outcomes, attachments and bodies are equal on every node. Seals,
 //! links and the borders of pages can differ.
 
+mod projection;
+
 use std::{fmt, str::FromStr};
 
 use weft_core::{
@@ -143,7 +145,7 @@ pub struct CertifiedCommit {
 pub struct HistoryTransaction {
     /// Ids and outcome.
     pub leaf: Leaf,
-    /// The body. Can be missing only if the transaction took no effect.
+    /// The body. Can be missing only if the transaction took no effect, or in a projection.
     pub body: Option<Body>,
     /// With proofs, and with a body: attachment and seal.
     pub sealed: Option<(Attachment, Seal)>,

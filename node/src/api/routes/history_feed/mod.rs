@@ -27,6 +27,7 @@ use super::table::{Routes, routes};
 use crate::api::{
     context::{Api, SharedApi},
     http::{
+        ClientProtocol,
         params::Params,
         problem::{ApiResult, Problem},
     },
@@ -56,7 +57,8 @@ struct FeedParams {
 
 /// Returns up to 4 MiB of commits and transactions in ledger order, up to the newest certified
 /// commit. Waits up to 20 s for a commit. With `Accept: application/octet-stream`, the response has
-/// the bytes of docs/spec/tables.md.
+/// the bytes of docs/spec/tables.md. Without the header `weft-protocol: 8`, each member of an
+/// applied bundle is a transaction of its own.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/history", tag = "ledger", params(FeedParams),
     responses(
@@ -66,22 +68,25 @@ struct FeedParams {
         )),
         (status = 400, body = Problem),
         (status = 404, description = "The next commit is pruned", body = Problem),
+        (status = 406, description = "The next commit needs a newer client", body = Problem),
     )
 ))]
 async fn ledger_history(
     State(api): State<SharedApi>,
     headers: HeaderMap,
+    protocol: ClientProtocol,
     Params(params): Params<FeedParams>,
 ) -> ApiResult<Response> {
     let after = params.after.as_deref().map(str::parse::<HistoryPosition>).transpose();
     let after = after.map_err(|error| Problem::parameter(error.to_string()))?;
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let is_binary = accept.is_some_and(|accept| accept.contains(OCTETS));
-    let page = api.await_page(after, is_binary && params.proofs == Some(true)).await?;
+    let proofs = is_binary && params.proofs == Some(true);
+    let page = api.await_page(after, proofs, is_binary && !protocol.knows_bundles()).await?;
     if is_binary {
         return Ok(([(header::CONTENT_TYPE, OCTETS)], page.to_bytes()).into_response());
     }
-    Ok(Json(LedgerPage::of(&page, after, api.genesis.kind)).into_response())
+    Ok(Json(LedgerPage::of(&page, after, api.genesis.kind, protocol)).into_response())
 }
 
 impl Api {
@@ -90,6 +95,7 @@ impl Api {
         &self,
         after: Option<HistoryPosition>,
         proofs: bool,
+        is_projected: bool,
     ) -> ApiResult<HistoryPage> {
         let wait = Duration::from_millis(self.config.request_timeout_ms) * 2 / 3;
         let until = Instant::now() + wait.min(WAIT_MAX);
@@ -107,7 +113,8 @@ impl Api {
                 .next_back()
                 .map(|(_, certificate)| certificate.clone());
             let last = reached.certified.min(reached.committed);
-            let page = self.read_page(PageRequest { after, last, proofs, newest }).await?;
+            let request = PageRequest { after, last, proofs, is_projected, newest };
+            let page = self.read_page(request).await?;
             if !page.commits.is_empty() {
                 return Ok(page);
             }
@@ -129,6 +136,9 @@ impl Api {
         page.map_err(|error| match error {
             PageError::Pruned { .. } => {
                 self.pruned_problem(StatusCode::NOT_FOUND, error.to_string())
+            }
+            PageError::Unprojectable(_) => {
+                Problem::new(StatusCode::NOT_ACCEPTABLE, "upgrade_client", error.to_string())
             }
             PageError::Missing(_) => {
                 Problem::new(StatusCode::SERVICE_UNAVAILABLE, "store", error.to_string())

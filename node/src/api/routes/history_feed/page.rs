@@ -12,8 +12,9 @@ use weft_core::{
     digest::KeyId,
     machine::Archive,
     outcome::Outcome,
+    params::LEAVES_MAX,
     proof::Linked,
-    tx::{CommitRef, SealedBody},
+    tx::{Body, CommitRef, SealedBody},
     units::CommitIndex,
 };
 use weft_formats::{
@@ -44,6 +45,8 @@ pub(super) struct PageRequest {
     /// Newest commit that is certified and executed.
     pub(super) last: CommitIndex,
     pub(super) proofs: bool,
+    /// Whether the client needs the [projection](HistoryTransaction::project), with its positions.
+    pub(super) is_projected: bool,
     /// Certificate for the commits after the newest stored one.
     pub(super) newest: Option<Arc<Certificate>>,
 }
@@ -57,6 +60,11 @@ pub(super) enum PageError {
     Pruned { wanted: CommitIndex, lowest: CommitIndex },
     #[error("the store lacks data of commit {0}; ask another node")]
     Missing(CommitIndex),
+    #[error(
+        "commit {0} has more than {LEAVES_MAX} readings in bundles, which this program cannot \
+         read; upgrade weft and weft-data, and repeat the command"
+    )]
+    Unprojectable(CommitIndex),
 }
 
 impl PageRequest {
@@ -94,13 +102,17 @@ impl PageReader<'_> {
         while from.commit() <= self.request.last && self.bytes < PAGE_BYTES {
             let index = from.commit();
             let record = Archive::new(self.store).record(index).ok_or(PageError::Missing(index))?;
-            if from.leaf() > 0 && from.leaf() >= record.leaves {
-                from = HistoryPosition::end_of(index).next();
-                continue;
-            }
-            let Some(commit) = self.read_commit(record, from.leaf())? else { break };
+            let commit = match self.read_commit(record, from.leaf()) {
+                Ok(Some(commit)) => commit,
+                Ok(None) => break,
+                // The client first gets the commits that it can read.
+                Err(PageError::Unprojectable(_)) if !self.page.commits.is_empty() => break,
+                Err(error) => return Err(error),
+            };
             from = commit.last().next();
-            self.page.commits.push(commit);
+            if commit.first_leaf == 0 || !commit.transactions.is_empty() {
+                self.page.commits.push(commit);
+            }
         }
         Ok(HistoryPage { more: self.bytes >= PAGE_BYTES, ..self.page })
     }
@@ -119,50 +131,95 @@ impl PageReader<'_> {
         }
         let index = commit.record.index;
         let leaves = Archive::new(self.store).leaves(index).ok_or(PageError::Missing(index))?;
-        for leaf in leaves.iter().skip(first_leaf as usize) {
-            commit.transactions.push(self.read_transaction(leaf).ok_or(PageError::Missing(index))?);
-            if self.bytes >= PAGE_BYTES {
-                break;
+        commit.confirmed = confirmation_time(self.store, &commit.record);
+        let mut is_provable = true;
+        if self.request.is_projected {
+            is_provable = !self.add_projected(&mut commit, &leaves)?;
+        } else {
+            for leaf in leaves.iter().skip(first_leaf as usize) {
+                if !self.has_room(&commit) {
+                    break;
+                }
+                self.add(&mut commit, self.read_transaction(leaf, index)?);
             }
         }
-        commit.confirmed = confirmation_time(self.store, &commit.record);
         if commit.confirmed.is_none() && needs_confirmation(&commit) {
             return Ok(None);
         }
-        if self.request.proofs && first_leaf == 0 {
+        if self.request.proofs && first_leaf == 0 && is_provable {
             let Some(link) = self.link(&commit, &leaves) else { return Ok(None) };
             commit.link = Some(link);
         }
         Ok(Some(commit))
     }
 
-    /// `None` if the store lacks a transaction that took effect.
-    fn read_transaction(&mut self, leaf: &Leaf) -> Option<HistoryTransaction> {
-        self.bytes += TRANSACTION_BYTES;
-        let mut found = HistoryTransaction { leaf: *leaf, body: None, sealed: None };
-        let Some((SealedBody { body, seal }, length)) = self.read_body(leaf) else {
-            return (leaf.outcome != Outcome::Applied).then_some(found);
-        };
-        self.bytes += if self.request.proofs { length } else { body.payload.content_bytes() };
-        if self.request.proofs {
-            let id = body.signing_key();
-            if seal.key.is_none() && self.keys.insert(id) {
-                let key = self.store.key(&id);
-                self.bytes += key.as_ref().map_or(0, |key| key.as_bytes().len());
-                self.page.keys.extend(key);
+    /// Adds the projection from `first_leaf` on, and sets its length in the record. Returns whether
+    /// the commit has an applied bundle, so that record and leaves are not the certified ones.
+    fn add_projected(
+        &mut self,
+        commit: &mut HistoryCommit,
+        leaves: &[Leaf],
+    ) -> Result<bool, PageError> {
+        let index = commit.record.index;
+        let mut has_members = false;
+        commit.record.leaves = 0;
+        for leaf in leaves {
+            let found = self.read_transaction(leaf, index)?;
+            has_members |= found.has_members();
+            for projected in found.project() {
+                if commit.record.leaves >= commit.first_leaf && self.has_room(commit) {
+                    self.add(commit, projected);
+                }
+                commit.record.leaves += 1;
             }
-            found.sealed = self.store.entry(&leaf.tx).map(|entry| (entry.attachment, seal));
+            if commit.record.leaves as usize > LEAVES_MAX {
+                return Err(PageError::Unprojectable(index));
+            }
         }
-        Some(HistoryTransaction { body: Some(body), ..found })
+        Ok(has_members)
     }
 
-    /// Returns a body with its stored length. `None` for a foreign body.
-    fn read_body(&self, leaf: &Leaf) -> Option<(SealedBody, usize)> {
+    const fn has_room(&self, commit: &HistoryCommit) -> bool {
+        self.bytes < PAGE_BYTES || commit.transactions.is_empty()
+    }
+
+    /// Adds a transaction to its commit, and the key of its seal to the page.
+    fn add(&mut self, commit: &mut HistoryCommit, found: HistoryTransaction) {
+        self.bytes += TRANSACTION_BYTES * found.projected_count() + found.to_bytes().len();
+        if let (Some(body), Some((_, seal))) = (&found.body, &found.sealed)
+            && seal.key.is_none()
+            && self.keys.insert(body.signing_key())
+        {
+            let key = self.store.key(&body.signing_key());
+            self.bytes += key.as_ref().map_or(0, |key| key.as_bytes().len());
+            self.page.keys.extend(key);
+        }
+        commit.transactions.push(found);
+    }
+
+    /// Fails if the store lacks a transaction that took effect.
+    fn read_transaction(
+        &self,
+        leaf: &Leaf,
+        commit: CommitIndex,
+    ) -> Result<HistoryTransaction, PageError> {
+        let Some(SealedBody { body, seal }) = self.read_body(leaf) else {
+            let bare = HistoryTransaction { leaf: *leaf, body: None, sealed: None };
+            let is_needed = leaf.outcome == Outcome::Applied;
+            return if is_needed { Err(PageError::Missing(commit)) } else { Ok(bare) };
+        };
+        let entry = self.request.proofs.then(|| self.store.entry(&leaf.tx)).flatten();
+        let sealed = entry.map(|entry| (entry.attachment, seal));
+        Ok(HistoryTransaction { leaf: *leaf, body: Some(body), sealed })
+    }
+
+    /// `None` for a foreign body.
+    fn read_body(&self, leaf: &Leaf) -> Option<SealedBody> {
         let bytes = self.store.sealed_body(&leaf.body)?;
         // A copy, because shared bytes would keep the seal and its block of the store in memory.
         let sealed = SealedBody::from_bytes(&bytes).ok()?;
         Authentic::executed(&sealed.body, leaf.outcome)?;
-        Some((sealed, bytes.len()))
+        Some(sealed)
     }
 
     /// Links a commit to the first certificate that covers the commit.
@@ -170,7 +227,7 @@ impl PageReader<'_> {
         let (archive, index) = (Archive::new(self.store), commit.record.index);
         let certified = self.certify(index)?;
         let unread = leaves.iter().skip(commit.transactions.len());
-        let unread = unread.filter_map(|leaf| Some(self.read_body(leaf)?.0.body.beacon));
+        let unread = unread.filter_map(|leaf| Some(self.read_body(leaf)?.body.beacon));
         let read = commit.transactions.iter().filter_map(|one| Some(one.body.as_ref()?.beacon));
         let named = read.chain(unread).filter(|one| *one != CommitRef::NONE && one.index < index);
         let named = BTreeSet::from_iter(named.map(|beacon| beacon.index));
@@ -208,7 +265,6 @@ impl PageReader<'_> {
 /// Whether the time of a reading depends on the confirmation time of its commit.
 fn needs_confirmation(commit: &HistoryCommit) -> bool {
     let clock = CommitClock { committed: commit.record.time, confirmed: &|| None };
-    commit.transactions.iter().filter_map(|one| one.body.as_ref()).any(|body| {
-        body.payload.reading().is_some_and(|data| final_keys(data, body.time, clock).is_none())
-    })
+    let bodies = commit.transactions.iter().filter_map(|one| one.body.as_ref());
+    bodies.flat_map(Body::readings).any(|one| final_keys(one.data, one.time, clock).is_none())
 }

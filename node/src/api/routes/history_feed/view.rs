@@ -4,7 +4,7 @@ use serde::Serialize;
 use weft_core::{address::NetworkKind, tx::Body};
 use weft_formats::history::{HistoryCommit, HistoryPage, HistoryPosition, HistoryTransaction};
 
-use crate::api::views::PayloadView;
+use crate::api::{http::ClientProtocol, views::PayloadView};
 
 /// Consecutive part of the ledger.
 #[derive(Serialize)]
@@ -38,8 +38,11 @@ struct LedgerCommit {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LedgerTransaction {
-    /// Index of the transaction in its commit.
+    /// Index of the transaction in its commit. The members of a bundle share it.
     leaf: u32,
+    /// Index in its bundle, for a member. The ids are those of the member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    member: Option<u16>,
     /// Transaction id.
     id: String,
     /// Body id.
@@ -69,10 +72,11 @@ impl LedgerPage {
         page: &HistoryPage,
         after: Option<HistoryPosition>,
         kind: NetworkKind,
+        protocol: ClientProtocol,
     ) -> Self {
         let next = page.commits.last().map(HistoryCommit::last).or(after);
         Self {
-            commits: page.commits.iter().map(|commit| LedgerCommit::of(commit, kind)).collect(),
+            commits: page.commits.iter().map(|it| LedgerCommit::of(it, kind, protocol)).collect(),
             next: next.map(|position| position.to_string()),
             more: page.more,
         }
@@ -80,30 +84,37 @@ impl LedgerPage {
 }
 
 impl LedgerCommit {
-    fn of(commit: &HistoryCommit, kind: NetworkKind) -> Self {
+    fn of(commit: &HistoryCommit, kind: NetworkKind, protocol: ClientProtocol) -> Self {
         let signed = |body: &Body| LedgerBody {
             issuer: body.issuer.text(kind),
             sequence: body.sequence.0,
             time: body.time.as_millis(),
             content: PayloadView::of(body, kind),
         };
-        let transaction = |(leaf, one): (u32, &HistoryTransaction)| LedgerTransaction {
+        let transaction = |leaf, member, one: &HistoryTransaction| LedgerTransaction {
             leaf,
+            member,
             id: one.leaf.tx.to_string(),
             body: one.leaf.body.to_string(),
             outcome: one.leaf.outcome.to_string(),
             signed: one.body.as_ref().map(signed),
         };
+        let mut transactions = Vec::new();
+        for (leaf, one) in (commit.first_leaf..).zip(&commit.transactions) {
+            if one.has_members() && !protocol.knows_bundles() {
+                let members = (0..).zip(one.members());
+                transactions.extend(members.map(|(at, it)| transaction(leaf, Some(at), &it)));
+            } else {
+                transactions.push(transaction(leaf, None, one));
+            }
+        }
         let record = &commit.record;
         Self {
             index: record.index.0,
             id: record.id().to_string(),
             time: record.time.as_millis(),
             leaves: record.leaves,
-            transactions: (commit.first_leaf..)
-                .zip(&commit.transactions)
-                .map(transaction)
-                .collect(),
+            transactions,
         }
     }
 }
