@@ -209,7 +209,8 @@ class Abilities(unittest.TestCase):
         methods = "".join(re.findall(r"^impl Client \{.*?^\}", sources, re.DOTALL | re.MULTILINE))
         operations = set(re.findall(r"(?<!hidden\)\])\n    pub async fn (\w+)", methods))
         present = (
-            "address balance balance_of buy flush follow post post_many proof read send streams"
+            "address balance balance_of buy flush follow post post_batches post_many proof read "
+            "send streams"
         )
         self.assertLess(set(present.split()), operations)
         key = site().new_key()

@@ -91,7 +91,9 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     const reader = new Client([await lossy(() => "request"), node.host], { token, key });
     const numbers = [...Array(1_240).keys()];
     const followed = take(reader.follow("order/*", { after: "0" }), numbers.length);
-    await own.wait((await own.postMany("order/n", numbers.slice(0, 40)))[0].body);
+    await own.wait((await own.postMany("order/n", numbers.slice(0, 20)))[0].body);
+    const batch = await own.postMany("order/n", numbers.slice(20, 40), { batch: true });
+    assert.deepEqual([batch.length, new Set(batch.map(({ body }) => body)).size], [20, 1]);
     await other.wait((await other.post("order/n", -1)).body);
     for (let at = 40; at < numbers.length; at += 200) {
       const pack = numbers.slice(at, at + 200).map((v) => ({ n: "n", v, t: 1.7e9 + v }));

@@ -67,6 +67,15 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(table["v"][:3], ["21.5", str(2**64 + 1), "0.10"])
         self.assertEqual(self.client.table("types/v", since=timedelta(hours=1)).num_rows, 0)
 
+    def test_batches(self) -> None:
+        """Values share transactions and keep their times."""
+        times = [datetime.fromtimestamp(1_700_000_000 + n, timezone.utc) for n in range(600)]
+        self.client.post("batched/first", 0)
+        posted = self.client.post_many("batched/v", range(600), times=times, batch=True)
+        self.assertEqual([posted.count(one) for one in dict.fromkeys(posted)], [256, 256, 88])
+        readings = self.followed("batched/v", 600)
+        self.assertEqual([(r.time, r.value) for r in readings], list(zip(times, range(600))))
+
     def test_follow(self) -> None:
         """A follower resumes inside of a batch and of a large commit, and hides other issuers."""
         now, size = int(time.time()), 700

@@ -11,6 +11,8 @@ pub(crate) struct Args {
     stream: String,
     /// Readings of the same input in earlier calls, for error messages.
     earlier: u64,
+    #[serde(default)]
+    batch: bool,
     readings: Vec<GivenReading>,
 }
 
@@ -21,15 +23,20 @@ pub(crate) struct GivenReading {
     time: Option<String>,
 }
 
-/// Reports each acknowledged reading, also before an error.
+/// Reports each acknowledged body with the number of its readings, also before an error.
 pub(crate) async fn post(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
     let readings: Vec<_> =
         args.readings.into_iter().map(GivenReading::parse).collect::<Result<_, _>>()?;
     let mut posted = Vec::new();
-    let result = client.post_numbered(&args.stream, &readings, args.earlier + 1, &mut posted).await;
-    for Posted { id, body, sequence, .. } in posted {
-        let item =
-            json!({ "id": id.to_string(), "body": body.to_string(), "sequence": sequence.0 });
+    let first = args.earlier + 1;
+    let result =
+        client.post_numbered(&args.stream, &readings, first, args.batch, &mut posted).await;
+    for shared in posted.chunk_by(|one, next| one.body == next.body) {
+        let Posted { id, body, sequence, .. } = shared.first().expect("a group is not empty");
+        let item = json!({
+            "id": id.to_string(), "body": body.to_string(), "sequence": sequence.0,
+            "readings": shared.len(),
+        });
         caller.item(item).await?;
     }
     result

@@ -16,6 +16,7 @@
 //! ```
 
 mod added;
+pub mod batch;
 mod c_string;
 mod cbor;
 pub mod check;

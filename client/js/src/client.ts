@@ -3,7 +3,9 @@
 import type { Account } from "./api.js";
 import { Backoff } from "./backoff.js";
 import { type BuyOptions, type PaidReading, buy } from "./buy.js";
-import { type PostOptions, type Value, draftReading, draftTransfer } from "./draft.js";
+import {
+  type PostManyOptions, type PostOptions, type Value, draftBatches, draftReading, draftTransfer,
+} from "./draft.js";
 import { UsageError, hasCode } from "./errors.js";
 import { type FollowOptions, follow } from "./follow.js";
 import type { CallOptions } from "./http.js";
@@ -96,12 +98,15 @@ export class Client {
 
   /** Posts values in order. One invalid value refuses all; other errors can leave a first part. */
   async postMany(
-    stream: string, values: Iterable<Value> & object, options: PostOptions = {},
+    stream: string, values: Iterable<Value> & object, options: PostManyOptions = {},
   ): Promise<Posted[]> {
     if (typeof values === "string") throw new UsageError("postMany takes a list; use post()");
     const drafts = [];
     for (const value of values) drafts.push(await draftReading(stream, value, options));
-    return this.poster.postAll(drafts, options.signal);
+    if (!options.batch) return this.poster.postAll(drafts, options.signal);
+    const batches = await draftBatches(stream, drafts);
+    const posted = await this.poster.postAll(batches.map(({ draft }) => draft), options.signal);
+    return posted.flatMap((one, at) => Array<Posted>(batches[at]?.count ?? 1).fill(one));
   }
 
   /**

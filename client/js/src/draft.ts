@@ -17,6 +17,17 @@ export interface PostOptions extends CallOptions {
   type?: "text" | "raw" | "json" | "cbor" | "senml-json" | "senml-cbor";
 }
 
+export interface PostManyOptions extends PostOptions {
+  /** Posts up to 256 values per transaction. The values of one batch get equal results. */
+  batch?: boolean;
+}
+
+export interface Batch {
+  draft: string;
+  /** Number of readings. */
+  count: number;
+}
+
 export interface Payment {
   draft: string;
   expires: number;
@@ -27,6 +38,9 @@ export interface Payment {
 /** Time for which a payment can take effect, as for `weft send`. */
 const PAYMENT_LIFETIME_MS = 600_000;
 
+/** Drafts per call of the WebAssembly, whose memory never shrinks. */
+const PACKED_MAX = 1_024;
+
 export function draftReading(stream: string, value: Value, options: PostOptions): Promise<string> {
   const now = Date.now();
   const time = Math.floor(Number(options.time ?? now));
@@ -34,6 +48,15 @@ export function draftReading(stream: string, value: Value, options: PostOptions)
   const [type, content] = encode(value);
   const contentType = options.type ?? type;
   return call("reading", { stream, contentType, content: toHex(content), time, now });
+}
+
+/** Packs the drafts of readings into batches, in their order. */
+export async function draftBatches(stream: string, drafts: string[]): Promise<Batch[]> {
+  const batches = [];
+  for (let at = 0; at < drafts.length; at += PACKED_MAX) {
+    batches.push(...await call("batches", { stream, drafts: drafts.slice(at, at + PACKED_MAX) }));
+  }
+  return batches;
 }
 
 export async function draftTransfer(

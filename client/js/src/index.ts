@@ -2,7 +2,7 @@
 
 export type { BuyOptions, PaidReading } from "./buy.js";
 export { Client, type ClientOptions, type ProofOptions, type SendOptions } from "./client.js";
-export type { PostOptions, Value } from "./draft.js";
+export type { PostManyOptions, PostOptions, Value } from "./draft.js";
 export type { ChangeResult } from "./errors.js";
 export {
   NotFoundError, PendingError, ProofError, RefusedError, UnreachableError, UnsupportedError,

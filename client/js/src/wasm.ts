@@ -16,6 +16,7 @@ interface Functions {
     sealed: string; tips: string[]; previous?: string; anchor: string; workBits: number;
     random: string;
   }): Transaction | null;
+  batches(request: { stream: string; drafts: string[] }): { draft: string; count: number }[];
   decode(request: { stream: string; contentType: number; content: string; time: number }): Row[];
   filter(request: { pattern: string; name?: string }): {
     hasWildcard: boolean; covering: string; matches: boolean;

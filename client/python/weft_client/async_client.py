@@ -56,13 +56,14 @@ class AsyncClient(AsyncGrantCalls, AsyncAgreementCalls, AsyncSaleCalls, AsyncDev
         *,
         times: Iterable[When | None] | None = None,
         content_type: str | int | None = None,
+        batch: bool = False,
     ) -> list[Posted]:
-        """Posts readings in their order, several times as fast as `post`."""
+        """Posts readings in their order, several times as fast as `post`; see `Client.post_many`."""
         with acknowledgements() as posted:
             async with self._queues().posts:
                 for group in groups(stream, values, times, content_type):
-                    async for item in run_async(self._request("post", **group)):
-                        posted.append(_items.posted(item))
+                    async for item in run_async(self._request("post", batch=bool(batch), **group)):
+                        posted.extend([_items.posted(item)] * item["readings"])
         return posted
 
     async def flush(self) -> None:

@@ -43,15 +43,20 @@ class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls):
         *,
         times: Iterable[When | None] | None = None,
         content_type: str | int | None = None,
+        batch: bool = False,
     ) -> list[Posted]:
         """Posts readings in their order, several times as fast as `post`.
 
         Takes 512 values before it sends the first. After an error, `WeftError.posted` lists the
         acknowledged readings.
+
+        With `batch`, up to 256 readings share a transaction, which costs the client and each node a
+        fraction. The result still has one entry per value; those of one batch are equal.
         """
         with acknowledgements() as posted:
             for group in groups(stream, values, times, content_type):
-                posted.extend(map(_items.posted, run(self._request("post", **group))))
+                for item in run(self._request("post", batch=bool(batch), **group)):
+                    posted.extend([_items.posted(item)] * item["readings"])
         return posted
 
     def flush(self) -> None:

@@ -30,7 +30,7 @@
 //!
 //! | Purpose | Methods |
 //! |---|---|
-//! | Post | [`Client::post`], [`Client::post_many`], [`Client::flush`] |
+//! | Post | [`Client::post`], [`Client::post_many`], [`Client::post_batches`], [`Client::flush`] |
 //! | Read, also private streams | [`Client::read`], [`Client::follow`], [`Client::streams`] |
 //! | Pay | [`Client::send`], [`Client::balance`], [`Client::address`] |
 //! | Prove | [`Client::proof`] |

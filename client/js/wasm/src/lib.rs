@@ -69,6 +69,7 @@ fn handle_request(request: &[u8]) -> Answer {
     match request.field("name").text()? {
         "address" => key::address(argument),
         "attach" => attach::step(argument),
+        "batches" => reading::pack(argument),
         "decode" => reading::decode(argument),
         "filter" => filter::describe(argument),
         "isSettled" => Ok(weft_client::views::is_settled(argument.text()?).into()),

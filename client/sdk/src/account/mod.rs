@@ -130,14 +130,25 @@ impl Account {
     /// Opens the account of the key file or URI `named`, or of the default key file, which is
     /// created if it is missing.
     pub fn open(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
-        let account = Self::without_lock(named, notes)?;
+        let path = named_or_default_key(named, notes)?;
+        let account = Self::without_lock(&path, key_source::open(&path)?, notes)?;
         account.counts.iter().try_for_each(|file| wait_for_lock(file, &account.stem, notes))?;
         Ok(account)
     }
 
     /// As [`Self::open`], but the wait for another user of the key blocks no thread.
     pub async fn lock(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
-        let account = Self::without_lock(named, notes)?;
+        let path = named_or_default_key(named, notes)?;
+        Self::lock_opened(&path, key_source::open(&path)?, notes).await
+    }
+
+    /// As [`Self::lock`], for the `key` that was opened from `path`.
+    pub(crate) async fn lock_opened(
+        path: &Path,
+        key: Arc<Key>,
+        notes: Notes,
+    ) -> Result<Self, Error> {
+        let account = Self::without_lock(path, key, notes)?;
         let mut has_waited = false;
         while let Some(file) = &account.counts
             && !try_lock(file, &account.stem)?
@@ -150,11 +161,9 @@ impl Account {
         Ok(account)
     }
 
-    fn without_lock(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
-        let path = named_or_default_key(named, notes)?;
-        let key = key_source::open(&path)?;
-        let address = address_for(&path, &key)?;
-        let stem = key_source::stem(&path, &key)?;
+    fn without_lock(path: &Path, key: Arc<Key>, notes: Notes) -> Result<Self, Error> {
+        let address = address_for(path, &key)?;
+        let stem = key_source::stem(path, &key)?;
         Ok(Self { key, address, counts: open_counts(&stem, notes), stem, notes })
     }
 
@@ -219,9 +228,16 @@ impl Account {
     /// Returns a poster for this account at `node`, after a report of the bodies left open.
     pub async fn poster(&mut self, node: NodeClient, attach: Attach) -> Result<Poster, Error> {
         let key = Arc::clone(&self.key);
-        let poster = Poster::open_for(self.address, node.clone(), key, attach).await?;
-        let journal = Journal::of(&self.stem, &poster);
-        journal.report(&node, self.notes, true).await;
+        let poster = Poster::open_for(self.address, node, key, attach).await?;
+        self.prepare(&poster).await?;
+        Ok(poster)
+    }
+
+    /// Reports the bodies left open, and lets `poster` continue after the stored sequence number.
+    pub(crate) async fn prepare(&mut self, poster: &Poster) -> Result<(), Error> {
+        let node = poster.node();
+        let journal = Journal::of(&self.stem, poster);
+        journal.report(node, self.notes, true).await;
         journal.recall()?;
         let counted = self.read_counts().remove(&poster.genesis().to_string());
         // Older nodes reported such a sequence after a foreign body.
@@ -235,7 +251,7 @@ impl Account {
             self.notes
                 .progress("the first transaction registers the account (once, a few seconds)");
         }
-        Ok(poster)
+        Ok(())
     }
 
     /// Whether the folder of the key is writable, so that a call can have an id.

@@ -5,6 +5,7 @@ mod buy;
 mod devices;
 mod follow;
 mod grants;
+mod kept_poster;
 mod post;
 mod read;
 mod sell;

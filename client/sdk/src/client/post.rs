@@ -1,30 +1,27 @@
 //! Posts of a client: checks a group of readings, and posts them after those of the previous call.
 
-use std::slice;
+use std::{iter, slice};
 
 use weft_client::host::{
-    Attach, Posted,
+    Posted,
     time_text::{self, TimeZone},
 };
-use weft_core::{
-    keys::Sign as _,
-    tx::{ContentType, StreamName},
-};
+use weft_core::tx::{ContentType, StreamName};
 
-use super::Client;
+use super::{Client, kept_poster::KeptPoster};
 use crate::{
     Error,
     clock::{CorrectedClock, clock_correction, now_ms},
     content::{Destination, Item},
     session::{
         change::FINAL_TIME,
-        key_check::require_in_force,
         readings::ReadingOutcomes,
         sender::{Link, Member, Sender},
     },
 };
 
-/// Advance or step of this machine's clock after which it is compared with the network again.
+/// Advance or step of this machine's clock after which it is compared with the network again. Key
+/// and poster are then opened anew.
 const CLOCK_CHECK_MS: u64 = 10_000;
 
 /// The content of a new reading. A text, a number or bytes convert to it.
@@ -58,7 +55,8 @@ impl Measurement {
         let time = time.transpose().map_err(|error| Error::usage(error).during(&place))?;
         let item = Item { place, bytes: self.content.clone(), time };
         destination.check(&item)?;
-        Ok(Member { reading: destination.reading(&item, now), place: item.place })
+        let reading = destination.reading(&item, now);
+        Ok(Member::new(item.place, reading))
     }
 }
 
@@ -90,6 +88,7 @@ impl From<f64> for Measurement {
 #[derive(Default)]
 pub(super) struct PostState {
     link: Option<Link>,
+    kept: Option<KeptPoster>,
     clock: CorrectedClock,
     corrected_at_ms: u64,
     /// The account of the last post.
@@ -122,7 +121,18 @@ impl Client {
         readings: &[Measurement],
         posted: &mut Vec<Posted>,
     ) -> Result<(), Error> {
-        self.post_numbered(stream, readings, 1, posted).await
+        self.post_numbered(stream, readings, 1, false, posted).await
+    }
+
+    /// As [`Self::post_many`], with up to 256 readings per transaction, which costs the client and
+    /// each node a fraction. The readings of one batch have equal entries in `posted`.
+    pub async fn post_batches(
+        &self,
+        stream: &str,
+        readings: &[Measurement],
+        posted: &mut Vec<Posted>,
+    ) -> Result<(), Error> {
+        self.post_numbered(stream, readings, 1, true, posted).await
     }
 
     /// Waits until all readings of this client took effect.
@@ -135,13 +145,14 @@ impl Client {
         outcomes.wait(&self.node, address, FINAL_TIME).await
     }
 
-    /// As [`Self::post_many`]. Errors count the readings from `first` on.
+    /// As [`Self::post_many`] or [`Self::post_batches`]. Errors count the readings from `first` on.
     #[doc(hidden)]
     pub async fn post_numbered(
         &self,
         stream: &str,
         readings: &[Measurement],
         first: u64,
+        is_batched: bool,
         posted: &mut Vec<Posted>,
     ) -> Result<(), Error> {
         StreamName::parse(stream).map_err(Error::usage)?;
@@ -149,30 +160,39 @@ impl Client {
         if now_ms().abs_diff(state.corrected_at_ms) > CLOCK_CHECK_MS {
             state.clock = clock_correction(&self.node, self.notes).await;
             state.corrected_at_ms = now_ms();
+            state.kept = None;
         }
         let mut members = Vec::with_capacity(readings.len());
         for (number, reading) in (first..).zip(readings) {
             members.push(reading.check(format!("reading {number}"), stream, state.clock)?);
         }
-        let mut account = self.open_account().await?;
-        let poster = account.poster(self.node.clone(), Attach::Here).await?;
-        require_in_force(&self.node, &poster.address(), account.key().public_key().id()).await?;
-        let mut report = |one: &Posted| {
-            posted.push(*one);
+        let (mut account, kept) = KeptPoster::lock(self, state.kept.take()).await?;
+        let poster = &kept.poster;
+        let mut report = |one: &Posted, count| {
+            posted.extend(iter::repeat_n(*one, count));
             Ok(())
         };
-        let mut sender = Sender::new(&account, &poster, &self.node, &mut report);
+        let mut sender = Sender::new(&account, poster, &self.node, &mut report);
         sender.link = state.link.take();
         let PostState { link, address, outcomes, noted, .. } = &mut *state;
         *address = poster.address();
         let earlier = outcomes.check_if_due(&self.node, address);
-        let (sent, ()) = tokio::join!(sender.post_next(&mut account, &members), earlier);
+        let send = async {
+            if is_batched {
+                sender.post_batches(&mut account, &members).await
+            } else {
+                sender.post_next(&mut account, &members).await
+            }
+        };
+        let (sent, ()) = tokio::join!(send, earlier);
         *link = sender.link;
         outcomes.absorb(sender.outcomes);
         if let Some(refusal) = outcomes.refusal().filter(|_| outcomes.refused_count() > *noted) {
             *noted = outcomes.refused_count();
             self.notes.note(&format!("warning: {refusal}"));
         }
-        sent.and(account.remember(&poster).await)
+        sent.and(account.remember(poster).await)?;
+        state.kept = Some(kept);
+        Ok(())
     }
 }

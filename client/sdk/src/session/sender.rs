@@ -11,11 +11,12 @@ use std::{
 use rayon::prelude::*;
 use weft_client::{
     Builder,
-    host::{Chain, ClientError, NewReading, NodeClient, Posted, Poster},
+    host::{Chain, ClientError, NewReading, NodeClient, Posted, Poster, content::batch},
 };
 use weft_core::{
     digest::{BodyId, TxId},
     keys::Sign,
+    market::batch::Reading,
     tx::SealedBody,
     units::Sequence,
 };
@@ -29,10 +30,44 @@ const LINK_AGE_MAX: Duration = Duration::from_secs(30);
 /// Pause after which the node is asked for the next sequence: another machine may have the key.
 const IDLE_TIME: Duration = Duration::from_millis(100);
 
-/// A reading with its place in the input, for error messages.
+/// The content of one body with its place in the input, for error messages.
 pub struct Member {
-    pub place: String,
-    pub reading: NewReading,
+    place: String,
+    reading: NewReading,
+    /// Number of readings of the input; above 1 for a batch.
+    count: usize,
+}
+
+impl Member {
+    pub const fn new(place: String, reading: NewReading) -> Self {
+        Self { place, reading, count: 1 }
+    }
+
+    /// Packs single readings into batches, in their order. A batch has one stream.
+    pub fn pack(members: &[Self]) -> Vec<Self> {
+        let mut batches = Vec::new();
+        for run in members.chunk_by(|one, next| one.reading.stream == next.reading.stream) {
+            let readings = run.iter().map(|Self { reading, .. }| Reading {
+                time: reading.time,
+                content_type: reading.content_type,
+                bytes: reading.bytes.clone(),
+            });
+            let mut rest = run;
+            for batch::Packed { content, count, .. } in batch::pack(readings) {
+                let first = rest.first().expect("a batch has a reading");
+                let place = match count {
+                    1 => first.place.clone(),
+                    _ => format!("the batch that begins with {}", first.place),
+                };
+                let Reading { time, content_type, bytes } = content;
+                let stream = first.reading.stream.clone();
+                let reading = NewReading { stream, content_type, bytes, time };
+                batches.push(Self { place, reading, count });
+                rest = rest.split_at(count).1;
+            }
+        }
+        batches
+    }
 }
 
 /// The last acknowledged reading, which becomes a parent of the next one.
@@ -42,8 +77,8 @@ pub struct Link {
     acknowledged: Instant,
 }
 
-/// Receiver of each acknowledgement. An error ends the posts.
-type Report<'a> = &'a mut (dyn FnMut(&Posted) -> Result<(), Error> + Send + Sync);
+/// Receiver of each acknowledgement, with the number of its readings. An error ends the posts.
+type Report<'a> = &'a mut (dyn FnMut(&Posted, usize) -> Result<(), Error> + Send + Sync);
 
 /// Posts the readings of one account.
 pub struct Sender<'a> {
@@ -90,6 +125,19 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
+    /// As [`Self::post_next`], in batches. The reading that registers the account stays alone,
+    /// because the size of a batch would multiply the work of the registration.
+    pub async fn post_batches(
+        &mut self,
+        account: &mut Account,
+        members: &[Member],
+    ) -> Result<(), Error> {
+        let registers = self.poster.next_sequence().await.registers();
+        let (alone, rest) = members.split_at(usize::from(registers).min(members.len()));
+        self.post_next(account, alone).await?;
+        self.post_next(account, &Member::pack(rest)).await
+    }
+
     /// Reserves up to `wanted` sequence numbers; returns the first one and their count. The reading
     /// that registers the account is alone, and keeps its number free until a node accepts it.
     pub async fn reserve(&self, wanted: usize) -> (Sequence, usize) {
@@ -131,8 +179,9 @@ impl<'a> Sender<'a> {
                 self.link =
                     bodies.get(done).cloned().map(|sealed| Link { id, sealed, acknowledged });
                 self.outcomes.insert(&posted);
-                (self.report)(&posted)?;
-                self.count += 1;
+                let count = members.get(done).map_or(1, |member| member.count);
+                (self.report)(&posted, count)?;
+                self.count += count as u64;
                 done += 1;
             }
         }

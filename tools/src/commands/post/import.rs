@@ -13,14 +13,16 @@ use weft_sdk::{
 };
 
 use super::{
+    batching,
     journal::{Digest, Import, Journal, Progress},
     note_skipped,
     overlap::Overlap,
 };
 use crate::{failure::Failure, import::file::ReadingFile, output::Output};
 
-/// Readings per journal entry.
-const GROUP_MAX: usize = 256;
+/// Readings per journal entry, without and with batches.
+const GROUP_MAX: u64 = 256;
+const BATCHED_GROUP_MAX: u64 = 4_096;
 
 /// Import of one file.
 pub(super) struct Importer<'a, 's> {
@@ -34,12 +36,21 @@ pub(super) struct Importer<'a, 's> {
 }
 
 impl Importer<'_, '_> {
-    /// Posts all readings of `file` that earlier commands did not post.
-    pub(super) async fn run(mut self, import: Import, file: &ReadingFile) -> Result<(), Failure> {
+    /// Posts all readings of `file` that earlier commands did not post. An interrupted group keeps
+    /// its form, whatever `is_batched` says.
+    pub(super) async fn run(
+        mut self,
+        import: Import,
+        file: &ReadingFile,
+        is_batched: bool,
+    ) -> Result<(), Failure> {
         let mut journal = Journal::open(self.account.stem());
         let begun = self.resume(journal.find(&import), file)?;
         let earlier = begun.as_ref().map_or(0, |progress| progress.posted);
         let new = self.find_new(file, begun.as_ref().map_or(0, Progress::end)).await?;
+        if !is_batched {
+            batching::suggest(new.iter().map(|range| range.end - range.start).sum(), self.output);
+        }
         let mut rows = Rows::new(file.items()?, self.destination);
         let posts = async {
             if let Some(group) = begun.filter(|progress| progress.count > 0) {
@@ -48,10 +59,12 @@ impl Importer<'_, '_> {
             }
             for mut range in new {
                 while !range.is_empty() {
-                    let group = self.plan(&import, range.clone()).await;
-                    let (members, first) = (rows.read(&group)?, Sequence(group.sequence));
+                    let group = self.plan(&import, range.clone(), is_batched).await;
+                    let members = rows.read(&group)?;
+                    let (first, _) = self.sender.reserve(members.len()).await;
                     range.start = group.end();
-                    self.keep(&mut journal, Progress { digest: rows.digest.text(), ..group })
+                    let digest = rows.digest.text(&group);
+                    self.keep(&mut journal, Progress { sequence: first.0, digest, ..group })
                         .await?;
                     self.sender.post(first, &members, false).await?;
                 }
@@ -68,10 +81,11 @@ impl Importer<'_, '_> {
                 count: 0,
                 sequence: 0,
                 time: 0,
+                batch: false,
                 digest: String::new(),
             };
             rows.read(&end)?;
-            journal.keep(Progress { digest: rows.digest.text(), ..end })
+            journal.keep(Progress { digest: rows.digest.text(&end), ..end })
         } else {
             journal.forget(&import)
         };
@@ -89,7 +103,7 @@ impl Importer<'_, '_> {
         let mut rows = Rows::new(file.items()?, self.destination);
         let is_same = progress.end() <= file.count && {
             rows.read(progress)?;
-            rows.digest.text() == progress.digest
+            rows.digest.text(progress) == progress.digest
         };
         if is_same {
             let (posted, count) = (progress.posted, file.count);
@@ -132,12 +146,23 @@ impl Importer<'_, '_> {
         Ok(new)
     }
 
-    /// Plans a group with the first of `rows`.
-    async fn plan(&self, import: &Import, rows: Range<u64>) -> Progress {
-        let (posted, time) = (rows.start, self.destination.now().as_millis());
-        let (first, count) = self.sender.reserve(rows.take(GROUP_MAX).count()).await;
-        let (import, digest) = (import.clone(), String::new());
-        Progress { import, posted, count: count as u64, sequence: first.0, time, digest }
+    /// Plans a group with the first of `rows`, still without sequence and digest. The reading that
+    /// registers the account is a group of its own.
+    async fn plan(&self, import: &Import, rows: Range<u64>, batch: bool) -> Progress {
+        let limit = match (self.sender.poster.next_sequence().await.registers(), batch) {
+            (true, _) => 1,
+            (false, false) => GROUP_MAX,
+            (false, true) => BATCHED_GROUP_MAX,
+        };
+        Progress {
+            import: import.clone(),
+            posted: rows.start,
+            count: limit.min(rows.end - rows.start),
+            sequence: 0,
+            time: self.destination.now().as_millis(),
+            batch,
+            digest: String::new(),
+        }
     }
 
     /// Writes a group to the journal, after the stored sequence number that reserves its sequences.
@@ -173,7 +198,7 @@ impl<'a, I: Iterator<Item = Result<Item, Failure>>> Rows<'a, I> {
         Self { items, next: 0, digest: Digest::default(), destination }
     }
 
-    /// Advances to the end of a group, and returns its readings.
+    /// Advances to the end of a group, and returns the contents of its bodies.
     fn read(&mut self, group: &Progress) -> Result<Vec<Member>, Failure> {
         let shortened = || Failure::failed("the file became shorter during the import");
         let mut members = Vec::new();
@@ -182,11 +207,11 @@ impl<'a, I: Iterator<Item = Result<Item, Failure>>> Rows<'a, I> {
             let reading = self.destination.reading(&item, Time::from_millis(group.time));
             self.digest.add(&reading, item.time.is_some());
             if self.next >= group.posted {
-                members.push(Member { place: item.place, reading });
+                members.push(Member::new(item.place, reading));
             }
             self.next += 1;
         }
-        Ok(members)
+        Ok(if group.batch { Member::pack(&members) } else { members })
     }
 }
 

@@ -41,6 +41,9 @@ pub(super) struct Progress {
     pub(super) sequence: u64,
     /// Time of its readings without a timestamp, in ms since 1970.
     pub(super) time: u64,
+    /// Whether the group is posted in batches, each under one sequence number.
+    #[serde(default)]
+    pub(super) batch: bool,
     /// Digest of all readings up to the end of the group.
     pub(super) digest: String,
 }
@@ -107,8 +110,10 @@ impl Digest {
         self.0.write(&reading.bytes);
     }
 
-    pub(super) fn text(&self) -> String {
-        format!("{:032x}", self.0.finish128().as_u128())
+    /// The text for a group. Its ending keeps a program without batches from resuming such a group.
+    pub(super) fn text(&self, group: &Progress) -> String {
+        let ending = if group.batch { "-batch" } else { "" };
+        format!("{:032x}{ending}", self.0.finish128().as_u128())
     }
 }
 
@@ -121,7 +126,7 @@ mod tests {
     fn progress(name: usize, posted: u64) -> Progress {
         let import = Import { genesis: "g".to_owned(), stream: name.to_string(), file: "f".into() };
         let digest = "d".to_owned();
-        Progress { import, posted, count: 1, sequence: 2, time: 3, digest }
+        Progress { import, posted, count: 1, sequence: 2, time: 3, batch: true, digest }
     }
 
     #[test]

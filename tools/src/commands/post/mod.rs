@@ -6,6 +6,7 @@
 //! Invariant: ids are printed in the order of the readings, each after the node has stored its
 //! reading. The first error ends the command, and so does a reading that the ledger refused.
 
+mod batching;
 mod import;
 mod journal;
 mod overlap;
@@ -77,6 +78,10 @@ pub(crate) struct Args {
     /// `-`: post each line of standard input, as soon as it arrives
     #[arg(value_name = "-", value_parser = ["-"])]
     stdin: Option<String>,
+    /// Post up to 256 rows per transaction, and print one id per batch. Rows keep their times. A
+    /// row from a pipe waits up to 1 s for further ones
+    #[arg(long, conflicts_with_all = ["data", "file"])]
+    batch: bool,
     /// Content type of the readings: text, raw, json, cbor, senml-json, senml-cbor or a number
     /// [default: json for a JSON object or array, text for other UTF-8, raw for the rest]
     #[arg(long, value_name = "TYPE", value_parser = parse_content_type)]
@@ -120,16 +125,23 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (address, key) = (poster.address(), account.key().public_key().id());
     key_check::require_in_force(&node, &address, key).await?;
     let mut report =
-        |posted: &Posted| show(posted, &args.stream, output).map_err(|failure| failure.0);
+        |posted: &Posted, count| show(posted, count, &args, output).map_err(|failure| failure.0);
     let mut sender = Sender::new(&account, &poster, &node, &mut report);
     let overlap = Overlap::new(&node, &poster, destination, &args.options.time, output).await;
     let import = matches!(source, Source::File(_)).then(|| import_name(&args, &poster));
     let posted = match source {
         Source::Stream(items) => {
             let overlap = (args.csv.is_some() || args.lines.is_some()).then_some(overlap);
-            let posted =
-                post_all(items, destination, overlap, &mut account, &mut sender, output).await;
-            posted.map_err(|failure| match sender.count {
+            let posted = post_all(
+                items,
+                args.batch,
+                destination,
+                overlap,
+                &mut account,
+                &mut sender,
+                output,
+            );
+            posted.await.map_err(|failure| match sender.count {
                 0 => failure,
                 count => failure.during(format!("after {count} readings")),
             })
@@ -139,7 +151,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let sender = &mut sender;
             let importer =
                 Importer { account, sender, overlap, destination, output, is_unwritten: false };
-            importer.run(import_name(&args, &poster), &file).await
+            importer.run(import_name(&args, &poster), &file, args.batch).await
         }
     };
     account.remember(&poster).await?;
@@ -209,14 +221,19 @@ fn import_name(args: &Args, poster: &Poster) -> Import {
 /// Posts items as they arrive, up to the first invalid one.
 async fn post_all(
     items: Items,
+    is_batched: bool,
     mut destination: Destination<'_>,
     mut overlap: Option<Overlap<'_>>,
     account: &mut Account,
     sender: &mut Sender<'_>,
     output: Output,
 ) -> Result<(), Failure> {
-    let (mut chunks, mut skipped) = (items.ready_chunks(CHUNK_MAX), 0);
-    while let Some(chunk) = chunks.next().await {
+    let mut chunks = items.ready_chunks(if is_batched { 1 } else { CHUNK_MAX });
+    let mut skipped = 0;
+    while let Some(mut chunk) = chunks.next().await {
+        if is_batched {
+            batching::gather(&mut chunk, &mut chunks).await;
+        }
         destination.clock.follow_step(sender.node, output.notes()).await;
         let mut members = Vec::new();
         let collect = async {
@@ -229,13 +246,17 @@ async fn post_all(
                     skipped += 1;
                 } else {
                     let reading = destination.reading(&item, destination.now());
-                    members.push(Member { place: item.place, reading });
+                    members.push(Member::new(item.place, reading));
                 }
             }
             Ok::<_, Failure>(())
         };
         let collected = collect.await;
-        sender.post_next(account, &members).await?;
+        if is_batched {
+            sender.post_batches(account, &members).await?;
+        } else {
+            sender.post_next(account, &members).await?;
+        }
         collected?;
         if let Some(refusal) = sender.outcomes.refusal() {
             return Err(refusal.into());
@@ -245,11 +266,11 @@ async fn post_all(
     Ok(())
 }
 
-fn show(posted: &Posted, stream: &str, output: Output) -> Result<(), Failure> {
+fn show(posted: &Posted, readings: usize, args: &Args, output: Output) -> Result<(), Failure> {
     let Posted { id, body, position, sequence } = posted;
     let value = json!({
         "id": id.to_string(), "body": body.to_string(), "position": position,
-        "sequence": sequence.0, "stream": stream,
+        "sequence": sequence.0, "stream": args.stream, "readings": readings,
     });
     output.show(&value, || id.to_string())
 }

@@ -1,6 +1,6 @@
 //! Tests of `weft post --csv` and `--lines` with files of spreadsheets and loggers.
 
-use std::{collections::BTreeSet, fs, process::Stdio};
+use std::{collections::BTreeSet, fs, io, process::Stdio};
 
 use serde_json::{Value, json};
 use weft_core::{
@@ -112,11 +112,45 @@ fn interrupted_import_resumes_without_gap_or_duplicate() {
     assert_eq!(rows.len(), ROWS + 1, "each row once");
     assert_eq!(node.stream("other", 3).len(), 3);
 
+    check_batches(&node);
+
     // A complete import of a table without times is posted again.
     node.write("short.csv", b"n\n1\n2\n");
     for _ in 0..2 {
         assert_eq!(node.post(&["again", "--csv", "short.csv"]).len(), 2);
     }
+}
+
+/// Changes `--batch` between an interrupted import and its repeat, and imports rows with times.
+fn check_batches(node: &SingleNode) {
+    // The repeat prints the ids of the interrupted group, in its form, and then those of the rest.
+    for (stream, rows, flags, ids) in [
+        ("plain", 600, ["--json", "--batch"], 256 + 2),
+        ("many", 4_099, ["--batch", "--json"], 16 + 3),
+    ] {
+        let lines: String = (0..rows).map(|row| format!("{row}\n")).collect();
+        node.write("many.txt", lines.as_bytes());
+        let args = |flag| ["post", stream, "--lines", "many.txt", flag];
+        // A closed output ends the command at its first id.
+        let mut command = weft(node.nodes.dir(), &args(flags[0]));
+        command.args(["--node", &node.url]);
+        command.stdout(io::pipe().unwrap().1).stderr(Stdio::null()).status().unwrap();
+        assert_eq!(node.run(&args(flags[1])).ok().lines().count(), ids);
+        node.post(&[stream, "--data", "end"]);
+        let read = node.stream(stream, rows + 1).into_iter().map(|(_, text)| text);
+        assert!(read.eq(lines.lines().chain(["end"])), "each row once, in order");
+    }
+
+    let rows = (0..300).map(|row| format!("{},{row}\n", 1_767_480_600 - row));
+    node.write("timed.csv", format!("t,v\n{}", rows.collect::<String>()).as_bytes());
+    let posted = node.post(&["timed", "--csv", "timed.csv", "--time", "t", "--batch", "--json"]);
+    let count = |line: &String| serde_json::from_str::<Value>(line).unwrap()["readings"].clone();
+    assert_eq!(Vec::from_iter(posted.iter().map(count)), [256, 44]);
+    let times = node.timed("timed", 300).into_iter().map(|(time, _)| time);
+    assert!(times.eq((0..300).map(|row| (1_767_480_600 - row) * 1_000)));
+    fs::copy(node.nodes.dir().join("timed.csv"), node.nodes.dir().join("copy.csv")).unwrap();
+    assert!(node.post(&["timed", "--csv", "copy.csv", "--time", "t"]).is_empty());
+    node.run(&["post", "timed", "--data", "1", "--batch"]).fails(2, &["--batch"]);
 }
 
 #[test]
