@@ -17,6 +17,7 @@ const LOCKS = {
   agreement_bond: ["Bond of an agreement", agreementLink],
   agreement_deposit: ["Deposit in an agreement", agreementLink],
   channel: ["Deposit in a payment channel", bodyLink],
+  count: ["Bond of a counted stream", plainId],
   device: ["Bond of a device", deviceLink],
   grant: ["Bond of a Grant", bodyLink],
   module: ["Bond of a module", plainId],

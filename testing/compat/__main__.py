@@ -15,6 +15,7 @@ import clients
 import commands
 import http_api
 import later
+import proof_files
 import sample
 import sessions
 import traces
@@ -119,6 +120,8 @@ def check(program: Path, built: clients.Built) -> int:
             lines = breaks(answer, found[place]) if place in found else [" is missing"]
             new = [line for line in lines if not is_correction(place + line, corrections)]
             broken += [f"{place}{line}\n    promised since {path.name}" for line in new]
+    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
+        broken += proof_files.broken(program, Path(folder))
     for line in broken:
         print(f"BROKEN  {line}")
     if broken:

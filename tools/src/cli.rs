@@ -9,9 +9,9 @@ use crate::{
     args::once::Once,
     commands::{
         address, agree, backup, balance, bench, clock, committee, completions, config, context,
-        dev, device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init,
-        key, label, market, network, node, org, peer, post, proof, read, recovery, restore, rotate,
-        send, sql, status, streams, tail, token, trace, verify,
+        count, dev, device, doctor, export, faucet, firmware, forward, gateway, get, grant,
+        history, init, key, label, market, network, node, org, peer, post, proof, read, recovery,
+        restore, rotate, send, sql, status, streams, tail, token, trace, verify,
     },
     failure::EXIT_CODES,
     help,
@@ -127,7 +127,9 @@ pub(crate) enum Command {
     History(history::Args),
     /// Get test money from the faucet of a test network
     Faucet(Once<faucet::Args>),
-    /// Download a file that proves to others, offline, that a transaction is final
+    /// Let the ledger count the readings of streams, so that a span can be proved complete
+    Count(count::Args),
+    /// Download a file that proves a final transaction, or all readings of a span, offline
     Proof(proof::Args),
     /// Verify such a proof file, a saved agreement or a trace file, offline
     Verify(verify::Args),

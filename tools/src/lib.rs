@@ -141,6 +141,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Rotate(args) => rotate::run(args, output).await,
         Command::History(args) => history::run(args, output).await,
         Command::Faucet(args) => args.run(async |args| faucet::run(args, output).await).await,
+        Command::Count(args) => commands::count::run(args, output).await,
         Command::Proof(args) => proof::run(args, output).await,
         Command::Verify(args) => verify::run(&args, output),
         Command::Bench(args) => bench::run(args, output),

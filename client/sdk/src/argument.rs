@@ -36,6 +36,7 @@ pub const FROM_STREAM: Argument = Argument::new("from_stream", "--from-stream NA
 pub const GATEWAY: Argument = Argument::new("gateway", "--gateway ID@HOST:PORT");
 pub const GRANT: Argument = Argument::new("grant", "--grant ID");
 pub const ISSUER: Argument = Argument::new("issuer", "--issuer ADDRESS");
+pub const ISSUER_KEY: Argument = Argument::new("issuer_key", "--issuer-key FILE");
 pub const KEY: Argument = Argument::new("key", "--key FILE");
 pub const LISTEN: Argument = Argument::new("listen", "--listen HOST:PORT");
 pub const MAX: Argument = Argument::new("max", "--max");

@@ -33,7 +33,8 @@
 //! | Post | [`Client::post`], [`Client::post_many`], [`Client::post_batches`], [`Client::flush`] |
 //! | Read, also private streams | [`Client::read`], [`Client::follow`], [`Client::streams`] |
 //! | Pay | [`Client::send`], [`Client::balance`], [`Client::address`] |
-//! | Prove | [`Client::proof`] |
+//! | Prove | [`Client::proof`], [`Client::range_proof`], [`verify_range`] |
+//! | Count | [`Client::count_streams`], [`Client::counts`], [`Client::end_counts`] |
 //! | Manage devices | [`Client::add_device`], [`Client::devices`], [`Client::disable_device`] |
 //! | Share | [`Client::grant`], [`Client::grants`], [`Client::revoke`] |
 //! | Agree | [`Client::propose`], [`Client::accept`], [`Client::top_up`], [`Client::settle`] |
@@ -88,6 +89,8 @@ pub mod clock;
 #[doc(hidden)]
 pub mod content;
 #[doc(hidden)]
+pub mod counts;
+#[doc(hidden)]
 pub mod devices;
 #[doc(hidden)]
 pub mod files;
@@ -111,7 +114,7 @@ pub mod session;
 pub mod text;
 
 pub use weft_client::host::{
-    FinalReading, ListedOffer, Posted, StreamSummary,
+    FinalReading, ListedOffer, Posted, StreamCount, StreamSummary,
     content::Decoded,
     devices::GrantInfo,
     market::{Budget, ClaimResult},
@@ -138,6 +141,7 @@ pub use self::{
         FollowOptions, FollowedReading, Follower, Measurement, NewGrant, Readings, Settings,
         Transfer,
     },
+    counts::{CountOptions, Period, RangeCheck, RangeReading, VerifiedRange, verify_range},
     devices::manage::{DeviceToken, ListedDevice, NamedDevice, NewDevice},
     error::{ChangeResult, Error, ErrorKind},
     grants::{GivenGrant, SharedStreams},

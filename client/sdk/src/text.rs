@@ -26,6 +26,7 @@ pub const fn lock_text(kind: LockKind) -> (&'static str, &'static str) {
         LockKind::Module => ("bond of the module", "it expires or another account needs it longer"),
         LockKind::AgreementBond => ("bond of the agreement", "30 days after its end"),
         LockKind::AgreementDeposit => ("deposit of the agreement", "it is paid or returned"),
+        LockKind::Count => ("bond of the counted streams", "366 days after their counts end"),
         _ => ("lock", "it ends"),
     }
 }

@@ -23,6 +23,8 @@ pub const INDEXING: &str = "indexing";
 pub const NO_ANSWER: &str = "no_answer";
 /// No control request waits for the device.
 pub const NO_REQUEST: &str = "no_request";
+/// No count of the stream covers the requested span.
+pub const NOT_COUNTED: &str = "not_counted";
 /// The transaction is not final yet.
 pub const NOT_FINAL: &str = "not_final";
 /// The object or the route does not exist.

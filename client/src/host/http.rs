@@ -9,6 +9,7 @@
 mod access;
 mod agreements;
 mod batch;
+mod counts;
 mod devices;
 mod epcis;
 mod event_source;

@@ -74,9 +74,11 @@ pub enum LockKind {
     AgreementBond,
     /// Remaining deposit in an agreement.
     AgreementDeposit,
+    /// Bond of a counted stream.
+    Count = 10,
     /// A purpose that only a newer program knows.
     #[serde(other)]
-    Other,
+    Other = 9,
 }
 
 impl Lock {

@@ -40,6 +40,7 @@ mod body_view;
 mod certificate;
 mod clock;
 pub mod codes;
+mod counts;
 pub mod derived;
 pub mod devices;
 mod error;
@@ -74,6 +75,7 @@ pub use body_view::{BodyView, ReadingView, TransferOutput};
 pub use clock::{
     CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time, machine_uptime,
 };
+pub use counts::StreamCount;
 pub use error::{ClientError, Problem};
 pub use events::{EventFilter, EventKinds, FeedEvent, FinalFeed, FinalReadings, NodeEvent};
 pub use final_answers::{

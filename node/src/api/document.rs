@@ -150,7 +150,10 @@ fn restrict(path: &str, parameter: &mut Parameter) {
         ("prefix", _) => text("^[0-9a-fA-F]{4,64}$"),
         ("after", "/v1/ids") => text("^(0|([0-9a-f]{2}){0,65})$"),
         ("after", "/v1/devices") => text("^(0|[0-9a-f]{64}|[0-9a-f]{128})$"),
-        ("after", "/v1/market/offers" | "/v1/agreements") => text("^(0|[0-9a-f]{128})$"),
+        ("since" | "until", "/v1/ranges") => unsigned(u64::BITS),
+        ("after", "/v1/market/offers" | "/v1/agreements" | "/v1/counts") => {
+            text("^(0|[0-9a-f]{128})$")
+        }
         (
             "after",
             "/v1/accounts/{address}/channels" | "/v1/accounts/{address}/agreements" | "/v1/grants",

@@ -35,6 +35,10 @@ pub(crate) struct QueryArgs {
     /// Read the name as a pattern, even if a stream of yours has exactly this name
     #[arg(long)]
     pub(crate) pattern: bool,
+    /// Verify each reading with this genesis or committee file, and state what is proved; a counted
+    /// stream is also proved complete
+    #[arg(long, value_name = "FILE")]
+    committee: Option<PathBuf>,
     #[command(flatten)]
     private: Box<PrivateArgs>,
     #[command(flatten)]
@@ -72,6 +76,8 @@ impl QueryArgs {
         options.sealed = self.private.sealed;
         options.pattern = self.pattern;
         options.local = self.local;
-        Ok(Query::new(self.target.client()?, stream, &options, key).await?)
+        let query = Query::new(self.target.client()?, stream, &options, key).await?;
+        let Some(file) = self.committee.clone() else { return Ok(query) };
+        Ok(query.with_proofs(file).await?)
     }
 }

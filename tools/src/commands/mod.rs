@@ -10,6 +10,7 @@ pub(crate) mod committee;
 pub(crate) mod completions;
 pub(crate) mod config;
 pub(crate) mod context;
+pub(crate) mod count;
 pub(crate) mod dev;
 pub(crate) mod device;
 pub(crate) mod doctor;

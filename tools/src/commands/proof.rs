@@ -1,25 +1,36 @@
-//! `weft proof`: downloads the proof of a transaction and its outcome, for offline verification.
+//! `weft proof`: downloads the proof of a transaction, or of all readings of a span.
 
 use std::{fs, path::PathBuf, time::Duration};
 
-use serde_json::json;
+use serde::Serialize;
 use weft_client::host::content::history::HistoryPosition;
 use weft_job::{ProofQuery, Task};
-use weft_sdk::{files::committee_file, ids::ShortId, query::proof};
+use weft_sdk::{
+    ReadOptions, Share, VerifiedRange,
+    counts::download,
+    files::{committee_file, labels::labelled},
+    ids::ShortId,
+    query::{Query, proof},
+    text::date,
+};
 
 use crate::{
     data::{self, RemoteArgs},
-    failure::Failure,
+    failure::{Exit, Failure},
     output::Output,
     target::Target,
 };
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Id of a transaction or of its signed content (body); the first digits suffice for a final
-    /// transaction
-    #[arg(required_unless_present = "history", conflicts_with = "history")]
-    id: Option<ShortId>,
+    /// Id of a transaction or of its signed content (body), of which the first digits suffice once
+    /// it is final; or a counted stream, as for `weft read`
+    #[arg(
+        value_name = "ID|STREAM",
+        required_unless_present = "history",
+        conflicts_with = "history"
+    )]
+    id: Option<String>,
     /// File for the proof; `-` = standard output
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
@@ -45,10 +56,67 @@ pub(crate) struct Args {
     /// File for that reading and its Merkle path, for `weft verify --path`
     #[arg(long, value_name = "FILE", requires = "item")]
     path: Option<PathBuf>,
+    /// Key file whose devices come first, and that opens a private stream [default:
+    /// ~/.config/weft/key]
+    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
+    key: Option<PathBuf>,
+    #[command(flatten)]
+    range: Box<RangeArgs>,
     #[command(flatten)]
     remote: RemoteArgs,
     #[command(flatten)]
     target: Target,
+}
+
+/// Arguments that select the readings of a stream. With one of them, the name is never an id.
+#[derive(Clone, Debug, clap::Args)]
+#[group(conflicts_with_all = ["history", "trust"])]
+struct RangeArgs {
+    /// Start of the span in ledger time, inclusive: 2026-12-15, "2026-12-15 14:00", or a span
+    /// before now such as 30d [default: the earliest that the node can prove]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// End of the span in ledger time, exclusive [default: the newest certified state]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    /// Read times in the time zone of TZ or of this machine [default: UTC]
+    #[arg(long)]
+    local: bool,
+    /// Address, label or device that posts the stream [default: as for `weft read`]
+    #[arg(long, value_name = "ADDRESS")]
+    issuer: Option<String>,
+    /// Grant and gateway of a private device, as `weft grant create` prints them
+    #[arg(long, value_name = "GRANT@ID@HOST:PORT", conflicts_with = "sealed")]
+    share: Option<Share>,
+    /// For a private stream: leave the plaintext of its batches out of the file
+    #[arg(long)]
+    sealed: bool,
+}
+
+#[derive(Serialize)]
+struct Written<'a> {
+    file: &'a str,
+    bytes: usize,
+    #[serde(flatten)]
+    range: Option<&'a VerifiedRange>,
+}
+
+impl RangeArgs {
+    fn is_used(&self) -> bool {
+        let has_value = [&self.since, &self.until, &self.issuer].into_iter().any(Option::is_some);
+        has_value || self.share.is_some() || self.local || self.sealed
+    }
+
+    fn options(&self) -> ReadOptions {
+        let mut options = ReadOptions::default();
+        options.since.clone_from(&self.since);
+        options.until.clone_from(&self.until);
+        options.issuer.clone_from(&self.issuer);
+        options.share.clone_from(&self.share);
+        options.local = self.local;
+        options.sealed = self.sealed;
+        options
+    }
 }
 
 impl Args {
@@ -65,32 +133,87 @@ impl Args {
         };
         Ok(trusted.map_or(0, |trusted| trusted.config.number))
     }
+
+    /// Writes a proof for a verifier that trusts the epoch `trust`.
+    fn write(
+        &self,
+        bytes: &[u8],
+        trust: u32,
+        range: Option<&VerifiedRange>,
+        output: Output,
+    ) -> Result<(), Failure> {
+        if self.out.as_os_str() == "-" {
+            return output.bytes(bytes);
+        }
+        let file = self.out.display().to_string();
+        fs::write(&self.out, bytes)
+            .map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))?;
+        let known = if trust == 0 { "GENESIS" } else { "COMMITTEE_FILE" };
+        let written = Written { file: &file, bytes: bytes.len(), range };
+        output.show(&written, || {
+            let content =
+                range.map(|VerifiedRange { count, stream, issuer, since, until, .. }| {
+                    let span = format!("{} until {}", date(*since), date(*until));
+                    format!("{count} readings of {stream} by {}, {span}\n", labelled(issuer))
+                });
+            format!(
+                "{}wrote {} bytes to {file}; verify it with `weft verify {file} --committee \
+                 {known}`",
+                content.unwrap_or_default(),
+                bytes.len()
+            )
+        })
+    }
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let trust = args.trusted_epoch().await?;
-    let id = match (args.id, args.history.zip(args.at)) {
-        (_, Some((url, at))) => {
-            let history = args.remote.remote(&url, &args.target)?;
-            let (out, item) = (args.out, args.item.zip(args.path));
-            let query = ProofQuery { history, position: at.0, trust, out, item };
-            return data::run(Task::Proof(query), output);
+    let Some(name) = &args.id else { return from_history(args, output).await };
+    let id = match name.parse::<ShortId>() {
+        Ok(id) if !args.range.is_used() => id,
+        Err(cause) if args.trust.is_some() => {
+            return Err(Failure::usage(cause).next("for a stream, replace --trust by --committee"));
         }
-        (id, None) => id.expect("the parser requires an id or a history"),
+        Err(cause) if !args.range.is_used() => {
+            return prove_range(name, &args, output).await.map_err(|failure| {
+                if failure.exit() != Exit::NotFound || failure.code().is_some() {
+                    return failure;
+                }
+                Failure::usage(format!("{name} is no id and no stream with readings: {cause}"))
+                    .next("list the streams with `weft streams`, or name the issuer with --issuer")
+            });
+        }
+        _ => return prove_range(name, &args, output).await,
     };
+    let trust = args.trusted_epoch().await?;
     let patience = Duration::from_secs(args.patience);
     let bytes = proof::download(&args.target.client()?, &id, trust, patience).await?;
-    if args.out.as_os_str() == "-" {
-        return output.bytes(&bytes);
+    args.write(&bytes, trust, None, output)
+}
+
+async fn from_history(args: Args, output: Output) -> Result<(), Failure> {
+    let trust = args.trusted_epoch().await?;
+    let (url, at) = args.history.zip(args.at).expect("the parser requires an id or a history");
+    let history = args.remote.remote(&url, &args.target)?;
+    let (out, item) = (args.out, args.item.zip(args.path));
+    let query = ProofQuery { history, position: at.0, trust, out, item };
+    data::run(Task::Proof(query), output)
+}
+
+async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {
+    let mut node = args.target.client()?;
+    if args.committee.is_some() {
+        node = node.with_committee_file(args.committee.clone());
     }
-    let file = args.out.display().to_string();
-    fs::write(&args.out, &bytes)
-        .map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))?;
-    let known = if trust == 0 { "GENESIS" } else { "COMMITTEE_FILE" };
-    output.show(&json!({ "file": file, "bytes": bytes.len() }), || {
-        format!(
-            "wrote {} bytes to {file}; verify it with `weft verify {file} --committee {known}`",
-            bytes.len()
-        )
-    })
+    let query = Query::new(node.clone(), stream, &args.range.options(), args.key.clone()).await?;
+    let trust = committee_file::select_or_genesis(&node, None).await?;
+    let patience = Duration::from_secs(args.patience);
+    let (bytes, range) = download::file(&query, &trust, patience, output.notes()).await?;
+    if range.unopened > 0 && !args.range.sealed {
+        output.note(&format!(
+            "note: {} sealed batches are not opened; the key of the owner or --share adds those \
+             that the gateway still has",
+            range.unopened
+        ));
+    }
+    args.write(&bytes, trust.config.number, Some(&range), output)
 }

@@ -1,13 +1,14 @@
 //! `weft verify`: verifies a proof with the keys of the committee, without a node.
 //!
 //! Exit codes: 0 for a valid proof, 6 for an invalid one, 2 for a file that is unreadable or not a
-//! proof. A transaction without effect has a valid proof too: see `outcome`. The code is 4 if
+//! proof. A transaction without effect has a valid proof too: see `applied`. The code is 4 if
 //! the ledger has not authorised the signing key for the issuer that the body names.
 //!
 //! A batch is proven as a whole, and a reading by its index in the batch. The body's id is the hash
 //! of all its bytes, so there is no shorter proof of a single reading.
 
 mod batch_reading;
+mod range_file;
 mod saved_agreement;
 mod trace_file;
 
@@ -18,14 +19,17 @@ use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,
     codec::{Decode as _, Encode as _},
-    epoch::{EpochProof, EpochProofError, NetworkConfig, Trust},
+    count::RangeProof,
+    epoch::{EpochProofError, InclusionProof, NetworkConfig, Trust},
     keys::HostVerifier,
+    outcome::Outcome,
     proof::{Proof, Proven},
     time::Time,
-    tx::{Data, Payload},
+    tx::{Data, Opening, Payload},
 };
 use weft_market::access::FLEET_STREAM;
 use weft_sdk::{
+    RangeCheck,
     files::{committee_file, labels::labelled},
     text::{date, hex},
 };
@@ -53,6 +57,21 @@ pub(crate) struct Args {
     /// Verify and show a reading of a sealed batch, from a file of `weft proof --path`
     #[arg(long, value_name = "FILE", conflicts_with = "reading")]
     path: Option<PathBuf>,
+    /// For a range proof: require that its span begins at or before this ledger time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// For a range proof: require that its span lasts until this ledger time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    /// For a range proof: require this address or label as the issuer
+    #[arg(long, value_name = "ADDRESS")]
+    issuer: Option<String>,
+    /// For a range proof: require this stream
+    #[arg(long, value_name = "NAME")]
+    stream: Option<String>,
+    /// For a range proof: omit the readings
+    #[arg(long)]
+    summary: bool,
 }
 
 pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -60,6 +79,15 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let trust = committee_file::require(args.committee.as_deref())?;
     let bytes = weft_durable::read_file(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+    if bytes.starts_with(&RangeProof::HEADER) {
+        args.check_no_reading("a range proof")?;
+        return range_file::verify(&bytes, &args.range_check(), args.summary, output);
+    }
+    if [&args.since, &args.until, &args.issuer, &args.stream].into_iter().any(Option::is_some) {
+        let cause = format!("{name} is no range proof, so it proves no span of a stream");
+        return Err(Failure::new(Exit::NotProven, cause)
+            .next("ask for a file of `weft proof STREAM --since TIME --until TIME`"));
+    }
     if saved_agreement::is_agreement(&bytes) {
         args.check_no_reading("an agreement")?;
         return saved_agreement::verify(&args.file, &bytes, &trust, output);
@@ -68,9 +96,9 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         args.check_no_reading("a trace file")?;
         return trace_file::verify(&args.file, &bytes, &trust, output);
     }
-    let linked = EpochProof::from_bytes(&bytes)
+    let whole = InclusionProof::from_bytes(&bytes)
         .map_err(|error| Failure::usage(format!("{name} is not a proof: {error}")))?;
-    let verdict = trust.verify_proof(&linked, &HostVerifier);
+    let verdict = whole.verify(&trust, &HostVerifier);
     let (proven, signers) = verdict.map_err(|error| {
         let next = if matches!(error, EpochProofError::Replaced { .. }) {
             "do not rely on the transaction, which may not exist on the recovered network"
@@ -80,6 +108,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         };
         Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(next)
     })?;
+    let linked = &whole.linked;
     let (proof, proven, trust) = (&linked.proof, &proven, &trust);
     if Authentic::executed(&proof.body, proven.outcome).is_none() {
         let cause = format!("{name} proves no statement of the issuer: {}", proven.outcome);
@@ -94,11 +123,22 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let first = trust.config_for(&proof.certificate).unwrap_or(&trust.config).number;
     let later = linked.handovers.iter().filter(|one| one.config.number > first);
     let (handovers, reading) = (later.count(), reading.as_ref());
-    let shown = VerifiedProof { proof, proven, sizes, trust, handovers, reading };
+    let member = whole.opening.as_ref();
+    let shown = VerifiedProof { proof, proven, sizes, trust, handovers, reading, member };
     output.show(&shown.value(), || shown.text(signers.committee.quorum()) + &shown.trusted(signers))
 }
 
 impl Args {
+    fn range_check(&self) -> RangeCheck {
+        let mut check = RangeCheck::default();
+        check.committee.clone_from(&self.committee);
+        check.since.clone_from(&self.since);
+        check.until.clone_from(&self.until);
+        check.issuer.clone_from(&self.issuer);
+        check.stream.clone_from(&self.stream);
+        check
+    }
+
     fn check_no_reading(&self, kind: &str) -> Result<(), Failure> {
         if self.reading.is_none() && self.path.is_none() {
             return Ok(());
@@ -136,11 +176,13 @@ struct VerifiedProof<'a> {
     handovers: usize,
     /// The reading that `--reading` selects.
     reading: Option<&'a BatchReading>,
+    /// The place in its bundle, if the body is a member.
+    member: Option<&'a Opening>,
 }
 
 impl VerifiedProof<'_> {
     fn value(&self) -> serde_json::Value {
-        let Self { proof, proven, sizes, trust, handovers, reading } = self;
+        let Self { proof, proven, sizes, trust, handovers, reading, member } = self;
         let kind = &trust.kind;
         let not_before = proven.not_before;
         json!({
@@ -149,6 +191,7 @@ impl VerifiedProof<'_> {
             "time": proof.body.time.as_millis(),
             "said": describe_payload(&proof.body.payload, *kind),
             "outcome": proven.outcome.to_string(), "commit": proven.commit.0,
+            "applied": proven.outcome == Outcome::Applied, "member": member.map(Opening::index),
             "not_before": not_before.ok().map(Time::as_millis),
             "no_lower_bound": not_before.err().map(|why| why.to_string()),
             "not_after": proven.not_after.as_millis(), "signed": proven.signed,
@@ -177,7 +220,10 @@ impl VerifiedProof<'_> {
 
     fn text(&self, quorum: u64) -> String {
         let Self { proof, proven, sizes, trust: Trust { kind, .. }, reading, .. } = self;
-        let one = reading.map(BatchReading::line).unwrap_or_default();
+        let mut one = reading.map(BatchReading::line).unwrap_or_default();
+        one.extend(self.member.map(|member| {
+            format!("member       {} of a bundle with {} members\n", member.index(), member.count())
+        }));
         let content = describe_payload(&proof.body.payload, *kind);
         let not_before = match proven.not_before {
             Ok(time) => date(time.as_millis()),
@@ -234,6 +280,7 @@ fn describe_payload(payload: &Payload, kind: NetworkKind) -> String {
                 (None, None) => format!("a reading of stream {stream:?}: {}", printable(data)),
             }
         }
+        Payload::Bundle(bundle) => format!("a bundle with {} members", bundle.members().len()),
         Payload::Transfer(transfer) => {
             let paid = transfer.outputs().iter();
             let paid = paid.map(|output| format!("{} to {}", output.amount, output.to.text(kind)));

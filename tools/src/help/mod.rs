@@ -34,7 +34,7 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Sharing, sale and payment", "grant token market agree"),
             ("Goods", "trace"),
             ("Accounts", "address balance send history label key rotate recovery org"),
-            ("Transactions and proofs", "get proof verify"),
+            ("Transactions and proofs", "get count proof verify"),
             ("Backups", "backup restore"),
             ("Nodes and networks", "init node config status doctor clock committee network bench"),
         ],

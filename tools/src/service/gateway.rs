@@ -10,7 +10,8 @@ use std::{
 
 use serde_json::json;
 use weft_gateway::{
-    Addresses, Config, FilesError, Gateway, GatewayFiles, StartError, device::Registry,
+    Addresses, Config, FilesError, Gateway, GatewayFiles, StartError, config::SealMode,
+    device::Registry,
 };
 use weft_keys::RetryingKey;
 use weft_node::{
@@ -19,6 +20,7 @@ use weft_node::{
 };
 use weft_sdk::{
     Settings,
+    counts::record_sealing,
     devices::{
         names::{GATEWAY_FILE, is_url, nearby_registry},
         registry::running,
@@ -196,11 +198,13 @@ pub(crate) async fn open(
         RetryingKey::new(key_source::open(file)?, move || is_stopping.load(Ordering::Relaxed));
     let registry = config.gateway.devices_file.clone();
     let id_file = registry.with_file_name(GATEWAY_FILE);
+    let is_fleet = config.queue.seal == SealMode::Fleet;
     let gateway =
         Gateway::open(config, Arc::new(key)).await.map_err(|error| not_started(&error))?;
     let id = format!("{}\n", gateway.account().first_key());
     // The folder may be read-only. Commands then ask for the account of the gateway.
     let _ = weft_durable::replace_file(&id_file, id.as_bytes());
+    let _ = record_sealing(&registry, gateway.account(), is_fleet);
     // The process ends with its gateway, which releases the lock.
     std::mem::forget(running::announce(&registry));
     Ok(gateway)

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Ended, Nodes, Process, ended, json, run, weft};
+use crate::support::{Ended, Nodes, Process, ended, http, json, run, weft};
 
 fn command(nodes: &Nodes, line: &str) -> Ended {
     run(nodes.dir(), &line.split(' ').collect::<Vec<_>>())
@@ -23,6 +23,20 @@ fn a_token_opens_its_streams_until_it_is_removed() {
     at_node(&format!("get {}", posted["id"].as_str().unwrap())).fails(4, &["withholds", "--all"]);
     at_node("tail hall/temp").fails(4, &["requires a reader token", "WEFT_TOKEN"]);
     at_node(&format!("tail lab --token {token}")).fails(4, &["hall/*", "403"]);
+    let issuer = at_node("address").ok();
+    let counts = |stream| {
+        let path = format!("/v1/counts?issuer={}{stream}", issuer.trim());
+        let (status, page) = http(&url["http://".len()..], "GET", &path, &token, "").unwrap();
+        (status, page.contains("hall/temp"), page.contains("\"lab\""))
+    };
+    let all = json(&command(&nodes, "token new all --all --dir net --json").ok())["token"].clone();
+    let payer = format!("--key net/demo0.key --token {}", all.as_str().unwrap());
+    at_node(&format!("count start hall/temp lab --issuer-key .config/weft/key {payer}")).ok();
+    assert_eq!([counts(""), counts("&stream=lab")], [(200, true, false), (403, false, false)]);
+    let prove =
+        |stream| format!("proof {stream} --issuer {} --out p --token {token}", issuer.trim());
+    at_node(&prove("lab")).fails(4, &["hall/*", "403"]);
+    at_node(&prove("hall/temp")).ok();
     let mut tail = weft(dir, &["tail", "hall/temp", "--from", "0", "--node", &url]);
     tail.env("WEFT_TOKEN", &token);
     let tail = Process::spawn(dir, "tail", tail);

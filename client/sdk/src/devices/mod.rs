@@ -8,6 +8,7 @@ pub mod registry;
 pub mod resolver;
 mod session;
 
+pub(crate) use self::proofs::await_certified;
 pub use self::{
     proofs::await_proof,
     resolver::Resolver,

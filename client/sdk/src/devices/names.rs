@@ -62,13 +62,18 @@ pub fn resolve_offline(text: &str) -> Result<String, Error> {
 /// The account of the gateway that reads `registry`; `None` before its first start.
 pub fn gateway_account(registry: &Path) -> Option<Address> {
     let stated = weft_durable::read_text(registry.with_file_name(GATEWAY_FILE)).ok();
-    let of_key = |file| Some(key_source::open(&registry.with_file_name(file)).ok()?.signs_for());
+    let of_key = |file: PathBuf| Some(key_source::open(&file).ok()?.signs_for());
     let stated = stated.and_then(|text| text.trim().parse().ok()).map(Address::of);
-    stated.or_else(|| KEY_FILES.into_iter().find_map(of_key))
+    stated.or_else(|| gateway_key_files(registry).find_map(of_key))
+}
+
+/// The usual places of the key file of the gateway that reads `registry`.
+pub(crate) fn gateway_key_files(registry: &Path) -> impl Iterator<Item = PathBuf> {
+    KEY_FILES.into_iter().map(|file| registry.with_file_name(file))
 }
 
 /// Addresses by name.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct DeviceNames(Claims);
 
 impl DeviceNames {

@@ -15,7 +15,15 @@ const PATIENCE: Duration = Duration::from_secs(20);
 pub async fn await_proof<F: Future<Output = Result<StateProof, ClientError>>>(
     fetch: impl Fn() -> F,
 ) -> Result<StateProof, Error> {
-    let until = Instant::now() + PATIENCE;
+    Ok(await_certified(PATIENCE, fetch).await?)
+}
+
+/// The same for any answer, within `patience`.
+pub(crate) async fn await_certified<T, F: Future<Output = Result<T, ClientError>>>(
+    patience: Duration,
+    fetch: impl Fn() -> F,
+) -> Result<T, ClientError> {
+    let until = Instant::now() + patience;
     loop {
         let error = match fetch().await {
             Ok(proof) => return Ok(proof),
@@ -24,7 +32,7 @@ pub async fn await_proof<F: Future<Output = Result<StateProof, ClientError>>>(
         let early = error.problem().filter(|problem| problem.code == codes::NOT_PROVEN);
         match early.and_then(|problem| problem.retry_after) {
             Some(pause) if Instant::now() + pause < until => sleep(pause).await,
-            _ => return Err(error.into()),
+            _ => return Err(error),
         }
     }
 }

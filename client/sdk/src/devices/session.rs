@@ -30,6 +30,7 @@ use crate::{
 };
 
 /// Read access to the devices of a network.
+#[derive(Clone)]
 pub struct Ledger {
     pub node: NodeClient,
     pub kind: NetworkKind,

@@ -22,7 +22,7 @@ use super::{
     share::Share,
 };
 use crate::{
-    Error, Notes,
+    Error, ErrorKind, Notes,
     argument::{SINCE, UNTIL},
     devices::names::default_registry,
 };
@@ -46,6 +46,8 @@ pub struct PrivateAccess {
     pub key: Option<PathBuf>,
     /// The registry or the gateway that knows the private devices of the user.
     pub registry: PathBuf,
+    /// Whether a batch without a proof fails the query, in place of a note.
+    pub requires_proofs: bool,
 }
 
 /// The rows that a query selects, by time and then by arrival.
@@ -58,7 +60,24 @@ struct Selection<T> {
 impl PrivateAccess {
     /// The defaults, for a user who has only a key.
     pub fn of_key(key: Option<PathBuf>) -> Self {
-        Self { share: None, sealed: false, key, registry: default_registry() }
+        Self {
+            share: None,
+            sealed: false,
+            key,
+            registry: default_registry(),
+            requires_proofs: false,
+        }
+    }
+
+    /// `None` if `stream` is no private stream that the user may read.
+    pub(crate) async fn find(
+        &self,
+        node: &NodeClient,
+        stream: &StreamName,
+        notes: Notes,
+    ) -> Result<Option<StreamAccess>, Error> {
+        let (key, share) = (self.key.as_deref(), self.share.as_ref());
+        AccessSearch { node, registry: &self.registry, key, share, notes }.find(stream).await
     }
 
     /// All readings of `query` as one page; `None` if the node must answer the query.
@@ -73,9 +92,7 @@ impl PrivateAccess {
             return Ok(None);
         }
         let share = self.share.as_ref();
-        let search =
-            AccessSearch { node, registry: &self.registry, key: self.key.as_deref(), share, notes };
-        let Some(access) = search.find(stream).await? else { return Ok(None) };
+        let Some(access) = self.find(node, stream, notes).await? else { return Ok(None) };
         let (kind, since) = (node.tips().await?.kind, query.since.unwrap_or_default());
         let end = query.at.or(query.until).unwrap_or_else(machine_time);
         let recent =
@@ -95,7 +112,9 @@ impl PrivateAccess {
             let mut selection = Selection::new(TimeQuery { since: Some(start), ..query.clone() });
             selection.receive(&mut reader).await?;
             if start == since || selection.is_full() {
-                return selection.into_page(node, &mut reader, stream, issuer).await.map(Some);
+                let page =
+                    selection.into_page(node, &mut reader, stream, issuer, self.requires_proofs);
+                return page.await.map(Some);
             }
             start = since;
         }
@@ -174,6 +193,7 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
         reader: &mut ChunkReader,
         stream: &StreamName,
         issuer: String,
+        requires_proofs: bool,
     ) -> Result<TimePage, Error> {
         let mut readings: Vec<FinalReading> = Vec::new();
         for (posted, decoded) in self.rows.into_values() {
@@ -184,7 +204,11 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
                     next
                 }
                 None => {
-                    reader.prove(&posted).await?;
+                    if !reader.prove(&posted).await? && requires_proofs {
+                        let cause = format!("the node has no proof of batch {}", posted.body);
+                        return Err(Error::new(ErrorKind::NotProven, cause)
+                            .next("ask an archive node, with a token for the stream"));
+                    }
                     node.locate_reading(decoded, stream.as_str(), &issuer, posted.body).await?
                 }
             };

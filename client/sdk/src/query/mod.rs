@@ -21,8 +21,9 @@ use weft_core::{time::Time, tx::StreamName};
 
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{AT, Argument, SINCE, UNTIL},
-    files::labels::labelled,
+    argument::{AT, Argument, ISSUER, SINCE, UNTIL},
+    counts::QueryProver,
+    files::{committee_file, labels::labelled},
     private::page::PrivateAccess,
 };
 
@@ -44,7 +45,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A query and its progress.
 #[derive(Clone)]
 pub struct Query {
-    selector: Selector,
+    pub(crate) selector: Selector,
     /// The name or pattern, without an owner.
     pub stream: StreamName,
     pub zone: TimeZone,
@@ -56,6 +57,8 @@ pub struct Query {
     is_match: bool,
     received: usize,
     is_complete: bool,
+    /// Checks each page, if the user has asked for proofs.
+    prover: Option<Box<QueryProver>>,
 }
 
 impl Query {
@@ -105,7 +108,17 @@ impl Query {
             is_match: false,
             received: 0,
             is_complete: false,
+            prover: None,
         })
+    }
+
+    /// Checks each page against proofs of the committee in `file`. The last page gives a note with
+    /// the statement that is proved.
+    pub async fn with_proofs(mut self, file: PathBuf) -> Result<Self, Error> {
+        self.selector.node = self.selector.node.with_committee_file(Some(file));
+        let trust = committee_file::select_or_genesis(&self.selector.node, None).await?;
+        self.private.requires_proofs = true;
+        Ok(Self { prover: Some(Box::new(QueryProver::new(trust))), ..self })
     }
 
     /// Fetches the next page. The first call returns a page, or fails for an unknown stream.
@@ -113,11 +126,57 @@ impl Query {
         if self.is_complete {
             return Ok(None);
         }
+        let Some(mut prover) = self.prover.take() else {
+            return Ok(Some(self.fetch_page(notes).await?.0));
+        };
+        let page = Box::pin(self.proven_page(&mut prover, notes)).await;
+        self.prover = Some(prover);
+        page.map(Some)
+    }
+
+    /// The one account whose readings the name selects now.
+    pub(crate) async fn only_issuer(&self, notes: Notes) -> Result<String, Error> {
+        let Self { selector, stream, .. } = self;
+        if let Some(account) = selector.account() {
+            return Ok(account);
+        }
+        let page = retry(false, notes, || selector.look_up(stream.as_str())).await?;
+        let named = selector.issuer.as_ref().filter(|_| selector.needs_resolution());
+        if named.is_none() {
+            self.check_issuers(&page, notes)?;
+        }
+        if page.resolution.is_some_and(|resolution| resolution.signers.len() > 1) {
+            notes.note(&format!(
+                "note: earlier readings of {stream} have another signer; select it with {ISSUER:#}"
+            ));
+        }
+        page.issuer.or(named.map(|issuer| issuer.address.clone())).ok_or_else(|| {
+            Error::usage(format!("a range proof of {stream} has the readings of one account"))
+                .next(format!("select it with {ISSUER:#}"))
+        })
+    }
+
+    async fn proven_page(
+        &mut self,
+        prover: &mut QueryProver,
+        notes: Notes,
+    ) -> Result<TimePage, Error> {
+        prover.begin(self, notes).await?;
+        let (page, is_private) = self.fetch_page(notes).await?;
+        prover.check(self, &page, is_private).await?;
+        if self.is_complete {
+            prover.finish(self, is_private, notes)?;
+        }
+        Ok(page)
+    }
+
+    /// Returns the page, and whether it has the readings of a private stream.
+    async fn fetch_page(&mut self, notes: Notes) -> Result<(TimePage, bool), Error> {
         if let Some(page) =
             self.private.page(&self.selector.node, &self.stream, &self.selection, notes).await?
         {
             self.is_complete = true;
-            return Ok(Some(page));
+            return Ok((page, true));
         }
         let has_begun = self.selection.after.is_some();
         let request = || self.selector.page(self.stream.as_str(), &self.selection);
@@ -131,7 +190,7 @@ impl Query {
         self.is_complete = !page.more || self.received == wanted;
         self.selection.after = Some(page.next.clone());
         self.selector.pin(&page);
-        Ok(Some(page))
+        Ok((page, false))
     }
 
     /// Formats a time in the selected zone.

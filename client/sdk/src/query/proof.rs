@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use weft_client::host::{NodeClient, codes};
-use weft_core::codec::Encode as _;
+use weft_client::host::{ClientError, NodeClient, codes};
+use weft_core::{codec::Encode as _, digest::TxId, epoch::InclusionProof};
 
 use crate::{
-    Error,
+    Error, ErrorKind,
     ids::{IdKind, ShortId},
 };
 
@@ -20,13 +20,35 @@ pub async fn download(
     epoch: u32,
     patience: Duration,
 ) -> Result<Vec<u8>, Error> {
-    let (id, start) = (id.resolve(node, IdKind::Transaction).await?, Instant::now());
+    let id = id.resolve(node, IdKind::Transaction).await?;
+    Ok(fetch(node, id, epoch, patience).await?.to_bytes())
+}
+
+/// The proof that claims to be that of `id`. It is not verified.
+pub(crate) async fn fetch(
+    node: &NodeClient,
+    id: TxId,
+    epoch: u32,
+    patience: Duration,
+) -> Result<InclusionProof, Error> {
+    let start = Instant::now();
     loop {
-        match node.epoch_proof(id, epoch).await {
+        match node.inclusion_proof(id, epoch).await {
             Err(error) if error.has_code(codes::NOT_FINAL) && start.elapsed() < patience => {
                 sleep(RETRY_PAUSE).await;
             }
-            proof => return Ok(proof?.to_bytes()),
+            proof => return proof.map_err(refused_proof),
         }
+    }
+}
+
+/// Converts the error of a request for a proof. A malformed or foreign proof is an invalid one.
+pub(crate) fn refused_proof(error: ClientError) -> Error {
+    match error {
+        ClientError::NotANode { url, reason } if reason.starts_with("invalid proof") => {
+            let cause = format!("the node at {url} has sent an {reason}");
+            Error::new(ErrorKind::NotProven, cause).next("ask another node")
+        }
+        other => other.into(),
     }
 }

@@ -80,6 +80,10 @@ impl Payer {
                 )
             }
             Payload::AgreementTopUp(more) => vec![(LockKind::AgreementDeposit, more.amount)],
+            Payload::CountStart(start) => {
+                let bonds = self.bond().await?.0.saturating_mul(start.streams.len() as u64);
+                vec![(LockKind::Count, Amount(bonds))]
+            }
             _ => Vec::new(),
         };
         let locks = locks.into_iter().filter(|(_, amount)| *amount > Amount::ZERO);
@@ -99,7 +103,7 @@ impl Payer {
         Ok(params_in_force(&self.node).await?.dust)
     }
 
-    /// Offers, devices, Grants and recovery policies have the same bond.
+    /// Offers, devices, Grants, counts and recovery policies have the same bond.
     async fn bond(&self) -> Result<Amount, Error> {
         self.dust().await.map(offer_bond)
     }

@@ -52,7 +52,7 @@ impl NodeClient {
         let proof = proof.map_err(|error| self.invalid(format!("proof: {error}")))?;
         match proof.claimed_ids() {
             Some((tx, body)) if tx == id || body.0 == id.0 => Ok(proof),
-            _ => Err(self.invalid(format!("the proof is not that of {id}"))),
+            _ => Err(self.invalid(format!("proof: it is not that of {id}"))),
         }
     }
 

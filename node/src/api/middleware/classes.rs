@@ -68,6 +68,8 @@ impl RouteClass {
                 Self::Redacted
             }
             "/v1/access"
+            | "/v1/counts"
+            | "/v1/ranges"
             | "/v1/events"
             | "/v1/readings"
             | "/v1/readings.csv"

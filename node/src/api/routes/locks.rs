@@ -2,7 +2,7 @@
 //!
 //! Invariant: each amount is listed under the account to which the ledger returns it.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem};
 
 use axum::{Extension, Json, extract::State};
 use weft_client::host::{
@@ -13,7 +13,7 @@ use weft_core::{
     address::Address,
     agreement::{Member, RESULT_LIFETIME},
     device::GrantState,
-    digest::ModuleId,
+    digest::{BodyId, ModuleId, StreamId},
     machine::{Reads, Table},
     object::ObjectKey,
 };
@@ -52,10 +52,13 @@ async fn locks(
     let account = api.address(&address)?;
     let (modules, is_complete) = api.read(|store| due_modules(store)).await?;
     let found = api.read_ledger(move |ledger| {
-        let mut search = LockSearch { ledger, account, modules, locks: Vec::new(), is_complete };
+        let issuers = BTreeSet::from([account]);
+        let mut search =
+            LockSearch { ledger, account, modules, issuers, locks: Vec::new(), is_complete };
         search.add_devices();
         search.add_grants();
         search.add_market();
+        search.add_counts(&reader);
         if reader.reads_all() {
             search.add_agreements();
         } else {
@@ -90,6 +93,8 @@ struct LockSearch<'a> {
     account: Address,
     /// Modules that the account may hold.
     modules: BTreeSet<ModuleId>,
+    /// Accounts whose counts the account may pay for.
+    issuers: BTreeSet<Address>,
     locks: Vec<Lock>,
     is_complete: bool,
 }
@@ -105,6 +110,7 @@ impl LockSearch<'_> {
     fn add_devices(&mut self) {
         let (LedgerState { archive, kind, time, .. }, account) = (self.ledger, self.account);
         let owned = self.read_index(|limit| archive.devices_of(&account, None, limit));
+        self.issuers.extend(&owned);
         for device in owned.iter().filter_map(|address| archive.device(address)) {
             self.locks.push(Lock::new(LockKind::Device, &device.id.text(kind), device.bond, None));
         }
@@ -131,6 +137,7 @@ impl LockSearch<'_> {
     }
 
     fn name_device(&mut self, published: &PublishedName) {
+        self.issuers.insert(published.signer);
         let address = published.device.address.text(self.ledger.kind);
         if let Some(lock) = self.locks.iter_mut().find(|lock| lock.id == address) {
             lock.name = Some(published.name.clone());
@@ -149,6 +156,20 @@ impl LockSearch<'_> {
         let channels = ids.iter().filter_map(|id| archive.channel(id));
         for one in channels.filter(|channel| channel.payer == account) {
             self.locks.push(Lock::new(LockKind::Channel, &one.id, one.rest(), Some(one.due())));
+        }
+    }
+
+    /// The ledger lists counts by issuer. This search has the issuers that the account is, owns, or
+    /// has named as the signer of a device.
+    fn add_counts(&mut self, reader: &Reader) {
+        let (archive, account) = (self.ledger.archive, self.account);
+        let issuers = mem::take(&mut self.issuers);
+        let from = (StreamId::ZERO, BodyId::ZERO);
+        let all = issuers.into_iter().flat_map(|issuer| archive.counts(issuer, from));
+        let found = self.read_index(|limit| all.take(limit).collect());
+        for one in found.iter().filter(|count| count.payer == account) {
+            let name = reader.reads(one.stream.as_str()).then(|| one.stream.to_string());
+            self.locks.push(Lock::new(LockKind::Count, &one.id, one.bond, one.due()).named(name));
         }
     }
 

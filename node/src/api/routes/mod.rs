@@ -4,6 +4,7 @@ mod access;
 mod account_history;
 mod agreements;
 mod clock;
+mod counts;
 pub(super) mod dag;
 mod devices;
 mod events;
@@ -35,6 +36,7 @@ pub(super) fn all() -> table::Routes {
         .merge(ledger::routes())
         .merge(locks::routes())
         .merge(proofs::routes())
+        .merge(counts::routes())
         .merge(network::routes())
         .merge(account_history::routes())
         .merge(history_feed::routes())

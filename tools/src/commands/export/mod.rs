@@ -74,7 +74,7 @@ pub(crate) struct Args {
     partial: bool,
     /// Read from the tables of --to, in place of a node; includes all issuers
     #[arg(long, value_name = "URL")]
-    #[arg(conflicts_with_all = ["last", "jsonl", "partial", "share", "pattern"])]
+    #[arg(conflicts_with_all = ["last", "jsonl", "partial", "share", "pattern", "committee"])]
     history: Option<String>,
     /// Write all streams into tables, in a folder or at s3://BUCKET/PREFIX; continues after the
     /// last exported transaction
@@ -89,7 +89,8 @@ pub(crate) struct Args {
 }
 
 /// Arguments that have no meaning for the tables of `--to`.
-const SINGLE_FILE_ARGS: [&str; 18] = [
+const SINGLE_FILE_ARGS: [&str; 19] = [
+    "committee",
     "share",
     "sealed",
     "stream",

@@ -7,6 +7,7 @@
 //! reading. The first error ends the command, and so does a reading that the ledger refused.
 
 mod batching;
+mod counted;
 mod import;
 mod journal;
 mod overlap;
@@ -92,6 +93,10 @@ pub(crate) struct Args {
     /// Machine that does the proof of work: this one (self), or the node, if this one is slow
     #[arg(long, value_enum, default_value_t = AttachAt::Here)]
     attach: AttachAt,
+    /// First make the stream counted, so that `weft proof STREAM` can prove it complete; locks a
+    /// bond once
+    #[arg(long)]
+    counted: bool,
 
     #[command(flatten)]
     target: Target,
@@ -113,6 +118,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let clock = clock_correction(&node, output.notes()).await;
     let destination = Destination { stream: &args.stream, content_type: args.content_type, clock };
     let source = open_source(&args, destination, output)?;
+    if args.counted {
+        counted::start(&args, output).await?;
+    }
     if matches!(&source, Source::File(file) if file.count == 0) {
         return Ok(());
     }

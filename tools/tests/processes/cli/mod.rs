@@ -7,6 +7,7 @@ mod files;
 mod foreign;
 mod imports;
 mod labels;
+mod logs;
 mod posts;
 mod queries;
 mod results;

@@ -24,7 +24,7 @@ const DECLINED: &str =
     "HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n{\"code\":\"not_member\"}";
 
 /// Starts a proxy of `node`. `answer` gets each request line, and a function that forwards it.
-fn proxy(
+pub(super) fn proxy(
     node: &SingleNode,
     answer: impl Fn(&str, &dyn Fn() -> Vec<u8>) -> Vec<u8> + Send + 'static,
 ) -> String {

@@ -18,9 +18,13 @@ struct Story {
 
 impl Story {
     fn start_gateway(&self) -> Process {
+        self.start_gateway_with("")
+    }
+
+    fn start_gateway_with(&self, more: &str) -> Process {
         let line = format!(
             "gateway --node {} --set http.listen={} --set mqtt.listen=127.0.0.1:0 \
-             --set coap.listen=127.0.0.1:0 --set queue.batch_wait_ms=200",
+             --set coap.listen=127.0.0.1:0 --set queue.batch_wait_ms=200{more}",
             self.dev.url, self.address
         );
         let gateway = self.spawn("gateway", &line);
@@ -69,6 +73,8 @@ fn a_private_stream_is_shared_audited_and_erased() {
     let create = format!("grant create hall-2 --read hall-2/* --purpose research --to {lab} {ANN}");
     let grant = dev.field(&create, "grant");
 
+    dev.run(&format!("count start hall-2/temp {ANN}")).ok();
+
     let gateway = share(&story, gateway, &grant);
     let shown = dev.lines("read hall-2/temp --last 100");
     assert!(
@@ -76,7 +82,34 @@ fn a_private_stream_is_shared_audited_and_erased() {
         "{shown:?}"
     );
     let gateway = audit(&story, gateway, &lab, &grant);
+    prove(&story);
     erase(&story, gateway);
+    refuse_fleet(&story);
+}
+
+/// Only the holder of the chunks can put the plaintext into a range proof.
+fn prove(story: &Story) {
+    let (dev, trust) = (&story.dev, "--committee weft-dev/genesis.toml");
+    for (more, count) in [(ANN.to_owned(), 4), (format!("{ANN} --sealed"), 0), (BOB.to_owned(), 0)]
+    {
+        dev.run(&format!("proof hall-2/temp --out log.range {more}")).ok();
+        let verdict = json(&dev.local(&format!("verify log.range {trust} --json")).ok());
+        let readings = verdict["readings"].as_array().unwrap();
+        assert!(readings.iter().map(|one| &one["text"]).eq(&READINGS[..count]), "{verdict}");
+        assert_eq!(verdict["unopened"] == 0, count > 0, "{verdict}");
+    }
+    let read = dev.run(&format!("read hall-2/temp --last 9 {trust} {ANN} --json"));
+    let proved = &json(&read.err)["proved"];
+    let range = &proved["range"];
+    assert_eq!([&proved["readings"], &range["outside"], &range["unopened"]], [4, 0, 0]);
+}
+
+fn refuse_fleet(story: &Story) {
+    let dev = &story.dev;
+    dev.local("device new hall-3 --devices devices.toml").ok();
+    let gateway = story.start_gateway_with(" --set queue.seal=fleet");
+    dev.run(&format!("count start hall-3/temp {ANN}")).fails(4, &["fleet chunks"]);
+    gateway.kill();
 }
 
 /// The reader gets each acknowledged reading once, across two kills, and none after the revocation.

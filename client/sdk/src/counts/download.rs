@@ -1,0 +1,141 @@
+//! Download of a range proof: fetches and verifies its parts, and adds private chunks.
+//!
+//! Invariant: a returned part is valid for the requested issuer and stream, and begins where the
+//! part before it ends.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use weft_client::host::codes;
+use weft_core::{
+    codec::Encode as _,
+    count::RangeProof,
+    epoch::Trust,
+    market::batch::{Chunk, SealedBatch},
+    time::Time,
+    units::CommitIndex,
+};
+use weft_market::access::{AccessClientError, Denial};
+
+use super::verified::{VerifiedRange, verify};
+use crate::{
+    Error, ErrorKind, Notes,
+    argument::{SINCE, UNTIL},
+    devices::await_certified,
+    private::access::StreamAccess,
+    query::{Query, proof::refused_proof},
+    text::date,
+};
+
+/// Default time to wait for a certified state that covers the span.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Maximum size of a file, in bytes. `weft verify` reads no file above 256 MiB.
+const FILE_BYTES_MAX: usize = 255 << 20;
+
+/// The parts of the proof of one span.
+pub(super) struct RangeParts<'a> {
+    pub(super) query: &'a Query,
+    pub(super) trust: &'a Trust,
+    pub(super) issuer: &'a str,
+    /// The rest of the span; `None` after the last part.
+    pub(super) rest: Option<(Option<Time>, Option<Time>)>,
+    pub(super) patience: Duration,
+    pub(super) notes: Notes,
+}
+
+/// The range proof for the stream and the bounds of `query`, as a file, with its statement.
+pub async fn file(
+    query: &Query,
+    trust: &Trust,
+    patience: Duration,
+    notes: Notes,
+) -> Result<(Vec<u8>, VerifiedRange), Error> {
+    let selection = &query.selection;
+    if selection.at.is_some() || selection.last.is_some() {
+        return Err(Error::usage("a range proof has all readings of a span")
+            .next(format!("select the span with {SINCE} and {UNTIL} alone")));
+    }
+    let issuer = &query.only_issuer(notes).await?;
+    let rest = Some((selection.since, selection.until));
+    let mut parts = RangeParts { query, trust, issuer, rest, patience, notes };
+    let (mut whole, _) = parts.next().await?.expect("a span has a first part");
+    let mut bytes = whole.to_bytes().len();
+    while bytes <= FILE_BYTES_MAX
+        && let Some((part, _)) = parts.next().await?
+    {
+        bytes += part.to_bytes().len();
+        whole.append(part);
+    }
+    if bytes > FILE_BYTES_MAX {
+        let reached = date(whole.claimed_span().1.as_millis());
+        let cause = format!("the proof exceeds {} MiB before {reached}", FILE_BYTES_MAX >> 20);
+        return Err(Error::usage(cause).next(format!("split the span with {SINCE} and {UNTIL}")));
+    }
+    Ok((whole.to_bytes(), VerifiedRange::new(&verify(&whole, trust)?, trust)))
+}
+
+impl RangeParts<'_> {
+    /// The next part, and the commit whose state it proves.
+    pub(super) async fn next(&mut self) -> Result<Option<(RangeProof, CommitIndex)>, Error> {
+        let Some((since, until)) = self.rest else { return Ok(None) };
+        let Self { query, trust, issuer, .. } = *self;
+        let (node, stream) = (&query.selector.node, query.stream.as_str());
+        let fetch = || node.range_part(issuer, stream, (since, until), trust.config.number);
+        let mut part = await_certified(self.patience, fetch).await.map_err(|error| {
+            let is_unknown = error.has_code(codes::NOT_FOUND);
+            let error = refused_proof(error);
+            if is_unknown {
+                error.next("only a node of protocol 8 has range proofs")
+            } else {
+                error
+            }
+        })?;
+        let range = verify(&part, trust)?;
+        let has_more = until.map_or(range.later > 0, |until| range.until < until);
+        if !range.issuer.text(trust.kind).eq_ignore_ascii_case(issuer)
+            || *range.stream != query.stream
+            || since.is_some_and(|since| since != range.since)
+            || until.is_some_and(|until| until < range.until)
+            || (has_more && range.since == range.until)
+        {
+            let cause = "the node has sent the proof of another issuer, stream or span";
+            return Err(Error::new(ErrorKind::NotProven, cause).next("ask another node"));
+        }
+        self.rest = has_more.then_some((Some(range.until), until));
+        let commit = range.commit;
+        let is_sealed = range.readings.iter().any(|reading| reading.sealed_batch().is_some());
+        if is_sealed
+            && !query.private.sealed
+            && let Some(access) = query.private.find(node, &query.stream, self.notes).await?
+        {
+            add_chunks(&mut part, &access).await?;
+        }
+        Ok(Some((part, commit)))
+    }
+}
+
+/// Adds each chunk that the gateway releases to its sealed batch.
+async fn add_chunks(part: &mut RangeProof, access: &StreamAccess) -> Result<(), Error> {
+    // The chunks of each owner count from 0.
+    let own = part.readings_mut().filter(|reading| reading.committed >= access.device.since);
+    let batches: Vec<SealedBatch> = own.filter_map(|reading| reading.sealed_batch()).collect();
+    let numbers = || batches.iter().map(|batch| batch.chunk);
+    let Some((first, last)) = numbers().min().zip(numbers().max()) else { return Ok(()) };
+    let mut reader = match access.read(first, false).await {
+        Err(AccessClientError::Denied(Denial::NoStream | Denial::NoChunk)) => return Ok(()),
+        reader => reader?,
+    };
+    let mut chunks = BTreeMap::new();
+    while let Some((posted, readings)) = reader.next().await? {
+        let readings = readings.into_iter().map(|one| one.reading).chain(posted.blinding);
+        chunks.extend(Chunk::new(readings.collect()).ok().map(|chunk| (chunk.root(), chunk)));
+        if posted.batch.chunk >= last {
+            break;
+        }
+    }
+    for reading in part.readings_mut() {
+        let root = reading.sealed_batch().map(|batch| batch.plain_root);
+        reading.chunk = root.and_then(|root| chunks.remove(&root));
+    }
+    Ok(())
+}

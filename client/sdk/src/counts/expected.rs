@@ -1,0 +1,201 @@
+//! Expected rows: the rows that a query by device time must return, according to a range proof.
+//!
+//! A range has ledger times, and a reading can be committed at any time after it was taken. So the
+//! range begins before the query and ends at the newest certified state.
+
+use std::collections::BTreeMap;
+
+use weft_client::host::{
+    StreamCount, TimeQuery, codes,
+    content::{CLOCK_AHEAD_MAX, Decoded},
+    machine_time,
+};
+use weft_core::{
+    count::CountedReading,
+    digest::{DIGEST_BYTES, Hasher},
+    epoch::Trust,
+    halt::GAP_MAX,
+    time::Time,
+    tx::StreamName,
+};
+
+use super::{
+    download::{PATIENCE, RangeParts},
+    manage::list,
+    verified::decode,
+};
+use crate::{
+    Error, Notes,
+    argument::{SINCE, UNTIL},
+    query::{Query, retry},
+};
+
+/// Maximum number of rows of one stream, about 1 GB. A query with more fails.
+const ROWS_MAX: usize = 10_000_000;
+
+/// A confirmation time under which each device time counts.
+pub(super) const LATEST: Time = Time::from_millis(u64::MAX);
+
+/// A row, ordered as in a page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RowKey {
+    pub(super) time: u64,
+    /// Time of the commit; `None` for a row of a private chunk, which a gateway has sent.
+    pub(super) committed: Option<u64>,
+    content: [u8; DIGEST_BYTES],
+}
+
+/// The rows of a proven span that a query has not returned yet.
+#[derive(Clone)]
+pub(super) struct ExpectedRows {
+    pub(super) issuer: String,
+    /// The span, in ms of ledger time.
+    pub(super) since: u64,
+    pub(super) until: u64,
+    /// The commit whose state the proof has.
+    pub(super) commit: u64,
+    /// Each row with the number of its occurrences.
+    rows: BTreeMap<RowKey, u32>,
+    /// Rows that are dated far ahead of their commit, with their key at the time of the commit. The
+    /// proof lacks the confirmation time, so a node may show either form.
+    ahead: BTreeMap<RowKey, RowKey>,
+}
+
+impl RowKey {
+    /// The key of a row of a page. The key omits `item`, which depends on the rest of a bundle.
+    pub(super) fn new(row: &Decoded, committed: Option<u64>) -> Self {
+        let Decoded { time, part, content_type, text, data, values, .. } = row;
+        let json = serde_json::json!([part, content_type, text, data, values]).to_string();
+        let content = Hasher::personal(b"weft.row").chain(json.as_bytes()).finish();
+        Self { time: *time, committed, content }
+    }
+
+    /// The key that a proven row has in a page. Parsing JSON can change a number's last bit.
+    pub(super) fn of_proven(mut row: Decoded, committed: Option<u64>) -> Self {
+        if committed.is_some() {
+            for number in row.values.iter_mut().filter_map(|value| value.value.as_mut()) {
+                let sent = serde_json::Value::from(*number).to_string();
+                *number = serde_json::from_str(&sent).unwrap_or(*number);
+            }
+        }
+        Self::new(&row, committed)
+    }
+}
+
+/// Whether `query` selects a row with this time, apart from its `last`.
+pub(super) fn selects(query: &TimeQuery, time_ms: u64) -> bool {
+    let time = Time::from_millis(time_ms);
+    query.since.is_none_or(|since| since <= time)
+        && query.until.is_none_or(|until| time < until)
+        && query.at.is_none_or(|at| time <= at)
+}
+
+impl ExpectedRows {
+    /// `None` unless the query selects a counted stream of one issuer. Must precede the first page,
+    /// so that the pages have each reading of the proof.
+    pub(super) async fn fetch(
+        query: &Query,
+        trust: &Trust,
+        notes: Notes,
+    ) -> Result<Option<Self>, Error> {
+        let Some((count, earliest)) = find_count(query, notes).await? else { return Ok(None) };
+        let since = earliest.min(machine_time()).before(CLOCK_AHEAD_MAX).before(GAP_MAX);
+        if count.end.is_some_and(|end| end <= since.as_millis()) {
+            return Ok(None);
+        }
+        let rest = Some(((since.as_millis() > count.provable_since).then_some(since), None));
+        let issuer = &count.issuer;
+        let mut parts = RangeParts { query, trust, issuer, rest, patience: PATIENCE, notes };
+        let mut expected = Self {
+            issuer: issuer.clone(),
+            since: u64::MAX,
+            until: 0,
+            commit: 0,
+            rows: BTreeMap::new(),
+            ahead: BTreeMap::new(),
+        };
+        while let Some((mut part, commit)) = parts.next().await? {
+            let (since, until) = part.claimed_span();
+            expected.since = expected.since.min(since.as_millis());
+            expected.until = until.as_millis();
+            expected.commit = commit.0;
+            for entry in part.readings_mut() {
+                expected.add(entry, &query.stream, &query.selection);
+            }
+            if expected.rows.len() > ROWS_MAX {
+                return Err(Error::usage(format!("cannot verify more than {ROWS_MAX} readings"))
+                    .next(format!("split the range with {SINCE} and {UNTIL}")));
+            }
+        }
+        Ok(Some(expected))
+    }
+
+    /// Removes a row that the query has returned. False if the proof has no such row left.
+    pub(super) fn take(&mut self, key: &RowKey) -> bool {
+        let other = self.ahead.get(key);
+        let is_open = |key: &&RowKey| self.rows.contains_key(key);
+        let Some(key) = [key].into_iter().chain(other).find(is_open).copied() else { return false };
+        if let Some(more @ 2..) = self.rows.remove(&key) {
+            self.rows.insert(key, more - 1);
+        }
+        true
+    }
+
+    /// Begins the span at the oldest commit that the node still has.
+    pub(super) fn forget_before(&mut self, ledger_ms: u64) {
+        if ledger_ms > self.since {
+            // The node can have pruned earlier commits of the same time.
+            self.since = ledger_ms.saturating_add(1).min(self.until);
+            self.rows.retain(|key, _| key.committed.is_none_or(|time| time > ledger_ms));
+        }
+    }
+
+    /// The rows that `query` selects in each of their forms, and that it has not returned.
+    pub(super) fn missing(mut self, query: &TimeQuery) -> impl Iterator<Item = RowKey> {
+        for (ahead, corrected) in &self.ahead {
+            if !selects(query, ahead.time) {
+                self.rows.remove(corrected);
+            }
+        }
+        self.rows.into_keys().filter(|key| selects(query, key.time))
+    }
+
+    fn add(&mut self, entry: &CountedReading, stream: &StreamName, query: &TimeQuery) {
+        let committed = entry.chunk.is_none().then_some(entry.committed.as_millis());
+        let mut stated = decode(entry, stream, LATEST).into_iter();
+        for row in decode(entry, stream, entry.committed) {
+            let ahead = stated.next().filter(|stated| *stated != row);
+            if ahead.iter().chain([&row]).any(|one| selects(query, one.time)) {
+                let key = RowKey::of_proven(row, committed);
+                *self.rows.entry(key).or_default() += 1;
+                self.ahead.extend(ahead.map(|row| (RowKey::of_proven(row, committed), key)));
+            }
+        }
+    }
+}
+
+/// The newest count of the stream, and the earliest device time that the query selects.
+async fn find_count(query: &Query, notes: Notes) -> Result<Option<(StreamCount, Time)>, Error> {
+    let Query { selector, stream, selection, .. } = query;
+    let first = TimeQuery { limit: Some(1), ..selection.clone() };
+    let found = async {
+        let page = retry(false, notes, || selector.page(stream.as_str(), &first)).await?;
+        let Some(issuer) = &page.issuer else { return Ok(None) };
+        let oldest = page.readings.first().filter(|_| selection.last.is_some());
+        let earliest = oldest.map(|row| Time::from_millis(row.decoded.time)).or(selection.since);
+        let count = list(&selector.node, issuer, Some(stream.as_str())).await?.pop();
+        Ok::<_, Error>(count.map(|count| (count, earliest.unwrap_or_default())))
+    };
+    match found.await {
+        // An older node has no counts, and a reader with a Grant needs no token for its chunks.
+        Err(error)
+            if matches!(
+                error.code(),
+                Some(codes::NOT_FOUND | codes::FORBIDDEN | codes::UNAUTHORIZED)
+            ) =>
+        {
+            Ok(None)
+        }
+        found => found,
+    }
+}

@@ -1,0 +1,26 @@
+//! Counted streams: their counts, range proofs, and queries that are checked against proofs.
+//!
+//! ```text
+//! fleet      refuses a count that would stay empty
+//! manage     starts, ends and lists counts
+//! download   fetches and verifies the parts of a range proof, and adds private chunks
+//! verified   the statement and the readings of a file
+//! expected   the rows that a query must return, by a range proof
+//! included   the rows of one inclusion proof
+//! prover     checks each page of a query against proofs
+//! ```
+
+pub mod download;
+mod expected;
+mod fleet;
+mod included;
+mod manage;
+mod prover;
+mod verified;
+
+pub use self::{
+    fleet::record_sealing,
+    manage::CountOptions,
+    verified::{Period, RangeCheck, RangeReading, VerifiedRange, verify_range},
+};
+pub(crate) use self::{manage::CountManager, prover::QueryProver};

@@ -1,0 +1,219 @@
+//! Offline verification of a range proof: its statement, its figures and its decoded readings.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use weft_client::host::{
+    content::{self, CommitClock, Decoded},
+    machine_time,
+    time_text::{self, TimeZone},
+};
+use weft_core::{
+    codec::Decode as _,
+    count::{CountedReading, ProvenRange, RangeProof},
+    epoch::Trust,
+    halt::Halt,
+    keys::HostVerifier,
+    time::Time,
+    tx::{Data, StreamName},
+};
+
+use crate::{
+    Error, ErrorKind,
+    argument::{Argument, COMMITTEE, SINCE, UNTIL},
+    devices::names::resolve_offline,
+    files::committee_file,
+    text::date,
+};
+
+/// The trusted committee, and the statement that a range proof must make.
+///
+/// A file is also valid for a shorter span, or for the same stream name of another account. So a
+/// program sets each field that it does not compare itself.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct RangeCheck {
+    /// A genesis or committee file. The default is that of `weft committee trust`.
+    pub committee: Option<PathBuf>,
+    /// The span must begin at or before this time, which has a form of
+    /// [`ReadOptions`](crate::ReadOptions).
+    pub since: Option<String>,
+    /// The span must end at or after this time.
+    pub until: Option<String>,
+    /// The address or label of the account that must be the issuer.
+    pub issuer: Option<String>,
+    /// The name that the stream must have.
+    pub stream: Option<String>,
+}
+
+/// A verified statement: the file has all that `issuer` committed to `stream` in the span.
+///
+/// The issuer can still have dropped or delayed a reading before it committed the reading, which
+/// the figures can reveal. Times are in ms since the Unix epoch.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct VerifiedRange {
+    /// The address of the account that posted the readings.
+    pub issuer: String,
+    /// The stream name.
+    pub stream: String,
+    /// The first ledger time of the span.
+    pub since: u64,
+    /// The first ledger time after the span.
+    pub until: u64,
+    /// The number of readings in the file. A batch counts with each of its readings.
+    pub count: u64,
+    /// The number of sealed batches without their plaintext. Gaps inside of them are unknown.
+    pub unopened: u64,
+    /// The longest part of the span without a reading, by the clock of the device.
+    pub longest_gap: Period,
+    /// The longest time from a reading to its commit, in ms.
+    pub largest_delay_ms: u64,
+    /// The halts of the ledger that overlap the span.
+    pub halts: Vec<Period>,
+    /// The ledger time from which the ledger lists all halts.
+    pub halts_since: u64,
+    /// The number of readings and batches that the issuer committed after the span, up to `commit`.
+    pub later: u64,
+    /// The commit whose state the file proves.
+    pub commit: u64,
+    /// The ledger time of that commit.
+    pub commit_time: u64,
+    #[serde(skip)]
+    name: StreamName,
+    #[serde(skip)]
+    entries: Vec<CountedReading>,
+    #[serde(skip)]
+    listed_halts: Vec<Halt>,
+}
+
+/// The time from `from` to `to`, in ms since the Unix epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Period {
+    /// The start.
+    pub from: u64,
+    /// The end.
+    pub to: u64,
+}
+
+/// A decoded reading of a range proof.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct RangeReading {
+    /// Time, content and values.
+    #[serde(flatten)]
+    pub decoded: Decoded,
+    /// The ledger time of the commit, in ms since the Unix epoch.
+    pub committed: u64,
+}
+
+/// Verifies a file of [`Client::range_proof`](crate::Client::range_proof), without a node.
+///
+/// Fails with [`ErrorKind::NotProven`] if the file was changed, or states less than `check`
+/// requires.
+pub fn verify_range(file: &[u8], check: &RangeCheck) -> Result<VerifiedRange, Error> {
+    let trust = committee_file::require(check.committee.as_deref())?;
+    if !file.starts_with(&RangeProof::HEADER) {
+        return Err(Error::usage("the file is no range proof of version 1"));
+    }
+    let proof = RangeProof::from_bytes(file).map_err(invalid)?;
+    let range = VerifiedRange::new(&verify(&proof, &trust)?, &trust);
+    check.compare(&range)?;
+    Ok(range)
+}
+
+pub(super) fn verify<'a>(proof: &'a RangeProof, trust: &Trust) -> Result<ProvenRange<'a>, Error> {
+    proof.verify(trust, &HostVerifier).map_err(invalid)
+}
+
+fn invalid(cause: impl std::fmt::Display) -> Error {
+    Error::new(ErrorKind::NotProven, format!("invalid range proof: {cause}")).next(format!(
+        "download the proof again from another node, with the same {COMMITTEE}; it was changed, or \
+         belongs to another network or committee"
+    ))
+}
+
+impl RangeCheck {
+    fn compare(&self, range: &VerifiedRange) -> Result<(), Error> {
+        let now = machine_time();
+        let parse = |argument: Argument, text: &Option<String>| {
+            let time = text.as_ref().map(|text| time_text::parse_past(text, now, &TimeZone::UTC));
+            let time = time.transpose().map_err(|error| Error::usage(error).during(argument))?;
+            Ok::<_, Error>(time.map(Time::as_millis))
+        };
+        let since = parse(SINCE, &self.since)?;
+        let until = parse(UNTIL, &self.until)?;
+        let issuer = self.issuer.as_deref().map(resolve_offline).transpose()?;
+        let cause = if issuer.is_some_and(|issuer| !issuer.eq_ignore_ascii_case(&range.issuer)) {
+            format!("the proof is of another issuer: {}", range.issuer)
+        } else if self.stream.as_ref().is_some_and(|stream| *stream != range.stream) {
+            format!("the proof is of another stream: {:?}", range.stream)
+        } else if since.is_some_and(|since| !(range.since..range.until).contains(&since))
+            || until.is_some_and(|until| until <= range.since || until > range.until)
+        {
+            format!("the proof covers only {} until {}", date(range.since), date(range.until))
+        } else {
+            return Ok(());
+        };
+        Err(Error::new(ErrorKind::NotProven, cause)
+            .next("ask for a proof of the required issuer, stream and span"))
+    }
+}
+
+impl VerifiedRange {
+    pub(super) fn new(range: &ProvenRange<'_>, trust: &Trust) -> Self {
+        let summary = range.summary();
+        let period =
+            |(from, to): (Time, Time)| Period { from: from.as_millis(), to: to.as_millis() };
+        Self {
+            issuer: range.issuer.text(trust.kind),
+            stream: range.stream.to_string(),
+            since: range.since.as_millis(),
+            until: range.until.as_millis(),
+            count: summary.readings,
+            unopened: summary.unopened,
+            longest_gap: period(summary.longest_gap),
+            largest_delay_ms: summary.largest_delay.as_millis(),
+            halts: range.halts.iter().map(|halt| period((halt.from, halt.to))).collect(),
+            halts_since: range.halts_since.as_millis(),
+            later: range.later,
+            commit: range.commit.0,
+            commit_time: range.time.as_millis(),
+            name: range.stream.clone(),
+            entries: range.readings.iter().copied().cloned().collect(),
+            listed_halts: range.halts.clone(),
+        }
+    }
+
+    /// Decodes the readings, in ledger order, as a query by time would. A SenML pack gives one
+    /// result per time, and a sealed batch without its plaintext gives none.
+    pub fn readings(&self) -> impl Iterator<Item = RangeReading> {
+        let is_open = |one: &&CountedReading| one.chunk.is_some() || one.sealed_batch().is_none();
+        self.entries.iter().filter(is_open).flat_map(|entry| {
+            // The first commits after a halt have the time before it.
+            let halt = self.listed_halts.iter().find(|halt| halt.from == entry.committed);
+            let rows = decode(entry, &self.name, halt.map_or(entry.committed, |halt| halt.to));
+            let committed = entry.committed.as_millis();
+            rows.into_iter().map(move |decoded| RangeReading { decoded, committed })
+        })
+    }
+}
+
+/// The rows of an entry, or of its chunk. `confirmed` is the time of [`CommitClock::confirmed`].
+pub(super) fn decode(entry: &CountedReading, stream: &StreamName, confirmed: Time) -> Vec<Decoded> {
+    if entry.chunk.is_some() {
+        let readings = (0..).zip(entry.opened().unwrap_or_default());
+        let rows = readings.flat_map(|(item, one)| {
+            let time = one.time.as_millis();
+            let rows = content::decode(stream.as_str(), one.content_type, &one.bytes, time);
+            rows.into_iter().map(move |row| Decoded { item, ..row })
+        });
+        return rows.collect();
+    }
+    let content_type = entry.content_type;
+    let data = Data { stream: stream.clone(), content_type, bytes: entry.bytes.clone() };
+    let clock = CommitClock { committed: entry.committed, confirmed: &|| Some(confirmed) };
+    content::decode_final(&data, entry.time, clock).unwrap_or_default()
+}
