@@ -23,6 +23,7 @@ pub(crate) struct Args {
     price: u64,
     per: String,
     title: Option<String>,
+    description: Option<String>,
     from_stream: Option<String>,
     gateway: Option<String>,
     count: u16,
@@ -84,6 +85,7 @@ impl Args {
         let mut options = SellOptions::new(self.price);
         options.per = parse_required("per", &self.per, parse_unit)?;
         options.title.clone_from(&self.title);
+        options.description.clone_from(&self.description);
         options.from_stream.clone_from(&self.from_stream);
         options.gateway = parse_some("gateway", self.gateway.as_deref())?;
         options.count = self.count;

@@ -32,6 +32,8 @@ export interface Account {
   registered: boolean;
   consumed: number;
   gaps: { first: number; end: number }[];
+  /** Present if a change of the key has lowered the sequences. */
+  restart?: { commit: number };
   commit: number;
 }
 

@@ -156,7 +156,9 @@ export class Poster {
         throw new RefusedError(outcome.code, `cannot register the account: ${outcome.detail}`);
       }
     }
-    const next = Math.max(account.next, counter.next, 1);
+    // A counter from before a restart of the sequences would use them up again.
+    const isOutdated = account.restart !== undefined && counter.next - account.next > 2 ** 32;
+    const next = Math.max(account.next, isOutdated ? 0 : counter.next, 1);
     if (!Number.isSafeInteger(next + BATCH_MAX)) {
       throw new UsageError(`the sequences of ${signer.address} exceed 2^53; use another client`);
     }

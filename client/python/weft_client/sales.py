@@ -152,6 +152,7 @@ class SaleCalls(Requests):
         *,
         per: Literal["reading", "24-bytes", "chunk", "minute"] = "reading",
         title: str | None = None,
+        description: str | None = None,
         from_stream: str | None = None,
         gateway: str | None = None,
         count: int = 1,
@@ -167,7 +168,7 @@ class SaleCalls(Requests):
         """Offers a stream, which locks a bond, and serves its buyers until the sale stops.
 
         The arguments are those of `weft market sell`. With `from_stream`, the sale takes the
-        readings of a private stream. A sale with the `directory` and the terms of an earlier one
+        readings of a private stream. A sale with the `directory` and the price of an earlier one
         continues its offer.
         """
         line = self._request(
@@ -176,6 +177,7 @@ class SaleCalls(Requests):
             price=price,
             per=per,
             title=title,
+            description=description,
             from_stream=from_stream,
             gateway=gateway,
             count=count,
@@ -219,6 +221,7 @@ class AsyncSaleCalls(AsyncRequests):
         *,
         per: Literal["reading", "24-bytes", "chunk", "minute"] = "reading",
         title: str | None = None,
+        description: str | None = None,
         from_stream: str | None = None,
         gateway: str | None = None,
         count: int = 1,
@@ -238,6 +241,7 @@ class AsyncSaleCalls(AsyncRequests):
             price=price,
             per=per,
             title=title,
+            description=description,
             from_stream=from_stream,
             gateway=gateway,
             count=count,

@@ -51,7 +51,7 @@ pub async fn watch(
 
 /// The next step on a network whose protocol lacks a feature.
 pub const UPGRADE_STEP: &str =
-    "the governors run `weft network upgrade`; `weft dev --protocol 7` upgrades a local network";
+    "the governors run `weft network upgrade`; `weft dev --protocol 8` upgrades a local network";
 
 /// Longest wait for the validators of a new network to switch to its start protocol.
 pub const START_TIME_MAX: Duration = Duration::from_secs(90);

@@ -19,9 +19,10 @@ use data_encoding::{BASE64, HEXLOWER};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
 use weft_core::{
-    agreement::Step,
+    agreement::{MemberEvidence, Step},
     codec::Decode,
     digest::{BodyId, DIGEST_BYTES},
+    tx::Body,
 };
 
 use super::text;
@@ -101,6 +102,12 @@ impl<'de> Deserialize<'de> for FinalStep {
             history_before.and_then(|text| HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok());
         Ok(Self { agreement, number, ends, step: bytes.0, history_before, json })
     }
+}
+
+/// The body id under which nodes list the member of `evidence`. `None` for invalid evidence.
+pub fn member_body_id(MemberEvidence { opening, evidence }: &MemberEvidence) -> Option<BodyId> {
+    let member = Body::from_bytes(&evidence.body).ok()?;
+    Some(opening.bundle_id(&member)?.member(opening.index()))
 }
 
 /// A value that JSON contains as its canonical bytes in Base64.

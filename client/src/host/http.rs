@@ -26,6 +26,7 @@ mod obstacle;
 mod opened;
 mod outcome_timeout;
 mod probes;
+mod sequence_restart;
 mod streams;
 mod trust;
 

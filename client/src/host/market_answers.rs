@@ -30,6 +30,21 @@ pub struct ListedOffer {
     pub commit: u64,
 }
 
+/// Listed offer with the fields that protocol 8 adds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DetailedOffer {
+    /// The offer.
+    #[serde(flatten)]
+    pub listed: ListedOffer,
+    /// Number of updates of the offer.
+    #[serde(default)]
+    pub revision: u32,
+    /// Description by the seller; empty if there is none, or if it is no text.
+    #[serde(default)]
+    pub description: String,
+}
+
 /// Terms of an offer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfferTerms {

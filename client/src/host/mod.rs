@@ -88,7 +88,8 @@ pub use http::{
     LoginError, NodeClient, Obstacle, Readers,
 };
 pub use market_answers::{
-    ChannelEnd, ChannelState, ChannelTerms, LedgerChannel, ListedOffer, MarketPage, OfferTerms,
+    ChannelEnd, ChannelState, ChannelTerms, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
+    OfferTerms,
 };
 pub use poster::{
     Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Poster, Resumption, Retry,

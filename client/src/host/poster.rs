@@ -14,6 +14,7 @@
 
 mod batch;
 mod chain;
+mod count;
 mod finish;
 mod parents;
 mod pruned;
@@ -31,7 +32,8 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
     digest::{BodyId, GenesisId, TxId},
-    keys::{KeyError, Sign},
+    keys::Sign,
+    replay::SequenceRestart,
     time::{Backoff, Time},
     tx::{ContentType, NetworkId, SealedBody},
     units::Sequence,
@@ -170,6 +172,8 @@ pub struct Poster {
     attach: Attach,
     retry: Retry,
     builder: Builder,
+    /// The sequences that changes of the key have reopened.
+    restart: Option<SequenceRestart>,
     kind: NetworkKind,
     genesis: GenesisId,
     count: sync::Mutex<Count>,
@@ -215,7 +219,10 @@ impl Poster {
             return Err(ClientError::Scheme { scheme: scheme.to_string(), admitted });
         }
         let account = node.account(&issuer.text(tips.kind)).await?;
+        let restart =
+            node.sequence_restart(&issuer.text(tips.kind), Sequence(account.next)).await?;
         Ok(Self {
+            restart,
             builder: Builder::new(tips.network, issuer).signed_by(key.public_key().id()),
             kind: tips.kind,
             genesis: tips.genesis,
@@ -234,18 +241,6 @@ impl Poster {
     #[must_use]
     pub fn with_retry(self, retry: Retry) -> Self {
         Self { retry, ..self }
-    }
-
-    /// Continues at sequence `next` if that is higher than the node's. Bodies that were posted
-    /// through another node may not have reached this node yet.
-    pub async fn count_from(&self, next: Sequence) {
-        let mut count = self.count.lock().await;
-        count.next = count.next.max(next);
-    }
-
-    /// Returns the sequence of the next reading.
-    pub async fn next_sequence(&self) -> Sequence {
-        self.count.lock().await.next
     }
 
     /// Returns the address of the account as text.
@@ -373,13 +368,6 @@ impl Poster {
         let point = self.attach_point().await?;
         let work = spawn_blocking(move || attach_on_all_cores(sealed, point).to_bytes());
         Ok(work.await.expect("the search for work has no way to fail"))
-    }
-
-    async fn seal(&self, draft: Draft) -> Result<SealedBody, ClientError> {
-        let key = Arc::clone(&self.key);
-        let scheme = key.public_key().scheme();
-        let sealed = spawn_blocking(move || draft.seal(&*key)).await;
-        Ok(sealed.unwrap_or(Err(KeyError::Signing { scheme }.into()))?)
     }
 }
 

@@ -135,9 +135,10 @@ impl StepFollower<'_> {
             self.reported.stop(report.agreement, None).await;
         }
         let mut consented = Vec::new();
-        for Agreement { id, spec, start, .. } in &running {
+        for agreement @ Agreement { id, spec, start, .. } in &running {
+            self.reported.extend(agreement);
             let Some(start) = *start else { continue };
-            let report = ActiveReport::new(*id, start, spec.end);
+            let report = ActiveReport::new(*id, start, agreement.end_in_force());
             consented
                 .extend(owners.consented(spec, start).await?.into_iter().map(|one| (one, report)));
         }
@@ -153,6 +154,12 @@ impl StepFollower<'_> {
     ) -> Result<(), ClientError> {
         if ends {
             self.reported.stop(agreement, None).await;
+        }
+        if matches!(step.action, Action::Halt { .. })
+            && self.reported.open_reports().iter().any(|(_, one)| one.agreement == agreement)
+            && let Some(extended) = self.node.agreement(&agreement).await?
+        {
+            self.reported.extend(&extended);
         }
         let is_start = matches!(step.action, Action::Run { event: Event::Start, .. });
         // A sale blocks a claimed name. The name of a login can have a new owner by the start.

@@ -15,7 +15,7 @@ use std::{
 use tokio::task::spawn_blocking;
 use weft_core::{
     address::Address,
-    agreement::FUEL_MAX,
+    agreement::{Agreement, FUEL_MAX},
     device::Device,
     digest::BodyId,
     time::Time,
@@ -60,6 +60,8 @@ struct State {
     accepted: ReportsByStream,
     /// Entries of `listed` whose agreement has ended, or whose device was sold.
     stopped: BTreeSet<String>,
+    /// The end of each running agreement that halts have extended.
+    extended: BTreeMap<BodyId, Time>,
 }
 
 /// The agreement that receives a stream.
@@ -82,6 +84,7 @@ impl ReportedStreams {
             listed: load(registry, account)?,
             accepted: load_accepted(&accepted_file).unwrap_or_default(),
             stopped: BTreeSet::new(),
+            extended: BTreeMap::new(),
         };
         Ok(Self { registry: registry.to_owned(), accepted_file, account, state: Mutex::new(state) })
     }
@@ -162,13 +165,23 @@ impl ReportedStreams {
         self.store_accepted().await;
     }
 
+    /// Continues the reports to `agreement` until its end in force.
+    pub(super) fn extend(&self, agreement: &Agreement) {
+        if let Some(extension) = &agreement.extension {
+            lock(&self.state).extended.insert(agreement.id, extension.end);
+        }
+    }
+
     /// Stops the reports to `agreement`: that of one stream, or all.
     pub(super) async fn stop(&self, agreement: BodyId, only: Option<&str>) {
         let is_meant = |stream: &str, report: &ActiveReport| {
             report.agreement == agreement && only.is_none_or(|only| only == stream)
         };
         let removed = {
-            let State { listed, accepted, stopped, .. } = &mut *self.current();
+            let State { listed, accepted, stopped, extended, .. } = &mut *self.current();
+            if only.is_none() {
+                extended.remove(&agreement);
+            }
             for (stream, _) in listed.iter().filter(|(stream, report)| is_meant(stream, report)) {
                 tracing::info!(%agreement, stream, "a report has ended");
                 stopped.insert(stream.clone());
@@ -236,7 +249,9 @@ impl ReportedStreams {
 impl State {
     fn report(&self, stream: &str, now: Time) -> Option<ActiveReport> {
         let listed = self.listed.get(stream).filter(|_| !self.stopped.contains(stream));
-        listed.into_iter().chain(self.accepted.get(stream)).find(|one| now <= one.end).copied()
+        let end =
+            |one: &ActiveReport| self.extended.get(&one.agreement).map_or(one.end, |end| *end);
+        listed.into_iter().chain(self.accepted.get(stream)).find(|one| now <= end(one)).copied()
     }
 }
 

@@ -36,6 +36,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use weft_core::{
     digest::BodyId,
     keys::Verify,
+    market::objects::Listing,
     time::{Span, Time},
     units::Amount,
 };
@@ -152,6 +153,11 @@ impl Seller {
     /// States the sequence of the next chunk, after sequences that this seller has skipped.
     pub fn continue_at(&mut self, sequence: u64) {
         self.catalogue.continue_at(sequence);
+    }
+
+    /// Replaces the offer by its new state on the ledger, after an update or a halt.
+    pub fn update_listing(&mut self, listing: Listing) {
+        self.settings.listing = listing;
     }
 
     /// Handles one input and appends its outputs to `out`. Several inputs can share one `out`.

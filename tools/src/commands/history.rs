@@ -4,10 +4,13 @@
 
 mod newest;
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use weft_client::host::{
     BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page,
 };
+use weft_core::units::Sequence;
 use weft_sdk::{files::labels::labelled, text::date};
 
 use self::newest::{newest, scan};
@@ -48,8 +51,40 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let fetch = async |after, size| {
             Ok(describe(&node, node.history(&address, after, size).await?).await)
         };
+        let consumed = Sequence(node.account(&address).await?.ledger.consumed);
+        if !args.is_ascending(output) && node.sequence_restart(&address, consumed).await?.is_some()
+        {
+            return list_after_restart(fetch, consumed, args.limit, output).await;
+        }
         list(&args, fetch, line, output).await
     }
+}
+
+impl Args {
+    fn is_ascending(&self, output: Output) -> bool {
+        self.from.is_some() || output.is_json()
+    }
+}
+
+/// Lists the newest entries of an account whose sequences a change of the key has lowered. The
+/// entries from `consumed` on are then not the newest ones.
+async fn list_after_restart(
+    fetch: impl AsyncFn(Cursor, u16) -> Result<Page<DescribedEntry>, ClientError>,
+    consumed: Sequence,
+    limit: u64,
+    output: Output,
+) -> Result<(), Failure> {
+    let below = async |after: Cursor, size| {
+        let mut page = fetch(after, size).await?;
+        page.items.retain(|entry| entry.done.sequence < consumed.0);
+        page.next = page.next.min(Cursor(consumed.0)).max(after);
+        Ok(page)
+    };
+    let keep =
+        |entry: &DescribedEntry| ((entry.done.fate.commit, entry.done.sequence), line(entry));
+    let mut lines = BTreeMap::from_iter(newest(&fetch, limit, keep).await?);
+    lines.extend(newest(&below, limit, keep).await?);
+    lines.values().rev().zip(0..limit).try_for_each(|(line, _)| output.line(line))
 }
 
 /// A transaction of the account, as the command prints it in JSON.
@@ -76,7 +111,7 @@ async fn list<T: Serialize>(
     line: fn(&T) -> String,
     output: Output,
 ) -> Result<(), Failure> {
-    if args.from.is_some() || output.is_json() {
+    if args.is_ascending(output) {
         let show = |entry| output.show(&entry, || line(&entry));
         scan(&fetch, args.from.unwrap_or(Cursor::START), args.limit, show).await?;
         return Ok(());

@@ -6,7 +6,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     committee::Committee,
     digest::NodeId,
-    epoch::{Governors, NetworkConfig, NodePolicy},
+    epoch::{Governors, NetworkConfig, NodePolicy, PROTOCOL_BUNDLES},
 };
 use weft_sdk::{files::labels::labelled, ids::prefix::short};
 
@@ -50,6 +50,15 @@ fn committee_differences(old: &Committee, new: &Committee) -> Vec<String> {
         });
     }
     lines
+}
+
+/// The warnings for those who approve a change from `old` to `new`.
+pub(crate) fn warnings(old: &NetworkConfig, new: &NetworkConfig) -> Vec<String> {
+    let adds_bundles = old.protocol < PROTOCOL_BUNDLES && new.protocol >= PROTOCOL_BUNDLES;
+    let verifiers = "released programs that verify bytes cannot read bundles, or agreements after \
+                     a halt; upgrade them first. Other clients continue";
+    let verifiers = adds_bundles.then(|| verifiers.to_owned());
+    dominance(&old.committee, &new.committee).into_iter().chain(verifiers).collect()
 }
 
 /// A warning if one validator of `new` can decide or halt alone, unless that held for `old`.

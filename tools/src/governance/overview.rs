@@ -7,7 +7,7 @@ use weft_sdk::{ids::prefix::short, network::fetch};
 use super::{
     approvals::describe_approvals,
     conflict::Conflict,
-    effect::{differences, dominance, governors, rows, settings, tolerance},
+    effect::{differences, governors, rows, settings, tolerance, warnings},
     obstacles,
     progress::describe_epoch,
 };
@@ -80,10 +80,8 @@ pub(crate) async fn show_proposals(node: &NodeClient, output: Output) -> Result<
             )
         });
         let (effects, warning) = match info.config.decoded().changed(Some(base), changes) {
-            Ok(next) => {
-                (differences(base, &next, kind), dominance(&base.committee, &next.committee))
-            }
-            Err(error) => (Vec::new(), Some(format!("nobody can approve this now: {error}"))),
+            Ok(next) => (differences(base, &next, kind), warnings(base, &next)),
+            Err(error) => (Vec::new(), vec![format!("nobody can approve this now: {error}")]),
         };
         output.line(&format!(
             "proposal   {}\n{}{}{}approved   {}",

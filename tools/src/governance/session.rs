@@ -27,7 +27,7 @@ use super::{
     DialogArgs, GovernorArgs,
     approvals::{GovernorKey, describe_approvals},
     conflict::Conflict,
-    effect::{differences, dominance, rows},
+    effect::{differences, rows, warnings},
     obstacles,
     outcome::{Approved, ProposalResult},
     repeat::{holds, past_proposal},
@@ -223,7 +223,7 @@ impl GovernorSession {
             effects.extend(changed.map(|line| format!("compared with that config, {line}")));
         }
         let mut preview = rows("effect", effects);
-        preview += &rows("warning", dominance(&info.config.decoded().committee, &next.committee));
+        preview += &rows("warning", warnings(info.config.decoded(), next));
         if deadline > 0 || replaced.is_some() {
             preview += &rows("condition", [obstacles::required_readiness(deadline, info)]);
         }

@@ -3,12 +3,16 @@
 use serde::Serialize;
 use weft_client::host::{BodyView, NodeClient, ReadingView, content::foreign};
 use weft_core::{
-    address::NetworkKind,
+    address::{Address, NetworkKind},
     codec::Decode as _,
     digest::TxId,
-    tx::{Payload, Transaction},
+    market::details::OfferDetails,
+    tx::{Offer, Payload, StreamName, Transaction},
 };
-use weft_sdk::{files::labels::labelled, text::values};
+use weft_sdk::{
+    files::labels::labelled,
+    text::{minute, values},
+};
 
 /// Maximum length of a summary, in characters.
 const SUMMARY_CHARS_MAX: usize = 160;
@@ -62,6 +66,42 @@ fn governance_operation(payload: &Payload, kind: NetworkKind) -> Option<String> 
     }
 }
 
+/// Describes a payload that protocol 8 introduces. `None` for other payloads.
+fn later_operation(payload: &Payload, kind: NetworkKind) -> Option<String> {
+    let streams = |names: &[StreamName], issuer: &Address| {
+        let names = Vec::from_iter(names.iter().map(|name| format!("{:?}", name.as_str())));
+        format!("{} of {}", names.join(", "), issuer.text(kind))
+    };
+    Some(match payload {
+        Payload::Bundle(bundle) => {
+            format!("posted a bundle of {} readings", bundle.members().len())
+        }
+        Payload::CountStart(start) => {
+            format!("start to count {}", streams(&start.streams, &start.issuer))
+        }
+        Payload::CountEnd(end) => {
+            format!("end the count of {}", streams(&end.streams, &end.issuer))
+        }
+        Payload::DescribedOffer(described) => {
+            let Offer { stream, price, unit, .. } = &described.offer;
+            let unit = if described.is_net { OfferDetails::NET_UNIT } else { unit.name() };
+            format!("offered {:?} for {price} per {unit}", stream.as_str())
+        }
+        Payload::OfferUpdate(update) => {
+            let (title, until) = (update.title.as_str(), minute(update.expiry));
+            format!("updated offer {}: {title:?} until {until}", update.offer)
+        }
+        Payload::SelectorPublication(one) => {
+            format!("publish selector {:?} until {}", one.selector.as_str(), minute(one.expiry))
+        }
+        Payload::GrantConfirmation(one) => {
+            let ids = Vec::from_iter(one.grants.iter().map(ToString::to_string));
+            format!("confirm the Grants {}", ids.join(", "))
+        }
+        _ => return None,
+    })
+}
+
 /// Description of a payload for which [`BodyView`] has no variant.
 #[derive(Default, Serialize)]
 pub(crate) struct OtherPayload {
@@ -74,6 +114,9 @@ pub(crate) struct OtherPayload {
     /// An operation on a module or an agreement.
     #[serde(skip_serializing_if = "Option::is_none")]
     agreement_operation: Option<String>,
+    /// A payload that protocol 8 introduces.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operation: Option<String>,
 }
 
 impl OtherPayload {
@@ -86,6 +129,7 @@ impl OtherPayload {
             governance: governance_operation(payload, kind),
             device_operation,
             agreement_operation,
+            operation: later_operation(payload, kind),
         }
     }
 
@@ -101,7 +145,8 @@ impl OtherPayload {
     }
 
     pub(crate) fn text(&self) -> Option<String> {
-        let texts = [&self.governance, &self.device_operation, &self.agreement_operation];
+        let texts =
+            [&self.governance, &self.device_operation, &self.agreement_operation, &self.operation];
         texts.into_iter().flatten().next().map(|text| foreign::line(text).into())
     }
 }

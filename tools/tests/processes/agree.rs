@@ -29,6 +29,21 @@ fn warm_goods_are_refunded_and_a_dispute_is_settled() {
     settle(&dev, &dev.field(&new, "agreement"));
     let listed = dev.lines(&format!("agree list {ACME}"));
     assert_eq!(Vec::from_iter(listed.iter().map(|one| &one["role"])), ["arbiter 0"; 2]);
+    decline(&dev, &new);
+}
+
+fn decline(dev: &Dev, new: &str) {
+    let (before, id) = (dev.balance(ANN), dev.field(new, "agreement"));
+    dev.run(&format!("agree settle {id} --pay 0:1:1 {BOB}")).fails(4, &["can only decline"]);
+    assert!(dev.run(&format!("agree settle {id} --refund {BOB}")).ok().contains("declined"));
+    // The next commit removes the proposal, and returns its bond.
+    dev.run(&format!("send {} 1 {BOB}", dev.address(ACME))).ok();
+    assert_eq!(dev.balance(ANN), before);
+    assert_eq!(dev.lines(&format!("agree list {ACME}")).len(), 2);
+    let shown = dev.lines(&format!("agree show {}", &id[..8])).remove(0);
+    assert_eq!(shown["result"]["text"], "declined");
+    assert!(dev.run(&format!("agree watch {id}")).ok().contains("ended      declined"));
+    dev.run(&format!("agree accept {id} --yes {BOB}")).fails(4, &["has ended: declined"]);
 }
 
 fn refund(dev: &Dev, id: &str) {
@@ -167,7 +182,10 @@ const IMPATIENT: &str = r#"(module (memory (export "memory") 1) (data (i32.const
 #[test]
 fn own_module_shows_its_bond_and_the_limit_of_its_timers() {
     let dev = Dev::start();
-    let text = parser::ParseBuffer::new(IMPATIENT).unwrap();
+    // The code is longer than protocol 7 allows.
+    let data = format!(r#"(module (data (i32.const 9000) "{}")"#, "x".repeat(17_000));
+    let text = IMPATIENT.replace("(module", &data);
+    let text = parser::ParseBuffer::new(&text).unwrap();
     let code = parser::parse::<Wat<'_>>(&text).unwrap().encode().unwrap();
     fs::write(dev.path("own.wasm"), code).unwrap();
     let terms = "module own.wasm --end 1d --timers 3";
@@ -179,6 +197,8 @@ fn own_module_shows_its_bond_and_the_limit_of_its_timers() {
     assert_eq!(dev.field(&format!("agree publish own.wasm --until 1d {BOB}"), "bond"), "0");
     let id = dev.field(&format!("agree new {terms} --to {} {ANN}", dev.address(BOB)), "agreement");
     dev.run(&format!("agree accept {id} {BOB}")).fails(2, &["3 of 3 events left"]);
+    let alone = dev.field(&format!("agree new {terms} {ANN}"), "agreement");
+    dev.run(&format!("agree settle {alone} --refund {ANN}")).fails(4, &["with one party"]);
 }
 
 /// The guide "Write a module" compiles such a project.

@@ -1,5 +1,7 @@
 //! Tests with wrong system clocks (`clock.c`): readings get the correct time.
 
+mod halt;
+
 use std::{
     fs,
     path::Path,

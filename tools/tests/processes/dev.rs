@@ -155,12 +155,12 @@ fn folder_remembers_protocol_and_nodes() {
     let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
     for (options, nodes, protocol, note) in [
         ("--nodes 1 --protocol 1", 1, 1, ""),
-        ("--quiet", 1, 1, "`weft dev --protocol 7` upgrades it"),
+        ("--quiet", 1, 1, "`weft dev --protocol 8` upgrades it"),
         ("--nodes 2 --protocol 6", 2, 6, ""),
         // The only validator knows a peer that does not run.
         ("--nodes 1 --protocol 4", 1, 6, "runs protocol 6; add --reset"),
-        ("--reset --nodes 2", 2, 7, ""),
-        ("--nodes 1", 2, 7, "running all 2 validators"),
+        ("--reset --nodes 2", 2, 8, ""),
+        ("--nodes 1", 2, 8, "running all 2 validators"),
     ] {
         let process = dev(dir.path(), port, &Vec::from_iter(options.split(' ')));
         let ready = json(&process.line_with("\"ready\""));
@@ -171,5 +171,5 @@ fn folder_remembers_protocol_and_nodes() {
         assert!(process.errors().contains(note), "{options}");
     }
     let limited = ["dev", "--api-port", &port.to_string(), "--set", "machine.protocol_max=6"];
-    run(dir.path(), &limited).fails(2, &["set machine.protocol_max to 7"]);
+    run(dir.path(), &limited).fails(2, &["set machine.protocol_max to 8"]);
 }

@@ -43,5 +43,5 @@ fn three_of_four_operators_start_the_newest_protocol() {
     weft("key new sensor.key").ok();
     weft(&format!("device claim --device-key sensor.key --key 1.key --node {node}")).ok();
     let upgrade = json(&weft(&format!("network upgrade --json --node {node}")).ok());
-    assert_eq!((&upgrade["protocol"], &upgrade["epoch"]), (&7.into(), &1.into()));
+    assert_eq!((&upgrade["protocol"], &upgrade["epoch"]), (&8.into(), &1.into()));
 }

@@ -6,14 +6,21 @@ use std::{
 };
 
 use serde_json::Value;
+use weft_client::host::{Attach, machine_time};
 use weft_core::{
     codec::Decode as _,
-    market::batch::{Chunk, Reading},
-    tx::{ContentType, Transaction},
+    digest::NodeId,
+    market::{
+        batch::{Chunk, Reading},
+        terms::{Sample, Unit},
+    },
+    time::Span,
+    tx::{ContentType, DescribedOffer, Offer, Payload, StreamName, Title, Transaction},
+    units::Amount,
 };
 use weft_market::store::{FjallStore, Store as _, Table};
 
-use crate::support::{Ended, Nodes, Process, base_port, json, run};
+use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, json, run};
 
 const PRICE: u64 = 3;
 
@@ -162,7 +169,24 @@ async fn payments_and_refund_add_up_to_the_deposit() {
     // With `--from 0`, the next channel starts after the chunks of the closed one.
     let seller = market.sell(&["--sample-delay", "0"]);
     assert_eq!(event(&seller, "open")["offer"], offer.as_str());
-    assert_eq!(market.buy(&offer, 5_000, &["--limit", "1"]).json()["chunk"], readings);
+    let buyer = market.buy(&offer, 5_000, &["--limit", "3"]);
+    assert_eq!([&buyer.json()["chunk"], &buyer.json()["chunk"]], [10, 11]);
+    assert!(seller.terminate().success());
+    corrected_offer_keeps_its_buyer(market, &offer, &buyer);
+}
+
+fn corrected_offer_keeps_its_buyer(mut market: Market, offer: &str, buyer: &Process) {
+    market.port = base_port();
+    let mut seller = market.sell(&["--title", "Hall 2", "--description", "Cel\u{1b}[2J"]);
+    assert_eq!(event(&seller, "open")["offer"], offer);
+    seller.write("22.0");
+    assert_eq!(buyer.json()["text"], "22.0");
+    assert_eq!(market.channels().len(), 1);
+    let listed = json(&market.of_seller("list", &[]).ok());
+    assert_eq!((&listed["title"], &listed["revision"]), (&"Hall 2".into(), &1.into()));
+    assert_eq!(number(&listed["bond"]), 11_000);
+    let text = run(market.dir(), &["market", "list", "--node", &market.nodes.url(0)]).ok();
+    assert!(text.contains(r#""Cel\u{1b}[2J""#), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -267,6 +291,31 @@ async fn many_buyers_share_one_ciphertext_per_chunk() {
     assert_eq!(paid, 36 * PRICE);
 }
 
+/// Lists an offer in a unit that only later programs buy, and returns its id.
+async fn list_net_offer(market: &Market) -> String {
+    let (poster, url) = (market.nodes.poster(0, 1, Attach::Here).await, market.nodes.url(0));
+    let send = ["send", &poster.address(), "20000", "--key", "net/demo1.key", "--node", &url];
+    run(market.dir(), &send).ok();
+    let offer = Offer {
+        stream: StreamName::parse("hall/net").unwrap(),
+        source: poster.issuer(),
+        title: Title::parse("net").unwrap(),
+        unit: Unit::Reading,
+        price: Amount(PRICE),
+        sample: Sample { readings: 0, delay_s: 0 },
+        endpoint: NodeId([1; 32]),
+        addresses: vec![([127, 0, 0, 1], market.port).into()],
+        terms: [0; 32],
+        expiry: machine_time() + Span::from_secs(3_600),
+    };
+    let offer = DescribedOffer { offer, is_net: true, description: Vec::new().into() };
+    let payload = Payload::DescribedOffer(offer.into());
+    let posted = poster.post_draft(|builder, sequence| builder.payload(sequence, payload.clone()));
+    let body = posted.await.unwrap().body;
+    poster.finish(body, DEADLINE).await.unwrap();
+    body.to_string()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn market_errors_state_the_next_step() {
     let market = Market::open();
@@ -283,6 +332,12 @@ async fn market_errors_state_the_next_step() {
     let sell = ["market", "sell", "hall/temp", "--price"];
     on(&[&sell[..], &["0"]].concat()).fails(2, &["--price"]);
     on(&[&sell[..], &["1", "--listen", "0.0.0.0:4999"]].concat()).fails(2, &["--advertise"]);
+    let long = ["1", "--listen", "127.0.0.1:0", "--description", &"x".repeat(1_025)];
+    on(&[&sell[..], &long].concat()).fails(2, &["invalid description", "1025 bytes"]);
+    let net = list_net_offer(&market).await;
+    assert_eq!(json(&on(&["market", "list", "--json"]).ok())["unit"], "net-reading");
+    on(&["market", "buy", &net, "--max", "1000"]).fails(4, &["net-reading", "upgrade"]);
+    assert!(market.channels().is_empty());
     run(market.dir(), &["key", "new", "poor.key"]).ok();
     let poor = ["market", "sell", "hall/temp", "--price", "1", "--key", "poor.key"];
     let more = ["--node", &url, "--listen", "127.0.0.1:0"];

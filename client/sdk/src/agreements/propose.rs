@@ -10,6 +10,7 @@ use weft_client::host::{
 use weft_core::{
     address::Address,
     agreement::{Agreement, Member, Source},
+    epoch::PROTOCOL_BUNDLES,
     time::{Span, Time},
     tx::{AgreementProposal, ModulePublication, Payload},
 };
@@ -172,6 +173,9 @@ pub async fn next_commit_time(ledger: &Ledger) -> Time {
 
 /// Stores a module on the ledger until `expiry`.
 pub async fn publish(code: Vec<u8>, expiry: Time, session: &mut Session) -> Result<Applied, Error> {
+    if weft_vm::instrument(&code).is_err() {
+        session.ledger.require("modules of this size", PROTOCOL_BUNDLES)?;
+    }
     let publication =
         Payload::ModulePublication(ModulePublication { expiry, code: code.into() }.into());
     session.announce(std::slice::from_ref(&publication)).await?;

@@ -43,7 +43,7 @@ impl Rules {
 
     /// Checks and loads code as it is published.
     pub fn compile(code: &[u8]) -> Result<Self, Error> {
-        let stored = weft_vm::instrument(code).map_err(Error::usage)?;
+        let stored = weft_vm::instrument_long(code).map_err(Error::usage)?;
         Self::with_counters(ModuleId::of(code), &stored)
     }
 
@@ -73,6 +73,7 @@ impl Rules {
     pub fn result(&self, agreement: &Agreement) -> Option<(u16, String)> {
         let Status::Ended { result, at } = agreement.status else { return None };
         let text = match result {
+            RESULT_NOT_ACCEPTED if at <= agreement.spec.deadline => "declined".to_owned(),
             RESULT_NOT_ACCEPTED => "not accepted in time".to_owned(),
             RESULT_SETTLED => "settled".to_owned(),
             RESULT_EXPIRED => "expired".to_owned(),

@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 use weft_core::{
-    agreement::{Action, EFFECTS_MAX, Effect, InvalidStep, VOTE_LIFETIME},
+    agreement::{Action, EFFECTS_MAX, Effect, InvalidStep, Member, Status, VOTE_LIFETIME},
     codec::Encode as _,
-    epoch::PROTOCOL_CORRECTIONS,
+    epoch::{PROTOCOL_BUNDLES, PROTOCOL_CORRECTIONS},
     time::Time,
     tx::{AgreementSettlement, AgreementVote, Payload},
     units::Amount,
@@ -14,7 +14,7 @@ use super::{
     accept::refusal, rules::LocalStep, session::AgreementSession, summary::AgreementChange,
 };
 use crate::{
-    Error,
+    Error, ErrorKind,
     argument::{PAY, REFUND, TRANSFER, parse_optional},
     devices::parse_expiry,
     text::parse_amount,
@@ -31,7 +31,8 @@ pub struct Settlement {
     pub pay: Vec<String>,
     /// New owners of the pledged devices, such as `0:buyer`.
     pub transfer: Vec<String>,
-    /// Only returns all deposits, which also cancels a proposal.
+    /// Only returns all deposits, which also cancels a proposal. From protocol 8 on, an invited
+    /// party declines a proposal with it.
     pub refund: bool,
     /// The end of the vote: a span from now, or a time in UTC. The default is 24 hours.
     pub until: Option<String>,
@@ -48,8 +49,22 @@ impl AgreementSession {
                 .next("select one of the three"));
         }
         let member = self.agreement.spec.member(&self.session.account.address());
-        let action = Action::Vote { member, effects: effects.clone() };
+        let has_declines = self.session.ledger.has_protocol(PROTOCOL_BUNDLES);
+        let is_active = self.agreement.status == Status::Active;
+        if has_declines && is_active && self.agreement.spec.parties.len() == 1 {
+            let cause = "an agreement with one party cannot be settled: others rely on its result";
+            return Err(Error::new(ErrorKind::Refused, cause)
+                .next("wait until its module ends it; `weft agree show` has the latest end"));
+        }
+        let is_invited = has_declines && self.is_invited(member);
+        let action = match is_invited && vote.refund {
+            true => Action::Expire,
+            false => Action::Vote { member, effects: effects.clone() },
+        };
         LocalStep::take(&self.agreement, self.now(), action).map_err(|error| match error {
+            _ if is_invited => {
+                refusal(&format!("an invited party can only decline, with {REFUND}"))
+            }
             InvalidStep::Member => refusal("only an arbiter or a party that has accepted can vote"),
             InvalidStep::Status => {
                 refusal(&format!("before the start, only a party can vote, for {REFUND}"))
@@ -58,6 +73,13 @@ impl AgreementSession {
         })?;
         let settlement = AgreementSettlement { agreement: self.agreement.id, effects };
         self.post(vote_payload(vote, settlement, self)?).await
+    }
+
+    /// Whether the start of the agreement waits for the acceptance by `member`.
+    fn is_invited(&self, member: Member) -> bool {
+        let Member::Party(index) = member else { return false };
+        let party = self.agreement.spec.parties.get(usize::from(index));
+        party.is_some_and(|party| party.must_accept) && !self.agreement.has_accepted(index)
     }
 }
 

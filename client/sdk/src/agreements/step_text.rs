@@ -98,10 +98,16 @@ impl Rules {
                 let effects = effects.iter().map(|effect| self.effect_text(effect).1);
                 let parts = Vec::from_iter(effects.chain(["all remainders return".to_owned()]));
                 let expiry = step.action.vote_expiry().filter(|_| !agreement.has_ended());
-                let until = expiry.map(|time| date(time.min(agreement.spec.end).as_millis()));
+                let until = expiry.map(|time| date(time.min(agreement.end_in_force()).as_millis()));
                 let until = until.map_or(String::new(), |until| format!("; valid until {until}"));
                 ("vote", format!("{}: {}{until}", self.role(*member), parts.join(", ")))
             }
+            Action::Halt { halt, .. } => {
+                let (from, to) = (minute(halt.from), minute(halt.to));
+                let end = minute(agreement.end_in_force());
+                ("halt", format!("of the ledger from {from} to {to}; now ends by {end}"))
+            }
+            Action::Expire if step.body.is_some() => ("declined", "by an invited party".to_owned()),
             Action::Expire => ("expired", "the time of the agreement is over".to_owned()),
             _ => ("step", "unknown to this version".to_owned()),
         }

@@ -37,7 +37,7 @@ pub struct AgreementSummary {
     pub deadline: u64,
     /// The start, once all parties have accepted.
     pub start: Option<u64>,
-    /// The latest end.
+    /// The latest end. Halts of the ledger move it.
     pub end: u64,
     /// The number of steps.
     pub steps: u64,
@@ -258,7 +258,7 @@ pub async fn list(account: &Address, ledger: &Ledger) -> Result<Vec<ListedAgreem
                 Member::Other => "source".into(),
                 member => role_in(template, member),
             },
-            end: spec.end.as_millis(),
+            end: agreement.end_in_force().as_millis(),
         }
     };
     Ok(ledger.node.agreements_of(account).await?.iter().map(listed).collect())

@@ -84,7 +84,7 @@ impl<'a> Overview<'a> {
             result: AgreementResult::of(self.rules, agreement),
             deadline: spec.deadline.as_millis(),
             start: agreement.start.map(Time::as_millis),
-            end: spec.end.as_millis(),
+            end: agreement.end_in_force().as_millis(),
             steps: agreement.steps,
             timers: spec.timers,
             timers_left: agreement.timers_left,
@@ -161,8 +161,9 @@ impl<'a> Overview<'a> {
             let text = format!("{} of {} events left", agreement.timers_left, spec.timers);
             lines.push(("timers".to_owned(), text));
         }
-        let bond = format!("{}, returned 30 days after the end", grouped(agreement.bond));
-        lines.push(("bond".to_owned(), bond));
+        let is_returned = agreement.start.is_none() && agreement.kept_until.is_some();
+        let when = if is_returned { "" } else { " 30 days after the end" };
+        lines.push(("bond".to_owned(), format!("{}, returned{when}", grouped(agreement.bond))));
         lines.extend(self.voters().into_iter().map(|voter| ("vote by".to_owned(), voter)));
         let line = |(name, text): &(String, String)| format!("{name:<10} {text}\n");
         let warnings = self.warnings().into_iter().map(|text| format!("warning    {text}\n"));
@@ -180,7 +181,11 @@ impl<'a> Overview<'a> {
                 let (deadline, end) = (minute(spec.deadline), minute(spec.end));
                 format!("proposed, accept by {deadline}; ends by {end}")
             }
-            _ => format!("active; ends by {}", minute(spec.end)),
+            _ => {
+                let end = self.agreement.end_in_force();
+                let cause = if end > spec.end { ", extended by halts of the ledger" } else { "" };
+                format!("active; ends by {}{cause}", minute(end))
+            }
         }
     }
 

@@ -1,18 +1,10 @@
-//! Offers of a seller: ends them, watches for their end, and claims their payments.
+//! Offers of a seller: ends them, and claims their payments.
 
-use std::time::Duration;
-
-use tokio::time::sleep;
 use weft_client::host::{
     ListedOffer, NodeClient,
-    market::{ClaimResult, HttpLedger, claim, post},
+    market::{ClaimResult, claim, post},
 };
-use weft_core::{
-    market::objects::Listing,
-    time::Time,
-    tx::{OfferEnd, Payload},
-};
-use weft_market::drive::Ledger as _;
+use weft_core::tx::{OfferEnd, Payload};
 
 use super::context::MarketContext;
 use crate::{
@@ -21,9 +13,6 @@ use crate::{
     devices::{PAGE, for_each},
     ids::{IdKind, ShortId},
 };
-
-/// Pause between two requests of a running seller for its offer.
-const POLL_PAUSE: Duration = Duration::from_secs(1);
 
 /// Ends the offer with the id `text`, or all own offers of the stream `text`. Adds each ended offer
 /// to `ended`, also before an error.
@@ -56,19 +45,6 @@ pub async fn claim_payments(
         claimed.extend(claim(&dir, only, &context.ledger).await?);
     }
     Ok(())
-}
-
-/// Waits until the offer is no longer listed. Returns whether it has expired; otherwise a
-/// transaction has ended it.
-pub(super) async fn wait_for_end(ledger: &HttpLedger, listing: &Listing) -> bool {
-    loop {
-        sleep(POLL_PAUSE).await;
-        if let Ok(None) = ledger.listing(listing.id).await
-            && let Ok(time) = ledger.committed(Time::ZERO).await
-        {
-            return listing.is_over(time);
-        }
-    }
 }
 
 async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Error> {

@@ -36,7 +36,6 @@ use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
 
 use super::{
     context::MarketContext,
-    offers::wait_for_end,
     private_source::PrivateSource,
     sale_notes::{describe_expiry, report_blinding, report_start, report_unclaimed},
     source_choice::select_source,
@@ -71,6 +70,8 @@ pub struct SellOptions {
     pub per: Unit,
     /// The title of the offer. The default is the name of the stream.
     pub title: Option<String>,
+    /// The description of the offer, of at most 1,024 bytes. It needs protocol 8, and adds a bond.
+    pub description: Option<String>,
     /// A private stream of an own device, whose stored and new readings [`Sale::serve`] sells.
     pub from_stream: Option<String>,
     /// The gateway of the private stream, if it runs on another machine.
@@ -88,7 +89,8 @@ pub struct SellOptions {
     pub listen: Option<SocketAddr>,
     /// Up to four public addresses. The default is that advertised host, or else the socket.
     pub advertise: Vec<SocketAddr>,
-    /// The lifetime of the offer, from 1 to 365 days. The default is 30.
+    /// The lifetime of the offer, from 1 to 365 days. The default is 30. From protocol 8 on, a
+    /// running sale renews its offer.
     pub days: u16,
     /// The size of the stored chunks, in MiB. The default is 1,024.
     pub keep_mib: u32,
@@ -162,6 +164,7 @@ impl SellOptions {
             price,
             per: Unit::Reading,
             title: None,
+            description: None,
             from_stream: None,
             gateway: None,
             count: 1,
@@ -234,8 +237,11 @@ impl Sale {
         let endpoint = advertiser.open_seller(options.listen, &options.advertise, seed).await?;
         let settings = options.settings(name.as_str(), private.is_some());
         let ledger = context.ledger;
+        let description = options.description.as_deref().unwrap_or_default();
+        let dir = market.seller_dir(&name);
         let stream =
-            StreamSale::open(settings, &market.seller_dir(&name), endpoint, ledger.clone()).await?;
+            StreamSale::open_described(settings, description, &dir, endpoint, ledger.clone());
+        let stream = stream.await?;
         context.lock.share().await?;
         report_start(stream.start(), notes);
         private.iter().try_for_each(|source| source.continue_at(stream.start()))?;
@@ -283,8 +289,8 @@ impl Sale {
         let mut clock = self.clock.lock().await;
         clock.follow_step(self.ledger.node(), self.notes).await;
         let now = clock.now();
-        if self.listing().is_over(now) {
-            return Err(describe_expiry(self.listing()));
+        if let Some(expiry) = self.stream.passed_expiry(now) {
+            return Err(describe_expiry(self.offer(), expiry));
         }
         let parse = |text: &str| time_text::parse_past(text, now, &TimeZone::UTC);
         let time = parse_optional("time", time.as_deref(), parse)?.unwrap_or(now);
@@ -313,14 +319,14 @@ impl Sale {
                 self.handle_event(events.recv().await)?.map_or(Ok(()), &mut report)?;
             }
         };
-        let has_expired = tokio::select! {
+        let expiry = tokio::select! {
             failed = forwarding => return failed,
             failed = reporting => return failed,
-            has_expired = wait_for_end(&self.ledger, self.listing()) => has_expired,
+            expiry = self.stream.wait_for_end() => expiry,
         };
         self.has_ended.store(true, Ordering::Relaxed);
-        if has_expired {
-            return Err(describe_expiry(self.listing()));
+        if let Some(expiry) = expiry {
+            return Err(describe_expiry(self.offer(), expiry));
         }
         self.notes.note("the offer has ended");
         Ok(())

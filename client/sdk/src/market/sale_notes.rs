@@ -1,7 +1,7 @@
 //! Notes for the operator of a seller: gaps, the end of the offer, and unclaimed payments.
 
 use weft_client::host::market::{HttpLedger, SaleStart, StreamSale};
-use weft_core::market::{objects::Listing, terms::Unit};
+use weft_core::{digest::BodyId, market::terms::Unit, time::Time};
 use weft_market::seller::Revenue;
 
 use crate::{
@@ -31,7 +31,7 @@ pub(super) fn report_blinding(sale: &StreamSale, notes: Notes) {
     if !sale.is_blinded() {
         notes.note(
             "warning: anybody can guess the readings of this older offer from the ledger; change \
-             its title or price to start a blinded offer",
+             its price to start a blinded offer",
         );
     } else if matches!(sale.listing().offer.unit, Unit::Reading | Unit::Bytes24) {
         notes.note("each chunk ends with 32 random bytes, which buyers pay for as a reading");
@@ -39,9 +39,8 @@ pub(super) fn report_blinding(sale: &StreamSale, notes: Notes) {
 }
 
 /// An expiry is a failure, so that a service manager starts the seller again.
-pub(super) fn describe_expiry(listing: &Listing) -> Error {
-    let cause =
-        format!("offer {} expired at {}", listing.id, date(listing.offer.expiry.as_millis()));
+pub(super) fn describe_expiry(offer: BodyId, expiry: Time) -> Error {
+    let cause = format!("offer {offer} expired at {}", date(expiry.as_millis()));
     Error::new(ErrorKind::NotFound, cause).with_code(OFFER_EXPIRED).next(format!(
         "start the seller again, which lists a new offer with the same chunks; buyers continue \
          there with {FIRST_CHUNK}"

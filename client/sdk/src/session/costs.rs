@@ -9,9 +9,9 @@ use weft_core::{
     address::Address,
     agreement::{self, RESULT_LIFETIME, StoredModule},
     digest::ModuleId,
-    market::terms::offer_bond,
+    market::terms::{description_bond, offer_bond},
     time::{Span, Time},
-    tx::{CallInput, GrantIssuance, ModulePublication, Payload, RecoveryPolicyUpdate},
+    tx::{CallInput, GrantIssuance, ModulePublication, OfferUpdate, Payload, RecoveryPolicyUpdate},
     units::Amount,
 };
 
@@ -43,6 +43,16 @@ impl Payer {
                 return Ok(vec![Cost { lock: None, amount: purchase.limit }]);
             }
             Payload::Offer(_) => vec![(LockKind::Offer, self.bond().await?)],
+            Payload::DescribedOffer(offer) => {
+                vec![(LockKind::Offer, described_bond(self.dust().await?, &offer.description))]
+            }
+            Payload::OfferUpdate(update) => {
+                vec![(LockKind::Offer, self.update_bond(update).await?)]
+            }
+            Payload::SelectorPublication(publication) => {
+                let bytes = publication.selector.as_str().len();
+                vec![(LockKind::Other, agreement::bond(self.dust().await?, bytes))]
+            }
             Payload::ChannelOpen(open) => vec![(LockKind::Channel, open.deposit)],
             Payload::ChannelTopUp(more) => vec![(LockKind::Channel, more.amount)],
             Payload::DeviceClaim(claim) => {
@@ -108,6 +118,16 @@ impl Payer {
         self.dust().await.map(offer_bond)
     }
 
+    /// The bond of a new description replaces that of the present one.
+    async fn update_bond(&self, update: &OfferUpdate) -> Result<Amount, Error> {
+        let shown = self.node.detailed_offer(update.offer).await?;
+        if shown.description.as_bytes() == update.description {
+            return Ok(Amount::ZERO);
+        }
+        let bond = described_bond(self.dust().await?, &update.description);
+        Ok(Amount(bond.0.saturating_sub(shown.listed.bond)))
+    }
+
     /// A funded device pays its own bond, and a device that had an owner has its bond already.
     async fn device_bond(&self, device: &Address) -> Result<Amount, Error> {
         let bond = self.bond().await?;
@@ -126,7 +146,7 @@ impl Payer {
         if let Some(stored) = self.node.module(&ModuleId::of(&module.code)).await? {
             return Ok(self.module_bond(&stored, module.expiry, dust));
         }
-        let code = weft_vm::instrument(&module.code).map_err(Error::usage)?;
+        let code = weft_vm::instrument_long(&module.code).map_err(Error::usage)?;
         Ok(agreement::bond(dust, code.len()))
     }
 
@@ -143,6 +163,10 @@ impl Payer {
         let own = spec.parties.iter().find(|party| party.address == self.account);
         own.map_or(Amount::ZERO, |party| party.deposit)
     }
+}
+
+fn described_bond(dust: Amount, description: &[u8]) -> Amount {
+    Amount(offer_bond(dust).0.saturating_add(description_bond(dust, description.len()).0))
 }
 
 /// The expiry that the ledger gives to the module of an agreement with this `end`.

@@ -92,7 +92,7 @@ pub(super) async fn inspect(
         return Ok(Finding::Settled(known));
     }
     let outcome = known.status.outcome.clone().filter(TxOutcome::is_settled);
-    if account.has_used(body.sequence) {
+    if account.has_used(body.sequence) || node.precedes_restart(address, body).await? {
         return Ok(match outcome {
             Some(outcome) if is_new || outcome.code == codes::NOT_MEMBER => Finding::Settled(known),
             _ => match find_in_history(node, address, body).await {
@@ -106,7 +106,8 @@ pub(super) async fn inspect(
     let is_current = account.commit >= finality.committed.max(known.status.commit.unwrap_or(0));
     Ok(match outcome {
         _ if !is_current => Finding::Open,
-        Some(_) if has_expired => Finding::Settled(known),
+        // In a reopened sequence, a beacon that is no longer recent gives this outcome for good.
+        Some(outcome) if has_expired || outcome.code == "seq_used" => Finding::Settled(known),
         None if has_expired => Finding::Settled(Settled::refused("expired", Outcome::Expired)),
         Some(outcome) if is_revocable(&outcome) => Finding::Revocable(outcome),
         _ => Finding::Open,

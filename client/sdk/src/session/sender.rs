@@ -228,6 +228,7 @@ impl<'a> Sender<'a> {
             return Err(Error::failed("the account has no sequence numbers left")
                 .next("post with a new key"));
         }
+        let drafts = self.poster.add_beacons(drafts).await?;
         let key = Arc::clone(&self.key);
         let seal = move || drafts.into_par_iter().map(|draft| draft.seal(&*key)).collect();
         let sealed: Result<_, _> =

@@ -7,18 +7,22 @@ use serde::{Deserialize, de::IgnoredAny};
 use tokio::time::{Instant, sleep};
 use weft_core::{
     address::Address,
-    agreement::{Agreement, AgreementProof, PartialProof, ReadingEvidence, Step, StoredModule},
+    agreement::{
+        Agreement, AgreementProof, MemberEvidence, PartialProof, ReadingEvidence, Step,
+        StoredModule,
+    },
     codec::Decode,
     digest::{BodyId, ModuleId, TxId},
     keys::HostVerifier,
     object::{Object, ObjectKey},
     state_proof::StateProof,
+    tx::CallInput,
 };
 
 use super::{ANSWER_TIMEOUT, NodeClient, market};
 use crate::host::{
     ClientError,
-    agreements::{Base64, FinalStep, StepCursor, StepEvent},
+    agreements::{Base64, FinalStep, StepCursor, StepEvent, member_body_id},
     codes,
 };
 
@@ -202,10 +206,27 @@ impl NodeClient {
     /// Returns the evidence of an applied reading, without a chunk. `id` is that of its transaction
     /// or body. The ledger accepts the evidence for 30 s. Waits up to 30 s for a later commit.
     pub async fn reading_evidence(&self, id: &TxId) -> Result<ReadingEvidence, ClientError> {
+        match self.evidence(id).await? {
+            CallInput::Evidence(evidence) => Ok(*evidence),
+            _ => Err(self.invalid(format!("evidence: {id} is in a bundle; call `evidence`"))),
+        }
+    }
+
+    /// As [`Self::reading_evidence`], also for a member of a bundle. The result is
+    /// [`CallInput::Evidence`] or [`CallInput::MemberEvidence`].
+    pub async fn evidence(&self, id: &TxId) -> Result<CallInput, ClientError> {
         let path = ["v1", "proofs", "reading", &id.to_string()];
         let bytes = until_proven(|| self.fetch(|node| node.get(&path, &[]))).await?;
-        ReadingEvidence::from_bytes(&bytes)
-            .map_err(|error| self.invalid(format!("evidence: {error}")))
+        let is_requested = |member: &MemberEvidence| {
+            member.evidence.tx.member(member.opening.index()) == *id
+                || member_body_id(member) == Some(BodyId(id.0))
+        };
+        if let Some(member) = MemberEvidence::from_bytes(&bytes).ok().filter(is_requested) {
+            return Ok(CallInput::MemberEvidence(member.into()));
+        }
+        let evidence = ReadingEvidence::from_bytes(&bytes);
+        let evidence = evidence.map_err(|error| self.invalid(format!("evidence: {error}")))?;
+        Ok(CallInput::Evidence(evidence.into()))
     }
 
     async fn is_step_pruned(&self, id: &BodyId, number: u64) -> Result<bool, ClientError> {

@@ -3,7 +3,7 @@
 use weft_core::digest::BodyId;
 
 use super::NodeClient;
-use crate::host::{ClientError, LedgerChannel, ListedOffer, MarketPage};
+use crate::host::{ClientError, DetailedOffer, LedgerChannel, ListedOffer, MarketPage};
 
 /// Cursor of the first page.
 const START: &str = "0";
@@ -18,9 +18,21 @@ impl NodeClient {
         stream: Option<&str>,
         seller: Option<&str>,
     ) -> Result<MarketPage<ListedOffer>, ClientError> {
+        let MarketPage { items, next } = self.detailed_offers(after, limit, stream, seller).await?;
+        Ok(MarketPage { items: items.into_iter().map(|offer| offer.listed).collect(), next })
+    }
+
+    /// Returns the page of [`Self::offers`] with revisions and descriptions.
+    pub async fn detailed_offers(
+        &self,
+        after: Option<&str>,
+        limit: u16,
+        stream: Option<&str>,
+        seller: Option<&str>,
+    ) -> Result<MarketPage<DetailedOffer>, ClientError> {
         #[derive(serde::Deserialize)]
         struct Answer {
-            offers: Vec<ListedOffer>,
+            offers: Vec<DetailedOffer>,
             next: String,
         }
         let mut query = paging(after, limit);
@@ -32,6 +44,11 @@ impl NodeClient {
 
     /// Returns a listed offer. Fails with status 404 if the offer is not listed.
     pub async fn offer(&self, id: BodyId) -> Result<ListedOffer, ClientError> {
+        Ok(self.detailed_offer(id).await?.listed)
+    }
+
+    /// Returns the offer of [`Self::offer`] with its revision and its description.
+    pub async fn detailed_offer(&self, id: BodyId) -> Result<DetailedOffer, ClientError> {
         self.json(&["v1", "market", "offers", &id.to_string()], &[]).await
     }
 

@@ -29,7 +29,7 @@ use weft_market::{
 
 use super::{
     Budget, BuyerEndpoint, HttpLedger, MarketError, PurchaseEvent, PurchasedReading, blocking,
-    renewal::{Plan, Renewal, SessionEnd, SessionPlan, has_ended, is_transient, keep_open},
+    renewal::{Plan, Renewal, SessionEnd, SessionPlan, is_outdated, is_transient, keep_open},
 };
 
 /// Shortest and longest pause before a session. Pauses grow while sessions end without a payment.
@@ -231,9 +231,9 @@ impl StreamPurchase {
                     Some(event) => self.handle_event(event?),
                     None => self.handle_session_end(),
                 },
-                Some(has_ended) = OptionFuture::from(buying.check.as_mut()) => {
+                Some(is_outdated) = OptionFuture::from(buying.check.as_mut()) => {
                     buying.check = None;
-                    if has_ended {
+                    if is_outdated {
                         buying.session.interrupt();
                     }
                 }
@@ -256,7 +256,7 @@ impl StreamPurchase {
         let State::Buying(buying) = &mut self.state else { return };
         let Renewal { listing, ledger, budget, may_give_up, .. } = &mut self.renewal;
         let mut wait = |cause| {
-            let check = || has_ended(ledger.clone(), listing.id, self.channel).boxed();
+            let check = || is_outdated(ledger.clone(), listing.clone(), self.channel).boxed();
             buying.check.get_or_insert_with(check);
             self.ready.push_back(PurchaseEvent::Waiting(cause));
         };

@@ -114,10 +114,11 @@ impl HttpLedger {
         &self.node
     }
 
-    /// Lists the offers of the account for `stream`.
+    /// Lists the offers of the account for `stream`, without those of an unknown unit.
     pub(super) async fn own_listings(&self, stream: &str) -> Result<Vec<Listing>, ClientError> {
         let page = self.node.offers(None, PAGE, Some(stream), Some(&self.poster.address())).await?;
-        page.items.into_iter().map(|shown| convert::listing(shown, self.kind)).collect()
+        let known = page.items.into_iter().filter(|shown| shown.offer.unit().is_some());
+        known.map(|shown| convert::listing(shown, self.kind)).collect()
     }
 
     /// Looks up an object of the ledger. Its absence counts only at a node that is not behind, as
@@ -266,6 +267,14 @@ impl Ledger for HttpLedger {
             let Some(shown) = self.look_up(|| self.node.offer(offer)).await? else {
                 return Ok(None);
             };
+            if shown.offer.unit().is_none() {
+                let cause = format!(
+                    "offer {offer} is priced per {:?}, which this program cannot buy; upgrade the \
+                     program, or choose another offer",
+                    shown.offer.unit
+                );
+                return Err(refused("unknown_unit", &cause));
+            }
             convert::listing(shown, self.kind).map(Some).map_err(ledger_error)
         })
     }

@@ -3,7 +3,8 @@
 //! ```text
 //!  sell      a stream of readings -> an offer, chunks on the ledger, buyers served
 //!  buy       an offer and a budget -> readings, each verified against the ledger
-//!  restart   the chunk and the offer at which a seller continues
+//!  listing   the offer at which a seller continues; `offer_keeper` follows and renews that offer
+//!  restart   the chunk at which a seller continues
 //!  renewal   the channel and the chunk at which a buyer continues
 //!  resume    both under a key that is not in force, or without a membership
 //!  ledger    ledger interface of both
@@ -26,6 +27,8 @@ mod convert;
 mod endpoint;
 mod history;
 mod ledger;
+mod listing;
+mod offer_keeper;
 mod prove;
 mod renewal;
 mod restart;

@@ -106,7 +106,7 @@ impl Renewal {
 
     /// Resumes an open channel, or opens one.
     async fn plan(&mut self) -> Result<Plan, MarketError> {
-        self.ledger.listing(self.listing.id).await?.ok_or(MarketError::NoOffer)?;
+        self.listing = self.ledger.listing(self.listing.id).await?.ok_or(MarketError::NoOffer)?;
         let (mut survey, mut resumed) = self.survey().await?;
         if let Some(open) = &mut resumed {
             match extend_channel(&*self.ledger, &open.channel).await {
@@ -249,6 +249,9 @@ impl Renewal {
 
     async fn quote(&self) -> Result<Quote, MarketError> {
         let Self { ledger, dial, listing, budget, .. } = self;
+        // An update can have moved the seller.
+        let current = ledger.listing(listing.id).await?;
+        let listing = current.as_ref().unwrap_or(listing);
         Ok(request_terms(&**ledger, &**dial, listing, budget.level, false).await?.quote)
     }
 }
@@ -290,8 +293,11 @@ pub(super) fn keep_open(ledger: Arc<dyn Ledger>, mut channel: Channel) -> onesho
     sender
 }
 
-/// Whether the ledger shows that `offer` or `channel` has ended.
-pub(super) async fn has_ended(ledger: Arc<dyn Ledger>, offer: BodyId, channel: BodyId) -> bool {
-    matches!(ledger.listing(offer).await, Ok(None))
+/// Whether the ledger shows that the offer or `channel` has ended, or that the seller has moved.
+pub(super) async fn is_outdated(ledger: Arc<dyn Ledger>, known: Listing, channel: BodyId) -> bool {
+    let is_elsewhere = |Listing { offer, .. }| {
+        offer.endpoint != known.offer.endpoint || offer.addresses != known.offer.addresses
+    };
+    ledger.listing(known.id).await.is_ok_and(|listed| listed.is_none_or(is_elsewhere))
         || matches!(ledger.channel(channel).await, Ok(None))
 }

@@ -71,6 +71,14 @@ pub(super) async fn find_start(
         ))
     })
     .await?;
+    let address = ledger.poster().address();
+    let restart = ledger.node().sequence_restart(&address, Sequence(known.unwrap_or(0))).await?;
+    let consumed = match &restart {
+        Some(_) => ledger.node().account(&address).await?.ledger.consumed,
+        None => u64::MAX,
+    };
+    // A change of the key has lowered the sequences, so each one since then can be a lost batch.
+    let known = restart.filter(|_| known > Some(consumed)).map(|it| it.floor.0).or(known);
     // A refused batch keeps its sequence, of which a new key knows nothing.
     let sequences = waiting.iter().filter_map(|chunk| Some(chunk.waiting.as_ref()?.body.sequence));
     let after_waiting = sequences.max().and_then(|last| last.checked_add(1));

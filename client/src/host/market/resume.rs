@@ -18,7 +18,10 @@ pub(super) async fn refuse_futile(poster: &Poster, payload: &Payload) -> Result<
     if payload.reading().is_some() {
         return Ok(());
     }
-    let needs_membership = matches!(payload, Payload::ChannelOpen(_) | Payload::ChannelTopUp(_));
+    let needs_membership = matches!(
+        payload,
+        Payload::ChannelOpen(_) | Payload::ChannelTopUp(_) | Payload::OfferUpdate(_)
+    );
     let obstacle = poster.obstacle().await.map_err(ledger_error)?;
     refuse(obstacle.filter(|obstacle| obstacle.is_key() || needs_membership))
 }

@@ -3,7 +3,10 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt as _};
-use tokio::{sync::broadcast, task::JoinHandle};
+use tokio::{
+    sync::{broadcast, watch},
+    task::JoinHandle,
+};
 use weft_core::{
     digest::BodyId,
     keys::HostVerifier,
@@ -12,8 +15,8 @@ use weft_core::{
         objects::Listing,
         terms::{Sample, Unit},
     },
-    time::Span,
-    tx::{Offer, OfferEnd, Payload, SealedBody, StreamName, Title},
+    time::{Span, Time},
+    tx::{Offer, OfferEnd, Payload, StreamName, Title},
     units::Amount,
 };
 use weft_market::{
@@ -25,7 +28,10 @@ use weft_market::{
 use weft_net::{AlpnEndpoint, AlpnListener};
 
 use super::{
-    HttpLedger, MarketError, SellerEndpoint, blocking, post,
+    HttpLedger, MarketError, SellerEndpoint, blocking,
+    listing::{WantedOffer, time_of_updates},
+    offer_keeper::{OfferKeeper, OfferState},
+    post,
     restart::{SaleStart, find_start, keep_recording, record_sequences},
 };
 use crate::host::machine_time;
@@ -48,7 +54,8 @@ pub struct SaleSettings {
     pub cut: ChunkLimits,
     /// Trust level of the readings. Default: sealed by the gateway, which is the seller.
     pub level: SealLevel,
-    /// Lifetime of the offer. Default 30 days.
+    /// Lifetime of the offer. Default 30 days. From protocol 8 on, a running sale renews the offer
+    /// once half of this time is left.
     pub lasts: Duration,
     /// Storage limit for sealed chunks, in bytes. Default 1 GiB.
     pub retention_bytes: u64,
@@ -105,23 +112,41 @@ pub struct StreamSale {
     records: SellerRecords,
     acceptor: JoinHandle<()>,
     recorder: Option<JoinHandle<()>>,
+    keeper: JoinHandle<()>,
+    offer_state: watch::Receiver<OfferState>,
     /// Socket, closed with the service.
     door: Option<AlpnEndpoint>,
 }
 
 impl StreamSale {
     /// Starts selling with the store in the directory `dir`, and accepts buyers at `endpoint`. An
-    /// earlier offer is reused if its terms are equal. Otherwise a new offer replaces it. The
-    /// chunks continue above those of each earlier run, also if `dir` is an older copy.
+    /// earlier offer is reused if its terms are equal. From protocol 8 on, it is updated if price
+    /// and unit are equal. Otherwise a new offer replaces it. The chunks continue above those of
+    /// each earlier run, also if `dir` is an older copy.
     pub async fn open(
         sale: SaleSettings,
         dir: &Path,
         endpoint: SellerEndpoint,
         ledger: Arc<HttpLedger>,
     ) -> Result<Self, MarketError> {
+        Self::open_described(sale, "", dir, endpoint, ledger).await
+    }
+
+    /// As [`Self::open`], with a description of at most 1,024 bytes, which needs protocol 8.
+    pub async fn open_described(
+        sale: SaleSettings,
+        description: &str,
+        dir: &Path,
+        endpoint: SellerEndpoint,
+        ledger: Arc<HttpLedger>,
+    ) -> Result<Self, MarketError> {
         let offer = sale.offer(&ledger, &endpoint)?;
+        let wanted =
+            WantedOffer { offer, description: description.to_owned(), lifetime: span(sale.lasts) };
+        let is_renewable = time_of_updates(&ledger).await?.is_some();
+        wanted.check(is_renewable)?;
         ledger.require_key().await?;
-        let (stream, fresh) = (offer.stream.clone(), super::random_secret()?);
+        let (stream, fresh) = (wanted.offer.stream.clone(), super::random_secret()?);
         let dir = dir.to_owned();
         let opened = blocking(&dir, move |dir| {
             let records = SellerRecords::new(Arc::new(FjallStore::open(&dir)?));
@@ -131,8 +156,8 @@ impl StreamSale {
         });
         let (records, secret, before) = opened.await?;
         let listed = ledger.own_listings(&sale.stream).await?;
-        let mut start = find_start(&ledger, &records, &offer, &listed).await?;
-        let listing = ensure_listed(&ledger, &records, before, offer, sale.cut).await?;
+        let mut start = find_start(&ledger, &records, &wanted.offer, &listed).await?;
+        let listing = wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?;
         let others = ledger.own_listings(&sale.stream).await?.into_iter().map(|other| other.id);
         start.other_offers = others.filter(|other| *other != listing.id).collect();
         let is_blinded = blocking(&records, |records| records.blinded_from()).await?.is_some();
@@ -150,8 +175,25 @@ impl StreamSale {
         let acceptor = tokio::spawn(accept_buyers(endpoint.guests, service.clone()));
         let recorder =
             start.is_certain.then(|| tokio::spawn(keep_recording(ledger.clone(), records.clone())));
+        let (state, offer_state) =
+            watch::channel(OfferState { listing: listing.clone(), is_renewable, ended: None });
+        let keeper =
+            OfferKeeper { wanted, state, ledger: ledger.clone(), service: service.clone() };
+        let keeper = tokio::spawn(keeper.run());
         let door = endpoint.door;
-        Ok(Self { service, ledger, listing, is_blinded, start, records, acceptor, recorder, door })
+        Ok(Self {
+            service,
+            ledger,
+            listing,
+            is_blinded,
+            start,
+            records,
+            acceptor,
+            recorder,
+            keeper,
+            offer_state,
+            door,
+        })
     }
 
     /// Returns the findings at the start, such as chunks that a restored directory lacks.
@@ -159,9 +201,26 @@ impl StreamSale {
         &self.start
     }
 
-    /// Returns the offer as listed on the ledger.
+    /// Returns the offer as listed at the start of the sale.
     pub const fn listing(&self) -> &Listing {
         &self.listing
+    }
+
+    /// Returns the expiry of the offer if it has passed. `now` counts only below protocol 8, where
+    /// no renewal and no halt can move the expiry.
+    pub fn passed_expiry(&self, now: Time) -> Option<Time> {
+        let OfferState { listing, is_renewable, ended } = &*self.offer_state.borrow();
+        let time = if *is_renewable { (*ended)? } else { now.max(ended.unwrap_or(now)) };
+        listing.is_over(time).then_some(listing.offer.expiry)
+    }
+
+    /// Waits until the offer is no longer listed. Returns its expiry if it has expired; otherwise
+    /// a transaction has ended it.
+    pub async fn wait_for_end(&self) -> Option<Time> {
+        // The keeper drops its sender at the end of the offer.
+        let mut state = self.offer_state.clone();
+        while state.changed().await.is_ok() {}
+        self.passed_expiry(Time::ZERO)
     }
 
     /// Whether new chunks are blinded. A running offer of an older program stays unblinded if
@@ -215,6 +274,7 @@ impl StreamSale {
     /// Notifies all buyers, claims their payments, and waits for the ledger for at most 30 s.
     pub async fn stop(mut self) -> Result<(), MarketError> {
         self.acceptor.abort();
+        self.keeper.abort();
         // The ledger would refuse the claims.
         match self.ledger.poster().obstacle().await {
             Ok(Some(obstacle)) if obstacle.is_key() => {
@@ -236,6 +296,7 @@ impl StreamSale {
 impl Drop for StreamSale {
     fn drop(&mut self) {
         self.acceptor.abort();
+        self.keeper.abort();
         self.recorder.iter().for_each(JoinHandle::abort);
     }
 }
@@ -248,75 +309,6 @@ async fn accept_buyers(mut guests: AlpnListener, service: Arc<SellerService>) {
             return;
         }
     }
-}
-
-/// Returns the listed offer: the earlier one if its terms are equal, otherwise a new one.
-async fn ensure_listed(
-    ledger: &HttpLedger,
-    records: &SellerRecords,
-    before: Option<SealedBody>,
-    requested: Offer,
-    cut: ChunkLimits,
-) -> Result<Listing, MarketError> {
-    let is_single = requested.unit == Unit::Reading && cut.count == 1;
-    let offer =
-        Offer { unit: if is_single { Unit::Chunk } else { requested.unit }, ..requested.clone() };
-    // With blinding, single readings would cost two ticks under the requested terms.
-    let was_blinded = blocking(records, |records| records.blinded_from()).await?.is_some();
-    let start_blinding = blocking(records, |records| records.start_blinding());
-    if let Some(before) = &before
-        && let Some(listing) = find_stored_offer(ledger, before).await?
-    {
-        if is_same(&listing.offer, &offer) || (!was_blinded && is_same(&listing.offer, &requested))
-        {
-            if matches!(listing.offer.unit, Unit::Chunk | Unit::Minute) {
-                start_blinding.await?;
-            }
-            return Ok(listing);
-        }
-        post(ledger, Payload::OfferEnd(OfferEnd { offer: listing.id })).await?;
-    }
-    start_blinding.await?;
-    // A newer copy of the directory may have listed these terms, which include the endpoint.
-    let listed = ledger.own_listings(offer.stream.as_str()).await?.into_iter();
-    let mut listed = listed.filter(|listing| !listing.is_over(machine_time()));
-    if let Some(listing) = listed.find(|listing| is_same(&listing.offer, &offer)) {
-        return Ok(listing);
-    }
-    let sealed = ledger.seal(Payload::Offer(offer)).await?;
-    let written = sealed.clone();
-    blocking(records, move |records| records.put_offer(&written)).await?;
-    ledger.send(&sealed).await?;
-    ledger.finish(sealed.body.id()).await?;
-    ledger.listing(sealed.body.id()).await?.ok_or(MarketError::NoOffer)
-}
-
-/// Looks up the offer of an earlier run; `None` if it has ended or expired. An offer that is not
-/// listed may be unsent, and sending it again is idempotent.
-async fn find_stored_offer(
-    ledger: &HttpLedger,
-    sealed: &SealedBody,
-) -> Result<Option<Listing>, MarketError> {
-    let id = sealed.body.id();
-    if matches!(&sealed.body.payload, Payload::Offer(offer) if offer.expiry < machine_time()) {
-        return Ok(None);
-    }
-    if let Some(listing) = ledger.listing(id).await? {
-        return Ok(Some(listing));
-    }
-    let sent = async {
-        ledger.send(sealed).await?;
-        ledger.finish(id).await
-    };
-    match sent.await {
-        Err(error) if error.is_passing() => Err(error.into()),
-        _ => Ok(ledger.listing(id).await?),
-    }
-}
-
-/// Whether two offers have the same terms, apart from their expiry.
-fn is_same(listed: &Offer, new: &Offer) -> bool {
-    *listed == Offer { expiry: listed.expiry, ..new.clone() }
 }
 
 fn span(time: Duration) -> Span {

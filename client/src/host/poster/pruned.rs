@@ -10,9 +10,14 @@ impl Poster {
     /// transaction that used it. A body that was sent before has then probably taken effect, so its
     /// content must not be signed again. Otherwise the node may attach the body.
     pub async fn is_outcome_pruned(&self, sealed: &SealedBody) -> Result<bool, ClientError> {
-        let account = self.node.account(&sealed.body.issuer.text(self.kind)).await?.ledger;
-        if !account.has_used(sealed.body.sequence) {
-            return Ok(false);
+        let issuer = sealed.body.issuer.text(self.kind);
+        if !self.node.account(&issuer).await?.ledger.has_used(sealed.body.sequence) {
+            return Ok(self.node.precedes_restart(&issuer, &sealed.body).await?
+                && self
+                    .node
+                    .body(sealed.body.id())
+                    .await
+                    .is_err_and(|it| it.has_code(codes::PRUNED)));
         }
         // Only this route tells a pruned transaction from another one with the sequence.
         let mut answer = self.node.submit_body(sealed).await;

@@ -48,7 +48,8 @@ impl Poster {
     pub async fn resume(&self, refused: &SealedBody) -> Result<Resumption, ClientError> {
         let (stored, sequence) = (&refused.body, refused.body.sequence);
         let issuer = stored.issuer.text(self.kind);
-        let is_used = self.node.account(&issuer).await?.ledger.has_used(sequence);
+        let is_used = self.node.account(&issuer).await?.ledger.has_used(sequence)
+            || self.node.precedes_restart(&issuer, stored).await?;
         if is_used && let Some(known) = self.find_user(&issuer, stored).await? {
             return Ok(known);
         }
@@ -62,7 +63,7 @@ impl Poster {
         let draft = self.builder.payload(sequence, stored.payload.clone())?;
         let draft = draft.time(stored.time).expires(stored.expires).beacon(stored.beacon);
         let sealed =
-            if draft.body() == stored { refused.clone() } else { self.seal(draft).await? };
+            if draft.body() == stored { refused.clone() } else { self.sign(draft).await? };
         if !is_used {
             return Ok(Resumption::Send(sealed.into()));
         }

@@ -120,6 +120,7 @@ impl SellerActor {
             ServiceCommand::Claim(channel) => {
                 self.seller.handle(clock::steady(), Input::Claim { channel }, out);
             }
+            ServiceCommand::UpdateListing(listing) => self.seller.update_listing(*listing),
             ServiceCommand::Revenue(result) => {
                 // The caller may have dropped its future.
                 let _ = result.send(self.seller.revenue().collect());

@@ -136,6 +136,8 @@ pub(crate) enum ServiceCommand {
     Serve(Box<quinn::Connection>, Box<dyn Any + Send>),
     /// Claim the payments of one channel, or of all.
     Claim(Option<BodyId>),
+    /// Replace the offer by its new state on the ledger.
+    UpdateListing(Box<Listing>),
     /// Return the revenue of each channel.
     Revenue(oneshot::Sender<Vec<Revenue>>),
     /// Close all connections and claim all payments. The sender is notified afterwards.
@@ -248,6 +250,18 @@ impl SellerService {
     /// Claims all unclaimed payments now, of one channel or of all.
     pub async fn claim(&self, channel: Option<BodyId>) -> Result<(), SellerServiceError> {
         self.send(ServiceCommand::Claim(channel)).await
+    }
+
+    /// Replaces the offer by its new state on the ledger, after an update or a halt.
+    pub async fn update_listing(&self, listing: Listing) -> Result<(), SellerServiceError> {
+        self.send(ServiceCommand::UpdateListing(listing.into())).await
+    }
+
+    /// Reports a failure of a task that works for this service, as [`SellerServiceEvent::Trouble`].
+    pub fn report_trouble(&self, cause: String) {
+        tracing::warn!(%cause, "seller service: operation failed");
+        // An error means that nobody has subscribed.
+        let _ = self.events.send(SellerServiceEvent::Trouble(cause));
     }
 
     /// Returns the revenue of each channel.

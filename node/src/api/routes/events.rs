@@ -57,6 +57,7 @@ use crate::api::views::Reading;
 use crate::api::{
     context::{Api, SharedApi},
     http::{
+        ClientProtocol,
         params::{Cursor, Params, stream_name},
         problem::{ApiResult, Problem},
     },
@@ -190,10 +191,11 @@ async fn events(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
     Params(query): Params<EventParams>,
+    client: ClientProtocol,
     headers: HeaderMap,
 ) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
     let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
-    let filter = Filter::new(&api, reader, &query, kinds).await?;
+    let filter = Filter::new(&api, reader, &query, kinds, client).await?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());
     let floor = query.after.as_deref().and_then(takeover::parse);
     let after = last.or(query.after.as_deref().filter(|_| floor.is_none()));
@@ -257,11 +259,18 @@ struct Filter {
     issuer: Option<Address>,
     device: Option<NamedDevice>,
     account: Option<Address>,
+    client: ClientProtocol,
 }
 
 impl Filter {
     /// Refuses a request for content that the reader may not read.
-    async fn new(api: &Api, reader: Reader, query: &EventParams, kinds: Kinds) -> ApiResult<Self> {
+    async fn new(
+        api: &Api,
+        reader: Reader,
+        query: &EventParams,
+        kinds: Kinds,
+        client: ClientProtocol,
+    ) -> ApiResult<Self> {
         match kinds.commits {
             Some(CommitKind::Devices | CommitKind::Agreements) => reader.require_all(),
             Some(CommitKind::Committed | CommitKind::Readings) | None => reader.require_no_grant(),
@@ -277,7 +286,7 @@ impl Filter {
         name.iter().try_for_each(|name| reader.require_stream(name))?;
         let account = query.account.as_ref().map(|text| api.address(text)).transpose()?;
         let device = api.named_device(name, &request).await?;
-        Ok(Self { reader, stream, issuer: request.issuer(), device, account })
+        Ok(Self { reader, stream, issuer: request.issuer(), device, account, client })
     }
 
     /// Returns `None` if a leaf is filtered out, and its body if the filter had to read the body.

@@ -4,12 +4,13 @@
 //!
 //! Invariant: a page reads at most [`SCANNED_MAX`] keys of each kind.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, iter::successors};
 
 use axum::{Extension, Json, extract::State};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
 use weft_core::{digest::DIGEST_BYTES, machine::Table};
+use weft_storage::Store;
 
 use super::table::{Routes, routes};
 use crate::api::{
@@ -124,9 +125,25 @@ async fn ids(
                 }
             }
         }
+        if is_searched(IdKind::Agreement) {
+            let stored = with_steps(ledger.store, &lowest, &highest).take(limit - ids.len());
+            ids.extend(
+                stored.map(|id| FoundId { kind: IdKind::Agreement, id: HEXLOWER.encode(&id) }),
+            );
+        }
         IdPage { ids, next: "0".to_owned(), more: false }
     });
     Ok(Json(page.await?))
+}
+
+/// The agreements in a range of ids whose steps are stored. A proposal that never started is in no
+/// index of the ledger.
+fn with_steps(store: &dyn Store, lowest: &[u8], highest: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    let first_from = move |key: &[u8]| {
+        let (key, _) = store.records(Table::Steps, key, 1).pop()?;
+        Some(key.get(..DIGEST_BYTES)?.to_vec()).filter(|id| id.as_slice() <= highest)
+    };
+    successors(first_from(lowest), move |id| first_from(&[id.as_slice(), &[u8::MAX; 8]].concat()))
 }
 
 /// The id that begins with `prefix` and continues with `digit` alone.

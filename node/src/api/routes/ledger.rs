@@ -1,9 +1,11 @@
 //! Queries of the ledger: accounts and commits.
 
 use axum::{Extension, Json, extract::State};
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
 use serde::Serialize;
-use weft_core::{codec::Encode as _, machine::Archive, units::CommitIndex};
+use weft_core::{
+    codec::Encode as _, machine::Archive, replay::SequenceRestart, units::CommitIndex,
+};
 
 use super::table::{Routes, routes};
 use crate::api::{
@@ -12,7 +14,10 @@ use crate::api::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
-    services::{authenticity::next_sequence, reader::Reader},
+    services::{
+        authenticity::{next_sequence, sequence_restart},
+        reader::Reader,
+    },
     views::tx_status::OutcomeView,
 };
 
@@ -43,12 +48,32 @@ struct Account {
     consumed: u64,
     /// Unused sequences below `consumed`, in ascending ranges.
     gaps: Vec<Gap>,
+    /// Present if a change of the key has lowered `next` and `consumed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restart: Option<Restart>,
     /// Id of the current key.
     key: String,
     /// Whether the network admits all bodies of the account. False only on a network for members.
     admitted: bool,
     /// Commit of this state.
     commit: u64,
+}
+
+/// Restart of the sequences of an account. In a reopened sequence, a body needs a recent beacon,
+/// unless it is a new reading under a new key.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SequenceRestart))]
+struct Restart {
+    /// Commit of the last restart.
+    commit: u64,
+    /// The SequenceRestart, encoded in Base64.
+    bytes: String,
+}
+
+impl Restart {
+    fn of(restart: SequenceRestart) -> Self {
+        Self { commit: restart.commit.0, bytes: BASE64.encode(&restart.to_bytes()) }
+    }
 }
 
 /// Range of unused sequences.
@@ -88,6 +113,7 @@ async fn account(
             balance: account.balance.to_string(),
             consumed: account.next().0,
             gaps: account.gaps().map(|gap| Gap { first: gap.start, end: gap.end }).collect(),
+            restart: sequence_restart(Archive::new(store), &address).map(Restart::of),
             key: account.key_in_force(&address).to_string(),
             admitted: Archive::new(store).is_member(&address, config, time),
             commit: status.anchor.index.0,

@@ -178,7 +178,7 @@ impl LockSearch<'_> {
         let ids = self.read_index(|limit| archive.agreements_of(&account, None, limit));
         for one in ids.iter().filter_map(|id| archive.agreement(id)) {
             let Member::Party(party) = one.spec.member(&account) else { continue };
-            let (id, end) = (&one.id, one.spec.end);
+            let (id, end) = (&one.id, one.end_in_force());
             if let Some(Some(deposit)) = one.deposits.get(usize::from(party)) {
                 self.locks.push(Lock::new(LockKind::AgreementDeposit, id, *deposit, Some(end)));
             }

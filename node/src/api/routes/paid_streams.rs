@@ -28,7 +28,7 @@ use weft_client::host::market::Bought;
 use weft_core::{
     digest::BodyId,
     machine::Archive,
-    market::{objects::Listing, terms::GRACE_MIN},
+    market::{details::OfferDetails, objects::Listing, terms::GRACE_MIN},
 };
 use weft_tls::Client;
 
@@ -202,33 +202,40 @@ async fn live(
     Segment(id): Segment<BodyId>,
     headers: HeaderMap,
 ) -> ApiResult<Response> {
-    let listing = api.read(move |store| Archive::new(store).listing(&id)).await?;
-    let listing = listing.ok_or_else(|| {
+    let found = api.read(move |store| {
+        let archive = Archive::new(store);
+        Some((archive.listing(&id)?, archive.offer_details(&id).is_net))
+    });
+    let (listing, is_net) = found.await?.ok_or_else(|| {
         Problem::not_found(format!(
             "offer {id} is not listed; GET /v1/market/offers lists all offers"
         ))
     })?;
+    let unit = if is_net { OfferDetails::NET_UNIT } else { listing.offer.unit.name() };
     if !api.purchases.buys() {
         let cause =
             "this node does not buy streams: set market.key_file, or open a channel yourself";
-        return Ok(required(&api, &listing, cause));
+        return Ok(required(&api, &listing, unit, cause));
     }
     if !api.purchases.is_token_in(&headers) {
         let cause = "this node buys only for requests with its token (Authorization: Bearer, from \
                      market.token in its data directory): add it, or open a channel yourself";
-        return Ok(required(&api, &listing, cause));
+        return Ok(required(&api, &listing, unit, cause));
     }
     if !client.is_this_machine() && !api.purchases.is_exposed() {
         let cause = "this node buys for local applications only: open a channel yourself";
-        return Ok(required(&api, &listing, cause));
+        return Ok(required(&api, &listing, unit, cause));
     }
     let slot = api.subscribers.clone().try_acquire_owned();
     let slot = slot.map_err(|_| Problem::busy("too many open event streams"))?;
     match api.purchases.read(id).await {
         Ok(receiver) => Ok(events(receiver, slot).into_response()),
-        Err(PurchaseError::Market(error)) => {
-            Ok(required(&api, &listing, &format!("this node could not open a channel: {error}")))
-        }
+        Err(PurchaseError::Market(error)) => Ok(required(
+            &api,
+            &listing,
+            unit,
+            &format!("this node could not open a channel: {error}"),
+        )),
         Err(error @ PurchaseError::Busy { .. }) => Err(Problem::busy(&error.to_string())),
         Err(error) => {
             let detail = format!("{error}; ask the operator of this node");
@@ -268,7 +275,7 @@ fn reading(bought: &Bought) -> Event {
     Event::default().event("reading").id(id).data(data)
 }
 
-fn required(api: &SharedApi, listing: &Listing, cause: &str) -> Response {
+fn required(api: &SharedApi, listing: &Listing, unit: &'static str, cause: &str) -> Response {
     let offer = &listing.offer;
     let (id, price) = (listing.id, offer.price);
     let command = format!("weft market buy {id} --max 1000");
@@ -281,7 +288,7 @@ fn required(api: &SharedApi, listing: &Listing, cause: &str) -> Response {
         max_timeout_seconds: PAYMENT_TIME.as_secs(),
         extra: Extra {
             offer: id.to_string(),
-            unit: offer.unit.name(),
+            unit,
             min_deposit: price
                 .max(api.status.borrow().epoch.current.config.params.dust)
                 .to_string(),

@@ -18,7 +18,9 @@ use weft_core::{
     codec::Decode as _,
     digest::{BodyId, TxId},
     machine::{Archive, LogEntry, Status},
+    object::{Object, ObjectKey},
     outcome::Outcome,
+    replay::SequenceRestart,
     tx::{Body, Payload, SealedBody},
     units::{Position, Sequence},
 };
@@ -121,17 +123,30 @@ pub(crate) fn authenticate<'b>(
     Archive::new(store).authenticate(body, &store.attachments(id))
 }
 
+/// The sequences that changes of the key have reopened for the account at `address`.
+pub(crate) fn sequence_restart(archive: Archive<'_>, address: &Address) -> Option<SequenceRestart> {
+    match archive.object(&ObjectKey::sequence_restart(address))? {
+        Object::SequenceRestart(restart) => Some(restart),
+        _ => None,
+    }
+}
+
 /// One above the highest sequence that the ledger has used, or that a stored body has under the key
-/// of `account` or under a key to which that key rotates.
+/// of `account` or under a key to which that key rotates. Bodies from before a restart of the
+/// sequences do not count: their key can be in force again.
 pub(crate) fn next_sequence(
     store: &dyn Store,
     address: &Address,
     mut account: Account,
 ) -> Sequence {
     let (archive, mut next) = (Archive::new(store), account.next());
+    let restart = sequence_restart(archive, address);
     let mut highest = Vec::new();
     for id in store.highest_bodies(address, next, SEARCHED_MAX) {
         let Some(sealed) = archive.kept_body(&id) else { continue };
+        if restart.as_ref().is_some_and(|restart| !restart.admits(&sealed.body, |_| true)) {
+            continue;
+        }
         let is_last = Authentic::under(&sealed.body, Some(&account)).is_some();
         highest.push((id, sealed.body));
         if is_last {

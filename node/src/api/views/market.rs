@@ -7,6 +7,7 @@ use data_encoding::HEXLOWER;
 use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
+    market::details::OfferDetails,
     tx::{
         ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Offer,
         OfferEnd,
@@ -23,7 +24,7 @@ pub(crate) struct OfferPayload {
     source: String,
     /// Title for people.
     title: String,
-    /// Unit of a tick: `reading`, `24-bytes`, `chunk` or `minute`.
+    /// Unit of a tick: `reading`, `24-bytes`, `chunk`, `minute` or `net-reading`.
     unit: &'static str,
     /// Price of a tick.
     price: String,
@@ -57,6 +58,11 @@ impl OfferPayload {
             terms: (offer.terms != [0; 32]).then(|| HEXLOWER.encode(&offer.terms)),
             expiry: offer.expiry.as_millis(),
         }
+    }
+
+    /// Names the net reading, on which a buyer that does not know this unit fails in time.
+    pub(crate) fn net_if(self, is_net: bool) -> Self {
+        Self { unit: if is_net { OfferDetails::NET_UNIT } else { self.unit }, ..self }
     }
 }
 

@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use weft_client::host::{
     TimeQuery,
+    agreements::member_body_id,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -169,8 +170,13 @@ async fn present(
     output: Output,
 ) -> Result<bool, Failure> {
     let node = &open.session.ledger.node;
-    let mut evidence = node.reading_evidence(id).await?;
-    evidence.chunk = sealed_chunk(&evidence, chunks)?;
+    let mut input = node.evidence(id).await?;
+    let (member, evidence) = match &mut input {
+        CallInput::MemberEvidence(member) => (member_body_id(member), &mut member.evidence),
+        CallInput::Evidence(evidence) => (None, &mut **evidence),
+        _ => return Err(Failure::failed("the node returned no evidence")),
+    };
+    evidence.chunk = sealed_chunk(evidence, member, chunks)?;
     let event =
         evidence.event(&open.agreement, &open.session.account.address()).ok_or_else(|| {
             Failure::new(Exit::Refused, "the reading is of no source of the agreement")
@@ -183,15 +189,20 @@ async fn present(
     if is_same && step.effects.is_empty() {
         return Ok(false);
     }
-    let change = open.call(CallInput::Evidence(evidence.into()), step.declared_fuel()).await?;
+    let change = open.call(input, step.declared_fuel()).await?;
     show_change(&change, output).map(|()| true)
 }
 
-/// The chunk that the evidence needs, if its reading is a sealed batch.
-fn sealed_chunk(evidence: &ReadingEvidence, chunks: &Chunks) -> Result<Option<Chunk>, Failure> {
+/// The chunk that the evidence needs, if its reading is a sealed batch. `member` is the body id of
+/// a reading in a bundle.
+fn sealed_chunk(
+    evidence: &ReadingEvidence,
+    member: Option<BodyId>,
+    chunks: &Chunks,
+) -> Result<Option<Chunk>, Failure> {
     let body = Body::from_bytes(&evidence.body).map_err(Failure::failed)?;
     let Some(batch) = body.payload.reading().and_then(Data::sealed_batch) else { return Ok(None) };
-    let readings = chunks.get(&body.id()).cloned().unwrap_or_default();
+    let readings = chunks.get(&member.unwrap_or_else(|| body.id())).cloned().unwrap_or_default();
     // A gateway blinds with raw bytes.
     let as_raw = |one: &Reading| match one.content_type {
         ContentType::BLINDING => Reading { content_type: ContentType::RAW, ..one.clone() },

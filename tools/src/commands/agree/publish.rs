@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_core::{agreement::CODE_BYTES_MAX, time::Time, units::Amount};
+use weft_core::{agreement::LONG_CODE_BYTES_MAX, time::Time, units::Amount};
 use weft_sdk::{
     agreements::{propose::publish, rules::Rules},
     devices::parse_expiry,
@@ -43,10 +43,10 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
 
 /// Reads a compiled module.
 pub(super) fn read_code(file: &Path) -> Result<Vec<u8>, Failure> {
-    let (name, limit, mut code) = (file.display(), CODE_BYTES_MAX as u64 + 1, Vec::new());
+    let (name, limit, mut code) = (file.display(), LONG_CODE_BYTES_MAX as u64 + 1, Vec::new());
     let cause = match File::open(file).and_then(|file| file.take(limit).read_to_end(&mut code)) {
-        Ok(..=CODE_BYTES_MAX) => return Ok(code),
-        Ok(_) => format!("{name} has more than {CODE_BYTES_MAX} bytes"),
+        Ok(..=LONG_CODE_BYTES_MAX) => return Ok(code),
+        Ok(_) => format!("{name} has more than {LONG_CODE_BYTES_MAX} bytes"),
         Err(error) => format!("cannot read {name}: {error}"),
     };
     Err(Failure::usage(cause).next("select the file that `weft agree build` wrote"))

@@ -27,7 +27,7 @@ pub(super) struct Args {
     /// New owner of a device, such as 0:buyer; `weft agree show` numbers the devices
     #[arg(long, value_name = "DEVICE:TO")]
     transfer: Vec<String>,
-    /// Only return all deposits; also cancels a proposal
+    /// Only return all deposits; also cancels a proposal, or declines one that invites you
     #[arg(long, conflicts_with_all = ["pay", "transfer"])]
     refund: bool,
     /// End of the vote: a span from now, or a date or time in UTC. A payment by the agreement, or a

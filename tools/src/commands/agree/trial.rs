@@ -206,7 +206,7 @@ impl Trial {
             }
             self.handle(time, input)?;
         }
-        self.advance(self.agreement.spec.end + Span::from_millis(1))?;
+        self.advance(self.agreement.end_in_force() + Span::from_millis(1))?;
         let Self { accepted, rejected, fuel_max, .. } = *self;
         let late = count - accepted - rejected;
         let value = json!({

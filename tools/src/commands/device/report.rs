@@ -108,7 +108,7 @@ pub(super) async fn run(
                 .next(format!("end that report with `weft device report {stream} --stop`")));
         }
     }
-    let (since, end) = (now.as_millis(), agreement.spec.end.as_millis());
+    let (since, end) = (now.as_millis(), agreement.end_in_force().as_millis());
     let report = Report { agreement: id.to_string(), accounts, since, end, fuel: args.fuel };
     let reports = sources.into_iter().map(|source| (source.to_owned(), Some(report.clone())));
     let change = DeviceChange { reports: reports.collect(), ..DeviceChange::default() };

@@ -40,6 +40,10 @@ pub(super) enum Kind {
     AgreementEvidence,
     AgreementSettlement,
     AgreementTopUp,
+    SelectorPublication,
+    GrantConfirmation,
+    CountStart,
+    CountEnd,
     Message,
 }
 
@@ -131,10 +135,10 @@ impl Kind {
     /// `None` for deposits: their buyer must sign a digest next, so the deposit would be useless.
     fn of(payload: &Payload) -> Option<Self> {
         Some(match payload {
-            reading if reading.reading().is_some() => Self::Data,
+            readings if readings.has_readings() => Self::Data,
             Payload::Transfer(_) => Self::Transfer,
             Payload::KeyRotate(_) => Self::KeyRotate,
-            Payload::Offer(_) => Self::Offer,
+            Payload::Offer(_) | Payload::DescribedOffer(_) | Payload::OfferUpdate(_) => Self::Offer,
             Payload::OfferEnd(_) => Self::OfferEnd,
             Payload::ChannelClaim(_) => Self::ChannelClaim,
             Payload::ChannelClose(_) => Self::ChannelClose,
@@ -154,10 +158,14 @@ impl Kind {
             Payload::AgreementCall(call) => match call.input {
                 CallInput::Acceptance => Self::AgreementAcceptance,
                 CallInput::Statement(_) => Self::AgreementStatement,
-                CallInput::Evidence(_) => Self::AgreementEvidence,
+                CallInput::Evidence(_) | CallInput::MemberEvidence(_) => Self::AgreementEvidence,
                 _ => return None,
             },
             Payload::AgreementTopUp(_) => Self::AgreementTopUp,
+            Payload::SelectorPublication(_) => Self::SelectorPublication,
+            Payload::GrantConfirmation(_) => Self::GrantConfirmation,
+            Payload::CountStart(_) => Self::CountStart,
+            Payload::CountEnd(_) => Self::CountEnd,
             Payload::AgreementVote(_) | Payload::AgreementSettlement(_) => {
                 Self::AgreementSettlement
             }
@@ -167,5 +175,32 @@ impl Kind {
 
     fn name(self) -> String {
         self.to_possible_value().expect("no kind is skipped").get_name().to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::{
+        address::Address,
+        digest::KeyId,
+        time::Time,
+        tx::{Bundle, BundleMember, ContentType, CountStart, Data, StreamName},
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_daily_amount_alone_allows_bundles_and_no_bond() {
+        let stream = StreamName::parse("hall/temp").unwrap();
+        let data =
+            Data { stream: stream.clone(), content_type: ContentType::TEXT, bytes: "1".into() };
+        let bundle = Bundle::new([1; 16], vec![BundleMember { time: Time::ZERO, data }]).unwrap();
+        let issuer = Address::of(KeyId([1; 32]));
+        let start = CountStart { issuer, streams: vec![stream], consent: None };
+        let start = Payload::CountStart(start.into());
+        let daily = Limits::new(Vec::new(), true).unwrap();
+        assert!(daily.check_payload(&Payload::Bundle(bundle)).is_ok());
+        assert!(daily.check_payload(&start).is_err());
+        assert!(Limits::new(vec![Kind::CountStart], true).unwrap().check_payload(&start).is_ok());
     }
 }

@@ -1,6 +1,6 @@
 //! `weft market list`: lists all offers.
 
-use weft_client::host::ListedOffer;
+use weft_client::host::{DetailedOffer, ListedOffer};
 use weft_sdk::{devices::resolver, files::labels::labelled, text::date};
 
 use crate::{args::market::ContextArgs, failure::Failure, output::Output};
@@ -30,7 +30,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (stream, seller) = (args.stream.as_deref(), seller.as_deref());
     let (mut after, mut count) = (None, 0_u64);
     loop {
-        let page = node.offers(after.as_deref(), PAGE, stream, seller).await?;
+        let page = node.detailed_offers(after.as_deref(), PAGE, stream, seller).await?;
         for offer in &page.items {
             output.show(offer, || describe(offer))?;
             count += 1;
@@ -46,7 +46,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     Ok(())
 }
 
-fn describe(listed: &ListedOffer) -> String {
+fn describe(DetailedOffer { listed, description, .. }: &DetailedOffer) -> String {
     let ListedOffer { id, seller, offer, .. } = listed;
     let seller = labelled(seller);
     let sample = match offer.sample_readings {
@@ -56,8 +56,10 @@ fn describe(listed: &ListedOffer) -> String {
     let (title, stream, price) = (&offer.title, &offer.stream, offer.price);
     let (unit, expiry) = (&offer.unit, date(offer.expiry));
     let stream = if title == stream { String::new() } else { format!("  stream {stream:?}") };
+    let description =
+        if description.is_empty() { String::new() } else { format!("\n  {description:?}") };
     format!(
-        "{id}  {title:?}{stream}\n  {price} per {unit}, {sample}, expires {expiry}\n  seller \
-         {seller}"
+        "{id}  {title:?}{stream}{description}\n  {price} per {unit}, {sample}, expires \
+         {expiry}\n  seller {seller}"
     )
 }

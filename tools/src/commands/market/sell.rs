@@ -8,7 +8,7 @@ use std::{future::pending, net::SocketAddr, path::PathBuf, time::Duration};
 use clap::{ArgGroup, value_parser};
 use futures_util::StreamExt as _;
 use serde_json::json;
-use tokio::time::interval;
+use tokio::time::{Instant, interval};
 use weft_client::host::NodeClient;
 use weft_core::{
     market::terms::{Unit, offer_bond},
@@ -35,6 +35,10 @@ use crate::{
 /// Interval between two telemetry readings.
 const TELEMETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Number of chunks of one reading, and the time within which they cause a note on `--count`.
+const BURST_CHUNKS: u32 = 100;
+const BURST_TIME: Duration = Duration::from_secs(30);
+
 // The help of `--once` states the bond.
 const _: () = assert!(offer_bond(Amount(1)).0 == 10);
 
@@ -53,6 +57,9 @@ pub(crate) struct Args {
     /// Title of the offer [default: the name of the stream]
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
+    /// Description of the offer, up to 1,024 bytes. Each 256 bytes add a tenth to the bond
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
     /// Sell the stored and new readings of this private stream of your device [default: STREAM, if
     /// it is private and standard input is no pipe or file]
     #[arg(long, value_name = "NAME", value_parser = StreamName::parse)]
@@ -104,8 +111,8 @@ pub(crate) struct Args {
     /// of the context, or --listen]
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     advertise: Vec<SocketAddr>,
-    /// Lifetime of the offer, in days: 1 to 365. The command then ends, and its next run lists a
-    /// new offer
+    /// Lifetime of the offer, in days: 1 to 365. The command renews the offer while it runs; below
+    /// protocol 8 it ends with the offer
     #[arg(
         long,
         value_name = "DAYS",
@@ -144,7 +151,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         pending().await
     };
-    let serving = sale.serve(|event| show_event(event, output).map_err(|failure| failure.0));
+    let mut burst = (args.count == 1).then(Burst::default);
+    let serving = sale.serve(|event| {
+        let is_chunk = matches!(event, SaleEvent::Published { .. });
+        if burst.take_if(|burst| is_chunk && burst.add(Instant::now())).is_some() {
+            output.note(
+                "note: each reading takes one transaction; for stored data, --count 256 is about \
+                 70 times as fast. With a price per reading, that lists a new offer",
+            );
+        }
+        show_event(event, output).map_err(|failure| failure.0)
+    });
     let served = tokio::select! {
         biased;
         served = serving => served.map_err(Failure::from),
@@ -164,11 +181,26 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     served
 }
 
+/// Recent chunks: the time of the first one, and their number.
+#[derive(Default)]
+struct Burst(Option<(Instant, u32)>);
+
+impl Burst {
+    /// Counts a chunk. Returns whether chunks come as fast as those of stored data.
+    fn add(&mut self, now: Instant) -> bool {
+        self.0.take_if(|(start, _)| now - *start > BURST_TIME);
+        let (_, count) = self.0.get_or_insert((now, 0));
+        *count += 1;
+        *count >= BURST_CHUNKS
+    }
+}
+
 impl Args {
     fn options(&self) -> SellOptions {
         let mut options = SellOptions::new(self.price);
         options.per = self.per;
         options.title.clone_from(&self.title);
+        options.description.clone_from(&self.description);
         options.from_stream = self.from_stream.as_ref().map(ToString::to_string);
         options.gateway.clone_from(&self.gateway);
         options.count = self.count;
@@ -261,6 +293,15 @@ mod tests {
     struct Cli {
         #[command(flatten)]
         args: Args,
+    }
+
+    #[test]
+    fn only_fast_chunks_are_a_burst() {
+        for (pause_ms, expected) in [(10, true), (1_000, false)] {
+            let (start, mut burst) = (Instant::now(), Burst::default());
+            let mut times = (0..1_000).map(|index| start + Duration::from_millis(index * pause_ms));
+            assert_eq!(times.any(|time| burst.add(time)), expected);
+        }
     }
 
     #[test]

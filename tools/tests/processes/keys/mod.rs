@@ -99,3 +99,32 @@ fn wrong_pkcs11_uris_are_explained_without_the_pin() {
         }
     }
 }
+
+#[test]
+fn a_change_of_the_key_reopens_sequences_that_were_used_up() {
+    let nodes = Nodes::start_all(1);
+    let (dir, node) = (nodes.dir(), nodes.url(0));
+    let on =
+        |line: &str| ended(weft(dir, &Vec::from_iter(line.split(' '))).env("WEFT_NODE", &node));
+    let (first, receiver) = ("net/demo1.key", address(dir, "net/faucet.key"));
+    on(&format!("send {receiver} 1 --key {first}")).ok();
+    let counter = dir.join("net/demo1.key.next");
+    let genesis = json(&fs::read_to_string(&counter).unwrap());
+    let genesis = genesis.as_object().unwrap().keys().next().unwrap();
+    fs::write(counter, format!(r#"{{"{genesis}":{}}}"#, i64::MAX - 2)).unwrap();
+    on(&format!("send {receiver} 2 --key {first}")).ok();
+    on("key new second").ok();
+    // The counters of both keys, and the bodies of the first one, are far above the ledger's.
+    for (old, new) in [(first, "second"), ("second", first)] {
+        on(&format!("rotate --key {old} --to {new}")).ok();
+        on(&format!("post hall/temp --data 21 --time 2025-01-15 --key {new}")).ok();
+        on(&format!("send {receiver} 3 --key {new}")).ok();
+    }
+    let history = on(&format!("history --limit 2 --key {first}")).ok();
+    let lines = Vec::from_iter(history.lines().step_by(2));
+    assert!(lines[0].contains("sent 3") && lines[1].contains("hall/temp"), "{history}");
+    assert!(
+        lines.iter().all(|line| line.contains("applied") && line.starts_with("#1")),
+        "{history}"
+    );
+}

@@ -14,7 +14,7 @@ pub(super) use self::step_view::StepView;
 
 use data_encoding::BASE64;
 use weft_core::{
-    agreement::{Action, Spec},
+    agreement::{Action, Agreement, Spec, Status},
     codec::Encode,
     digest::BodyId,
     machine::Archive,
@@ -22,6 +22,9 @@ use weft_core::{
 
 use super::table::Routes;
 use crate::api::http::problem::Problem;
+
+/// Most steps of a proposal that are replayed. Only repeated votes give more than ten.
+const PROPOSAL_STEPS_MAX: u64 = 256;
 
 pub(super) fn routes() -> Routes {
     objects::routes().merge(steps::routes()).merge(proofs::routes())
@@ -40,6 +43,18 @@ fn proposed_spec(archive: Archive<'_>, id: &BodyId) -> Option<Spec> {
     }
 }
 
+/// Replays a proposal that never started. Such a proposal leaves the ledger right after its end.
+fn unstarted(archive: Archive<'_>, id: &BodyId) -> Option<Agreement> {
+    let step = |number| archive.steps(id, number, 1).pop().filter(|(found, _)| *found == number);
+    let mut agreement = Agreement::proposed(&step(0)?.1)?;
+    while agreement.status == Status::Proposed && agreement.steps < PROPOSAL_STEPS_MAX {
+        agreement.apply(&step(agreement.steps)?.1).ok()?;
+    }
+    let Status::Ended { at, .. } = agreement.status else { return None };
+    agreement.kept_until = Some(at);
+    agreement.start.is_none().then_some(agreement)
+}
+
 /// Whether the stored step `number` ended its agreement.
 pub(super) fn is_last_step(archive: Archive<'_>, id: &BodyId, number: u64) -> bool {
     let next = number.saturating_add(1);
@@ -52,8 +67,8 @@ pub(super) fn is_last_step(archive: Archive<'_>, id: &BodyId, number: u64) -> bo
 
 fn no_agreement(id: &BodyId) -> Problem {
     Problem::not_found(format!(
-        "no agreement {id}: it is not final yet, or ended more than 30 days ago; see `weft agree \
-         list`"
+        "no agreement {id}: it is not final yet, never started, or ended more than 30 days ago; \
+         see `weft agree list`"
     ))
 }
 

@@ -12,10 +12,11 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{base64, no_agreement, template_view::TemplateView};
+use super::{base64, no_agreement, template_view::TemplateView, unstarted};
 use crate::api::{
     context::{SharedApi, index_scan::IndexKey, ledger_state::LedgerState},
     http::{
+        ClientProtocol,
         params::{Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
     },
@@ -64,19 +65,20 @@ struct AgreementView {
     deadline: u64,
     /// Time of the start.
     start: Option<u64>,
-    /// Last time of an event.
+    /// Last time of an event. Halts of the ledger move it.
     end: u64,
     /// Time of the last step of an ended agreement.
     ended: Option<u64>,
-    /// Time after which the next timer event is due.
+    /// Time after which the next timer event is due. Halts of the ledger move it.
     timer: Option<u64>,
     /// Number of steps.
     steps: u64,
     /// Locked value of the first party in base units, as a decimal string.
     bond: String,
-    /// The Agreement, encoded in Base64, without the fields that protocol 7 adds.
+    /// The Agreement, encoded in Base64, without the fields that protocols 7 and 8 add.
     bytes: String,
-    /// The Agreement with all fields, if it differs from `bytes`.
+    /// The Agreement with all fields of the protocol that the client states, if it differs from
+    /// `bytes`.
     #[serde(skip_serializing_if = "Option::is_none")]
     full_bytes: Option<String>,
     /// Commit of this state.
@@ -122,14 +124,17 @@ struct SourceView {
 }
 
 impl AgreementView {
-    fn of(agreement: &Agreement, ledger: LedgerState<'_>) -> Self {
+    fn of(agreement: &Agreement, ledger: LedgerState<'_>, client: ClientProtocol) -> Self {
         let LedgerState { archive, kind, commit, time, .. } = ledger;
         let (status, result, ended) = match agreement.status {
             Status::Proposed => ("proposed", None, None),
             Status::Active => ("active", None, None),
             Status::Ended { result, at } => ("ended", Some(result), Some(at.as_millis())),
         };
-        let (spec, reduced) = (&agreement.spec, agreement.for_protocol_6());
+        let spec = &agreement.spec;
+        let earlier = without_extension(agreement);
+        let reduced = earlier.for_protocol_6();
+        let full = if client.knows_bundles() { agreement } else { &earlier };
         let parties = spec.parties.iter().zip(&agreement.deposits);
         let pledge = |(pledge, holder): (&Pledge, &Option<u8>)| PledgeView {
             address: pledge.device.text(kind),
@@ -155,17 +160,25 @@ impl AgreementView {
             state: HEXLOWER.encode(&agreement.state),
             deadline: spec.deadline.as_millis(),
             start: agreement.start.map(Time::as_millis),
-            end: spec.end.as_millis(),
+            end: agreement.end_in_force().as_millis(),
             ended,
-            timer: agreement.timer.map(Time::as_millis),
+            timer: agreement.timer_in_force().map(Time::as_millis),
             steps: agreement.steps,
             bond: agreement.bond.to_string(),
             bytes: base64(&reduced),
-            full_bytes: (reduced != *agreement).then(|| base64(agreement)),
+            full_bytes: (reduced != *full).then(|| base64(full)),
             commit: commit.0,
             time: time.as_millis(),
         }
     }
+}
+
+/// The agreement for programs that know no halts. They find the end in force in the specification.
+fn without_extension(agreement: &Agreement) -> Agreement {
+    let mut earlier = agreement.clone();
+    earlier.spec.end = agreement.end_in_force();
+    earlier.extension = None;
+    earlier
 }
 
 impl PartyView {
@@ -179,7 +192,8 @@ impl PartyView {
     }
 }
 
-/// Returns an agreement. An ended one stays for 30 days, or until its last Grant expires.
+/// Returns an agreement. An ended one stays for 30 days, or until its last Grant expires. A
+/// proposal that never started is returned while the node has its steps.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/agreements/{id}", tag = "agreements", params(("id" = String,)),
     responses(
@@ -191,9 +205,15 @@ impl PartyView {
 async fn agreement(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
+    client: ClientProtocol,
 ) -> ApiResult<Json<AgreementView>> {
     let found = api.read_ledger(move |ledger| {
-        Some(AgreementView::of(&ledger.archive.agreement(&id)?, ledger))
+        let agreement = ledger.archive.agreement(&id);
+        Some(AgreementView::of(
+            &agreement.or_else(|| unstarted(ledger.archive, &id))?,
+            ledger,
+            client,
+        ))
     });
     found.await?.map(Json).ok_or_else(|| no_agreement(&id))
 }
@@ -219,12 +239,14 @@ async fn agreements(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
     Params(paging): Params<Paging>,
+    client: ClientProtocol,
 ) -> ApiResult<Json<AgreementPage>> {
     let (account, (after, limit)) = (api.address(&text)?, paging.read_ids()?);
     let after = after.map(BodyId);
     let found = api.read_ledger(move |ledger| {
         let ids = ledger.archive.agreements_of(&account, after, limit);
-        let show = |id: &BodyId| Some(AgreementView::of(&ledger.archive.agreement(id)?, ledger));
+        let show =
+            |id: &BodyId| Some(AgreementView::of(&ledger.archive.agreement(id)?, ledger, client));
         let (agreements, next) = page(&ids, after, |last| Some(*last), show);
         AgreementPage { agreements, next: next.map_or("0".to_owned(), |last| last.to_string()) }
     });
@@ -239,6 +261,7 @@ async fn agreements(
 async fn all_agreements(
     State(api): State<SharedApi>,
     Params(paging): Params<Paging>,
+    client: ClientProtocol,
 ) -> ApiResult<Json<AgreementPage>> {
     let (after, limit) = paging.read_ids::<{ IndexKey::BYTES }>()?;
     let after = after.and_then(IndexKey::from_bytes);
@@ -248,7 +271,7 @@ async fn all_agreements(
         let show = |key: &IndexKey| {
             let agreement = ledger.archive.agreement(&BodyId(key.id))?;
             let is_proposer = agreement.spec.party(0)?.first_key().0 == key.group;
-            is_proposer.then(|| AgreementView::of(&agreement, ledger))
+            is_proposer.then(|| AgreementView::of(&agreement, ledger, client))
         };
         let (agreements, next) = page(&keys, after, |last| Some(*last), show);
         AgreementPage { agreements, next: IndexKey::cursor(next) }

@@ -8,10 +8,11 @@ use weft_core::{
     digest::BodyId,
     machine::Archive,
     time::Time,
+    units::Amount,
 };
 
 use super::{base64, is_last_step};
-use crate::api::views::text_or_hex;
+use crate::api::{http::ClientProtocol, views::text_or_hex};
 
 /// Step of an agreement. Fields that do not apply to the action are missing.
 #[derive(Default, Serialize)]
@@ -25,10 +26,10 @@ pub(crate) struct StepView {
     commit: u64,
     /// Ledger time of the commit, in ms since the Unix epoch.
     time: u64,
-    /// Id of the body that caused the step; null for timers and the expiry.
+    /// Id of the body that caused the step; null for timers, halts and the expiry.
     body: Option<String>,
     /// `propose`, `accept`, `start`, `timer`, `statement`, `readings`, `evidence`, `timer_failed`,
-    /// `vote`, `withdraw_vote`, `top_up` or `expire`.
+    /// `vote`, `withdraw_vote`, `top_up`, `halt`, `decline` or `expire`.
     action: &'static str,
     /// Index of the acting party.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,6 +64,9 @@ pub(crate) struct StepView {
     /// Amount of the top-up in base units, as a decimal string.
     #[serde(skip_serializing_if = "Option::is_none")]
     amount: Option<String>,
+    /// Time by which a halt of the ledger extends the agreement, in ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    extension_ms: Option<u64>,
     /// Whether the step ends the agreement.
     ends: bool,
     /// Result, if the module ends the agreement.
@@ -71,7 +75,8 @@ pub(crate) struct StepView {
     /// Digest over all earlier steps, in hexadecimal. Absent if an older program stored the step.
     #[serde(skip_serializing_if = "Option::is_none")]
     history_before: Option<String>,
-    /// The Step, encoded in Base64.
+    /// The Step, encoded in Base64. A client that does not state protocol 8 gets a halt as a top-up
+    /// of 0, which it can decode and apply.
     bytes: String,
 }
 
@@ -124,6 +129,7 @@ impl StepView {
         (agreement, number): (&BodyId, u64),
         step: &Step,
         kind: NetworkKind,
+        client: ClientProtocol,
     ) -> Self {
         let view = match &step.action {
             Action::Propose { .. } => Self::by("propose", Member::Party(0)),
@@ -154,6 +160,10 @@ impl StepView {
                     ..Self::by("vote", *member)
                 }
             }
+            Action::Halt { halt, .. } => {
+                Self { extension_ms: Some(halt.span().as_millis()), ..Self::named("halt") }
+            }
+            Action::Expire if step.body.is_some() => Self { ends: true, ..Self::named("decline") },
             Action::Expire => Self { ends: true, ..Self::named("expire") },
             _ => Self::named("other"),
         };
@@ -166,7 +176,7 @@ impl StepView {
             history_before: archive
                 .history_before(agreement, number, step.commit)
                 .map(|digest| HEXLOWER.encode(&digest)),
-            bytes: base64(step),
+            bytes: encode_for(client, step),
             ..view
         }
     }
@@ -204,6 +214,13 @@ impl StepView {
     fn named(action: &'static str) -> Self {
         Self { action, ..Self::default() }
     }
+}
+
+fn encode_for(client: ClientProtocol, step: &Step) -> String {
+    if client.knows_bundles() || !matches!(step.action, Action::Halt { .. }) {
+        return base64(step);
+    }
+    base64(&Step { action: Action::TopUp { party: 0, amount: Amount::ZERO }, ..*step })
 }
 
 impl EffectView {

@@ -15,6 +15,7 @@ use crate::api::http::problem::Problem;
 use crate::api::{
     context::{SharedApi, ledger_state::LedgerState},
     http::{
+        ClientProtocol,
         params::{LIMIT_DEFAULT, LIMIT_MAX, Params, Segment, positive},
         problem::ApiResult,
     },
@@ -79,6 +80,7 @@ async fn steps(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
     Params(params): Params<StepParams>,
+    client: ClientProtocol,
 ) -> ApiResult<Json<StepPage>> {
     let from = params.from.unwrap_or(0);
     let limit = positive("limit", params.limit.as_deref(), LIMIT_MAX)?.unwrap_or(LIMIT_DEFAULT);
@@ -87,7 +89,9 @@ async fn steps(
         (Instant::now() + wait, api.feed.progress(), api.stopping.clone());
     loop {
         let certified = progress.borrow().certified;
-        let read = || api.read_ledger(move |ledger| read_page(ledger, &id, from, limit, certified));
+        let read = || {
+            api.read_ledger(move |ledger| read_page(ledger, &id, from, limit, certified, client))
+        };
         let mut page = read().await?;
         if matches!(page, Err(NoPage::Pruned(_))) {
             sleep(WRITE_TIME).await;
@@ -124,6 +128,7 @@ fn read_page(
     from: u64,
     limit: usize,
     certified: CommitIndex,
+    client: ClientProtocol,
 ) -> Result<StepPage, NoPage> {
     // The object is read first: each step that it counts is then stored or pruned.
     let agreement = archive.agreement(id);
@@ -142,7 +147,7 @@ fn read_page(
             if is_full || *number != next || step.commit > certified {
                 break 'page;
             }
-            let view = StepView::of(archive, (id, next), step, kind);
+            let view = StepView::of(archive, (id, next), step, kind, client);
             (next, bytes) = (next + 1, bytes + view.encoded_bytes());
             steps.push(view);
         }

@@ -128,7 +128,8 @@ impl CommitEvents<'_> {
         let selected = self.unsent(&steps).filter(|((id, _), _)| is_selected(id));
         let events = selected.filter_map(|((id, step_number), number)| {
             let (_, step) = archive.steps(id, *step_number, 1).pop()?;
-            encode(number, &StepView::of(archive, (id, *step_number), &step, self.network))
+            let client = self.filter.client;
+            encode(number, &StepView::of(archive, (id, *step_number), &step, self.network, client))
         });
         let events = events.collect();
         // Checked last: pruning can remove the steps during the reads.

@@ -7,7 +7,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     digest::{BodyId, StreamId},
     machine::Archive,
-    market::objects::Listing,
+    market::{details::OfferDetails, objects::Listing},
 };
 
 use super::Now;
@@ -18,7 +18,7 @@ use crate::api::{
         problem::{ApiResult, Problem},
     },
     routes::table::{Routes, routes},
-    views::market::OfferPayload,
+    views::{market::OfferPayload, text_or_hex},
 };
 
 pub(super) fn routes() -> Routes {
@@ -42,17 +42,28 @@ struct ListedOffer {
     /// Terms of the offer.
     #[serde(flatten)]
     offer: OfferPayload,
+    /// Number of updates of the offer.
+    revision: u32,
+    /// Description by the seller; empty if there is none, or if it is not valid UTF-8.
+    description: String,
+    /// The description in hexadecimal, if it is not valid UTF-8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description_data: Option<String>,
     /// Commit of this state.
     commit: u64,
 }
 
 impl ListedOffer {
-    fn of(listing: &Listing, kind: NetworkKind, now: Now) -> Self {
+    fn of(listing: &Listing, details: &OfferDetails, kind: NetworkKind, now: Now) -> Self {
+        let (description, description_data) = text_or_hex(&details.description);
         Self {
             id: listing.id.to_string(),
             seller: listing.seller.text(kind),
             bond: listing.bond.to_string(),
-            offer: OfferPayload::of(&listing.offer, kind),
+            offer: OfferPayload::of(&listing.offer, kind).net_if(details.is_net),
+            revision: details.revision,
+            description: description.unwrap_or_default(),
+            description_data,
             commit: now.commit.0,
         }
     }
@@ -127,7 +138,8 @@ fn found(wanted: &Wanted, archive: Archive<'_>, kind: NetworkKind, now: Now) -> 
         // An expired offer counts as removed, even before its removal.
         let listing = archive.listing(&id).filter(|listing| !listing.is_over(now.time));
         let listing = listing.filter(|one| wanted.seller.is_none_or(|only| only == one.seller));
-        offers.extend(listing.map(|listing| ListedOffer::of(&listing, kind, now)));
+        let show = |listing| ListedOffer::of(&listing, &archive.offer_details(&id), kind, now);
+        offers.extend(listing.map(show));
     }
     let next =
         next.map_or("0".to_owned(), |(stream, id)| HEXLOWER.encode(&[stream.0, id.0].concat()));
@@ -147,8 +159,8 @@ async fn offer(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
 ) -> ApiResult<Json<ListedOffer>> {
-    let (listing, now) = listed(&api, id).await?;
-    Ok(Json(ListedOffer::of(&listing, api.genesis.kind, now)))
+    let (listing, details, now) = listed(&api, id).await?;
+    Ok(Json(ListedOffer::of(&listing, &details, api.genesis.kind, now)))
 }
 
 /// State of the seller of an offer.
@@ -173,18 +185,18 @@ async fn seller(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
 ) -> ApiResult<Json<SellerState>> {
-    let (listing, _) = listed(&api, id).await?;
+    let (listing, ..) = listed(&api, id).await?;
     Ok(Json(SellerState { reachable: api.sellers.reaches(&listing).await }))
 }
 
-async fn listed(api: &SharedApi, id: BodyId) -> ApiResult<(Listing, Now)> {
+async fn listed(api: &SharedApi, id: BodyId) -> ApiResult<(Listing, OfferDetails, Now)> {
     api.whole_ledger()?;
     let commit = api.committed();
     let found = api.read(move |store| {
         let archive = Archive::new(store);
         let now = Now::of(commit, archive);
         let listing = archive.listing(&id).filter(|listing| !listing.is_over(now.time))?;
-        Some((listing, now))
+        Some((listing, archive.offer_details(&id), now))
     });
     found.await?.ok_or_else(|| {
         Problem::not_found(format!(
