@@ -67,5 +67,5 @@ for _ in $(seq 100); do
 done
 on 2 agree accept "$id" --yes --key node.key >/dev/null
 on 2 agree report "$id" 9.5 --key sensor.key | grep violated
-on 3 committee | grep 'protocol 7'
+on 3 committee | grep 'protocol 8'
 echo "ok  four hosts, a claim and an agreement"

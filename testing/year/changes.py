@@ -45,8 +45,13 @@ def recover_accounts(plant: Plant, _random: Random) -> None:
         weft.run("recovery", "approve", addresses[key], new["key"], "--key", BANK).ok()
     addresses["unused"] = new["address"]
     weft.run("send", addresses["unused"], "1000", "--key", BANK).ok()
-    plant.clock.advance(HOUR + MINUTE)
+    # Nobody could object during a halt, so the delay continues after it.
+    plant.clock.advance(2 * HOUR)
     plant.net.settle()
+    early = ("recovery", "activate", addresses[GATEWAY], "--to", f"{GATEWAY}-next", "--key", BANK)
+    if "the delay lasts until" not in weft.run(*early).err:
+        raise StepError("a halt has used up the delay of a recovery")
+    plant.net.pass_time(HOUR + MINUTE)
 
     def activate(key: str, new: str) -> None:
         for _ in range(2):

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from clock import Clock
+from clock import MINUTE, Clock
 from program import StepError, Weft, ask, poll
 from service import Service
 
@@ -17,10 +17,12 @@ if TYPE_CHECKING:
 
 # The only setting that is not the default, which is to prune at the disk limit.
 RETENTION = "7d"
-PROTOCOL = 7
+PROTOCOL = 8
 RECOVERY_FILE = "net/recovery.toml"
 # The ledger time follows the system clock within this many seconds.
 CLOCK_TOLERANCE = 120
+# A gap of more than ten minutes between two commits is a halt.
+ORDINARY_STEP = 8 * MINUTE
 # Distance from the API port of a node to its port for peers, as `weft init` chooses it.
 PEER_PORT_OFFSET = 100
 # A reading causes about five rounds. More readings would only slow the rounds, and each later sync.
@@ -136,6 +138,13 @@ class Network:
             except StepError as error:
                 state = f"{self.failed_checks(index)} {self.finality(index)}"
                 raise StepError(f"{error} at {self.clock.now():.0f} s: {state}") from error
+
+    def pass_time(self, span: float) -> None:
+        """Lets time pass without a halt, so that it uses up periods for a reaction."""
+        end = self.clock.now() + span
+        while self.clock.now() < end:
+            self.clock.advance(ORDINARY_STEP)
+            self.settle()
 
     def wait_for_protocol(self) -> None:
         """Waits until the validators have switched to the protocol of new networks."""

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 
 # Files that the restore of a gateway must bring back.
 GATEWAY_PATHS = ("queue", "gateway.key", "gateway.id", "trace-keys", "*.toml", "*.json")
+# The day by which the first agreement has ended, despite halts.
+LAST_END_DAY = 390
 
 
 def pass_days(plant: Plant, random: Random, days: float) -> None:
@@ -168,18 +170,25 @@ def accept_clock(plant: Plant, _random: Random) -> None:
 
 
 def outlive_terms(plant: Plant, _random: Random) -> None:
-    """Passes the end of the agreement and of the offer, and replaces both."""
+    """Passes the first expiry of the offer, which stays, and replaces the ended agreement."""
     record = plant.record
     plant.clock.advance((367 - plant.day()) * DAY)
     plant.net.settle()
-    show = ("agree", "show", record.agreement)
-    poll("the end of the agreement", lambda: plant.weft.value(*show)["status"] == "ended")
+
+    def check_renewal() -> str | None:
+        offer = plant.net.get(0, f"/v1/market/offers/{record.offer}")
+        is_renewed = offer.get("expiry", 0) / 1000 > plant.clock.now() + 150 * DAY
+        return None if is_renewed else f"the seller has not renewed its offer: {offer}"
+
+    require(plant, check_renewal)
+    # The jump has used up the allowance of halts, so further ones extend only by a quarter.
+    while plant.weft.value("agree", "show", record.agreement)["status"] != "ended":
+        if plant.day() > LAST_END_DAY:
+            raise StepError("halts have kept the agreement from ending")
+        plant.clock.advance(8 * DAY)
+        plant.net.settle()
     record.customer_funds -= plant.bill()
     plant.start_billing()
-    plant.buyer.stop()
-    plant.seller.stop()
-    record.offer = plant.start_seller()
-    plant.start_buyer("--from", str(plant.buyer.rows()[-1]["chunk"] + 1))
 
 
 def _check_backlog_report(plant: Plant) -> str | None:
