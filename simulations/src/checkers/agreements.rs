@@ -2,6 +2,7 @@
 //!
 //! The reference ledger of C3 checks A2 with [`Deposits`].
 
+mod bonds;
 mod deposits;
 
 use std::collections::BTreeSet;
@@ -16,7 +17,7 @@ use weft_core::{
 };
 use weft_vm::{Entry, Module};
 
-pub(super) use self::deposits::Deposits;
+pub(super) use self::deposits::{Deposits, Moves};
 use super::{Rule, Violation, durability::is_whole, expect};
 use crate::world::{Node, World};
 
@@ -71,7 +72,7 @@ impl World {
     }
 }
 
-/// The agreements of a node with the complete history, each with its steps.
+/// The stored agreements of a node with the complete history, each with its steps.
 pub(crate) fn histories(node: &Node) -> Vec<(Agreement, Vec<Step>)> {
     let archive = Archive::new(node.store());
     let history = |id: BodyId| {
@@ -94,7 +95,8 @@ pub(crate) fn ordered_effects(action: &Action) -> &[Effect] {
     }
 }
 
-fn proposed(node: &Node) -> BTreeSet<BodyId> {
+/// All agreements that were proposed, also those that have left the ledger.
+pub(crate) fn proposed(node: &Node) -> BTreeSet<BodyId> {
     let (archive, commits) = (Archive::new(node.store()), &node.events().commits);
     commits.iter().flat_map(|one| archive.steps_in(one.record.index)).map(|(id, _)| id).collect()
 }
@@ -143,11 +145,17 @@ fn holds_nothing(node: &Node, agreement: &Agreement, steps: &[Step]) -> Result<(
         expect(Rule::C3Conservation, holds, || format!("{id} {fault}: {agreement:?}"))
     };
     let mut times = node.events().commits.iter().map(|commit| commit.record.time);
+    let end = steps.iter().fold(spec.end, |end, step| match step.action {
+        Action::Halt { halt, .. } => end + halt.span(),
+        _ => end,
+    });
     // The compute budget can delay a timer, and with it the end.
-    let latest = times.find(|time| *time > spec.end).map(|first| first + Span::from_secs(5));
+    let latest = times.find(|time| *time > end).map(|first| first + Span::from_secs(5));
     let is_in_time = |at| latest.is_none_or(|latest| at <= latest);
     check(matches!(agreement.status, Status::Ended { at, .. } if is_in_time(at)), "ended late")?;
-    let timers = steps.iter().filter(|step| step.body.is_none() && step.action != Action::Expire);
+    let timers = steps.iter().filter(|step| {
+        step.body.is_none() && !matches!(step.action, Action::Expire | Action::Halt { .. })
+    });
     check(timers.count() <= spec.timers.into(), "had too many timers")?;
     check(agreement.value() == agreement.bond, "holds a deposit")?;
     let mut devices = spec.devices.iter().filter_map(|pledge| archive.device(&pledge.device));

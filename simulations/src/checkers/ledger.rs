@@ -1,118 +1,138 @@
 //! C3: replays the final order on a reference ledger and compares outcomes and balances.
 
+mod chain;
+mod objects;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use weft_core::{
     address::Address,
-    agreement::Step,
-    codec::Decode as _,
     digest::{BodyId, KeyId},
-    epoch::PROTOCOL_CORRECTIONS,
+    epoch::PROTOCOL_BUNDLES,
     genesis::Genesis,
-    machine::{Archive, Reads as _, recount},
+    halt::Halt,
+    machine::{Archive, recount},
     outcome::Outcome,
     time::Time,
-    tx::{Body, CommitRef, DeviceClaim, Payload, SealedBody},
+    tx::{Body, CountStart, DeviceClaim, Payload},
     units::{Amount, Sequence},
 };
 
 use super::{
-    Rule, Violation, agreements::Deposits, devices::Devices, durability::is_whole, expect,
-    governance::Governance, market::Market, rights::Refusals,
+    Rule, Violation, agreements::Deposits, counts::Counts, devices::Devices, durability::is_whole,
+    expect, governance::Governance, market::Market, sequences::Sequences,
 };
 use crate::world::{Node, events::Commit};
 
 #[derive(Debug, Default)]
 struct Account {
     balance: u64,
-    used: BTreeSet<Sequence>,
+    sequences: Sequences,
     key: Option<KeyId>,
 }
 
 /// Reference ledger: no gaps, no plans, no tables.
-struct ReferenceLedger {
+pub(super) struct ReferenceLedger {
     governance: Governance,
     accounts: BTreeMap<Address, Account>,
     market: Market,
     devices: Devices,
     deposits: Deposits,
+    /// Refused registrations of outsiders, with their issuers. No run outlasts this memory.
+    refused: BTreeMap<BodyId, Address>,
+    pub(super) counts: Counts,
+    pub(super) halts: Vec<Halt>,
+    /// One name for each use of a rule of protocol 8.
+    pub(super) events: Vec<&'static str>,
 }
 
 impl ReferenceLedger {
-    /// Executes a body. Modules decide the `reported` outcome of an agreement payload, so only the
-    /// checks before its sequence are repeated here.
+    /// Executes a body. Modules decide the `reported` outcome of most agreement payloads, so only
+    /// the checks before their sequence are repeated here.
     fn execute(&mut self, body: &Body, anchor_ok: bool, time: Time, reported: Outcome) -> Outcome {
-        let known = self.accounts.contains_key(&body.issuer);
         let account = self.accounts.get(&body.issuer);
-        let key = account.and_then(|account| account.key).unwrap_or(body.issuer.first_key());
-        let used = account.is_some_and(|account| account.used.contains(&body.sequence));
         let is_outsider = !self.admits(body, time);
-        let is_final =
-            self.devices.is_corrected && (known || !matches!(body.payload, Payload::Data(_)));
+        let is_harmless = matches!(body.payload, Payload::Data(_) | Payload::Bundle(_));
+        let opens_account = !is_harmless && !self.has_protocol(PROTOCOL_BUNDLES);
+        let is_final = self.devices.is_corrected && (account.is_some() || opens_account);
         if !anchor_ok {
             Outcome::BadAnchor
-        } else if !known && body.sequence != Sequence::ZERO {
+        } else if account.is_none() && body.sequence != Sequence::ZERO {
             Outcome::NoAccount
-        } else if body.signing_key() != key || self.devices.is_disabled(&body.issuer) {
+        } else if Some(body.signing_key()) != self.key_in_force(body.issuer) {
             Outcome::BadKey
         } else if is_outsider && !is_final {
+            if !is_harmless && self.has_protocol(PROTOCOL_BUNDLES) {
+                self.refused.insert(body.id(), body.issuer);
+                self.events.push("refused registrations");
+            }
             Outcome::NotMember
         } else if body.expires != Time::ZERO && body.expires <= time {
             Outcome::Expired
-        } else if used {
+        } else if account.is_some_and(|account| account.sequences.refuses(body)) {
             Outcome::SeqUsed
+        } else if body.sequence == Sequence::ZERO && self.refused.contains_key(&body.id()) {
+            self.events.push("replayed registrations");
+            Outcome::Expired
         } else if is_outsider {
-            self.of(body.issuer).used.insert(body.sequence);
+            self.of(body.issuer).sequences.consume(body.sequence);
             Outcome::NotMemberFinal
         } else if body.payload.is_agreement_operation() {
-            if reported.consumes_sequence() && reported != Outcome::NotMemberFinal {
-                self.of(body.issuer).used.insert(body.sequence);
-                return reported;
+            if !reported.consumes_sequence() || reported == Outcome::NotMemberFinal {
+                return Outcome::ComputeLimit;
             }
-            Outcome::ComputeLimit
+            self.of(body.issuer).sequences.consume(body.sequence);
+            if !self.deposits.is_report_without_fuel(body, time, &self.devices) {
+                reported
+            } else if self.has_protocol(PROTOCOL_BUNDLES) {
+                self.events.push("reports without fuel");
+                Outcome::ModuleFailed
+            } else {
+                Outcome::Applied
+            }
         } else {
-            self.of(body.issuer).used.insert(body.sequence);
-            self.apply(body, time)
+            self.of(body.issuer).sequences.consume(body.sequence);
+            self.apply_and_restart(body, time)
         }
     }
 
-    /// Whether a network for members admits a body. No run has a Grant `member`.
+    /// Whether a network for members admits a body. No run has a Grant `member`, or disables a
+    /// device on such a network.
     fn admits(&self, body: &Body, time: Time) -> bool {
         let config = &self.governance.config;
         let is_member = |one| {
             config.members.is_none_or(|only| only == one) || config.approval_weight(&[one]) > 0
         };
+        let is_exit = matches!(
+            body.payload,
+            Payload::AgreementSettlement(_)
+                | Payload::AgreementVote(_)
+                | Payload::CountEnd(_)
+                | Payload::OfferEnd(_)
+                | Payload::ChannelClaim(_)
+                | Payload::ChannelClose(_)
+                | Payload::ChannelWithdraw(_)
+        );
         is_member(body.issuer)
             || self.devices.owner(&body.issuer).is_some_and(is_member)
-            || matches!(body.payload, Payload::AgreementSettlement(_) | Payload::AgreementVote(_))
+            || is_exit
             || (self.devices.is_corrected && self.deposits.has_role(body, time))
     }
 
-    /// Executes those of `steps` that `cause` caused.
-    fn take_steps(
-        &mut self,
-        steps: &[(BodyId, Step)],
-        cause: Option<BodyId>,
-    ) -> Result<(), Violation> {
-        for (id, step) in steps.iter().filter(|(_, step)| step.body == cause) {
-            for (address, change) in self.deposits.execute(*id, step, &mut self.devices)? {
-                let balance = &mut self.of(self.devices.payee(address)).balance;
-                *balance = balance.checked_add_signed(change).ok_or_else(|| {
-                    Violation::new(
-                        Rule::C3Conservation,
-                        format!("{address:?} overdraws by a deposit"),
-                    )
-                })?;
-            }
+    /// Applies a body, and restarts the sequences of an account whose key the body changes.
+    fn apply_and_restart(&mut self, body: &Body, time: Time) -> Outcome {
+        let subject = match &body.payload {
+            Payload::DeviceUpdate(update) => update.device,
+            _ => body.issuer,
+        };
+        let before = self.key_in_force(subject).filter(|_| self.has_protocol(PROTOCOL_BUNDLES));
+        let outcome = self.apply(body, time);
+        if let Some(key) = before.filter(|key| Some(*key) != self.key_in_force(subject))
+            && self.of(subject).sequences.replace_key(key, time)
+        {
+            self.events.push("restarts of sequences");
         }
-        Ok(())
-    }
-
-    /// Executes automatic payments that are due before the bodies of a record with this time.
-    fn execute_due(&mut self, time: Time) {
-        for (to, amount) in self.market.execute_due(time) {
-            self.of(to).balance += amount;
-        }
+        outcome
     }
 
     fn apply(&mut self, body: &Body, time: Time) -> Outcome {
@@ -150,6 +170,8 @@ impl ReferenceLedger {
             Payload::DevicePurchase(purchase) => {
                 return self.devices.purchase(purchase.device, body.issuer, time);
             }
+            Payload::CountStart(start) => return self.start_count(body, start, time),
+            Payload::CountEnd(end) => return self.counts.end(body.issuer, end, time),
             payload if payload.is_governance() => return self.governance.execute(body),
             _ => {
                 let balance = self.of(body.issuer).balance;
@@ -158,7 +180,7 @@ impl ReferenceLedger {
                     Ok(moves) => {
                         self.of(body.issuer).balance -= moves.take;
                         for (to, amount) in moves.give {
-                            self.of(to).balance += amount;
+                            self.of(self.devices.payee(to)).balance += amount;
                         }
                     }
                 }
@@ -189,6 +211,34 @@ impl ReferenceLedger {
         Outcome::Applied
     }
 
+    fn start_count(&mut self, body: &Body, start: &CountStart, time: Time) -> Outcome {
+        let is_allowed = match &start.consent {
+            Some(consent) => Some(consent.key.id()) == self.key_in_force(start.issuer),
+            None => {
+                [Some(start.issuer), self.devices.owner(&start.issuer)].contains(&Some(body.issuer))
+            }
+        };
+        if !is_allowed {
+            return Outcome::NotYours;
+        }
+        let balance = self.of(body.issuer).balance;
+        match self.counts.start((body, start), time, 10 * self.dust().0, balance) {
+            Ok(bonds) => self.of(body.issuer).balance -= bonds,
+            Err(outcome) => return outcome,
+        }
+        Outcome::Applied
+    }
+
+    /// The key that signs for an account. A disabled device has none.
+    fn key_in_force(&self, address: Address) -> Option<KeyId> {
+        let rotated = self.accounts.get(&address).and_then(|account| account.key);
+        (!self.devices.is_disabled(&address)).then(|| rotated.unwrap_or(address.first_key()))
+    }
+
+    const fn has_protocol(&self, protocol: u16) -> bool {
+        self.governance.config.protocol >= protocol
+    }
+
     const fn dust(&self) -> Amount {
         self.governance.config.params.dust
     }
@@ -198,8 +248,8 @@ impl ReferenceLedger {
     }
 }
 
-/// C3: the sum of balances, bonds and deposits is constant; outcomes, balances and channels equal
-/// those of the reference ledger.
+/// C3: the sum of balances, bonds and deposits is constant; outcomes and objects equal those
+/// of the reference ledger.
 pub fn ledger_matches(node: &Node, genesis: &Genesis) -> Result<(), Violation> {
     replay(node, genesis, &node.events().commits)
 }
@@ -214,77 +264,5 @@ pub(super) fn replay(node: &Node, genesis: &Genesis, chain: &[Commit]) -> Result
         // Part of the executed history is gone; certificates compare the state roots.
         return Ok(());
     }
-    let (archive, governance) = (Archive::new(node.store()), Governance::new(genesis));
-    let mut handovers = archive.handovers_after(0).peekable();
-    let (accounts, market, devices, deposits) = Default::default();
-    let mut reference = ReferenceLedger { governance, accounts, market, devices, deposits };
-    for (address, balance) in &genesis.accounts {
-        reference.of(*address).balance = balance.0;
-    }
-    let mut anchors: BTreeSet<CommitRef> = [genesis.commit()].into();
-    let mut refusals = Refusals::default();
-    for Commit { record, leaves, .. } in chain {
-        while let Some(handover) = handovers.next_if(|next| next.last.index < record.index) {
-            reference.governance.enter(handover)?;
-        }
-        reference.devices.is_corrected =
-            reference.governance.config.protocol >= PROTOCOL_CORRECTIONS;
-        reference.execute_due(record.time);
-        let steps = Deposits::steps_in(record.index, archive);
-        reference.take_steps(&steps, None)?;
-        for leaf in &**leaves {
-            let missing =
-                || Violation::new(Rule::C3Conservation, format!("{} has no body", leaf.tx));
-            let entry = node.store().entry(&leaf.tx).ok_or_else(missing)?;
-            let bytes = node.store().sealed_body(&entry.body).ok_or_else(missing)?;
-            let body = SealedBody::from_bytes(&bytes)
-                .map_err(|e| Violation::new(Rule::C3Conservation, e.to_string()))?
-                .body;
-            if reference.devices.is_corrected {
-                refusals.note(&body, leaf.outcome)?;
-            }
-            let anchor_ok = anchors.contains(&entry.attachment.anchor);
-            let expected = reference.execute(&body, anchor_ok, record.time, leaf.outcome);
-            let same = leaf.outcome == expected && leaf.body == body.id();
-            expect(Rule::C3Conservation, same, || format!("{leaf:?} should be {expected:?}"))?;
-            reference.deposits.note_body(&body, leaf.outcome);
-            if leaf.outcome == Outcome::Applied {
-                reference.take_steps(&steps, Some(leaf.body))?;
-            }
-        }
-        reference.deposits.check_causes(record.index, &steps)?;
-        anchors.insert(record.reference());
-    }
-    same_objects(&reference, archive)
-}
-
-/// Compares balances, owners of devices and channels.
-fn same_objects(reference: &ReferenceLedger, archive: Archive<'_>) -> Result<(), Violation> {
-    for (address, owner) in reference.devices.owners() {
-        let kept = archive.device(address).map(|kept| kept.owner);
-        expect(Rule::C3Conservation, kept == Some(owner), || {
-            format!("{address:?} belongs to {kept:?} instead of {owner:?}")
-        })?;
-    }
-    // The last owner has all value of a retired device, and will get its bonds.
-    let mut bonds = BTreeMap::<Address, u64>::new();
-    for address in reference.accounts.keys() {
-        *bonds.entry(reference.devices.payee(*address)).or_default() +=
-            reference.deposits.bonds_of(address, archive);
-    }
-    for (address, account) in &reference.accounts {
-        let bonds = bonds.get(address).unwrap_or(&0);
-        let kept = archive.account(address).map(|kept| kept.balance.0 + bonds);
-        let expected = Some(account.balance);
-        expect(Rule::C3Conservation, kept == expected, || {
-            format!("{address:?} has {kept:?} instead of {expected:?}")
-        })?;
-    }
-    for (id, expected) in reference.market.rests() {
-        let kept = archive.channel(&id).map(|kept| kept.rest().0);
-        expect(Rule::C3Conservation, kept == Some(expected), || {
-            format!("channel {id} has {kept:?} left instead of {expected}")
-        })?;
-    }
-    Ok(())
+    ReferenceLedger::replay(node, genesis, chain)?.compare(Archive::new(node.store()))
 }

@@ -2,18 +2,26 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use weft_core::{
     address::Address,
     digest::BodyId,
+    halt::Halt,
+    machine::Archive,
     market::{
         chain::claim_holds,
         terms::{DUE_AT_ONCE, WITHDRAW_DELAY, may_expire, offer_bond},
     },
     outcome::Outcome,
-    time::Time,
-    tx::{Body, ChannelOpen, Claim, Offer, Payload},
+    time::{Span, Time},
+    tx::{Body, ChannelOpen, Claim, Offer, OfferUpdate, Payload},
     units::Amount,
 };
+
+use super::{Rule, Violation, expect};
+
+/// Time before its expiry in which a halt extends an offer.
+const RENEWAL_PERIOD: Span = Span::from_secs(3_600);
 
 /// Amounts taken from the issuer and given to others.
 #[derive(Debug, Default)]
@@ -55,39 +63,133 @@ impl Channel {
     }
 }
 
+/// The dust of a later epoch does not change the bonds of an offer.
+#[derive(Debug)]
+struct Listing {
+    seller: Address,
+    offer: Offer,
+    /// The sum of both bonds.
+    bond: u64,
+    revision: u32,
+    description: Bytes,
+    description_bond: u64,
+}
+
+impl Listing {
+    /// Executes an update by a seller with this `balance`.
+    fn update(
+        &mut self,
+        update: &OfferUpdate,
+        time: Time,
+        dust: Amount,
+        balance: u64,
+    ) -> Result<Moves, Outcome> {
+        unless(update.revision == self.revision, Outcome::OfferDiffers)?;
+        unless(may_expire(update.expiry, time), Outcome::BadExpiry)?;
+        let old = self.description_bond;
+        let is_same = update.description == self.description;
+        let new = if is_same { old } else { description_bond(dust, &update.description) };
+        unless(new <= balance + old, Outcome::Insufficient)?;
+        self.bond = self.bond - old + new;
+        self.revision += 1;
+        self.description = update.description.clone();
+        self.description_bond = new;
+        self.offer.title = update.title.clone();
+        self.offer.expiry = update.expiry;
+        Ok(Moves {
+            take: new.saturating_sub(old),
+            give: vec![(self.seller, old.saturating_sub(new))],
+        })
+    }
+}
+
 /// Offers and channels.
 #[derive(Debug, Default)]
 pub(super) struct Market {
-    offers: BTreeMap<BodyId, (Address, Offer)>,
-    /// Bonds by offer. The dust of a later epoch does not change a bond.
-    bonds: BTreeMap<BodyId, u64>,
+    offers: BTreeMap<BodyId, Listing>,
     channels: BTreeMap<BodyId, Channel>,
 }
 
 impl Market {
     /// Executes refunds that are due in a record with this time.
     pub(super) fn execute_due(&mut self, time: Time) -> Vec<(Address, u64)> {
-        let offers = self.offers.iter().map(|(id, (_, offer))| (offer.expiry, *id));
+        let offers = self.offers.iter().map(|(id, one)| (one.offer.expiry, *id));
         let channels = self.channels.iter().map(|(id, channel)| (channel.due(), *id));
         let mut due: Vec<_> = offers.chain(channels).filter(|(due, _)| *due < time).collect();
         due.sort_unstable();
         let mut back = Vec::new();
         for (_, id) in due.into_iter().take(DUE_AT_ONCE) {
-            back.extend(self.offers.remove(&id).map(|(to, _)| to).zip(self.bonds.remove(&id)));
+            back.extend(self.offers.remove(&id).map(|one| (one.seller, one.bond)));
             let ended = self.channels.remove(&id);
             back.extend(ended.map(|one| (one.payer, one.terms.deposit.0 - one.paid)));
         }
         back
     }
 
-    /// Remaining deposit of each channel, by id.
-    pub(super) fn rests(&self) -> impl Iterator<Item = (BodyId, u64)> {
-        self.channels.iter().map(|(id, one)| (*id, one.terms.deposit.0 - one.paid))
+    /// Extends the last hour of each offer, and the grace of each channel, by what `halt` covers.
+    pub(super) fn extend(&mut self, halt: Halt) {
+        let covered = |start: Time| halt.to.since(start.max(halt.from));
+        for Listing { offer, .. } in self.offers.values_mut() {
+            offer.expiry = offer.expiry + covered(offer.expiry.before(RENEWAL_PERIOD));
+        }
+        for Channel { terms, .. } in self.channels.values_mut() {
+            terms.expiry = terms.expiry + covered(terms.expiry);
+        }
     }
 
-    fn listed(&self, id: &BodyId, time: Time) -> Result<&(Address, Offer), Outcome> {
-        let found = self.offers.get(id).filter(|(_, offer)| time <= offer.expiry);
+    /// C3: `archive` has the same offers and channels.
+    pub(super) fn compare(&self, archive: Archive<'_>) -> Result<(), Violation> {
+        for (id, Listing { offer, bond, revision, description, .. }) in &self.offers {
+            let details = archive.offer_details(id);
+            let kept = archive.listing(id);
+            let is_same = kept.as_ref().is_some_and(|it| it.offer == *offer && it.bond.0 == *bond)
+                && (details.revision, &details.description) == (*revision, description);
+            expect(Rule::C3Conservation, is_same, || {
+                format!("{kept:?} with {details:?} should be {:?}", self.offers.get(id))
+            })?;
+        }
+        for (id, channel) in &self.channels {
+            let expected = (channel.terms.deposit.0 - channel.paid, channel.due());
+            let kept = archive.channel(id).map(|kept| (kept.rest().0, kept.due()));
+            expect(Rule::C3Conservation, kept == Some(expected), || {
+                format!("channel {id} has the rest and the end {kept:?} instead of {expected:?}")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn listed(&mut self, id: &BodyId, time: Time) -> Result<&mut Listing, Outcome> {
+        let found = self.offers.get_mut(id).filter(|one| time <= one.offer.expiry);
         found.ok_or(Outcome::NoOffer)
+    }
+
+    /// Lists the offer of `body`. Returns its bonds.
+    fn list(
+        &mut self,
+        (body, offer): (&Body, &Offer),
+        time: Time,
+        dust: Amount,
+        balance: u64,
+    ) -> Result<u64, Outcome> {
+        let description = match &body.payload {
+            Payload::DescribedOffer(described) => described.description.clone(),
+            _ => Bytes::new(),
+        };
+        let description_bond = description_bond(dust, &description);
+        let bond = offer_bond(dust).0 + description_bond;
+        unless(may_expire(offer.expiry, time), Outcome::BadExpiry)?;
+        unless(bond <= balance, Outcome::Insufficient)?;
+        let offer = offer.clone();
+        let listing = Listing {
+            seller: body.issuer,
+            offer,
+            bond,
+            revision: 0,
+            description,
+            description_bond,
+        };
+        self.offers.insert(body.id(), listing);
+        Ok(bond)
     }
 
     fn channel(&self, id: &BodyId, time: Time) -> Result<Channel, Outcome> {
@@ -115,19 +217,20 @@ impl Market {
         let is = |owner: Address| unless(from == owner, Outcome::NotYours);
         let mut moves = Moves::default();
         match &body.payload {
-            Payload::Offer(offer) => {
-                in_time(offer.expiry)?;
-                moves.take = has(offer_bond(dust))?;
-                self.bonds.insert(id, moves.take);
-                self.offers.insert(id, (from, offer.clone()));
+            listed if let Some(offer) = listed.offer() => {
+                moves.take = self.list((body, offer), time, dust, balance)?;
+            }
+            Payload::OfferUpdate(update) => {
+                let listing = self.listed(&update.offer, time)?;
+                return is(listing.seller)
+                    .and_then(|()| listing.update(update, time, dust, balance));
             }
             Payload::OfferEnd(end) => {
-                is(self.listed(&end.offer, time)?.0)?;
-                self.offers.remove(&end.offer);
-                moves.give.extend(self.bonds.remove(&end.offer).map(|bond| (from, bond)));
+                is(self.listed(&end.offer, time)?.seller)?;
+                moves.give.extend(self.offers.remove(&end.offer).map(|one| (from, one.bond)));
             }
             Payload::ChannelOpen(open) => {
-                let (seller, offer) = self.listed(&open.offer, time)?;
+                let Listing { seller, offer, .. } = self.listed(&open.offer, time)?;
                 let same = open.payee == *seller && open.price == offer.price;
                 unless(same, Outcome::OfferDiffers)?;
                 in_time(open.expiry)?;
@@ -171,6 +274,11 @@ impl Market {
         }
         Ok(moves)
     }
+}
+
+/// 1 dust for each 256 bytes.
+const fn description_bond(dust: Amount, description: &[u8]) -> u64 {
+    dust.0 * description.len().div_ceil(256) as u64
 }
 
 fn unless(holds: bool, outcome: Outcome) -> Result<(), Outcome> {

@@ -45,7 +45,7 @@ impl Refusals {
                     format!("{id} takes effect after its refusal")
                 });
             }
-            Outcome::NotMember if body.payload.reading().is_some() => {}
+            Outcome::NotMember if body.payload.has_readings() => {}
             _ if outcome.is_void() || outcome == Outcome::BadKey => {}
             _ => drop(self.0.insert(id)),
         }

@@ -1,15 +1,15 @@
 //! Plans with agreements: faults, sales, epoch changes, pruning and state sync. Some runs begin
-//! with protocol 6, and upgrade under load.
+//! with protocol 6 or 7 and upgrade under load, and some have a halt.
 //!
-//! Invariant: one further node keeps the complete history and has no faults. The load and the
-//! checkers read its archive.
+//! Invariant: one further node keeps the complete history and has no faults but the halt. The load
+//! and the checkers read its archive.
 
 mod counts;
 mod load;
 mod script;
 
 use weft_core::{
-    epoch::{PROTOCOL_AGREEMENTS, PROTOCOL_NEWEST},
+    epoch::{PROTOCOL_AGREEMENTS, PROTOCOL_CORRECTIONS, PROTOCOL_NEWEST},
     machine::History,
     params::{KEEP_ROUNDS, RoundTime},
     time::Span,
@@ -83,9 +83,8 @@ pub(super) fn draw(seed: u64) -> Plan {
         let params = Change::Params { work_bits: 0, dust, snapshot_every };
         add(dice.span(ms(0), load), proposal(params));
     }
-    let mut upgrade_dice = Seed::new(seed).dice("upgrade", 0);
-    if upgrade_dice.chance(30) {
-        add(upgrade_dice.span(ms(2_000), CHAOS), upgrade());
+    if let Some((_, after)) = first_protocol(seed) {
+        add(after, upgrade());
     }
     faults.sort_by_key(|planned| planned.after);
     let posting = Posting { every: dice.span(ms(500), ms(2_000)), ..Posting::default() };
@@ -122,6 +121,17 @@ fn options(dice: &mut Dice, validators: usize, is_long: bool) -> Options {
     }
 }
 
+/// The protocol with which a seed begins, and the time of its upgrade. `None` for the newest.
+fn first_protocol(seed: u64) -> Option<(u16, Span)> {
+    let mut dice = Seed::new(seed).dice("upgrade", 0);
+    let protocol = match dice.below(100) {
+        0..30 => PROTOCOL_AGREEMENTS,
+        30..55 => PROTOCOL_CORRECTIONS,
+        _ => return None,
+    };
+    Some((protocol, dice.span(Span::from_secs(2), CHAOS)))
+}
+
 fn upgrade() -> Fault {
     proposal(Change::Protocol(PROTOCOL_NEWEST))
 }
@@ -141,7 +151,8 @@ pub(super) fn run(plan: &Plan, world: &mut World) -> Result<usize, Violation> {
     }
     let round_ms = if plan.load > LOAD { RoundTime::MIN.as_millis() } else { ROUND_MS };
     let upgrades_later = plan.faults.iter().any(|planned| planned.fault == upgrade());
-    let protocol = if upgrades_later { PROTOCOL_AGREEMENTS } else { PROTOCOL_NEWEST };
+    let first = first_protocol(plan.seed).filter(|_| upgrades_later);
+    let protocol = first.map_or(PROTOCOL_NEWEST, |(protocol, _)| protocol);
     for change in [Change::Protocol(protocol), Change::RoundMs(round_ms)] {
         world.fault(&proposal(change));
         world.run_until_changed(plan.patience)?;

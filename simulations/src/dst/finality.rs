@@ -1,6 +1,6 @@
 //! Plans with a committee: all kinds of faults, and up to f Byzantine validators.
 
-use weft_core::time::Span;
+use weft_core::{epoch::PROTOCOL_NEWEST, time::Span};
 
 use super::{
     chaos,
@@ -9,7 +9,12 @@ use super::{
 };
 use crate::{
     kernel::random::{Dice, Seed},
-    world::{Links, Posting, byzantine_validator::Behaviour, faults::Fault},
+    world::{
+        Links, Posting,
+        byzantine_validator::Behaviour,
+        faults::Fault,
+        operators::{Change, Proposal},
+    },
 };
 
 /// Time during which clients and sensors create bodies.
@@ -25,13 +30,18 @@ const CHAOS: Span = Span::from_secs(25);
 const PATIENCE: Span = Span::from_secs(120);
 
 /// The plan of a seed. Some plans contain a sale between two honest nodes, and some of these end
-/// with an outage of the ledger.
+/// with an outage of the ledger. A quarter of the others upgrade to the newest protocol.
 pub(super) fn draw(seed: u64) -> Plan {
     let mut plan = unsold(seed);
     let mut dice = Seed::new(seed).dice("sale", 0);
     let [sells, stalls] = [40, 50].map(|percent| dice.chance(percent));
     let honest: Vec<usize> = (0..plan.nodes).filter(|node| !plan.is_byzantine(*node)).collect();
     if !sells || honest.is_empty() {
+        if seed % 4 == 3 {
+            let changes = vec![Change::Protocol(PROTOCOL_NEWEST)];
+            let fault = Fault::Propose(Proposal { changes, ..Proposal::default() });
+            plan.faults.insert(0, PlannedFault { after: Span::default(), fault });
+        }
         return plan;
     }
     let sale = Sale::draw(&mut dice, &honest);

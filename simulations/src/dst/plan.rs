@@ -237,6 +237,7 @@ impl Plan {
         for every in &self.clients {
             world.add_client(*every, self.load);
         }
+        world.enable_stream_load();
         for Sensor { at, posting } in &self.sensors {
             world.add_poster(*at, *posting, self.load);
         }

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     checkers::{Rule, RunOutcome, Violation, agreement, determinism, durability, fairness},
-    world::{Node, Posting, World, measure::Issuer},
+    world::{Node, Posting, World, faults::Fault, measure::Issuer},
 };
 
 /// Report of a run without violations.
@@ -125,10 +125,13 @@ impl Plan {
             CampaignKind::Finality => {
                 world.check_finality()?;
                 heal(&mut world);
+                if self.faults.iter().any(|planned| matches!(planned.fault, Fault::Propose(_))) {
+                    world.run_until_changed(self.patience)?;
+                }
                 self.finality(&mut world)?
             }
         };
-        Ok(self.report(&world, rested.since(loaded)))
+        with_ranges(self.report(&world, rested.since(loaded)), &mut world)
     }
 
     /// Runs the plan with a sale, which ends by itself after all faults.
@@ -156,7 +159,7 @@ impl Plan {
         world.check_agreements(archive)?;
         let mut report = self.report(world, rested.since(loaded));
         report.counts.extend(agreements::counts(world, archive));
-        Ok(report)
+        with_ranges(report, world)
     }
 
     fn spread(&self, world: &mut World) -> Result<Time, Violation> {
@@ -206,6 +209,14 @@ impl Plan {
             trace,
         }
     }
+}
+
+/// Checks the range proofs, and adds the events of protocol 8 to `report`.
+fn with_ranges(mut report: Report, world: &mut World) -> Result<Report, Violation> {
+    for event in world.check_ranges()? {
+        *report.counts.entry(event).or_default() += 1;
+    }
+    Ok(report)
 }
 
 /// Configures an honest peer for each honest node. A node that knows only Byzantine peers would

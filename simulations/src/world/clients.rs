@@ -5,6 +5,7 @@
 
 mod finals;
 mod replay;
+mod stream_load;
 
 use weft_core::{
     address::Address,
@@ -65,6 +66,7 @@ pub struct Client {
     /// Body of a pending key rotation, and the new key.
     rotation: Option<(BodyId, Key)>,
     others: Vec<Address>,
+    has_stream_load: bool,
     dice: Dice,
 }
 
@@ -240,11 +242,7 @@ impl Client {
             return;
         };
         // The anchor of a node that lags can lie before the upgrade that a payload needs.
-        let payload = &open.sealed.body.payload;
-        let needs_upgrade = payload.is_device_operation()
-            || payload.is_agreement_operation()
-            || matches!(payload, Payload::GovernanceProposal(one)
-                if one.changes.iter().any(|change| !change.is_known_in(PROTOCOL_EPOCHS)));
+        let needs_upgrade = !open.sealed.body.payload.is_known_in(PROTOCOL_EPOCHS);
         match answer {
             Answer::Attached => open.again = now + ORDER_TIMEOUT,
             Answer::Refused(SubmitRefusal::Refused(refusal))
@@ -290,6 +288,7 @@ impl World {
             gaps: Vec::new(),
             rotation: None,
             others: Vec::new(),
+            has_stream_load: false,
             dice: self.seed.dice("client", number as u64),
         });
         number
@@ -335,6 +334,7 @@ impl World {
         if now < client.until && client.open.len() < OPEN_MAX {
             client.act(now, seed, &mut self.market_load);
             self.finals.foreign.extend(client.forge(now));
+            self.add_funded_stream_load(number);
             if number == OWNER {
                 self.manage_fleet();
             }

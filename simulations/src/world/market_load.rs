@@ -5,22 +5,24 @@
 //!
 //! Left out on purpose: sessions between buyers and sellers. Claims here are for undelivered data.
 
+use bytes::Bytes;
 use weft_core::{
     address::Address,
     digest::{BodyId, NodeId},
     market::{
         chain::{PayChain, Salt},
-        terms::{GRACE_MIN, Sample, Unit},
+        terms::{DESCRIPTION_BYTES_MAX, GRACE_MIN, Sample, Unit},
     },
+    outcome::Outcome,
     time::{Span, Time},
     tx::{
-        ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim, Offer,
-        OfferEnd, Payload, StreamName, Title,
+        ChannelClaim, ChannelClose, ChannelOpen, ChannelTopUp, ChannelWithdraw, Claim,
+        DescribedOffer, Offer, OfferEnd, OfferUpdate, Payload, StreamName, Title,
     },
     units::Amount,
 };
 
-use crate::kernel::random::Dice;
+use crate::{kernel::random::Dice, world::clients::Finals};
 
 /// Maximum length of a pay chain, in ticks: long enough for a Merkle path, short enough for many
 /// runs.
@@ -33,7 +35,9 @@ const KEPT: usize = 64;
 struct KnownOffer {
     id: BodyId,
     seller: Address,
-    price: Amount,
+    offer: Offer,
+    /// The bodies that update the offer, also those that fail.
+    updates: Vec<BodyId>,
 }
 
 #[derive(Debug)]
@@ -57,17 +61,57 @@ impl MarketLoad {
     /// A random operation of the account `by`, mostly on its own offers and channels.
     pub(crate) fn next_payload(&mut self, by: Address, now: Time, dice: &mut Dice) -> Payload {
         match dice.below(10) {
-            0..2 => offer(now, dice),
-            2..5 => self.open_channel(now, dice).unwrap_or_else(|| offer(now, dice)),
-            kind => self.on_channel(kind, by, now, dice).unwrap_or_else(|| offer(now, dice)),
+            0..2 => Payload::Offer(offer(now, dice)),
+            2..5 => {
+                self.open_channel(now, dice).unwrap_or_else(|| Payload::Offer(offer(now, dice)))
+            }
+            kind => self
+                .on_channel(kind, by, now, dice)
+                .unwrap_or_else(|| Payload::Offer(offer(now, dice))),
         }
     }
 
-    /// Records the offer or channel that a body creates.
+    /// A new offer with a description, or an update, mostly of an offer of the account `by`.
+    pub(crate) fn next_revision(
+        &self,
+        by: Address,
+        now: Time,
+        finals: &Finals,
+        dice: &mut Dice,
+    ) -> Payload {
+        let length = dice.pick(&[0, 1, 256, 257, DESCRIPTION_BYTES_MAX]).copied().unwrap_or(0);
+        let description = Bytes::from(vec![b'd'; length]);
+        let is_own = dice.chance(90);
+        let known = Vec::from_iter(self.offers.iter().filter(|one| (one.seller == by) == is_own));
+        let Some(KnownOffer { id, offer, updates, .. }) =
+            dice.pick(&known).filter(|_| dice.chance(75))
+        else {
+            let described = DescribedOffer { offer: offer(now, dice), is_net: true, description };
+            return Payload::DescribedOffer(described.into());
+        };
+        let applied = updates.iter().filter(|id| finals.outcome(id) == Some(Outcome::Applied));
+        let update = OfferUpdate {
+            offer: *id,
+            revision: applied.map(|_| 1).sum(),
+            title: Title::parse("a renewed offer").expect("a short title"),
+            sample: offer.sample,
+            endpoint: offer.endpoint,
+            addresses: offer.addresses.clone(),
+            expiry: now + Span::from_millis(dice.between(1, 90_000)),
+            description,
+        };
+        Payload::OfferUpdate(update.into())
+    }
+
+    /// Records the offer, update or channel that a body creates.
     pub(crate) fn record(&mut self, id: BodyId, by: Address, payload: &Payload) {
         match payload {
-            Payload::Offer(offer) => {
-                self.offers.push(KnownOffer { id, seller: by, price: offer.price });
+            listed if let Some(offer) = listed.offer().cloned() => {
+                self.offers.push(KnownOffer { id, seller: by, offer, updates: Vec::new() });
+            }
+            Payload::OfferUpdate(update) => {
+                let updated = self.offers.iter_mut().filter(|one| one.id == update.offer);
+                updated.for_each(|one| one.updates.push(id));
             }
             Payload::ChannelOpen(open) => {
                 let (payer, payee) = (by, open.payee);
@@ -82,7 +126,7 @@ impl MarketLoad {
     }
 
     fn open_channel(&mut self, now: Time, dice: &mut Dice) -> Option<Payload> {
-        let KnownOffer { id, seller, price } = dice.pick(&self.offers)?;
+        let KnownOffer { id, seller, offer, .. } = dice.pick(&self.offers)?;
         let secret = dice_bytes(dice);
         let length = u32::try_from(dice.between(1, TICKS_MAX)).ok()?;
         let chain = PayChain::new(Salt(dice_bytes(dice)), secret, length)?;
@@ -91,7 +135,7 @@ impl MarketLoad {
             payee: *seller,
             salt: *chain.salt(),
             deposit: Amount(dice.between(900, 30_000)),
-            price: *price,
+            price: offer.price,
             length,
             root: chain.root(),
             expiry: now + Span::from_millis(dice.between(1, 60_000)),
@@ -146,9 +190,9 @@ fn dice_bytes<const BYTES: usize>(dice: &mut Dice) -> [u8; BYTES] {
     dice.bytes(BYTES).try_into().unwrap_or([1; BYTES])
 }
 
-fn offer(now: Time, dice: &mut Dice) -> Payload {
+fn offer(now: Time, dice: &mut Dice) -> Offer {
     let address = ([192, 0, 2, 1], 4_810).into();
-    Payload::Offer(Offer {
+    Offer {
         stream: StreamName::parse("paid").expect("a short name"),
         source: Address::of(weft_core::digest::KeyId(dice_bytes(dice))),
         title: Title::parse("a paid stream").expect("a short title"),
@@ -159,5 +203,5 @@ fn offer(now: Time, dice: &mut Dice) -> Payload {
         addresses: vec![address],
         terms: [0; 32],
         expiry: now + Span::from_millis(dice.between(1, 90_000)),
-    })
+    }
 }

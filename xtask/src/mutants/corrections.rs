@@ -26,8 +26,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "agreement-refusal-is-replayed",
         invariant: "a refused payment uses its sequence",
         package: "core",
-        function: "may_register_again",
-        change: Swap("is_harmless &&", "!is_harmless ||"),
+        function: "is_refusal_final",
+        change: Swap("tables).is_some()", "tables).is_none()"),
         tests: CAMPAIGN,
     },
     Mutant {

@@ -1,8 +1,6 @@
 //! Reference model of deposits, for C3 and A2: computes payments and owners from the stored steps.
 //!
 //! The model has its own rules for deposits and votes; it does not use `Agreement::apply`.
-//!
-//! Left out on purpose: bonds of modules and agreements. They count as a part of the balance.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,31 +10,37 @@ use std::{
 use weft_core::{
     address::Address,
     agreement::{Action, Answer, Effect, Event, Member, Spec, Step},
-    digest::{BodyId, ModuleId},
+    digest::BodyId,
+    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
+    halt::Halt,
     machine::Archive,
-    outcome::Outcome,
     time::Time,
     tx::{Body, CallInput, Payload},
     units::CommitIndex,
 };
 
-use super::ordered_effects;
+use super::{bonds::Bonds, ordered_effects};
 use crate::checkers::{Rule, Violation, devices::Devices, expect};
 
 /// Changes of balances, in order.
-type Moves = Vec<(Address, i64)>;
+pub(in crate::checkers) type Moves = Vec<(Address, i64)>;
 
 /// The agreements that have not ended.
 #[derive(Default)]
 pub(in crate::checkers) struct Deposits {
     open: BTreeMap<BodyId, OpenAgreement>,
-    modules: BTreeSet<ModuleId>,
-    /// Applied bodies of the current commit that can cause steps, with true if they must.
-    causes: BTreeMap<BodyId, bool>,
+    bonds: Bonds,
+    /// Applied bodies of the current commit that can cause steps: the issuer, and true if they must.
+    causes: BTreeMap<BodyId, (Address, bool)>,
+    /// The halt before the current commit, and the agreements that it must still extend.
+    halt: Option<(Halt, BTreeSet<BodyId>)>,
 }
 
 struct OpenAgreement {
+    /// The specification, with the end that halts have extended.
     spec: Spec,
+    /// The timer of the last answer.
+    timer: Option<Time>,
     /// Remaining deposit of each party that accepted.
     remaining: BTreeMap<u8, i64>,
     votes: BTreeMap<Member, Vote>,
@@ -53,15 +57,55 @@ struct Vote {
 }
 
 impl Deposits {
-    /// Notes a body of the current commit.
-    pub(in crate::checkers) fn note_body(&mut self, body: &Body, outcome: Outcome) {
-        if outcome != Outcome::Applied || !body.payload.is_agreement_operation() {
-            return;
-        }
+    /// Notes an applied body of the current commit. Returns the moves of the bond of a module.
+    pub(in crate::checkers) fn note_applied(
+        &mut self,
+        body: &Body,
+        config: &NetworkConfig,
+    ) -> Result<Moves, Violation> {
         match &body.payload {
-            Payload::ModulePublication(one) => drop(self.modules.insert(ModuleId::of(&one.code))),
-            other => drop(self.causes.insert(body.id(), other.reading().is_none())),
+            Payload::ModulePublication(module) => {
+                let invalid = || Violation::new(Rule::C3Conservation, "invalid code is published");
+                return self.bonds.publish(body.issuer, module, config).ok_or_else(invalid);
+            }
+            other if other.is_agreement_operation() => {
+                self.causes.insert(body.id(), (body.issuer, other.reading().is_none()));
+            }
+            _ => {}
         }
+        Ok(Moves::new())
+    }
+
+    /// Notes a halt. All agreements of a run end within a day, so the halt extends each active one,
+    /// unless the compute budget has delayed its timer.
+    pub(in crate::checkers) fn note_halt(&mut self, halt: Halt) {
+        let extended = self.open.iter().filter(|(_, OpenAgreement { start, timer, spec, .. })| {
+            start.is_some() && timer.map_or(spec.end, |timer| timer.min(spec.end)) >= halt.from
+        });
+        self.halt = Some((halt, extended.map(|(id, _)| *id).collect()));
+        self.bonds.extend(halt);
+    }
+
+    /// Returns the bonds that are due in a record with this time.
+    pub(in crate::checkers) fn execute_due(&mut self, time: Time) -> Moves {
+        self.bonds.execute_due(time)
+    }
+
+    /// Whether a body is a report that must reach its module, with less fuel than any run needs.
+    pub(in crate::checkers) fn is_report_without_fuel(
+        &self,
+        body: &Body,
+        time: Time,
+        devices: &Devices,
+    ) -> bool {
+        let Payload::AgreementCall(call) = &body.payload else { return false };
+        let CallInput::Reading(data) = &call.input else { return false };
+        let is_source =
+            |open: &OpenAgreement| open.spec.source(&body.issuer, &data.stream).is_some();
+        call.fuel <= 1
+            && self.has_role(body, time)
+            && self.open.get(&call.agreement).is_some_and(is_source)
+            && devices.sales(body.issuer).next().is_none()
     }
 
     /// The steps of a commit, each with its agreement.
@@ -87,16 +131,20 @@ impl Deposits {
         })
     }
 
-    /// Checks that the noted bodies of a commit caused its steps.
+    /// Checks that the noted bodies of a commit caused its steps, and that a halt has its steps.
     pub(in crate::checkers) fn check_causes(
         &mut self,
         commit: CommitIndex,
         steps: &[(BodyId, Step)],
     ) -> Result<(), Violation> {
+        let missed = self.halt.take().map(|(_, missed)| missed).unwrap_or_default();
+        expect(Rule::C3Conservation, missed.is_empty(), || {
+            format!("the halt before commit {commit} does not extend {missed:?}")
+        })?;
         let causes = mem::take(&mut self.causes);
         let named: BTreeSet<BodyId> = steps.iter().filter_map(|(_, step)| step.body).collect();
         let holds = named.iter().all(|body| causes.contains_key(body))
-            && causes.iter().all(|(body, must)| !must || named.contains(body));
+            && causes.iter().all(|(body, (_, must))| !must || named.contains(body));
         expect(Rule::C3Conservation, holds, || {
             format!("commit {commit} has steps of {named:?}, but applied {causes:?}")
         })
@@ -108,21 +156,51 @@ impl Deposits {
         id: BodyId,
         step: &Step,
         devices: &mut Devices,
+        config: &NetworkConfig,
     ) -> Result<Moves, Violation> {
-        let mut moves = Moves::new();
-        let taken = self.take(id, step, devices, &mut moves);
-        expect(Rule::C3Conservation, taken.is_some(), || format!("{id} cannot have {step:?}"))?;
+        let impossible =
+            || Violation::new(Rule::C3Conservation, format!("{id} cannot have {step:?}"));
+        let has_protocol_8 = config.protocol >= PROTOCOL_BUNDLES;
+        let mut moves = match &step.action {
+            Action::Propose { spec, .. } => self.bonds.propose(id, spec, config.params.dust),
+            Action::Halt { halt, .. } => self.extend(id, *halt).map(|()| Moves::new()),
+            _ => self.allows(id, step, has_protocol_8).then(Moves::new),
+        }
+        .ok_or_else(impossible)?;
+        let never_started = self.open.get(&id).is_some_and(|open| open.start.is_none())
+            && !matches!(step.action, Action::Run { .. });
+        self.take(id, step, devices, &mut moves).ok_or_else(impossible)?;
+        if has_protocol_8 && never_started && !self.open.contains_key(&id) {
+            self.bonds.release(id, step.time);
+        }
         Ok(moves)
     }
 
-    /// The bonds that `account` has paid for modules and agreements.
-    pub(in crate::checkers) fn bonds_of(&self, account: &Address, archive: Archive<'_>) -> u64 {
-        let modules = self.modules.iter().filter_map(|id| archive.module(id));
-        let modules = modules.filter(|one| one.holder == *account).map(|one| one.bond.0);
-        let ids = archive.agreements_of(account, None, usize::MAX);
-        let agreements = ids.iter().filter_map(|id| archive.agreement(id));
-        let own = agreements.filter(|one| one.spec.party(0) == Some(*account));
-        modules.chain(own.map(|one| one.bond.0)).sum()
+    /// `None` if this commit follows no such halt, or if the agreement is not active.
+    fn extend(&mut self, id: BodyId, halt: Halt) -> Option<()> {
+        let (_, missed) = self.halt.as_mut().filter(|(noted, _)| *noted == halt)?;
+        missed.remove(&id);
+        let open = self.open.get_mut(&id).filter(|open| open.start.is_some())?;
+        open.spec.end = open.spec.end + halt.span();
+        Some(())
+    }
+
+    /// Under protocol 8, the vote of an invited party for a refund declines a proposal, and nobody
+    /// settles an active agreement with one party.
+    fn allows(&self, id: BodyId, step: &Step, has_protocol_8: bool) -> bool {
+        let Some(open) = self.open.get(&id) else { return false };
+        match &step.action {
+            Action::Expire if let Some(body) = step.body => {
+                let by = self.causes.get(&body).map(|(issuer, _)| open.spec.member(issuer));
+                has_protocol_8 && by.is_some_and(|member| open.awaits(member))
+            }
+            Action::Expire if open.start.is_some() => step.time > open.spec.end,
+            Action::ExpiringVote { member, effects, expiry, .. } if has_protocol_8 => {
+                let declines = effects.is_empty() && *expiry >= step.time && open.awaits(*member);
+                !declines && (open.start.is_none() || open.spec.parties.len() > 1)
+            }
+            _ => true,
+        }
     }
 
     /// `None` if the step is impossible.
@@ -135,15 +213,7 @@ impl Deposits {
     ) -> Option<()> {
         let action = &step.action;
         if let Action::Propose { spec, .. } = action {
-            let (spec, remaining, votes) = (Spec::clone(spec), BTreeMap::new(), BTreeMap::new());
-            return self
-                .open
-                .insert(
-                    id,
-                    OpenAgreement { spec, remaining, votes, start: None, holders: BTreeMap::new() },
-                )
-                .is_none()
-                .then_some(());
+            return self.open.insert(id, OpenAgreement::new(spec)).is_none().then_some(());
         }
         let open = self.open.get_mut(&id)?;
         if devices.is_corrected && open.is_by_buyer(step, devices) {
@@ -153,6 +223,9 @@ impl Deposits {
             && devices.is_corrected
         {
             open.votes.remove(by);
+        }
+        if let Action::Run { answer: Answer::Proceed { timer, .. }, .. } = action {
+            open.timer = *timer;
         }
         let ends = match action {
             Action::TopUp { party, amount } => {
@@ -195,6 +268,24 @@ impl Deposits {
 }
 
 impl OpenAgreement {
+    fn new(spec: &Spec) -> Self {
+        Self {
+            spec: spec.clone(),
+            timer: None,
+            remaining: BTreeMap::new(),
+            votes: BTreeMap::new(),
+            start: None,
+            holders: BTreeMap::new(),
+        }
+    }
+
+    /// Whether the start waits for the acceptance by `member`.
+    fn awaits(&self, member: Member) -> bool {
+        let Member::Party(index) = member else { return false };
+        let party = self.spec.parties.get(usize::from(index));
+        party.is_some_and(|party| party.must_accept) && !self.remaining.contains_key(&index)
+    }
+
     fn accept(&mut self, index: u8, moves: &mut Moves) -> Option<()> {
         let party = self.spec.parties.get(usize::from(index))?;
         let deposit = i64::try_from(party.deposit.0).ok()?;

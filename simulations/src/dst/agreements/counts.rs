@@ -17,7 +17,7 @@ use weft_templates::Outcome as TemplateResult;
 use super::load::template_code;
 use crate::{
     checkers::{
-        agreements::{histories, ordered_effects},
+        agreements::{histories, ordered_effects, proposed},
         durability,
     },
     world::World,
@@ -27,24 +27,35 @@ use crate::{
 pub(in crate::dst) fn counts(world: &World, archive: usize) -> BTreeMap<&'static str, u64> {
     let (node, mut events) = (world.node(archive), Vec::new());
     let template = ModuleId::of(&template_code());
-    for (agreement, steps) in histories(node) {
+    for (agreement, _) in histories(node) {
         events.extend(result_name(agreement.status, agreement.spec.module == template));
-        for step in steps {
-            events.push(step_name(&step.action));
+    }
+    let ledger = Archive::new(node.store());
+    for id in proposed(node) {
+        events.extend(ledger.agreement(&id).is_none().then_some("proposals that left the ledger"));
+        for (_, step) in ledger.steps(&id, 0, usize::MAX) {
+            let is_decline = step.action == Action::Expire && step.body.is_some();
+            events.push(if is_decline { "declines" } else { step_name(&step.action) });
             events.extend(ordered_effects(&step.action).iter().map(effect_name));
         }
     }
     for leaves in world.finals().bodies.values() {
         events.extend(outcome_name(leaves));
-        let applied = leaves.iter().find(|leaf| leaf.outcome == Outcome::Applied);
-        match applied
-            .and_then(|leaf| Archive::new(node.store()).kept_body(&leaf.body))
-            .map(|one| one.body.payload)
-        {
-            Some(Payload::DevicePurchase(_)) => events.push("sales"),
-            Some(Payload::DeviceUpdate(one)) if one.operation == DeviceOperation::Retire => {
-                events.push("retirements")
+        let Some(leaf) = leaves.iter().find(|leaf| !leaf.outcome.is_void()) else { continue };
+        match (leaf.outcome, ledger.kept_body(&leaf.body).map(|one| one.body.payload)) {
+            (Outcome::Applied, Some(Payload::DevicePurchase(_))) => events.push("sales"),
+            (Outcome::Applied, Some(Payload::DeviceUpdate(one)))
+                if one.operation == DeviceOperation::Retire =>
+            {
+                events.push("retirements");
             }
+            (
+                Outcome::NotAllowed,
+                Some(Payload::AgreementSettlement(_) | Payload::AgreementVote(_)),
+            ) => {
+                events.push("refused votes of an only party");
+            }
+            (Outcome::NotAllowed, _) => events.push("refused owners"),
             _ => {}
         }
     }
@@ -75,6 +86,7 @@ const fn step_name(action: &Action) -> &'static str {
         Action::ExpiringVote { .. } => "votes",
         Action::TopUp { .. } => "top-ups",
         Action::Expire => "expiries",
+        Action::Halt { .. } => "extensions by a halt",
         _ => "other steps",
     }
 }
@@ -111,7 +123,6 @@ fn outcome_name(leaves: &[Leaf]) -> Option<&'static str> {
             "attached again after compute_limit"
         }
         Outcome::NotMemberFinal if leaves.len() > 1 => "replayed after not_member",
-        Outcome::NotAllowed => "refused owners",
         Outcome::OutdatedVote => "outdated_vote",
         Outcome::NoModule => "no_module",
         Outcome::NoAgreement => "no_agreement",

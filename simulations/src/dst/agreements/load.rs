@@ -72,6 +72,8 @@ pub(super) struct Load {
     readings: Vec<(StreamName, BodyId)>,
     /// Payments that will be attached again after their outcome.
     payments: Vec<BodyId>,
+    /// Registrations of outsiders on a network for members.
+    outsiders: Vec<BodyId>,
     /// Ledger time at the last action.
     now: Time,
     /// Ledger time at which the load ends, unless clocks are wrong.
@@ -102,6 +104,7 @@ impl Load {
             open: Vec::new(),
             readings: Vec::new(),
             payments: Vec::new(),
+            outsiders: Vec::new(),
             now: world.now(),
             until: world.now() + span,
             has_closed: false,
@@ -136,6 +139,7 @@ impl Load {
             rights::settlements_leave_no_grants(world.node(self.archive), &self.open)?;
             self.act(world);
             self.disrupt(world, action);
+            self.halt(world, action)?;
         }
         Ok(())
     }
@@ -144,6 +148,8 @@ impl Load {
         let ledger = Archive::new(world.node(self.archive).store());
         self.open.retain(|id| match ledger.agreement(id) {
             Some(agreement) => !agreement.has_ended(),
+            // A proposal that never started leaves the ledger at once.
+            None if !ledger.steps(id, 0, 1).is_empty() => false,
             None => world.finals().outcome(id).is_none_or(|outcome| outcome == Outcome::Applied),
         });
         let agreement = self.dice.pick(&self.open).and_then(|id| ledger.agreement(id));
@@ -172,7 +178,7 @@ impl Load {
     fn propose(&mut self, world: &mut World) {
         let mut order = Vec::from_iter(0..PARTIES);
         self.dice.shuffle(&mut order);
-        order.truncate(2 + self.dice.index(2));
+        order.truncate(if self.dice.chance(10) { 1 } else { 2 + self.dice.index(2) });
         let parties = order.iter().enumerate().map(|(index, account)| Party {
             address: self.account(*account).1,
             must_accept: index < 2,
@@ -196,7 +202,7 @@ impl Load {
             end: deadline + Span::from_secs(2),
         };
         spec.devices.extend(self.pledge(world, &spec));
-        if self.dice.chance(25) {
+        if self.dice.chance(25) && order.len() > 1 {
             spec = self.cold_chain(spec);
         } else {
             spec.terms = self.scripts(&spec).script();
@@ -233,11 +239,16 @@ impl Load {
         }
     }
 
-    /// Lets a further party accept. Sometimes party 0 cancels the proposal instead.
+    /// Lets a further party accept. Sometimes party 0 cancels the proposal, or party 1 declines.
     fn accept(&mut self, world: &mut World, agreement: &Agreement) {
-        if self.dice.chance(5) {
+        if self.dice.chance(8) {
             let vote = AgreementSettlement { agreement: agreement.id, effects: Vec::new() };
-            self.post(world, self.party(agreement, 0), Payload::AgreementSettlement(vote.into()));
+            let index = u8::from(self.dice.chance(50));
+            self.post(
+                world,
+                self.party(agreement, index),
+                Payload::AgreementSettlement(vote.into()),
+            );
         } else {
             let index = if self.dice.chance(75) { 1 } else { 2 };
             self.call(world, self.party(agreement, index), agreement, CallInput::Acceptance);
@@ -257,7 +268,12 @@ impl Load {
         let (by, data) =
             (self.dice.index(ACCOUNTS), Data { stream, content_type: ContentType::TEXT, bytes });
         match self.dice.below(25) {
-            0..8 => self.call(world, SENSOR, agreement, CallInput::Reading(data)),
+            0 => {
+                let input = CallInput::Reading(data);
+                let starved = AgreementCall { agreement: agreement.id, fuel: 1, input };
+                self.post(world, SENSOR, Payload::AgreementCall(starved.into()));
+            }
+            1..8 => self.call(world, SENSOR, agreement, CallInput::Reading(data)),
             8..13 => self.call(world, by, agreement, CallInput::Statement(text)),
             13..17 => {
                 let stream = data.stream.clone();

@@ -1,6 +1,6 @@
 //! Random proposals of all kinds. Most are valid if all proposals before them were approved.
 
-use weft_core::time::Span;
+use weft_core::{epoch::PROTOCOL_CORRECTIONS, time::Span};
 
 use super::{Draft, PROTOCOL_NEXT};
 use crate::{
@@ -67,15 +67,22 @@ impl Draft {
     }
 
     /// Upgrades a fifth of the networks at the start, and gives them an owner with two devices.
+    /// Half of them get protocol 7 first, and the newest one under load.
     pub(super) fn fleet(&mut self) {
         self.dice = Seed::new(self.plan.seed).dice("fleet plan", 0);
         if !self.dice.chance(20) {
             return;
         }
         self.plan.clients = [400, 250, 700].map(Span::from_millis).into();
-        let (changes, faulty) = (vec![Change::Protocol(PROTOCOL_NEXT)], self.faulty.clone());
-        let upgrade = Proposal { changes, faulty, ..Proposal::default() };
-        self.add(Span::default(), Fault::Propose(upgrade));
+        let upgrades = match self.dice.chance(50) {
+            true => vec![(Span::default(), PROTOCOL_CORRECTIONS), (self.time(), PROTOCOL_NEXT)],
+            false => vec![(Span::default(), PROTOCOL_NEXT)],
+        };
+        for (after, protocol) in upgrades {
+            let changes = vec![Change::Protocol(protocol)];
+            let upgrade = Proposal { changes, faulty: self.faulty.clone(), ..Proposal::default() };
+            self.add(after, Fault::Propose(upgrade));
+        }
     }
 }
 

@@ -1,5 +1,5 @@
 //! Disruptions of running agreements: claims, sales and retirements of their accounts, the end of
-//! memberships, replayed payments, votes that wait, and top-ups.
+//! memberships, outsiders, replayed payments, votes that wait, top-ups, counts and a halt.
 
 use weft_core::{
     device::Sale,
@@ -13,16 +13,36 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{ACCOUNTS, ACTIONS, Load, PARTIES};
+use super::{ACCOUNTS, ACTIONS, CLIENT_STEP, Load, PARTIES};
 use crate::{
+    checkers::Violation,
+    dst::agreements::LOAD,
     kernel::random::Seed,
-    world::{World, clients},
+    world::{World, clients, faults::Fault},
 };
 
 /// The actions at which the network closes to all accounts but one, and opens again.
 const MEMBERS_ONLY: [u64; 2] = [ACTIONS / 2, ACTIONS * 5 / 8];
 
+/// The action before the halt. All random faults have ended by then.
+const HALT_AT: u64 = ACTIONS * 9 / 10;
+
+/// Duration of the halt: above the ten minutes from which the ledger extends periods.
+const HALT: Span = Span::from_secs(660);
+
 impl Load {
+    /// In a quarter of the short runs, cuts the power of all nodes after action [`HALT_AT`].
+    pub(super) fn halt(&self, world: &mut World, action: u64) -> Result<(), Violation> {
+        if action != HALT_AT || self.span > LOAD || world.settings().seed % 4 != 1 {
+            return Ok(());
+        }
+        let nodes = world.honest_numbers();
+        nodes.iter().for_each(|node| world.fault(&Fault::Crash(*node)));
+        world.run(HALT)?;
+        nodes.iter().for_each(|node| world.fault(&Fault::Restart(*node)));
+        world.run(Span::from_secs(2))
+    }
+
     /// Sometimes adds a disruption to the action with this number.
     pub(super) fn disrupt(&mut self, world: &mut World, action: u64) {
         let status = world.node(self.archive).status();
@@ -32,6 +52,9 @@ impl Load {
             // A closed network would refuse a late registration, and no sensor registers twice.
             self.has_closed =
                 world.settings().seed.is_multiple_of(2) && world.has_all_posters(self.archive);
+        }
+        if action == ACTIONS - 1 {
+            self.outsiders.iter().for_each(|body| world.replay(self.archive, body));
         }
         if MEMBERS_ONLY.contains(&action) && self.has_closed {
             let organisation = (action == MEMBERS_ONLY[0]).then(|| self.account(0).1);
@@ -49,6 +72,10 @@ impl Load {
                 body.into_iter().for_each(|body| world.replay(self.archive, body));
             }
             4..8 => self.vote_or_top_up(world, is_corrected),
+            8..13 => world.post_stream_load(self.account(by).0, self.account(other).0),
+            13 if self.has_closed && (MEMBERS_ONLY[0]..MEMBERS_ONLY[1]).contains(&action) => {
+                self.register_outsider(world, action);
+            }
             _ => {}
         }
     }
@@ -90,9 +117,20 @@ impl Load {
     }
 
     fn pay(&mut self, world: &mut World, by: usize, to: usize) {
+        self.payments.push(self.post(world, by, self.payment(to)));
+    }
+
+    /// Lets a new key register with a payment, which is attached again at the end of the load.
+    fn register_outsider(&mut self, world: &mut World, number: u64) {
+        let settings = world.settings();
+        let key = settings.scheme.key(&Seed::new(settings.seed).bytes("outsider", number));
+        let client = world.add_passive_client(key, CLIENT_STEP);
+        self.outsiders.push(world.post_payload(client, self.payment(0)));
+    }
+
+    fn payment(&self, to: usize) -> Payload {
         let outputs = vec![Output { to: self.account(to).1, amount: Amount(1) }];
-        let transfer = Transfer::new(outputs, Vec::new().into()).expect("one output above zero");
-        self.payments.push(self.post(world, by, Payload::Transfer(transfer)));
+        Payload::Transfer(Transfer::new(outputs, Vec::new().into()).expect("one output above zero"))
     }
 
     /// Posts a single vote for a refund, which later votes can complete, or a top-up.
