@@ -12,6 +12,7 @@ mod bound;
 mod cluster;
 mod epochs;
 mod export;
+mod fleet;
 mod gateway;
 mod generator;
 mod growth;
@@ -67,6 +68,8 @@ struct Args {
 enum Bench {
     /// Measure the latency of a running network at a fixed rate
     Load(load::Args),
+    /// Measure the cost of one reading of many MQTT sensors, with default settings
+    Fleet(fleet::Args),
     /// Check exactly-once delivery of a gateway that is killed repeatedly, or its throughput
     Gateway(gateway::Args),
     /// Measure the time from the disable of a device to its effect at gateways and nodes
@@ -115,6 +118,7 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
     program::warn_if_unoptimised(output);
     match args.bench {
         Bench::Load(args) => load::run(args, output).await,
+        Bench::Fleet(args) => fleet::run(args, output).await,
         Bench::Gateway(args) => gateway::run(args, output).await,
         Bench::Devices(args) => gateway::disable::run(args, output).await,
         Bench::Signatures(args) => signatures::run(&args, output),

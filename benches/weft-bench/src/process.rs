@@ -5,6 +5,7 @@ use std::{
     io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::OnceLock,
 };
 
 use serde_json::Value;
@@ -80,6 +81,24 @@ pub(super) fn free_ports(count: u16) -> Result<Vec<Ports>, Failure> {
     free_run(first, count).ok_or_else(none)
 }
 
+/// The program that runs nodes, gateways and commands, if the user has selected one.
+static SELECTED_WEFT: OnceLock<PathBuf> = OnceLock::new();
+
+/// Runs all nodes, gateways and commands of this process with the program at `path`.
+pub(super) fn select_weft(path: &Path) -> Result<(), Failure> {
+    let path = fs::canonicalize(path).map_err(|error| {
+        Failure::usage(format!("cannot find {}: {error}", path.display()))
+            .next("pass the path of a program weft to --program")
+    })?;
+    SELECTED_WEFT.get_or_init(|| path);
+    Ok(())
+}
+
+/// A command of the selected program, or else of the `weft` beside this program.
+pub(super) fn weft() -> Command {
+    Command::new(SELECTED_WEFT.get().cloned().unwrap_or_else(|| program::find("weft")))
+}
+
 /// Fails unless another program of Weft is installed.
 pub(super) fn require(name: &str) -> Result<(), Failure> {
     Command::new(program::find(name)).arg("--version").output().map(drop).map_err(|error| {
@@ -118,7 +137,7 @@ pub(super) async fn spawn(
 
 /// Runs `weft` in `dir`, and returns a text field of its output.
 pub(super) async fn command(dir: &Path, line: &str, field: &str) -> Result<String, Failure> {
-    let mut command = Command::new(program::find("weft"));
+    let mut command = weft();
     command.args(line.split(' ')).arg("--json").stdin(Stdio::null());
     // Without a selected registry, a command would change that of a gateway of the user.
     command.current_dir(dir).env("WEFT_DEVICES", "devices.toml").env("WEFT_CONTEXT", "");
@@ -133,7 +152,7 @@ pub(super) async fn command(dir: &Path, line: &str, field: &str) -> Result<Strin
 }
 
 fn start_with(output: Stdio, args: &[String], log: &Path) -> Result<ChildProcess, Failure> {
-    let mut command = Command::new(program::find("weft"));
+    let mut command = weft();
     ChildProcess::spawn(command.args(args).stdin(Stdio::null()).stdout(output), log)
         .map_err(|error| Failure::failed(format!("cannot run `weft {}`: {error}", args.join(" "))))
 }

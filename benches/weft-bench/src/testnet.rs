@@ -1,10 +1,6 @@
 //! Test network: node processes that can be killed and restarted, and the commands of an operator.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Stdio},
-};
+use std::{fs, path::Path, process::Stdio};
 
 use tokio::{
     task::spawn_blocking,
@@ -13,14 +9,13 @@ use tokio::{
 use weft_cli::{
     failure::Failure,
     network::{Network, Plan},
-    program,
 };
 use weft_client::host::NodeClient;
 use weft_core::epoch::PROTOCOL_GENESIS;
 
 use crate::{
     cluster::{ClusterArgs, ClusterNode, Metrics, NodeSample, WORK_BITS},
-    process::free_ports,
+    process::{free_ports, weft},
     usage::{Usage, memory_bytes},
 };
 
@@ -236,7 +231,7 @@ impl Testnet {
 
     /// Runs `weft` without its question, and without its wait for the new epoch.
     pub(super) async fn command(&self, args: &[&str]) -> Result<(), Failure> {
-        let mut command = Command::new(program::find("weft"));
+        let mut command = weft();
         command.args(args).args(["--yes", "--no-wait"]).stdin(Stdio::null());
         command.env("HOME", self.network.dir());
         let ended = spawn_blocking(move || command.output()).await.map_err(Failure::failed)?;

@@ -21,6 +21,7 @@ fn help_lists_all_benchmarks_and_exit_codes() {
     for word in [
         "Usage: weft bench",
         "load",
+        "fleet",
         "gateway",
         "devices",
         "signatures",

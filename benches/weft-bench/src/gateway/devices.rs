@@ -61,12 +61,12 @@ impl Plan {
 }
 
 /// Name of a device.
-pub(super) fn name(device: u32) -> String {
+pub(crate) fn name(device: u32) -> String {
     format!("bench-{device}")
 }
 
 /// Stream of a device on the ledger.
-pub(super) fn stream(device: u32) -> String {
+pub(crate) fn stream(device: u32) -> String {
     format!("{}/n", name(device))
 }
 

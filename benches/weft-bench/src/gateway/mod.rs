@@ -23,12 +23,15 @@ use weft_core::{address::Address, keys::Sign as _};
 use weft_gateway::device::{Device, Quota, Registrar, Token};
 use weft_node::key_file::Seed;
 
-pub(crate) use self::throughput::text;
 use self::{
     devices::{Fleet, Plan},
     ledger::Ledger,
     process::{Files, Process},
     report::Report,
+};
+pub(crate) use self::{
+    devices::{name, stream},
+    throughput::{Connection, DeviceLog, Load, Protocol, extend, scatter, text},
 };
 use weft_cli::{failure::Failure, output::Output, target::Target, time::now_ms};
 
@@ -161,13 +164,23 @@ fn kill_time(args: &Args, now: Instant) -> Instant {
 fn register(files: &Files, devices: u32, batch: bool) -> Result<Vec<Token>, Failure> {
     const MUCH: u64 = 1 << 50;
     let quota = Quota { messages_per_day: MUCH, bytes_per_day: MUCH, work_per_day: MUCH };
+    register_with(files, devices, batch, quota)
+}
+
+/// Registers the devices and returns their tokens.
+pub(crate) fn register_with(
+    files: &Files,
+    devices: u32,
+    batch: bool,
+    quota: Quota,
+) -> Result<Vec<Token>, Failure> {
     let mut registrar = Registrar::open(&files.devices())?;
     let mut tokens = Vec::new();
     for number in 0..devices {
         let token = Token::generate();
         let token =
             token.ok_or_else(|| Failure::failed("cannot get random bytes from the system"))?;
-        let name = devices::name(number).parse().map_err(Failure::failed)?;
+        let name = name(number).parse().map_err(Failure::failed)?;
         let device = Device { batch, quota, ..Device::new(token.hash()) };
         registrar.registry.devices.insert(name, device);
         tokens.push(token);

@@ -30,13 +30,11 @@ use weft_cli::{
     time::now_ms,
 };
 
-pub(crate) use self::report::text;
-use self::{
-    audit::Audit,
-    broker::Broker,
-    finality::Finality,
-    load::{DeviceLog, Load},
+use self::{audit::Audit, broker::Broker, finality::Finality};
+pub(crate) use self::{
+    load::{Connection, DeviceLog, Load, scatter},
     protocol::Protocol,
+    report::{extend, text},
 };
 use super::{
     process::{Files, Process},
@@ -88,7 +86,8 @@ pub(super) struct Args {
 pub(super) async fn run(args: &super::Args, output: Output) -> Result<(), Failure> {
     let Args { window, rate, broker, streams, .. } = args.mode;
     let patience = Duration::from_secs(args.patience.into());
-    let load = Load { devices: args.devices, seconds: args.seconds, window, rate, patience };
+    let load =
+        Load { devices: args.devices, seconds: args.seconds, window, rate, patience, sensor: None };
     if let Some(broker) = broker {
         let value = broker.measure(load, streams).await?;
         return output.show(&value, || text(&value));
@@ -129,10 +128,10 @@ async fn measure(
         let audit = Audit::run(&finality, &logs, load.patience).await?;
         gateway.check()?;
         let mut value = report::load_value("weft", load, &logs);
-        report::extend(&mut value, audit.value());
-        report::extend(&mut value, cost(&before, &after, &logs));
+        extend(&mut value, audit.value());
+        extend(&mut value, cost(&before, &after, &logs));
         let network = json!({ "work_bits": args.mode.work_bits, "settings": settings });
-        report::extend(&mut value, network);
+        extend(&mut value, network);
         Ok((value, audit.verdict()))
     });
     tokio::select! {

@@ -30,7 +30,7 @@ pub(in crate::checkers) type Moves = Vec<(Address, i64)>;
 pub(in crate::checkers) struct Deposits {
     open: BTreeMap<BodyId, OpenAgreement>,
     bonds: Bonds,
-    /// Applied bodies of the current commit that can cause steps: the issuer, and true if they must.
+    /// Applied bodies of this commit that can cause steps: the issuer, and true if they must.
     causes: BTreeMap<BodyId, (Address, bool)>,
     /// The halt before the current commit, and the agreements that it must still extend.
     halt: Option<(Halt, BTreeSet<BodyId>)>,

@@ -34,6 +34,21 @@ fn slow_committee_benchmark_keeps_all_readings_while_validators_are_killed() {
 
 #[test]
 #[ignore = "needs weft-bench"]
+fn fleet_benchmark_finds_each_reading_of_counted_streams() {
+    let dir = tempfile::tempdir().unwrap();
+    let line = "--json bench fleet --nodes 1 --sensors 10 --rate 20 --seconds 1 --counted";
+    let args = Vec::from_iter(line.split(' ').chain(["--no-influxdb"]));
+    let measured = json(&run(dir.path(), &args).ok());
+    assert_eq!(measured["readings"], 20);
+    assert_eq!(measured["publish_to_provable"]["count"], 20);
+    for (figure, part) in [("lasting_bytes", "store"), ("wire_bytes", "api")] {
+        assert!(measured[figure][part].as_f64().unwrap() > 20.0, "{figure}: {measured}");
+    }
+    run(dir.path(), &["bench", "fleet", "--program", "none"]).fails(2, &["none", "--program"]);
+}
+
+#[test]
+#[ignore = "needs weft-bench"]
 fn growth_benchmark_compares_two_numbers_of_devices() {
     let dir = tempfile::tempdir().unwrap();
     let out = run(dir.path(), &["--json", "bench", "growth", "--devices", "100"]).ok();

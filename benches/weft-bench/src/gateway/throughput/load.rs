@@ -19,7 +19,7 @@ use tokio::{
 };
 use weft_cli::failure::Failure;
 
-use super::protocol::{PONG, Protocol, Response, packet_id};
+use super::protocol::{PONG, Protocol, Response, packet_id, publish_content};
 
 /// Free space of the receive buffer before a read, in bytes.
 const READ_BYTES: usize = 4_096;
@@ -29,49 +29,58 @@ const REQUEST_TIME: Duration = Duration::from_secs(30);
 
 /// Shape of the load.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Load {
-    pub(super) devices: u32,
-    pub(super) seconds: u32,
+pub(crate) struct Load {
+    pub(crate) devices: u32,
+    pub(crate) seconds: u32,
     /// Maximum unacknowledged messages per device.
-    pub(super) window: u32,
+    pub(crate) window: u32,
     /// Readings per second of all devices; `None`: as fast as the server acknowledges.
-    pub(super) rate: Option<u32>,
+    pub(crate) rate: Option<u32>,
     /// Maximum wait for results after the last message.
-    pub(super) patience: Duration,
+    pub(crate) patience: Duration,
+    /// The content of an MQTT message, by device and number. Such sensors have independent timers.
+    /// Without it, all devices send the same short readings in turn.
+    pub(crate) sensor: Option<fn(u32, u32) -> String>,
 }
 
 /// Times of the messages 0, 1, 2 and so on: each entry has a count and the time of reaching it.
 #[derive(Debug, Default)]
-pub(super) struct Timeline(Vec<(u32, Instant)>);
+pub(crate) struct Timeline(Vec<(u32, Instant)>);
 
 /// Times of the messages of a device.
 #[derive(Debug, Default)]
-pub(super) struct DeviceLog {
-    pub(super) published: Timeline,
-    pub(super) acknowledged: Timeline,
+pub(crate) struct DeviceLog {
+    pub(crate) published: Timeline,
+    pub(crate) acknowledged: Timeline,
+    /// Bytes of the messages and their acknowledgements.
+    pub(crate) wire_bytes: u64,
 }
 
 /// Connection of a device after its login.
-pub(super) struct Connection {
+pub(crate) struct Connection {
     socket: TcpStream,
     protocol: Protocol,
     received: Vec<u8>,
+    /// Number of messages of earlier loads.
+    published: u32,
+    /// Bytes that were sent and received.
+    wire_bytes: u64,
 }
 
 impl Timeline {
     /// Records that the messages up to `count` reached their stage at `time`.
-    pub(super) fn advance(&mut self, count: u32, time: Instant) {
+    pub(crate) fn advance(&mut self, count: u32, time: Instant) {
         if count > self.count() {
             self.0.push((count, time));
         }
     }
 
-    pub(super) fn count(&self) -> u32 {
+    pub(crate) fn count(&self) -> u32 {
         self.0.last().map_or(0, |(count, _)| *count)
     }
 
     /// Time of message `number`.
-    pub(super) fn time(&self, number: u32) -> Option<Instant> {
+    pub(crate) fn time(&self, number: u32) -> Option<Instant> {
         let at = self.0.partition_point(|(count, _)| *count <= number);
         self.0.get(at).map(|(_, time)| *time)
     }
@@ -80,41 +89,65 @@ impl Timeline {
 impl Load {
     /// Connects all devices, runs the load, and waits for all acknowledgements. `token` returns the
     /// password of a device.
-    pub(super) async fn run<'a>(
+    pub(crate) async fn run<'a>(
         self,
         address: SocketAddr,
         protocol: Protocol,
         token: impl Fn(u32) -> Option<&'a str>,
     ) -> Result<Vec<DeviceLog>, Failure> {
-        let failed = |device, cause| {
-            Failure::failed(format!("device {device} failed at {address}: {cause}"))
-                .next("check the log of the server, and the limit of open files (ulimit -n)")
-        };
+        self.publish_all(&mut self.connect_all(address, protocol, token).await?).await
+    }
+
+    /// Connects all devices.
+    pub(crate) async fn connect_all<'a>(
+        self,
+        address: SocketAddr,
+        protocol: Protocol,
+        token: impl Fn(u32) -> Option<&'a str>,
+    ) -> Result<Vec<Connection>, Failure> {
         let mut connections = Vec::new();
         for device in 0..self.devices {
             let opened = Connection::open(address, protocol, device, token(device)).await;
-            connections.push(opened.map_err(|cause| failed(device, cause))?);
+            connections
+                .push(opened.map_err(|cause| failed(device, &format!("{address}: {cause}")))?);
         }
+        Ok(connections)
+    }
+
+    /// Runs the load, and waits for all acknowledgements. The connections stay open.
+    pub(crate) async fn publish_all(
+        self,
+        connections: &mut Vec<Connection>,
+    ) -> Result<Vec<DeviceLog>, Failure> {
         let start = Instant::now();
         let deadline = start + Duration::from_secs(self.seconds.into()) + self.patience;
         let mut tasks = JoinSet::new();
-        for (device, connection) in (0..).zip(connections) {
-            let published = timeout_at(deadline.into(), self.publish(connection, device, start));
-            let late = |_| Err("timeout: messages are not acknowledged".to_owned());
-            tasks.spawn(async move { (device, published.await.unwrap_or_else(late)) });
+        for (device, mut connection) in (0..).zip(connections.drain(..)) {
+            tasks.spawn(async move {
+                let published = self.publish(&mut connection, device, start);
+                let late = |_| Err("timeout: messages are not acknowledged".to_owned());
+                let log = timeout_at(deadline.into(), published).await.unwrap_or_else(late);
+                (device, connection, log)
+            });
         }
-        let mut logs = tasks.join_all().await;
-        logs.sort_by_key(|(device, _)| *device);
-        logs.into_iter().map(|(device, log)| log.map_err(|cause| failed(device, cause))).collect()
+        let mut ended = tasks.join_all().await;
+        ended.sort_by_key(|(device, ..)| *device);
+        let mut logs = Vec::new();
+        for (device, connection, log) in ended {
+            connections.push(connection);
+            logs.push(log.map_err(|cause| failed(device, &cause))?);
+        }
+        Ok(logs)
     }
 
     async fn publish(
         self,
-        mut connection: Connection,
+        connection: &mut Connection,
         device: u32,
         start: Instant,
     ) -> Result<DeviceLog, String> {
         let end = start + Duration::from_secs(self.seconds.into());
+        connection.wire_bytes = 0;
         let head = connection.protocol.message_head(device);
         let (mut log, mut out) = (DeviceLog::default(), Vec::new());
         loop {
@@ -123,7 +156,10 @@ impl Load {
             let mut next = log.published.count();
             let first = next;
             while next < limit && due(next) <= now && due(next) < end {
-                connection.protocol.publish(&head, next, &mut out);
+                match self.sensor.map(|content| content(device, connection.published + next)) {
+                    Some(content) => publish_content(device, next, &content, &mut out),
+                    None => connection.protocol.publish(&head, next, &mut out),
+                }
                 if self.rate.is_some() {
                     log.published.advance(next + 1, due(next));
                 }
@@ -136,7 +172,8 @@ impl Load {
             }
             let has_more = due(next) < end;
             if !has_more && log.acknowledged.count() == next {
-                return Ok(log);
+                connection.published += next;
+                return Ok(DeviceLog { wire_bytes: connection.wire_bytes, ..log });
             }
             tokio::select! {
                 read = connection.read() => read?,
@@ -150,16 +187,39 @@ impl Load {
         }
     }
 
-    /// Scheduled time of a message, with a fixed rate. The devices publish in turn.
+    /// Scheduled time of a message, with a fixed rate.
     fn due(self, start: Instant, device: u32, number: u32) -> Option<Instant> {
-        let index = u64::from(number) * u64::from(self.devices) + u64::from(device);
-        Some(start + Duration::from_micros(index * 1_000_000 / u64::from(self.rate?)))
+        let turn = u64::from(self.devices) * 1_000_000;
+        let offset = match self.sensor {
+            Some(_) => mix(device.into()) % turn,
+            None => u64::from(device) * 1_000_000,
+        };
+        let micros = (u64::from(number) * turn + offset) / u64::from(self.rate?);
+        Some(start + Duration::from_micros(micros))
     }
+}
+
+/// A number from 0 to below 1 that looks random, and that `seed` determines.
+pub(crate) fn scatter(seed: u64) -> f64 {
+    (mix(seed) >> 11) as f64 / (1_u64 << 53) as f64
+}
+
+/// The output function of SplitMix64.
+const fn mix(seed: u64) -> u64 {
+    let x = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    x ^ (x >> 31)
+}
+
+fn failed(device: u32, cause: &str) -> Failure {
+    Failure::failed(format!("device {device} failed: {cause}"))
+        .next("check the log of the server, and the limit of open files (ulimit -n)")
 }
 
 impl Connection {
     /// Connects and logs in.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         address: SocketAddr,
         protocol: Protocol,
         device: u32,
@@ -167,14 +227,15 @@ impl Connection {
     ) -> Result<Self, String> {
         let socket = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
         socket.set_nodelay(true).map_err(|error| error.to_string())?;
-        let mut connection = Self { socket, protocol, received: Vec::new() };
+        let mut connection =
+            Self { socket, protocol, received: Vec::new(), published: 0, wire_bytes: 0 };
         let connected = |response: Response<'_>| (response == Response::Connected).then_some(());
         connection.request(&protocol.connect(device, token), connected).await?;
         Ok(connection)
     }
 
     /// Sends `bytes`, and returns the first response that `select` accepts.
-    pub(super) async fn request<T>(
+    pub(crate) async fn request<T>(
         &mut self,
         bytes: &[u8],
         select: impl Fn(Response<'_>) -> Option<T>,
@@ -198,6 +259,7 @@ impl Connection {
     }
 
     async fn send(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.wire_bytes += bytes.len() as u64;
         self.socket.write_all(bytes).await.map_err(|error| error.to_string())
     }
 
@@ -206,7 +268,10 @@ impl Connection {
         self.received.reserve(READ_BYTES);
         match self.socket.read_buf(&mut self.received).await {
             Ok(0) => Err("the server closed the connection".to_owned()),
-            Ok(_) => Ok(()),
+            Ok(count) => {
+                self.wire_bytes += count as u64;
+                Ok(())
+            }
             Err(error) => Err(error.to_string()),
         }
     }
@@ -252,7 +317,8 @@ mod tests {
     #[test]
     fn devices_share_a_fixed_rate() {
         let (patience, start) = (Duration::ZERO, Instant::now());
-        let load = Load { devices: 10, seconds: 1, window: 1, rate: Some(1_000), patience };
+        let load =
+            Load { devices: 10, seconds: 1, window: 1, rate: Some(1_000), patience, sensor: None };
         assert_eq!(load.due(start, 3, 2), Some(start + Duration::from_millis(23)));
         assert_eq!(Load { rate: None, ..load }.due(start, 3, 2), None);
     }

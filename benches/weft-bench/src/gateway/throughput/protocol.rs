@@ -20,7 +20,7 @@ const NUMBER_BASE: u64 = 100_000_000_000;
 
 /// Protocol of a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Protocol {
+pub(crate) enum Protocol {
     Mqtt,
     /// NATS with this number of JetStream streams.
     Nats(u32),
@@ -28,7 +28,7 @@ pub(super) enum Protocol {
 
 /// Response of a server.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Response<'a> {
+pub(crate) enum Response<'a> {
     /// The login succeeded.
     Connected,
     /// PUBACK with its packet identifier.
@@ -63,10 +63,7 @@ impl Protocol {
     pub(super) fn message_head(self, device: u32) -> Vec<u8> {
         let name = name(device);
         match self {
-            Self::Mqtt => {
-                let topic = field(&format!("up/{name}/n"));
-                [fixed_header(0x32, topic.len() + 2 + READING_BYTES), topic].concat()
-            }
+            Self::Mqtt => mqtt_head(device, READING_BYTES),
             Self::Nats(streams) => {
                 let stream = device % streams;
                 format!("PUB up.{stream}.{name} ack.{name} {READING_BYTES}\r\n").into_bytes()
@@ -102,6 +99,19 @@ impl Protocol {
             Some(other) => Err(format!("unexpected MQTT packet {other:02x?}")),
         }
     }
+}
+
+/// Appends the MQTT message `number` of a device with its own `content` to `out`.
+pub(super) fn publish_content(device: u32, number: u32, content: &str, out: &mut Vec<u8>) {
+    out.extend(mqtt_head(device, content.len()));
+    out.extend_from_slice(&packet_id(number).to_be_bytes());
+    out.extend_from_slice(content.as_bytes());
+}
+
+/// The bytes of an MQTT message before its packet identifier.
+fn mqtt_head(device: u32, content_bytes: usize) -> Vec<u8> {
+    let topic = field(&format!("up/{}/n", name(device)));
+    [fixed_header(0x32, topic.len() + 2 + content_bytes), topic].concat()
 }
 
 /// Packet identifier of message `number`: 1 to 65,535 in a cycle.

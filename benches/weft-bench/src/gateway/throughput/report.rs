@@ -44,7 +44,7 @@ pub(super) fn load_value(server: &str, load: Load, logs: &[DeviceLog]) -> Value 
 }
 
 /// Adds the fields of the object `more` to the object `value`.
-pub(super) fn extend(value: &mut Value, more: Value) {
+pub(crate) fn extend(value: &mut Value, more: Value) {
     if let (Value::Object(fields), Value::Object(more)) = (value, more) {
         fields.extend(more);
     }
