@@ -32,6 +32,10 @@ pub struct DeviceView {
     /// With `name`: address of the account that signs the streams `NAME/*`, as the owner states.
     #[serde(skip_serializing_if = "Option::is_none")]
     signer: Option<String>,
+    /// With `signer`: ledger time at which that account confirmed the name, in ms since the Unix
+    /// epoch. Missing without a confirmation, which needs protocol 8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signer_confirmed: Option<u64>,
     /// Address of the owner.
     owner: String,
     /// Ownership generation: 1 at the claim, plus 1 for each sale.
@@ -90,6 +94,12 @@ impl DeviceView {
         Self { name: Some(name), signer: Some(signer), ..self }
     }
 
+    /// Adds the time at which the signer confirmed the name.
+    #[must_use]
+    pub fn confirmed(self, time: Option<Time>) -> Self {
+        Self { signer_confirmed: time.map(Time::as_millis), ..self }
+    }
+
     /// The form of commands: the fields without `bytes` and `commit`.
     pub fn brief(device: &Device, kind: NetworkKind, time: Time) -> Map<String, Value> {
         without(Self::new(device, kind, time, 0), &["bytes", "commit"])
@@ -101,6 +111,7 @@ impl DeviceView {
             address: device.id.text(kind),
             name: None,
             signer: None,
+            signer_confirmed: None,
             owner: device.owner.text(kind),
             generation: device.generation,
             since: device.since.as_millis(),

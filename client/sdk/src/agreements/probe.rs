@@ -10,6 +10,7 @@ use weft_client::host::{TimeQuery, content::Decoded, derived::DerivedStream};
 use weft_core::{
     agreement::{Agreement, Source, Status},
     device::DeviceState,
+    epoch::PROTOCOL_BUNDLES,
     tx::{ContentType, StreamName},
 };
 
@@ -90,10 +91,18 @@ impl Probe<'_> {
                 }
                 self.check_free(&sensor).await?;
             }
-            Some(GatewaySensor { name, .. }) => self.warn(&format!(
-                "no party owns {name}, so its readings count only after \
-                 `weft device report {name}/STREAM ID` at its gateway"
-            )),
+            Some(GatewaySensor { name, device, is_confirmed, .. }) => {
+                if device.is_some() && !is_confirmed && ledger.has_protocol(PROTOCOL_BUNDLES) {
+                    self.warn(&format!(
+                        "the owner of {name} names a gateway that has not confirmed the name, so \
+                         the readings can be those of another device: ask its operator"
+                    ));
+                }
+                self.warn(&format!(
+                    "no party owns {name}, so its readings count only after \
+                     `weft device report {name}/STREAM ID` at its gateway"
+                ));
+            }
             None if self.selection.origin.is_some() => self
                 .warn("the field counts only through `weft agree report`, or `weft device report`"),
             None => {}

@@ -7,6 +7,7 @@ use weft_client::host::{TimeQuery, content::Decoded, derived::DerivedStream};
 use weft_core::{
     agreement::{Agreement, Source, Spec},
     device::Device,
+    epoch::PROTOCOL_BUNDLES,
 };
 use weft_registry::DeviceName;
 
@@ -42,7 +43,14 @@ impl GatewaySensor {
             let sensor = resolver.sensor(&text).await.ok();
             claims.extend(sensor.filter(|one| one.gateway == Some(source.account)));
         }
-        let served = claims.iter().find(|claim| is_served_here(claim, ledger));
+        let mut served = None;
+        for claim in &claims {
+            if is_served_here(claim, ledger) || is_confirmed_on_ledger(claim, source, ledger).await
+            {
+                served = Some(claim);
+                break;
+            }
+        }
         let sensor = served.or(claims.first())?;
         let device = match sensor.device {
             Some(named) => ledger.claimed_device(&named.address).await.ok()?,
@@ -70,6 +78,16 @@ fn is_served_here(claim: &Sensor, ledger: &Ledger) -> bool {
     gateway_account(&registry) == claim.gateway
         && DeviceNames::load(&registry)
             .is_ok_and(|names| names.address(claim.name.as_str()) == address.as_deref())
+}
+
+/// Whether the account of `source` has confirmed that it signs for the device of `claim`.
+async fn is_confirmed_on_ledger(claim: &Sensor, source: &Source, ledger: &Ledger) -> bool {
+    let Some(device) = claim.device.filter(|_| ledger.has_protocol(PROTOCOL_BUNDLES)) else {
+        return false;
+    };
+    let [address, signer] = [device.address, source.account].map(|one| one.text(ledger.kind));
+    let confirmed = ledger.node.signer_confirmed(&address, claim.name.as_str(), &signer).await;
+    confirmed.is_ok_and(|time| time.is_some())
 }
 
 /// Whether the gateway has signed a report for `agreement`. The plain readings of a device confirm

@@ -3,6 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use serde::Deserialize;
+use weft_core::time::Time;
 
 use super::NodeClient;
 use crate::host::{ClientError, MarketPage, names::PublishedName};
@@ -27,6 +28,26 @@ impl NodeClient {
     /// Returns each statement of the current owner about the device at `address`, the newest first.
     pub async fn name_grants(&self, address: &str) -> Result<Vec<PublishedName>, ClientError> {
         self.names("receiver", address).await
+    }
+
+    /// Returns the ledger time at which `signer` confirmed `name` for the device at `address`.
+    /// `None` also if the device has another name or signer now, and before protocol 8.
+    pub async fn signer_confirmed(
+        &self,
+        address: &str,
+        name: &str,
+        signer: &str,
+    ) -> Result<Option<Time>, ClientError> {
+        #[derive(Deserialize)]
+        struct Answer {
+            name: Option<String>,
+            signer: Option<String>,
+            signer_confirmed: Option<u64>,
+        }
+        let found: Answer = self.json(&["v1", "devices", address], &[]).await?;
+        let is_same =
+            found.name.as_deref() == Some(name) && found.signer.as_deref() == Some(signer);
+        Ok(found.signer_confirmed.filter(|_| is_same).map(Time::from_millis))
     }
 
     /// Returns ids that begin with the hexadecimal digits `prefix`: none, the only one, or at least

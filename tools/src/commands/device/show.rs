@@ -7,12 +7,14 @@ use weft_client::host::{machine_time, names::PublishedName};
 use weft_core::{
     address::Address,
     device::Device,
+    epoch::PROTOCOL_BUNDLES,
     keys::HostVerifier,
     object::{Object, ObjectKey},
 };
 use weft_sdk::{
     devices::{Ledger, PAGE, await_proof, registry::RegistryAccess, try_for_each},
     files::committee_file,
+    text::minute,
 };
 
 use crate::{
@@ -51,13 +53,25 @@ pub(super) async fn run(
 async fn show(ledger: &Ledger, device: &Device, output: Output) -> Result<(), Failure> {
     let mut value = view::device_value(ledger, device, ledger.time);
     let mut lines = vec![view::device_text(ledger, device, ledger.time)];
-    if let Some(published) = ledger.node.name_of(&device.id.text(ledger.kind)).await?
+    let address = device.id.text(ledger.kind);
+    if let Some(published) = ledger.node.name_of(&address).await?
         && let Some(fields) = value.as_object_mut()
     {
         let PublishedName { name, signer, .. } = published;
-        lines.push(format!("name       {name}\nsigned by  {}", ledger.named(&signer)));
+        let account = signer.text(ledger.kind);
+        let confirmed = ledger.node.signer_confirmed(&address, &name, &account).await?;
+        let is_third_party = ![device.id, device.owner].contains(&signer);
+        let state = match confirmed {
+            Some(time) => format!(", confirmed {}", minute(time)),
+            None if is_third_party && ledger.has_protocol(PROTOCOL_BUNDLES) => {
+                ", not confirmed by that account".to_owned()
+            }
+            None => String::new(),
+        };
+        lines.push(format!("name       {name}\nsigned by  {}{state}", ledger.named(&signer)));
         fields.insert("name".to_owned(), json!(name));
-        fields.insert("signer".to_owned(), json!(signer.text(ledger.kind)));
+        fields.insert("signer".to_owned(), json!(account));
+        fields.extend(confirmed.map(|at| ("signer_confirmed".to_owned(), json!(at.as_millis()))));
     }
     output.show(&value, || lines.join("\n"))
 }

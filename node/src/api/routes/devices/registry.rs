@@ -47,7 +47,9 @@ impl LedgerState<'_> {
             .filter(|name| name.device == device.reference())
             .max_by_key(PublishedName::order)
         {
-            Some(PublishedName { name, signer, .. }) => view.named(name, signer.text(self.kind)),
+            Some(PublishedName { name, signer, grant, .. }) => view
+                .named(name, signer.text(self.kind))
+                .confirmed(self.archive.confirmation(&grant)),
             None => view,
         }
     }
