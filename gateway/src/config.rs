@@ -21,7 +21,7 @@ use crate::device::parse_address;
 pub struct Config {
     /// Files, and the connection to the node.
     pub gateway: GatewayConfig,
-    /// Devices without an entry in the registry, and web pages.
+    /// Settings for all devices, and web pages.
     pub devices: DevicesConfig,
     /// MQTT listener.
     pub mqtt: MqttConfig,
@@ -72,7 +72,7 @@ impl Default for GatewayConfig {
     }
 }
 
-/// Devices without an entry in the registry, and web pages.
+/// Settings for all devices, and web pages.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -83,6 +83,24 @@ pub struct DevicesConfig {
     /// Origins of web pages that may call the HTTP routes (CORS), such as `https://example.org`, or
     /// `*` for all pages. Default none.
     pub cors_origins: Vec<Origin>,
+    /// Whether public readings share a transaction above 4 readings per second, from protocol 8 on:
+    /// `on`, `off`, or `auto`, which is `off` for a queue that a program without bundles created.
+    /// Such programs cannot verify the proof of a bundled reading. Default `auto`.
+    pub bundle: BundleMode,
+}
+
+/// Use of bundles.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum BundleMode {
+    /// On, unless a program without bundles created the queue.
+    #[default]
+    Auto,
+    /// On.
+    On,
+    /// Off.
+    Off,
 }
 
 /// Address of an owner, as text with a valid checksum.

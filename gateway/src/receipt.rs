@@ -36,6 +36,21 @@ pub(crate) enum Stage {
     Refused { body: BodyId, reason: String },
 }
 
+impl Stage {
+    fn of_member(self, index: u16) -> Self {
+        match self {
+            Self::Attached { body, tx } => {
+                Self::Attached { body: body.member(index), tx: tx.member(index) }
+            }
+            Self::Final { body, tx, outcome } => {
+                Self::Final { body: body.member(index), tx: tx.map(|tx| tx.member(index)), outcome }
+            }
+            // The gateway requeues the messages of a refused bundle.
+            Self::Accepted | Self::BadKey { .. } | Self::Refused { .. } => self,
+        }
+    }
+}
+
 #[derive(Serialize)]
 struct Shown<'a> {
     state: &'static str,
@@ -63,6 +78,16 @@ impl Receipt {
             stage: stage.clone(),
         };
         devices.into_iter().map(receipt).collect()
+    }
+
+    /// Returns one receipt per message of a bundle, with the ids of its member.
+    pub(crate) fn per_member(entries: &[Entry], stage: &Stage) -> Vec<Self> {
+        let receipt = |(index, entry): (u16, &Entry)| Self {
+            device: entry.device.clone(),
+            messages: vec![entry.id],
+            stage: stage.clone().of_member(index),
+        };
+        (0..).zip(entries).map(receipt).collect()
     }
 
     /// Encodes the receipt as JSON.

@@ -157,6 +157,7 @@ impl Gateway {
             node: node.clone(),
             key,
             attach: if config.gateway.attach_at_node { Attach::AtNode } else { Attach::Here },
+            bundle: config.devices.bundle,
             clock: shared.clock.clone(),
             stop: stopping.clone(),
             stuck: stuck.clone(),

@@ -26,11 +26,14 @@ use crate::{
     account::GatewayAccount,
     agreements::ReportedStreams,
     clock::Clock,
+    config::BundleMode,
     ingest::Ingest,
     lock::lock,
     metrics::Metrics,
     private::ChunkStore,
-    queue::{Backlog, ConfirmedAcks, CurrentStore, Incoming, Limits, Store, StoreError, Writer},
+    queue::{
+        Backlog, ConfirmedAcks, CurrentStore, Incoming, Limits, Packing, Store, StoreError, Writer,
+    },
     receipt::Downlink,
     send::Sender,
     upload::Refusal,
@@ -68,6 +71,7 @@ pub(crate) struct QueueSupervisor {
     pub(crate) node: NodeClient,
     pub(crate) key: Arc<GatewayAccount>,
     pub(crate) attach: Attach,
+    pub(crate) bundle: BundleMode,
     pub(crate) clock: Clock,
     /// Set at shutdown.
     pub(crate) stop: watch::Receiver<bool>,
@@ -145,6 +149,11 @@ impl QueueSupervisor {
     /// Creates the sender for one opening of the queue; `None` at shutdown.
     fn sender(&self, store: Arc<Store>) -> Option<Sender> {
         Some(Sender {
+            uses_bundles: match self.bundle {
+                BundleMode::Auto => store.bundles_by_default,
+                BundleMode::On => true,
+                BundleMode::Off => false,
+            },
             store,
             chunks: self.chunks.clone(),
             reported: self.reported.clone(),
@@ -192,8 +201,8 @@ impl QueueSupervisor {
             let mut entry = entry?;
             // The clock of an earlier run can have been ahead.
             entry.received = entry.received.min(backlog.loaded);
-            let device = ingest.as_ref().and_then(|ingest| ingest.devices.device(&entry.device));
-            backlog.add(&entry, device.is_some_and(|device| device.batch));
+            let packing = ingest.as_ref().map(|it| it.packing(&entry.device, &entry.content));
+            backlog.add(&entry, packing.unwrap_or(Packing::Single));
         }
         // From now on, clock steps are detected.
         backlog.follow_clock(&self.clock);

@@ -24,6 +24,8 @@ class InputSettings:
     reply: str | None = None
     topics: Sequence[str] = field(default_factory=list)
     ignore: Sequence[str] = field(default_factory=list)
+    immediate: bool | None = None
+    """Whether the readings never wait for a bundle."""
 
 
 @dataclass(frozen=True)

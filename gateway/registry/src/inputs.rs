@@ -49,6 +49,9 @@ pub struct InputSettings {
     pub topics: Vec<TopicRule>,
     /// Topics whose messages are acknowledged, but not stored.
     pub ignore: Vec<TopicPattern>,
+    /// Whether the readings never wait for a bundle. Written only if set, for older programs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub immediate: Option<bool>,
 }
 
 impl Inputs {
@@ -97,6 +100,7 @@ impl InputSettings {
             reply: self.reply.or(old.reply),
             topics: if self.topics.is_empty() { old.topics } else { self.topics },
             ignore: if self.ignore.is_empty() { old.ignore } else { self.ignore },
+            immediate: self.immediate.or(old.immediate).filter(|is_immediate| *is_immediate),
         }
     }
 

@@ -27,7 +27,7 @@ pub(super) fn check(
     if network.is_some_and(|network| network != body.network) {
         return Err(wrong(format!("it belongs to network {}, not to this one", body.network)));
     }
-    if body.payload.reading().is_none() {
+    if !body.payload.has_readings() {
         return Err(wrong("only readings are accepted".to_owned()));
     }
     let id = body.id();

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 use super::{BUSY_PAUSE, Ingest, Pending};
 use crate::{
     device::{Device, DeviceName, Quota, TokenHash},
-    queue::{Content, Incoming, Store, check_quota},
+    queue::{Content, Incoming, Packing, Store, check_quota},
     upload::{Delivery, Refusal},
 };
 
@@ -48,6 +48,7 @@ impl Ingest {
                 settings: settings.clone(),
                 payload_bytes: content.bytes(),
                 content,
+                packing: Packing::Single,
                 derived: Vec::new(),
                 delivery: Delivery::Untracked,
                 is_admitted: true,

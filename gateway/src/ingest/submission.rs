@@ -10,7 +10,7 @@ use crate::{
     decode::{Decoded, FormatError, decode, is_identity},
     device::{DeviceName, InputSettings},
     lock::lock,
-    queue::{Content, Incoming},
+    queue::{Content, Incoming, Packing},
     upload::{Delivery, Refusal, Upload, UploadKind, delivery_key},
 };
 
@@ -23,8 +23,8 @@ impl Ingest {
     fn try_decode(&self, upload: Upload<'_>) -> Result<Option<Submission>, Refusal> {
         // The device may have been disabled since it logged in.
         let settings = self.devices.device(&upload.device).filter(|device| device.enabled);
-        let mut settings = settings.ok_or(Refusal::Login)?;
-        settings.batch |= matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
+        let settings = settings.ok_or(Refusal::Login)?;
+        let is_bulk = matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
         let input = self.devices.input(&upload.device);
         let stream = input.as_ref().map_or(Some(upload.topic.into()), |it| it.stream(upload.topic));
         let Some(stream) = stream else {
@@ -37,12 +37,14 @@ impl Ingest {
         let now = self.clock.date(self.clock.now());
         let derived = self.reported.derive(&content, self.devices.is_private(device.as_str()), now);
         let content = self.privacy.protect(&device, content, now)?;
+        let packing = if is_bulk { Packing::Batch } else { self.packing(&device, &content) };
         let (answer, pending) = oneshot::channel();
         let (settings, is_admitted) = (Arc::new(settings), false);
         let incoming = Incoming {
             device,
             settings,
             content,
+            packing,
             derived,
             payload_bytes,
             delivery,
@@ -50,6 +52,19 @@ impl Ingest {
             answer,
         };
         Ok(Some(Submission { incoming, pending: Pending(pending) }))
+    }
+
+    /// Returns the kind of body that a message of `device` may share with others.
+    pub(crate) fn packing(&self, device: &DeviceName, content: &Content) -> Packing {
+        let Some(settings) = self.devices.device(device) else { return Packing::Single };
+        let is_immediate = self.devices.input(device).is_some_and(|it| it.immediate == Some(true));
+        match content {
+            _ if settings.batch => Packing::Batch,
+            Content::Reading { stream, .. } if !is_immediate && !self.reported.lists(stream) => {
+                Packing::Bundle
+            }
+            _ => Packing::Single,
+        }
     }
 
     /// A sealed body counts once. A registration has the key of its device, so it counts again

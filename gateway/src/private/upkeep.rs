@@ -25,7 +25,7 @@ use crate::{
     device::{Device, DeviceName, Quota, TokenHash},
     ingest::Ingest,
     metrics::Metrics,
-    queue::{Content, Incoming},
+    queue::{Content, Incoming, Packing},
     upload::{Delivery, delivery_key},
 };
 
@@ -118,6 +118,7 @@ impl Upkeep<'_> {
                 time: Time::ZERO,
                 bytes,
             },
+            packing: Packing::Single,
             is_admitted: false,
             derived: Vec::new(),
             answer,

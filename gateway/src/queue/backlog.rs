@@ -12,6 +12,8 @@
 //! Left out on purpose: clocks and the disk. Time is an argument, and the scheduler holds only
 //! numbers.
 
+mod bundles;
+
 use std::{
     collections::{BTreeMap, VecDeque},
     ops::Bound,
@@ -21,7 +23,9 @@ use std::{
 use weft_core::time::{Span, Time};
 use weft_market::access::FLEET_READINGS_MAX;
 
-use super::{Content, Entry};
+pub(crate) use self::bundles::ScheduledMember;
+use self::bundles::Traffic;
+use super::{Content, Entry, member_of};
 use crate::{
     clock::Clock,
     device::{DeviceName, EventStream},
@@ -56,6 +60,17 @@ pub(crate) struct Limits {
     pub(crate) batch_wait: Duration,
 }
 
+/// The kind of body that a message may share with others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Packing {
+    /// None.
+    Single,
+    /// A batch of its stream.
+    Batch,
+    /// A bundle with the readings of all devices, while the gateway is busy.
+    Bundle,
+}
+
 /// Queue statistics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct QueueStats {
@@ -71,11 +86,15 @@ struct Waiting {
     id: MessageId,
     received: Time,
     bytes: u64,
+    /// Length in a bundle, in bytes; `None` if the message cannot be a member.
+    member_bytes: Option<u16>,
 }
 
 #[derive(Debug, Default)]
 struct DeviceQueue {
     waiting: VecDeque<Waiting>,
+    /// Number of waiting messages that cannot be members of a bundle.
+    singles: usize,
     is_batched: bool,
     is_fleet: bool,
     /// The newest EPCIS event. Batches up to this message wait at most [`EVENT_WAIT_MS`].
@@ -89,6 +108,10 @@ impl DeviceQueue {
     /// Maximum messages per body, with batching.
     const fn batch_max(&self, limits: &Limits) -> usize {
         if self.is_fleet { FLEET_READINGS_MAX } else { limits.batch }
+    }
+
+    fn is_free(&self, now: Time) -> bool {
+        !self.is_sending && now >= self.not_before
     }
 }
 
@@ -121,6 +144,7 @@ pub(crate) struct Backlog {
     /// Whether the last batch was that of a lagging device.
     was_lagging: bool,
     refilled: Time,
+    traffic: Traffic,
     /// Bytes that may still be added before the disk is measured again.
     disk_allowance: u64,
     /// Time at which the waiting messages were loaded. It limits their times of arrival.
@@ -148,6 +172,7 @@ impl Backlog {
             lagging_tokens: 0,
             was_lagging: false,
             refilled: Time::ZERO,
+            traffic: Traffic::new(),
             disk_allowance: u64::MAX,
             loaded: Time::ZERO,
         }
@@ -187,7 +212,8 @@ impl Backlog {
     }
 
     /// Adds a waiting message. A requeued message returns to its old position.
-    pub(crate) fn add(&mut self, entry: &Entry, is_batched: bool) {
+    pub(crate) fn add(&mut self, entry: &Entry, packing: Packing) {
+        let is_batched = packing == Packing::Batch;
         let queue = self.queues.entry(entry.flow().clone()).or_default();
         queue.is_fleet = matches!(entry.content, Content::Fleet(_));
         // One message without batching must not turn a bulk write into a body per reading.
@@ -197,7 +223,13 @@ impl Backlog {
         queue.is_batched = is_batched || queue.is_fleet || has_full_batch || is_event;
         queue.last_event = queue.last_event.max(is_event.then_some(entry.id));
         let bytes = entry.bytes();
-        let waiting = Waiting { id: entry.id, received: entry.received, bytes };
+        let member = (packing == Packing::Bundle).then(|| member_of(entry)).flatten();
+        let member_bytes = member.and_then(|member| member.encoded_bytes().try_into().ok());
+        match member_bytes {
+            Some(_) => self.traffic.add(entry.received),
+            None => queue.singles += 1,
+        }
+        let waiting = Waiting { id: entry.id, received: entry.received, bytes, member_bytes };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);
         queue.waiting.insert(at, waiting);
         self.count += 1;
@@ -216,6 +248,10 @@ impl Backlog {
             if let Some(removed) = queue.waiting.remove(at) {
                 self.count -= 1;
                 self.bytes -= removed.bytes;
+                match removed.member_bytes {
+                    Some(_) => self.traffic.remove(),
+                    None => queue.singles -= 1,
+                }
             }
         }
     }
@@ -270,7 +306,7 @@ impl Backlog {
 
     fn is_ready(&self, queue: &DeviceQueue, now: Time) -> bool {
         let Some(oldest) = queue.waiting.front() else { return false };
-        if queue.is_sending || now < queue.not_before {
+        if !queue.is_free(now) || (self.traffic.is_gathering(now) && queue.has_members()) {
             return false;
         }
         let wait = u64::try_from(self.limits.batch_wait.as_millis()).unwrap_or(u64::MAX);

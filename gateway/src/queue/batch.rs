@@ -11,7 +11,7 @@ use weft_core::{
     market::batch::{Chunk, Reading},
     params::PAYLOAD_BYTES_MAX,
     time::Time,
-    tx::ContentType,
+    tx::{BundleMember, ContentType, Data, StreamName},
 };
 
 use super::{Content, Entry};
@@ -85,6 +85,17 @@ pub(crate) fn next_body(entries: Vec<Entry>) -> Option<NextBody> {
         }
     };
     Some(NextBody::Reading(content, messages))
+}
+
+/// Returns a public reading as the member of a bundle; `None` for each other message.
+pub(crate) fn member_of(entry: &Entry) -> Option<BundleMember> {
+    let Content::Reading { stream, content_type, time, bytes } = &entry.content else {
+        return None;
+    };
+    let stream = StreamName::parse(stream).ok()?;
+    let data = Data { stream, content_type: *content_type, bytes: bytes.clone().into() };
+    let member = BundleMember { time: *time, data };
+    (member.encoded_bytes() <= BundleMember::BYTES_MAX).then_some(member)
 }
 
 fn reading(content: &BodyContent) -> Reading {

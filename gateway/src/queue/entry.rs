@@ -9,7 +9,7 @@ use weft_core::{
     device::AccountRef,
     market::batch::Reading,
     time::Time,
-    tx::{ContentType, StreamName},
+    tx::{Bundle, ContentType, StreamName},
     units::Sequence,
 };
 use weft_market::access::{FLEET_READINGS_MAX, FleetReading};
@@ -22,6 +22,8 @@ use crate::{
 const STREAM_BYTES_MAX: usize = weft_core::params::STREAM_BYTES_MAX;
 pub(super) const CONTENT_BYTES_MAX: usize = 64 * 1024;
 pub(super) const BODY_MESSAGES_MAX: usize = FLEET_READINGS_MAX;
+
+const _: () = assert!(Bundle::MEMBERS_MAX <= BODY_MESSAGES_MAX);
 
 /// Name under which the queue stores and schedules the fleet readings of all devices.
 pub(super) static FLEET: LazyLock<DeviceName> =
@@ -150,12 +152,12 @@ pub(crate) struct Outgoing {
     pub(crate) sequence: Option<Sequence>,
     /// Encoded sealed body.
     pub(crate) sealed: Vec<u8>,
-    /// Messages in order, all of one flow.
+    /// Messages in order: all of one flow, or one for each member of a bundle.
     pub(crate) entries: Vec<Entry>,
 }
 
 impl Outgoing {
-    /// Returns the [flow](Entry::flow) of the messages. Each body has one.
+    /// Returns the [flow](Entry::flow) of the first message.
     pub(crate) fn flow(&self) -> Option<&DeviceName> {
         self.entries.first().map(Entry::flow)
     }
@@ -170,15 +172,21 @@ pub(super) struct InFlightRecord {
     pub(super) messages: Vec<MessageId>,
     /// Empty for a body that a device sealed, because its message contains the same bytes.
     sealed: Vec<u8>,
+    /// The device of each message, if they differ. Older versions refuse such a record.
+    pub(super) devices: Vec<DeviceName>,
 }
 
 impl InFlightRecord {
     /// Creates the record of `outgoing`; `None` if the body has no message.
     pub(super) fn of(outgoing: &Outgoing) -> Option<Self> {
         let Outgoing { sequence, sealed, entries } = outgoing;
+        let device = outgoing.flow()?.clone();
+        let flows = entries.iter().map(Entry::flow);
+        let is_mixed = flows.clone().any(|flow| *flow != device);
         Some(Self {
             sequence: *sequence,
-            device: outgoing.flow()?.clone(),
+            device,
+            devices: if is_mixed { flows.cloned().collect() } else { Vec::new() },
             messages: entries.iter().map(|entry| entry.id).collect(),
             sealed: if sequence.is_some() { sealed.clone() } else { Vec::new() },
         })
@@ -204,18 +212,25 @@ impl Encode for InFlightRecord {
         let messages: Vec<_> = self.messages.iter().map(|id| id.0.to_le_bytes()).collect();
         encode_list(&messages, out);
         encode_blob(&self.sealed, out);
+        self.devices.iter().for_each(|device| encode_text(device.as_str(), out));
     }
 }
 
 impl Decode for InFlightRecord {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let sequence = reader.u64()?;
-        Ok(Self {
+        let mut record = Self {
             sequence: (sequence != u64::MAX).then_some(Sequence(sequence)),
             device: device(reader)?,
             messages: reader.list("messages", BODY_MESSAGES_MAX)?,
             sealed: reader.blob("body", CONTENT_BYTES_MAX)?.to_vec(),
-        })
+            devices: Vec::new(),
+        };
+        if reader.clone().u8().is_ok() {
+            let devices = record.messages.iter().map(|_| device(reader));
+            record.devices = devices.collect::<Result<_, _>>()?;
+        }
+        Ok(record)
     }
 }
 

@@ -24,7 +24,7 @@ use super::{
     Entry, Outgoing, StoreError,
     deliveries::{DeliveryRecord, KnownDelivery},
     entry::{BODY_MESSAGES_MAX, CONTENT_BYTES_MAX, InFlightRecord},
-    store::{FORMAT, NEXT_ID, OLD_RECEIPTS, counter, key, little, waiting},
+    store::{BUNDLES, FORMAT, NEXT_ID, OLD_RECEIPTS, counter, key, little, waiting},
 };
 use crate::upload::MessageId;
 
@@ -41,12 +41,16 @@ pub(super) fn run(database: &Database, records: &Keyspace) -> Result<(), StoreEr
         0 => {}
         found => return Err(StoreError::Format { found, known: CURRENT }),
     }
+    let is_new = records.is_empty()?;
     bodies(database, records)?;
     deliveries(database, records)?;
 
     let mut batch = database.batch();
     let old_receipts = counter(records, NEXT_ID)?;
     batch.insert(records, OLD_RECEIPTS, old_receipts.to_le_bytes());
+    if is_new {
+        batch.insert(records, BUNDLES, 1_u64.to_le_bytes());
+    }
     batch.insert(records, FORMAT, CURRENT.to_le_bytes());
     database.write(batch)?;
     Ok(database.sync()?)

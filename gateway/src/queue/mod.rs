@@ -36,8 +36,8 @@ mod tests;
 mod write_batch;
 mod writer;
 
-pub(crate) use backlog::{Backlog, Limits, QueueStats, ScheduledBatch};
-pub(crate) use batch::{BodyContent, NextBody, next_body};
+pub(crate) use backlog::{Backlog, Limits, Packing, QueueStats, ScheduledBatch, ScheduledMember};
+pub(crate) use batch::{BodyContent, NextBody, member_of, next_body};
 pub(crate) use current::CurrentStore;
 pub(crate) use dedup::ConfirmedAcks;
 pub(crate) use entry::{Content, Entry, Outgoing};

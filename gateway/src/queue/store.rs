@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! w | device | 0 | id 8 BE -> entry      a message that is not final; `@fleet` for fleet chunks
-//! b | body id 32           -> in flight  a sealed body, with its message numbers
+//! b | body id 32           -> in flight  a sealed body, with its messages
 //! h | issuer 32 | id 8 BE  -> device | tx 32   a body of a disabled device (`held`)
 //! x | device               -> nothing    blocked by its state on the ledger (`blocked`)
 //! l | address 32           -> login      token of a handshake (`logins`)
@@ -60,6 +60,8 @@ pub(super) const NEXT_DELIVERY: &[u8] = b"mnext_name";
 pub(super) const NEXT_SEQUENCE: &[u8] = b"mnext_sequence";
 pub(super) const GENESIS: &[u8] = b"mgenesis";
 pub(super) const NODE: &[u8] = b"mnode";
+/// Set in a queue that a program with bundles created.
+pub(super) const BUNDLES: &[u8] = b"mbundles";
 
 /// Store of the queue.
 pub(crate) struct Store {
@@ -74,6 +76,8 @@ pub(crate) struct Store {
     pub(super) old_receipts: u64,
     /// Number of the next message at the opening.
     pub(crate) first_new_id: u64,
+    /// Whether a program with bundles created the queue.
+    pub(crate) bundles_by_default: bool,
     pub(super) synced: GroupCommit,
 }
 
@@ -163,6 +167,7 @@ impl Store {
         let (unwritten, synced) = (Mutex::default(), GroupCommit::default());
         let first_new_id = counter(&records, NEXT_ID)?;
         Ok(Self {
+            bundles_by_default: counter(&records, BUNDLES)? > 0,
             database,
             records,
             next_sequence,
@@ -225,6 +230,15 @@ impl Store {
         entries.filter(is_asked).collect()
     }
 
+    /// Returns the given messages of several devices that are not final.
+    pub(crate) fn members<'a>(
+        &self,
+        messages: impl Iterator<Item = (&'a DeviceName, MessageId)>,
+    ) -> Result<Vec<Entry>, StoreError> {
+        let found = messages.map(|(device, id)| self.records.get(waiting(device, id)));
+        found.filter_map(Result::transpose).map(|value| decode_entry(&value?)).collect()
+    }
+
     /// Returns all messages that are not final.
     pub(crate) fn messages(&self) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {
         self.records.prefix(b"w").map(entry)
@@ -263,7 +277,10 @@ impl Store {
     pub(crate) fn outgoing(&self) -> impl Iterator<Item = Result<(BodyId, Outgoing), StoreError>> {
         self.in_flight().map(|body| {
             let (id, body) = body?;
-            let entries = self.entries(&body.device, &body.messages)?;
+            let entries = match body.devices.as_slice() {
+                [] => self.entries(&body.device, &body.messages)?,
+                devices => self.members(devices.iter().zip(body.messages.iter().copied()))?,
+            };
             let count = body.messages.len();
             let outgoing = body.outgoing(entries).ok_or_else(|| {
                 StoreError::Record(format!("body {id} lacks some of its {count} messages"))
@@ -374,6 +391,9 @@ pub(super) fn waiting(device: &DeviceName, id: MessageId) -> Vec<u8> {
 }
 
 fn entry(item: fjall::Guard) -> Result<Entry, StoreError> {
-    let value = item.value()?;
-    Entry::from_bytes(&value).map_err(|error| StoreError::Record(error.to_string()))
+    decode_entry(&item.value()?)
+}
+
+fn decode_entry(value: &[u8]) -> Result<Entry, StoreError> {
+    Entry::from_bytes(value).map_err(|error| StoreError::Record(error.to_string()))
 }

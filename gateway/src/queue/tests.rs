@@ -236,6 +236,7 @@ fn format_1_is_migrated_completely_also_after_a_crash() {
 
     for round in 0..2 {
         let store = Store::open(dir.path()).unwrap();
+        assert!(!store.bundles_by_default);
         let waiting: Vec<_> = store.waiting().unwrap().map(Result::unwrap).collect();
         assert_eq!(waiting, [entry(4, "a")]);
         let in_flight: Vec<_> = store.outgoing().map(Result::unwrap).collect();
@@ -268,4 +269,20 @@ fn a_newer_format_is_refused_and_not_changed() {
     drop(store);
     let refused = Store::open(dir.path()).err().unwrap();
     assert!(matches!(refused, StoreError::Format { found: 3, known: 2 }), "{refused}");
+}
+
+#[test]
+fn a_bundle_of_several_devices_is_in_flight_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let bundle = outgoing(vec![entry(1, "b"), entry(2, "a"), entry(3, "b")], 7);
+    let store = Store::open(dir.path()).unwrap();
+    let mut writes = store.write_batch();
+    bundle.entries.iter().chain([&entry(4, "a")]).for_each(|one| writes.add_message(one));
+    writes.mark_in_flight(BodyId([1; 32]), &bundle);
+    writes.commit(bundle.sequence).unwrap();
+    drop(store);
+    let store = Store::open(dir.path()).unwrap();
+    assert!(store.bundles_by_default);
+    assert_eq!(Vec::from_iter(store.outgoing().map(Result::unwrap)), [(BodyId([1; 32]), bundle)]);
+    assert_eq!(Vec::from_iter(store.waiting().unwrap().map(Result::unwrap)), [entry(4, "a")]);
 }

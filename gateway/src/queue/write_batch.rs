@@ -106,6 +106,12 @@ impl<'a> WriteBatch<'a> {
         receipts::records(receipt).for_each(|(slot, record)| self.insert(slot, record));
     }
 
+    /// Lowers the next sequence, after the ledger has done so.
+    pub(crate) fn restart_sequences(&mut self, next: Sequence) {
+        *self.store.sequence() = next;
+        self.insert(NEXT_SEQUENCE, next.0.to_le_bytes());
+    }
+
     /// Makes the changes durable; concurrent callers share a sync. `sequence` is the highest one
     /// that the changes use, if any.
     pub(crate) fn commit(mut self, sequence: Option<Sequence>) -> Result<(), StoreError> {

@@ -20,8 +20,8 @@ use tokio::{
 use weft_core::time::Time;
 
 use super::{
-    Backlog, ConfirmedAcks, Content, Entry, Store, StoreError, WriteBatch, dedup::Deduplicator,
-    store::Usage,
+    Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, WriteBatch,
+    dedup::Deduplicator, store::Usage,
 };
 use crate::{
     clock::Clock,
@@ -52,6 +52,7 @@ pub(crate) struct Incoming {
     pub(crate) device: DeviceName,
     pub(crate) settings: Arc<Device>,
     pub(crate) content: Content,
+    pub(crate) packing: Packing,
     /// Readings for agreements, which are stored with the message and count towards no quota.
     pub(crate) derived: Vec<Content>,
     /// Payload size, which counts towards the quota.
@@ -66,6 +67,7 @@ pub(crate) struct Incoming {
 /// Parameters of the admission check.
 struct Admission<'a> {
     settings: &'a Device,
+    packing: Packing,
     payload_bytes: u64,
     delivery: Delivery,
     is_admitted: bool,
@@ -86,7 +88,7 @@ pub(crate) struct Writer {
 /// Changes of a group that are not stored yet.
 #[derive(Default)]
 struct Group {
-    entries: Vec<(Entry, bool)>,
+    entries: Vec<(Entry, Packing)>,
     bytes: u64,
     devices: HashMap<DeviceName, DeviceUsage>,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
@@ -147,10 +149,12 @@ impl Writer {
         self.next_id = self.next_id.max(store.id_floor().unwrap_or(0));
         self.dedup.begin(&mut writes);
         for message in incoming {
-            let Incoming { device, settings, content, payload_bytes, delivery, .. } = message;
+            let Incoming { device, settings, content, packing, payload_bytes, delivery, .. } =
+                message;
             let entry = Entry { id: MessageId(self.next_id), device, received: now, content };
             let is_admitted = message.is_admitted;
-            let admission = Admission { settings: &settings, payload_bytes, delivery, is_admitted };
+            let admission =
+                Admission { settings: &settings, packing, payload_bytes, delivery, is_admitted };
             let result = self.admit(entry, admission, &mut group, &mut writes);
             if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
                 self.add_derived(message.derived, &mut group, &mut writes);
@@ -170,9 +174,9 @@ impl Writer {
             backlog.follow_clock(&self.clock);
             // The backlog corrects only the messages that it has at a clock step.
             let stepped_to = (self.clock.followed_ms() != followed_ms).then(|| self.clock.now());
-            for (entry, is_batched) in &mut group.entries {
+            for (entry, packing) in &mut group.entries {
                 entry.received = stepped_to.unwrap_or(entry.received);
-                backlog.add(entry, *is_batched);
+                backlog.add(entry, *packing);
             }
             drop(backlog);
             self.wakeup.notify_one();
@@ -194,8 +198,7 @@ impl Writer {
         writes: &mut WriteBatch<'_>,
     ) {
         for content in derived {
-            let Some(&(Entry { ref device, received, .. }, is_batched)) = group.entries.last()
-            else {
+            let Some(&(Entry { ref device, received, .. }, packing)) = group.entries.last() else {
                 return;
             };
             let entry =
@@ -203,11 +206,12 @@ impl Writer {
             writes.add_message(&entry);
             self.next_id += 1;
             group.bytes += entry.bytes();
-            group.entries.push((entry, is_batched));
+            let packing = if packing == Packing::Bundle { Packing::Single } else { packing };
+            group.entries.push((entry, packing));
         }
     }
 
-    fn publish_accepted(&self, entries: &[(Entry, bool)]) {
+    fn publish_accepted(&self, entries: &[(Entry, Packing)]) {
         for run in entries.chunk_by(|(one, _), (next, _)| one.device == next.device) {
             if !run.first().is_some_and(|(entry, _)| self.downlink.has_subscriber(&entry.device)) {
                 continue;
@@ -228,7 +232,7 @@ impl Writer {
         group: &mut Group,
         writes: &mut WriteBatch<'_>,
     ) -> Result<Accepted, Refusal> {
-        let Admission { settings, payload_bytes, delivery, is_admitted } = admission;
+        let Admission { settings, packing, payload_bytes, delivery, is_admitted } = admission;
         let at = entry.received;
         if self.dedup.is_reused(delivery).map_err(|_| Refusal::Storage)? {
             return Err(FormatError::KeyReused.into());
@@ -250,7 +254,7 @@ impl Writer {
         let usage = Usage { last: self.clock.date(at), ..usage };
         group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
         group.bytes = bytes;
-        group.entries.push((entry, settings.batch));
+        group.entries.push((entry, packing));
         Ok(Accepted { id, is_repeat: false, at })
     }
 

@@ -15,6 +15,7 @@ mod dates;
 mod outcomes;
 mod pipeline;
 mod restore;
+mod sequences;
 
 use std::{
     collections::BTreeSet,
@@ -68,6 +69,8 @@ pub(crate) struct Sender {
     pub(crate) node: NodeClient,
     pub(crate) key: Arc<GatewayAccount>,
     pub(crate) attach: Attach,
+    /// Whether readings share bundles, once the network has them.
+    pub(crate) uses_bundles: bool,
     pub(crate) clock: Clock,
     /// Set to the cause when the gateway must stop.
     pub(crate) stuck: watch::Sender<Option<String>>,
@@ -86,6 +89,9 @@ impl Sender {
             tracing::error!(%error, "cannot read the bodies in flight; nothing is sent");
             return std::future::pending().await;
         }
+        // Before the first batch, so that a backlog leaves in bundles.
+        let has_protocol = pipeline.follow_protocol().await;
+        tasks.spawn(pipeline.clone().await_protocol(has_protocol));
         tasks.spawn(pipeline.clone().release_held());
         tasks.spawn(pipeline.clone().resume_refused());
         loop {
@@ -133,6 +139,7 @@ impl Sender {
         let tips = self.node.tips().await.map_err(text)?;
         let (account, next) = (poster.address(), poster.next_sequence().await);
         self.check_account(&poster).await?;
+        self.follow_restart(next).map_err(|error| error.to_string())?;
         self.check_restore(&account, next).await.map_err(|error| error.to_string())?;
         // The node decides, because the sequence of the queue may be that of a lost key.
         if next.registers() {

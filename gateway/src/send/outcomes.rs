@@ -28,10 +28,13 @@ use weft_tls::wait_until_set;
 use super::PAUSE_MAX;
 use crate::lock::lock;
 
+/// The bytes that the id of a body shares with the ids of its members, which events name.
+type BodyKey = [u8; BodyId::BUNDLE_PREFIX_BYTES];
+
 /// Subscribers by body, as many as there are bodies in flight.
 #[derive(Debug, Default)]
 pub(super) struct OutcomeTracker {
-    expected: Mutex<HashMap<BodyId, oneshot::Sender<String>>>,
+    expected: Mutex<HashMap<BodyKey, oneshot::Sender<String>>>,
     /// Set while the node refuses the event stream.
     is_refused: watch::Sender<bool>,
 }
@@ -57,7 +60,7 @@ impl PendingOutcome {
 
 impl Drop for PendingOutcome {
     fn drop(&mut self) {
-        self.outcomes.lock().remove(&self.body);
+        self.outcomes.lock().remove(&key(self.body));
     }
 }
 
@@ -65,7 +68,7 @@ impl OutcomeTracker {
     /// Subscribes to the outcome of a body. Must be called before the body is submitted.
     pub(super) fn subscribe(self: &Arc<Self>, body: BodyId) -> PendingOutcome {
         let (sender, receiver) = oneshot::channel();
-        self.lock().insert(body, sender);
+        self.lock().insert(key(body), sender);
         PendingOutcome { outcomes: self.clone(), body, receiver }
     }
 
@@ -95,15 +98,19 @@ impl OutcomeTracker {
     }
 
     fn resolve(&self, body: &BodyId, outcome: String) {
-        if let Some(sender) = self.lock().remove(body) {
+        if let Some(sender) = self.lock().remove(&key(*body)) {
             // The subscriber may have timed out.
             let _ = sender.send(outcome);
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<BodyId, oneshot::Sender<String>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<BodyKey, oneshot::Sender<String>>> {
         lock(&self.expected)
     }
+}
+
+const fn key(BodyId([shared @ .., _, _]): BodyId) -> BodyKey {
+    shared
 }
 
 #[cfg(test)]

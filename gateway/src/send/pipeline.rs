@@ -4,8 +4,11 @@
 //! a body for an agreement, its device waits until that body is final: a module ignores a reading
 //! that the ledger orders after a later one.
 
+mod bundle;
 mod finalize;
+mod fuel;
 mod held;
+mod names;
 mod pruned;
 mod refused;
 mod seal;
@@ -13,9 +16,9 @@ mod submit;
 mod watch;
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
-        Arc, MutexGuard,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
     time::Instant,
@@ -35,7 +38,7 @@ use weft_core::{
     digest::BodyId,
     keys::Sign as _,
     time::{Span, Time},
-    tx::SealedBody,
+    tx::{CommitRef, SealedBody},
 };
 
 use super::{
@@ -47,6 +50,7 @@ use crate::{
     lock::lock,
     metrics::Flight,
     queue::{Backlog, Outgoing, ScheduledBatch, StoreError},
+    receipt::{Receipt, Stage},
 };
 
 /// Maximum batches that are sealed or submitted concurrently.
@@ -75,6 +79,10 @@ pub(super) struct DeliveryPipeline {
     /// Work of a small transaction, for the quotas of devices. A new epoch can change the value.
     work_bits: AtomicU8,
     next: AtomicU64,
+    /// A recent commit, for bodies whose sequence a change of the key can have reopened.
+    beacon: Mutex<CommitRef>,
+    /// Whether a bundle took the last submission slot.
+    was_bundle: AtomicBool,
     /// Cleared when the node turns out to be of a version without batch submission.
     has_batch_route: AtomicBool,
     /// One permit per body that is not final.
@@ -111,6 +119,16 @@ impl InFlightBody {
     fn is_report(&self) -> bool {
         self.outgoing.sequence.is_some() && self.sealed.body.payload.is_agreement_operation()
     }
+
+    /// Whether the gateway signed the body as a bundle, with one member per message.
+    fn is_bundle(&self) -> bool {
+        self.outgoing.sequence.is_some() && self.sealed.body.payload.bundle().is_some()
+    }
+
+    fn receipts(&self, stage: &Stage) -> Vec<Receipt> {
+        let receipts = if self.is_bundle() { Receipt::per_member } else { Receipt::per_device };
+        receipts(&self.outgoing.entries, stage)
+    }
 }
 
 impl DeliveryPipeline {
@@ -126,6 +144,8 @@ impl DeliveryPipeline {
             kind: tips.kind,
             work_bits: AtomicU8::new(tips.work_bits),
             next,
+            beacon: Mutex::new(tips.anchor),
+            was_bundle: AtomicBool::new(false),
             has_batch_route: AtomicBool::new(true),
             outgoing: Arc::new(Semaphore::new(OUTGOING_MAX)),
             submitting: Arc::new(Semaphore::new(SUBMITTING_MAX)),
@@ -147,13 +167,12 @@ impl DeliveryPipeline {
         self.load_held()?;
         let mut found = self.sender.store.outgoing().collect::<Result<Vec<_>, _>>()?;
         found.sort_by_key(|(_, outgoing)| outgoing.entries.first().map(|entry| entry.id));
-        let mut devices = BTreeMap::<_, Vec<_>>::new();
+        let mut bodies = Vec::new();
         for (id, outgoing) in found {
             let sealed = SealedBody::from_bytes(&outgoing.sealed);
             let sealed = sealed.map_err(|error| StoreError::Record(error.to_string()))?;
             let permit = self.outgoing.clone().try_acquire_owned().ok();
-            let device = outgoing.flow().cloned();
-            devices.entry(device).or_default().push(InFlightBody {
+            bodies.push(InFlightBody {
                 id,
                 sealed,
                 outgoing: Arc::new(outgoing),
@@ -162,7 +181,7 @@ impl DeliveryPipeline {
             });
         }
         let mut resubmitted = JoinSet::new();
-        devices.into_values().for_each(|bodies| {
+        in_order(bodies).for_each(|bodies| {
             resubmitted.spawn(self.clone().resubmit(bodies));
         });
         while let Some(posted) = resubmitted.join_next().await {
@@ -230,10 +249,20 @@ impl DeliveryPipeline {
             if self.sender.clock.is_unverified() {
                 return;
             }
-            let batch = backlog.next_batch(self.now(), is_idle);
-            drop(backlog);
-            let Some(batch) = batch else { return };
-            tasks.spawn(self.clone().deliver(batch, permit, submitting));
+            // Bundles and other batches take turns, so that neither kind starves the other.
+            let now = self.now();
+            let was_bundle = self.was_bundle.load(Ordering::Relaxed);
+            let batch = was_bundle.then(|| backlog.next_batch(now, is_idle)).flatten();
+            let members = if batch.is_none() { backlog.next_bundle(now) } else { Vec::new() };
+            let is_bundle = !members.is_empty();
+            if is_bundle {
+                tasks.spawn(self.clone().deliver_bundle(members, permit, submitting));
+            } else {
+                let batch = if was_bundle { batch } else { backlog.next_batch(now, is_idle) };
+                let Some(batch) = batch else { return };
+                tasks.spawn(self.clone().deliver(batch, permit, submitting));
+            }
+            self.was_bundle.store(is_bundle, Ordering::Relaxed);
         }
     }
 
@@ -313,4 +342,18 @@ impl DeliveryPipeline {
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
         lock(&self.sender.backlog)
     }
+}
+
+/// Splits bodies into lists that share no device. Bundles join their devices into one list, whose
+/// sequences give the order.
+fn in_order(bodies: Vec<InFlightBody>) -> impl Iterator<Item = Vec<InFlightBody>> {
+    let members = bodies.iter().filter(|body| body.is_bundle()).flat_map(|it| &it.outgoing.entries);
+    let joined = BTreeSet::from_iter(members.map(|entry| entry.device.clone()));
+    let mut lists = BTreeMap::<_, Vec<_>>::new();
+    for body in bodies {
+        let device = body.outgoing.flow().filter(|device| !joined.contains(device)).cloned();
+        lists.entry(device).or_default().push(body);
+    }
+    lists.entry(None).or_default().sort_by_key(|body| body.outgoing.sequence);
+    lists.into_values()
 }

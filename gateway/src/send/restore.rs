@@ -7,42 +7,27 @@
 //! Invariant: no chunk gets a sequence that the ledger has for its stream. A waiting message is
 //! removed only if the history shows its reading; without the history, the message is posted.
 
+mod history;
 mod waiting;
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{collections::BTreeMap, ops::Range};
 
-use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::{BodyView, ClientError, Cursor, HistoryEntry, Page, TxOutcome};
-use weft_core::{
-    codec::Decode as _,
-    digest::BodyId,
-    market::batch::{Chunk, SealedBatch},
-    tx::{ContentType, StreamName},
-    units::Sequence,
-};
+use tokio::task::spawn_blocking;
+use weft_client::host::ClientError;
+use weft_core::{digest::BodyId, tx::StreamName, units::Sequence};
 use weft_market::{
     access::{PrivateStream, ReceiptRoot},
     store::StoreError as ChunkError,
 };
 
-use self::waiting::WaitingMessages;
-use super::{PAUSE_MIN, Sender};
+use super::Sender;
 use crate::{
-    device::{DeviceName, EventStream},
+    device::DeviceName,
     lock::lock,
     private::chunk_stream,
     queue::{Entry, NextChunk, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
 };
-
-/// Bodies per request for the history.
-const PAGE: u16 = 200;
-
-/// Looks at the account, until the last bodies of a lost run are ordered: for about 20 s.
-const SETTLE_TRIES: u32 = 100;
-
-/// Pause after a temporary failure of a request for the history.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Error after which the check begins again.
 #[derive(Debug, thiserror::Error)]
@@ -65,7 +50,7 @@ struct UnknownBodies {
     /// By stream: the sequence after its highest chunk, and `hidden` at that chunk.
     chunks: BTreeMap<StreamName, (u64, u64)>,
     roots: Vec<ReceiptRoot>,
-    /// Waiting messages that are final already, by body.
+    /// Waiting messages that are final already, by body or member.
     finals: Vec<(BodyId, Vec<Entry>)>,
 }
 
@@ -92,127 +77,6 @@ impl Sender {
         }
         self.chunks.mark_checked();
         Ok(())
-    }
-
-    /// Returns bodies from the sequence `from` on; `None` if the node withholds them.
-    async fn history(
-        &self,
-        account: &str,
-        from: u64,
-    ) -> Result<Option<Page<HistoryEntry>>, ClientError> {
-        let node = match &self.ingest.devices.trace_settings().reader_token {
-            Some(token) => self.node.clone().with_token(token),
-            None => self.node.clone(),
-        };
-        loop {
-            match node.history(account, Cursor(from), PAGE).await {
-                Err(error) if error.is_transient() => sleep(RETRY_PAUSE).await,
-                Err(ClientError::Refused(problem)) if problem.status < 500 => return Ok(None),
-                page => return page.map(Some),
-            }
-        }
-    }
-
-    async fn read_history(
-        &self,
-        account: &str,
-        unknown: Range<u64>,
-    ) -> Result<UnknownBodies, RestoreError> {
-        let mut ledger = self.node.account(account).await?.ledger;
-        for _ in 0..SETTLE_TRIES {
-            if ledger.consumed >= unknown.end {
-                break;
-            }
-            sleep(PAUSE_MIN).await;
-            ledger = self.node.account(account).await?.ledger;
-        }
-        let (store, clock) = (self.store.clone(), self.clock.clone());
-        let waiting = spawn_blocking(move || WaitingMessages::load(&store, &clock)).await;
-        let mut waiting = waiting.unwrap_or(Err(StoreError::Stopped))?;
-        let (mut bodies, mut from, mut expected) =
-            (UnknownBodies::default(), unknown.start, unknown.start);
-        while from < unknown.end
-            && let Some(page) = self.history(account, from).await?
-            && page.next.0 > from
-        {
-            for entry in page.items.iter().filter(|entry| entry.sequence < unknown.end) {
-                bodies.hidden += entry.sequence.saturating_sub(expected);
-                expected = expected.max(entry.sequence + 1);
-                self.note_body(entry, &mut bodies, &mut waiting).await?;
-            }
-            from = page.next.0;
-        }
-        bodies.hidden += unknown.end - expected;
-        let gaps = ledger.gaps.iter();
-        let unused =
-            gaps.map(|gap| gap.end.min(unknown.end).saturating_sub(gap.first.max(unknown.start)));
-        if bodies.hidden <= unused.sum::<u64>() {
-            bodies.hidden = 0;
-        }
-        Ok(bodies)
-    }
-
-    async fn note_body(
-        &self,
-        entry: &HistoryEntry,
-        bodies: &mut UnknownBodies,
-        waiting: &mut WaitingMessages,
-    ) -> Result<(), RestoreError> {
-        let BodyView::Data(data) = &entry.content else { return Ok(()) };
-        let (Ok(name), Some(bytes)) = (StreamName::parse(&data.stream), data.bytes()) else {
-            return Ok(());
-        };
-        bodies.shown += 1;
-        let content_type = ContentType(data.content_type);
-        let batch = SealedBatch::from_bytes(&bytes).ok();
-        let batch = batch.filter(|_| content_type == ContentType::SEALED_BATCH);
-        if let Some(batch) = &batch {
-            let (next, hidden) = bodies.chunks.entry(name.clone()).or_default();
-            (*next, *hidden) = (batch.chunk.saturating_add(1).max(*next), bodies.hidden);
-        }
-        if !entry.fate.outcome.as_ref().is_some_and(TxOutcome::is_applied) {
-            return Ok(());
-        }
-        if content_type == ContentType::ACCESS_RECEIPTS {
-            bodies.roots.extend(ReceiptRoot::from_bytes(&bytes).ok());
-        }
-        let chunk = Chunk::from_bytes(&bytes).ok().filter(|_| content_type == ContentType::BATCH);
-        let mut finals = match (batch, chunk) {
-            (Some(batch), _) => self.take_chunk(waiting, &name, &batch, entry.body).await?,
-            (None, Some(chunk)) => (chunk.readings().iter())
-                .filter_map(|one| waiting.take_reading(&name, one.time.as_millis(), &one.bytes))
-                .collect(),
-            (None, None) => Vec::new(),
-        };
-        if finals.is_empty() {
-            finals.extend(waiting.take_reading(&name, entry.time, &bytes));
-        }
-        if !finals.is_empty() {
-            bodies.finals.push((entry.body, finals));
-        }
-        Ok(())
-    }
-
-    /// Takes the waiting messages of `batch`, and makes their chunk readable if the store has it.
-    async fn take_chunk(
-        &self,
-        waiting: &mut WaitingMessages,
-        name: &StreamName,
-        batch: &SealedBatch,
-        body: BodyId,
-    ) -> Result<Vec<Entry>, RestoreError> {
-        let Some((stream, first)) = waiting.first_sealed(name) else { return Ok(Vec::new()) };
-        let store = self.chunks.open().await?;
-        Ok(match store.pending(&stream, first).await? {
-            Some(chunk) if chunk.batch == *batch => {
-                store.finish(&stream, first, body).await?;
-                waiting.take_messages(name, &chunk.messages)
-            }
-            Some(_) => Vec::new(),
-            // A trace store counts a repeated event once, so no event needs to be given up.
-            None if EventStream::parse(name.as_str()).is_some() => Vec::new(),
-            None => waiting.take_batch(name, batch),
-        })
     }
 
     /// Stores the consequences of `bodies` with one write, so that a crash repeats the check.

@@ -63,11 +63,16 @@ pub(crate) fn write_claims(network: &TestNetwork, names: &[(&str, u8)]) {
 impl Fleet {
     /// Starts the network, and claims the accounts with the numbers `devices`.
     pub(crate) async fn start(readers: Readers, devices: &[u8]) -> Self {
+        Self::start_with(4, readers, devices).await
+    }
+
+    /// As [`Self::start`], with a node that supports upgrades up to `protocol_max`.
+    pub(crate) async fn start_with(protocol_max: u16, readers: Readers, devices: &[u8]) -> Self {
         let mut network = TestNetwork::new();
         network.genesis.accounts = vec![(address(OWNER), Amount(1_000_000))];
         let (node, api) = network
             .node_with(Clock::start(), |config| {
-                (config.machine.protocol_max, config.api.readers) = (4, readers);
+                (config.machine.protocol_max, config.api.readers) = (protocol_max, readers);
             })
             .await;
         let open = async |key: HostKey| {
@@ -75,11 +80,7 @@ impl Fleet {
         };
         let governor = open(seed().key().unwrap()).await;
         governor.post(NewReading::text("start", "1")).await.unwrap();
-        until(async || api.network().await.unwrap().accepts_proposals).await;
-        let changes = vec![ConfigChange::Protocol(4)];
-        let upgrade = GovernanceProposal { deadline: Time::ZERO, changes };
-        apply(&governor, Payload::GovernanceProposal(upgrade)).await;
-        until(async || api.tips().await.unwrap().anchor.round.epoch() > 0).await;
+        upgrade(&api, 4).await;
         let (owner, genesis) = (open(key(OWNER)).await, network.genesis.id());
         for number in devices {
             let (next, device) = (owner.next_sequence().await, address(*number));
@@ -101,6 +102,18 @@ impl Fleet {
         let draft = builder.reading(Sequence(sequence), "hall/t", ContentType::TEXT, text);
         draft.unwrap().seal(&key(number)).unwrap().to_bytes()
     }
+}
+
+/// Lets the governor switch to `protocol`, and waits until bodies can use it.
+pub(crate) async fn upgrade(api: &NodeClient, protocol: u16) {
+    until(async || api.network().await.unwrap().accepts_proposals).await;
+    let epoch = async || api.tips().await.unwrap().anchor.round.epoch();
+    let before = epoch().await;
+    let governor = Poster::open(api.clone(), Arc::new(seed().key().unwrap()), Attach::Here).await;
+    let changes = vec![ConfigChange::Protocol(protocol)];
+    let upgrade = GovernanceProposal { deadline: Time::ZERO, changes };
+    apply(&governor.unwrap(), Payload::GovernanceProposal(upgrade)).await;
+    until(async || epoch().await > before).await;
 }
 
 /// Posts a payload that must take effect, and returns its body.

@@ -7,6 +7,7 @@
 )]
 
 mod admin;
+mod bundles;
 mod coap;
 mod control;
 mod crash;

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Stops the gateway, and replaces the folder `to` by a copy of `from`.
-async fn copy(network: &TestNetwork, gateway: Gateway, from: &str, to: &str) {
+pub(crate) async fn copy(network: &TestNetwork, gateway: Gateway, from: &str, to: &str) {
     gateway.shutdown().await;
     drop(closed_store(network).await);
     let _ = fs::remove_dir_all(network.path(to));
@@ -24,7 +24,7 @@ async fn copy(network: &TestNetwork, gateway: Gateway, from: &str, to: &str) {
 }
 
 /// Queues a reading, and returns the location of its receipt.
-async fn queue(gateway: &Gateway, stream: &str, token: &str, text: &str) -> String {
+pub(crate) async fn queue(gateway: &Gateway, stream: &str, token: &str, text: &str) -> String {
     let (status, answer) = post(gateway, &format!("/up/{stream}"), token, &[], text).await;
     assert_eq!(status, 201, "{answer}");
     let device = stream.split('/').next().unwrap();

@@ -45,7 +45,7 @@ fn devices_are_served_round_robin_with_one_batch_at_a_time() {
     let mut backlog = Backlog::new(LIMITS);
     let devices = ["a", "b", "c"].into_iter().cycle();
     let entries: Vec<_> = (0..195).zip(devices).map(|(id, device)| entry(id, device, 0)).collect();
-    entries.iter().for_each(|entry| backlog.add(entry, false));
+    entries.iter().for_each(|entry| backlog.add(entry, Packing::Single));
     let turns: Vec<_> = (0..4).filter_map(|_| name(&mut backlog, 1)).collect();
     assert_eq!(turns, [("a".into(), 0, 189), ("b".into(), 1, 190), ("c".into(), 2, 191)]);
     backlog.remove(&entries[..192]);
@@ -60,12 +60,12 @@ fn devices_are_served_round_robin_with_one_batch_at_a_time() {
 #[test]
 fn readings_are_batched_until_they_are_many_or_old() {
     let mut backlog = Backlog::new(LIMITS);
-    (0..3).for_each(|id| backlog.add(&entry(id, "a", 0), true));
+    (0..3).for_each(|id| backlog.add(&entry(id, "a", 0), Packing::Batch));
     assert_eq!(name(&mut backlog, 9_999), None);
-    backlog.add(&entry(3, "a", 9_000), true);
+    backlog.add(&entry(3, "a", 9_000), Packing::Batch);
     assert_eq!(name(&mut backlog, 9_999), Some(("a".into(), 0, 3)));
     let mut backlog = Backlog::new(LIMITS);
-    backlog.add(&entry(0, "a", 0), true);
+    backlog.add(&entry(0, "a", 0), Packing::Batch);
     assert_eq!(name(&mut backlog, 10_000), Some(("a".into(), 0, 0)));
 }
 
@@ -81,12 +81,12 @@ struct Sent {
 /// step, and a longer batch uses up the following steps.
 fn ten_seconds(rate: i64) -> Sent {
     let mut backlog = Backlog::new(LIMITS);
-    (0..3_000).for_each(|id| backlog.add(&entry(id, "old", 0), false));
+    (0..3_000).for_each(|id| backlog.add(&entry(id, "old", 0), Packing::Single));
     let mut sent = Sent { behind: 0, live: 0, late_ms: 0 };
     let mut room = 0;
     for step in 0..1_000_u64 {
         let now = 100_000 + 10 * step;
-        backlog.add(&entry(10_000 + step, "live", now), false);
+        backlog.add(&entry(10_000 + step, "live", now), Packing::Single);
         room = rate + room.min(0);
         while room > 0 {
             let Some(batch) = backlog.next_batch(at(now), true) else { break };
@@ -127,7 +127,7 @@ fn lagging_devices_get_their_guaranteed_rate_and_the_spare_capacity() {
 fn without_spare_capacity_lagging_devices_get_only_their_guaranteed_rate() {
     let mut backlog = Backlog::new(LIMITS);
     let mut sent = 0;
-    (0..400).for_each(|id| backlog.add(&entry(id, "old", 0), false));
+    (0..400).for_each(|id| backlog.add(&entry(id, "old", 0), Packing::Single));
     for step in 0..2_000_u64 {
         while let Some(batch) = backlog.next_batch(at(100_000 + 10 * step), false) {
             sent += batch.messages.len();
@@ -144,11 +144,11 @@ fn without_spare_capacity_lagging_devices_get_only_their_guaranteed_rate() {
 fn requeued_messages_are_sent_first_after_their_delay() {
     let mut backlog = Backlog::new(LIMITS);
     let (first, second) = (entry(0, "a", 0), entry(1, "a", 0));
-    backlog.add(&first, false);
-    backlog.add(&second, false);
+    backlog.add(&first, Packing::Single);
+    backlog.add(&second, Packing::Single);
     assert!(backlog.next_batch(at(0), true).is_some());
     backlog.remove(core::slice::from_ref(&first));
-    backlog.add(&first, false);
+    backlog.add(&first, Packing::Single);
     backlog.release(&first.device, at(50));
     assert_eq!(name(&mut backlog, 49), None);
     assert_eq!(name(&mut backlog, 50), Some(("a".into(), 0, 1)));
@@ -160,7 +160,7 @@ fn limits_count_messages_and_bytes_and_statistics_add_up() {
     let mut backlog = Backlog::new(Limits { count: 2, bytes: 10 * bytes, ..LIMITS });
     for id in 0..2 {
         assert!(backlog.has_room(1, bytes));
-        backlog.add(&entry(id, "a", id), false);
+        backlog.add(&entry(id, "a", id), Packing::Single);
     }
     assert!(!backlog.has_room(1, bytes), "the limit is two messages");
     let stats = QueueStats { count: 2, bytes: 2 * bytes, devices: 1, oldest: Some(at(0)) };
@@ -168,7 +168,7 @@ fn limits_count_messages_and_bytes_and_statistics_add_up() {
     let backlog = Backlog::new(Limits { bytes: bytes - 1, ..LIMITS });
     assert!(!backlog.has_room(1, bytes));
     let mut backlog = Backlog::new(LIMITS);
-    backlog.add(&entry(0, "a", 0), false);
+    backlog.add(&entry(0, "a", 0), Packing::Single);
     backlog.remove(&[entry(0, "a", 0), entry(1, "a", 0), entry(0, "b", 0)]);
     assert_eq!(backlog.stats(), QueueStats::default());
 }
@@ -177,10 +177,10 @@ fn limits_count_messages_and_bytes_and_statistics_add_up() {
 fn messages_before_a_clock_step_keep_their_age() {
     let mut backlog = Backlog::new(LIMITS);
     let boot = Entry { received: Time::from_millis(60_000), ..entry(0, "a", 0) };
-    backlog.add(&boot, false);
+    backlog.add(&boot, Packing::Single);
     // Ten seconds later the clock is set, and another message arrives.
     let step = i64::try_from(at(10_000).as_millis()).unwrap() - 70_000;
-    backlog.add(&entry(1, "b", 10_500), false);
+    backlog.add(&entry(1, "b", 10_500), Packing::Single);
     backlog.shift(step, at(11_000));
     assert_eq!(backlog.stats().oldest, Some(at(0)));
     let taken = |batch: ScheduledBatch| batch.messages[0].1;
@@ -193,7 +193,7 @@ fn messages_use_up_the_disk_allowance_until_the_next_measurement() {
     let (mut backlog, message) = (Backlog::new(LIMITS), entry(0, "a", 0));
     backlog.set_disk_allowance(message.bytes());
     assert!(backlog.has_room(1, message.bytes()));
-    backlog.add(&message, false);
+    backlog.add(&message, Packing::Single);
     backlog.remove(&[message]);
     assert!(!backlog.has_room(1, 1), "only a later merge frees the space");
     backlog.set_disk_allowance(1);
@@ -207,7 +207,63 @@ fn only_epcis_events_shorten_the_wait_of_a_batch() {
         let (mut backlog, stream) = (Backlog::new(LIMITS), StreamName::parse(stream).unwrap());
         let reading = Reading { time: Time::ZERO, content_type: ContentType::JSON, bytes: vec![] };
         let content = Content::Private { device, stream, reading };
-        backlog.add(&Entry { content, ..entry(0, "a", 0) }, true);
+        backlog.add(&Entry { content, ..entry(0, "a", 0) }, Packing::Batch);
         assert!(name(&mut backlog, wait - 1).is_none() && name(&mut backlog, wait).is_some());
     }
+}
+
+fn bundling() -> Backlog {
+    let mut backlog = Backlog::new(LIMITS);
+    backlog.allow_bundles();
+    backlog
+}
+
+fn bundle(backlog: &mut Backlog, ms: u64) -> Vec<u64> {
+    backlog.next_bundle(at(ms)).iter().map(|member| member.id.0).collect()
+}
+
+#[test]
+fn few_readings_leave_at_once_and_many_gather() {
+    let mut backlog = bundling();
+    for id in 0..4 {
+        let one = entry(id, "a", id);
+        backlog.add(&one, Packing::Bundle);
+        assert_eq!(name(&mut backlog, id), Some(("a".into(), id, id)));
+        backlog.remove(std::slice::from_ref(&one));
+        backlog.release(&one.device, Time::ZERO);
+    }
+    for (id, device) in [(4, "b"), (5, "a"), (6, "b")] {
+        backlog.add(&entry(id, device, 10), Packing::Bundle);
+    }
+    backlog.add(&entry(7, "exempt", 10), Packing::Single);
+    assert_eq!(name(&mut backlog, 10), Some(("exempt".into(), 7, 7)));
+    assert_eq!((name(&mut backlog, 909), bundle(&mut backlog, 909)), (None, vec![]));
+    assert_eq!(bundle(&mut backlog, 910), [4, 5, 6]);
+    assert!(bundle(&mut backlog, 911).is_empty(), "both devices are sending");
+}
+
+#[test]
+fn a_full_bundle_leaves_at_once_with_a_share_of_each_device() {
+    let mut backlog = bundling();
+    (0..2_000).for_each(|id| backlog.add(&entry(id, "flood", 0), Packing::Bundle));
+    backlog.add(&entry(2_000, "slow", 0), Packing::Bundle);
+    assert_eq!(bundle(&mut backlog, 0), Vec::from_iter((0..511).chain([2_000])));
+}
+
+#[test]
+fn no_member_overtakes_another_message_of_its_device() {
+    let mut backlog = bundling();
+    for id in 0..100 {
+        let packing = if id == 70 { Packing::Single } else { Packing::Bundle };
+        backlog.add(&entry(id, "a", 0), packing);
+    }
+    assert_eq!(bundle(&mut backlog, 900), Vec::from_iter(0..70));
+}
+
+#[test]
+fn nothing_gathers_until_bundles_are_allowed() {
+    let mut backlog = Backlog::new(LIMITS);
+    (0..10).for_each(|id| backlog.add(&entry(id, "a", 0), Packing::Bundle));
+    assert!(bundle(&mut backlog, 900).is_empty());
+    assert_eq!(name(&mut backlog, 900), Some(("a".into(), 0, 9)));
 }

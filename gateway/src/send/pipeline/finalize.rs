@@ -5,14 +5,16 @@
 
 use std::{
     sync::{Arc, atomic::Ordering},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use tokio::{task::spawn_blocking, time::sleep};
 use weft_client::host::{Final, Obstacle, Posted, codes::BAD_KEY};
 use weft_core::time::Span;
 
-use super::{DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome};
+use super::{
+    DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome, fuel::MODULE_FAILED,
+};
 use crate::{
     queue::{StoreError, WriteBatch},
     receipt::{Receipt, Stage},
@@ -36,35 +38,48 @@ impl DeliveryPipeline {
     /// Follows a body to its final outcome, also across restarts of the node.
     pub(super) async fn follow(
         self: Arc<Self>,
-        body: InFlightBody,
+        mut body: InFlightBody,
         mut posted: Posted,
-        pending: Option<PendingOutcome>,
+        mut pending: Option<PendingOutcome>,
     ) {
+        while let Some(outcome) = self.await_outcome(&body, &mut posted, pending).await {
+            if outcome != MODULE_FAILED || !body.is_report() {
+                return self.finalize(&body, posted, outcome).await;
+            }
+            let Some(next) = self.replace_report(&body).await else { return };
+            pending = Some(self.outcomes.subscribe(next.id));
+            let Ok(again) = self.submit(&next, Some(Instant::now())).await else { return };
+            body = InFlightBody { _permit: body._permit, ..next };
+            posted = again;
+        }
+    }
+
+    /// Returns the final outcome of a body; `None` if a repeated submission has ended its flight.
+    async fn await_outcome(
+        self: &Arc<Self>,
+        body: &InFlightBody,
+        posted: &mut Posted,
+        pending: Option<PendingOutcome>,
+    ) -> Option<String> {
         if let Some(pending) = pending
             && let Some(outcome) = pending.wait(EVENT_TIMEOUT).await
         {
-            return self.finalize(&body, posted, outcome).await;
+            return Some(outcome);
         }
-        let Ok(_turn) = self.following.acquire().await else { return };
+        let _turn = self.following.acquire().await.ok()?;
         loop {
             let error = match self.poster.finish(body.id, OUTCOME_TIMEOUT).await {
                 Ok(Final::Outcome(fate)) => {
-                    let outcome = fate.outcome.map(|told| told.code).unwrap_or_default();
-                    return self.finalize(&body, posted, outcome).await;
+                    return Some(fate.outcome.map(|told| told.code).unwrap_or_default());
                 }
-                Ok(Final::Expired) => {
-                    return self.finalize(&body, posted, "expired".to_owned()).await;
-                }
+                Ok(Final::Expired) => return Some("expired".to_owned()),
                 Err(error) => error,
             };
             tracing::debug!(%error, body = %body.id, "no final outcome yet");
             sleep(PAUSE_MIN).await;
             // The node does not know the body: it was replaced or reset.
             if error.problem().is_some_and(|problem| problem.status == 404) {
-                match self.submit(&body, None).await {
-                    Ok(again) => posted = again,
-                    Err(_) => return,
-                }
+                *posted = self.submit(body, None).await.ok()?;
             }
         }
     }
@@ -108,14 +123,12 @@ impl DeliveryPipeline {
             return;
         }
         self.sender.metrics.requeued();
-        let Some(device) = body.outgoing.flow() else { return };
-        let is_batched =
-            self.sender.ingest.devices.device(device).is_some_and(|device| device.batch);
+        let not_before = self.now() + pause;
         let mut backlog = self.backlog();
         for entry in &body.outgoing.entries {
-            backlog.add(entry, is_batched);
+            backlog.add(entry, self.sender.ingest.packing(&entry.device, &entry.content));
+            backlog.defer(entry.flow(), not_before);
         }
-        backlog.defer(device, self.now() + pause);
     }
 
     /// Completes a body: stores the result durably, then notifies the device.
@@ -130,7 +143,7 @@ impl DeliveryPipeline {
         stage: Stage,
         more: impl FnOnce(&mut WriteBatch<'_>) + Send + 'static,
     ) -> bool {
-        let receipts = Receipt::per_device(&body.outgoing.entries, &stage);
+        let receipts = body.receipts(&stage);
         let (pipeline, id, kept) = (self.clone(), body.id, receipts.clone());
         let outgoing = body.outgoing.clone();
         let ended = self.write(move || {
@@ -159,9 +172,7 @@ impl DeliveryPipeline {
 
     /// Publishes a receipt for the messages of a body.
     pub(super) fn publish_stage(&self, body: &InFlightBody, stage: Stage) {
-        Receipt::per_device(&body.outgoing.entries, &stage)
-            .iter()
-            .for_each(|receipt| self.publish(receipt));
+        body.receipts(&stage).iter().for_each(|receipt| self.publish(receipt));
     }
 
     fn publish(&self, receipt: &Receipt) {

@@ -38,6 +38,8 @@ const PAGE: usize = 64;
 /// Time to wait for an outcome. A body without one waits on.
 const OUTCOME_TIME: Duration = Duration::from_secs(30);
 
+const SEQ_USED: &str = "seq_used";
+
 /// The waiting bodies by sequence. All were in flight at once, which limits their number.
 #[derive(Default)]
 pub(super) struct RefusedBodies {
@@ -99,7 +101,11 @@ impl DeliveryPipeline {
             return Ok(false);
         }
         let account = self.sender.node.account(&self.poster.address()).await?;
-        self.next.fetch_max(account.next, Ordering::Relaxed);
+        let next = Sequence(account.next);
+        if self.sender.follow_restart(next)? {
+            self.next.store(next.0, Ordering::Relaxed);
+        }
+        self.next.fetch_max(next.0, Ordering::Relaxed);
         if obstacle.is_none() {
             self.sender.key.record(self.kind);
         }
@@ -110,7 +116,7 @@ impl DeliveryPipeline {
         self.sender.key.set_problem(obstacle.map(AccountProblem::Obstacle));
         let (mut has_progress, mut sent) = (false, Vec::new());
         for body in due {
-            match self.poster.resume(&body.sealed).await? {
+            match self.resumption(&body, next).await? {
                 Resumption::Wait(_) => break,
                 Resumption::Send(sealed) => sent.push(self.send_anew(body, *sealed).await?),
                 Resumption::Applied(id) => {
@@ -123,8 +129,7 @@ impl DeliveryPipeline {
                     has_progress |= self.complete_refused(&body, stage).await;
                 }
                 Resumption::Void => {
-                    self.requeue_after(&body, Span::default()).await;
-                    lock(&self.refused.bodies).remove(&body.sealed.body.sequence);
+                    self.requeue_refused(&body).await;
                     has_progress = true;
                 }
             }
@@ -135,9 +140,37 @@ impl DeliveryPipeline {
                 let stage =
                     Stage::Final { body: body.id, tx: Some(posted.id), outcome: outcome.code };
                 has_progress |= self.complete_refused(&body, stage).await;
+            } else if outcome.code == SEQ_USED && !self.has_used(&body).await? {
+                // A restart of the sequences keeps the body out, and leaves its sequence unused.
+                self.requeue_refused(&body).await;
+                has_progress = true;
             }
         }
         Ok(has_progress)
+    }
+
+    /// Decides about a body of an account that continues at `next`. A sequence from before a
+    /// restart is not signed again, because that would use up the account once more.
+    async fn resumption(
+        &self,
+        body: &InFlightBody,
+        next: Sequence,
+    ) -> Result<Resumption, ClientError> {
+        let is_old = self.sender.is_before_restart(body.sealed.body.sequence, next);
+        Ok(match self.poster.resume(&body.sealed).await? {
+            Resumption::Send(_) if is_old => Resumption::Void,
+            other => other,
+        })
+    }
+
+    async fn has_used(&self, body: &InFlightBody) -> Result<bool, ClientError> {
+        let account = self.sender.node.account(&self.poster.address()).await?;
+        Ok(account.ledger.has_used(body.sealed.body.sequence))
+    }
+
+    async fn requeue_refused(self: &Arc<Self>, body: &InFlightBody) {
+        self.requeue_after(body, Span::default()).await;
+        lock(&self.refused.bodies).remove(&body.sealed.body.sequence);
     }
 
     /// Stores `sealed` in place of `body` if the two differ, and attaches it.

@@ -3,13 +3,18 @@
 //!
 //! Invariant: a body and its sequence are stored durably before the body is submitted.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    fmt::Display,
+    sync::{Arc, atomic::Ordering},
+};
 
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::{runtime::Handle, sync::OwnedSemaphorePermit};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     pow::required_bits,
-    tx::SealedBody,
+    replay::SequenceRestart,
+    time::Time,
+    tx::{Data, Payload, SealedBody, StreamName},
     units::Sequence,
 };
 
@@ -17,14 +22,23 @@ use super::{DAY_MS, DeliveryPipeline, InFlightBody};
 use crate::{
     agreements::ActiveReport,
     device::DeviceName,
+    lock::lock,
     private::chunk_stream,
-    queue::{Entry, NextBody, NextChunk, Outgoing, ScheduledBatch, StoreError, WriteBatch},
+    queue::{
+        BodyContent, Entry, NextBody, NextChunk, Outgoing, ScheduledBatch, StoreError, WriteBatch,
+    },
 };
 
 /// Error of a batch that was not sealed. Its messages stay queued.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct SealFailure(String);
+
+impl SealFailure {
+    pub(super) fn of(cause: impl Display) -> Self {
+        Self(cause.to_string())
+    }
+}
 
 impl From<StoreError> for SealFailure {
     fn from(error: StoreError) -> Self {
@@ -62,7 +76,8 @@ impl DeliveryPipeline {
         let mut writes = store.write_batch();
         bodies.iter().for_each(|body| writes.mark_in_flight(body.id, &body.outgoing));
         bodies.iter().for_each(|body| count_chunk(body, &mut writes));
-        self.charge(&batch.device, &bodies, &mut writes)?;
+        let tries = bodies.iter().map(|body| self.tries(body)).fold(0, u64::saturating_add);
+        self.charge(&batch.device, tries, &mut writes)?;
         writes.commit(bodies.iter().filter_map(|body| body.outgoing.sequence).max())?;
         let mut backlog = self.backlog();
         bodies.iter().for_each(|body| backlog.remove(&body.outgoing.entries));
@@ -97,58 +112,92 @@ impl DeliveryPipeline {
     ) -> Result<Option<InFlightBody>, SealFailure> {
         let now = self.sender.clock.date(self.now());
         let next = self.sender.chunks.next_body(&self.sender.store, entries, now);
-        let (sealed, outgoing) = match next.map_err(SealFailure)? {
-            None => return Ok(None),
+        match next.map_err(SealFailure)? {
+            None => Ok(None),
             Some(NextBody::Sealed(bytes, entry)) => {
-                let sealed = SealedBody::from_bytes(&bytes);
-                let sealed = sealed.map_err(|error| SealFailure(error.to_string()))?;
-                (sealed, Outgoing { sequence: None, sealed: bytes, entries: vec![entry] })
+                let sealed = SealedBody::from_bytes(&bytes).map_err(SealFailure::of)?;
+                let outgoing = Outgoing { sequence: None, sealed: bytes, entries: vec![entry] };
+                Ok(Some(self.in_flight(sealed, outgoing, Some(permit))))
             }
-            Some(NextBody::Reading(content, entries)) => {
-                let sequence = Sequence(self.next.fetch_add(1, Ordering::Relaxed));
-                let (stream, bytes) = (&content.stream, &content.bytes);
-                let draft = self.builder.reading(sequence, stream, content.content_type, bytes);
-                let draft =
-                    draft.and_then(|draft| match (report, draft.body().payload.reading()) {
-                        (Some(report), Some(data)) => {
-                            self.builder.payload(sequence, report.payload(data.clone(), &entries))
-                        }
-                        _ => Ok(draft),
-                    });
-                let sealed =
-                    draft.and_then(|draft| draft.time(content.time).seal(&*self.sender.key));
-                let sealed = sealed.map_err(|error| SealFailure(error.to_string()))?;
-                let bytes = sealed.to_bytes();
-                (sealed, Outgoing { sequence: Some(sequence), sealed: bytes, entries })
+            Some(NextBody::Reading(BodyContent { stream, content_type, time, bytes }, entries)) => {
+                let stream = StreamName::parse(&stream).map_err(SealFailure::of)?;
+                let data = Data { stream, content_type, bytes: bytes.into() };
+                let payload = match report {
+                    Some(report) => report.payload(data, &entries),
+                    None => Payload::Data(data),
+                };
+                self.sign_messages((payload, time), entries, Some(permit)).map(Some)
             }
-        };
-        let outgoing = Arc::new(outgoing);
-        Ok(Some(InFlightBody {
-            id: sealed.body.id(),
-            sealed,
-            outgoing,
-            _permit: Some(permit),
-            _flight: self.begin_flight(),
-        }))
+        }
     }
 
-    /// Adds the proof of work of the bodies to the usage of their device.
-    fn charge(
+    /// Signs the payload of `entries` with its time, under the next sequence. Blocks.
+    pub(super) fn sign_messages(
+        &self,
+        (payload, time): (Payload, Time),
+        entries: Vec<Entry>,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Result<InFlightBody, SealFailure> {
+        let sequence = self.take_sequence();
+        let sealed = self.sign(sequence, payload, time)?;
+        let outgoing = Outgoing { sequence: Some(sequence), sealed: sealed.to_bytes(), entries };
+        Ok(self.in_flight(sealed, outgoing, permit))
+    }
+
+    pub(super) fn take_sequence(&self) -> Sequence {
+        Sequence(self.next.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// Signs a body of the gateway. Blocks.
+    pub(super) fn sign(
+        &self,
+        sequence: Sequence,
+        payload: Payload,
+        time: Time,
+    ) -> Result<SealedBody, SealFailure> {
+        let mut draft = self.builder.payload(sequence, payload).map_err(SealFailure::of)?;
+        // A reading can be older than a restart of the sequences. A recent beacon shows that its
+        // body is newer.
+        if sequence >= SequenceRestart::FLOOR_MIN {
+            Handle::current().block_on(self.refresh_tips());
+            draft = draft.beacon(*lock(&self.beacon));
+        }
+        draft.time(time).seal(&*self.sender.key).map_err(SealFailure::of)
+    }
+
+    fn in_flight(
+        &self,
+        sealed: SealedBody,
+        outgoing: Outgoing,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> InFlightBody {
+        InFlightBody {
+            id: sealed.body.id(),
+            sealed,
+            outgoing: Arc::new(outgoing),
+            _permit: permit,
+            _flight: self.begin_flight(),
+        }
+    }
+
+    /// Returns the expected proof of work of a body, in tries.
+    pub(super) fn tries(&self, InFlightBody { sealed, .. }: &InFlightBody) -> u64 {
+        let work_bits = self.work_bits.load(Ordering::Relaxed);
+        let content = sealed.body.payload.content_bytes();
+        let bits = required_bits(work_bits, content, sealed.body.sequence.registers());
+        1_u64.checked_shl(bits.into()).unwrap_or(u64::MAX)
+    }
+
+    /// Adds `tries` of proof of work to the usage of a device.
+    pub(super) fn charge(
         &self,
         device: &DeviceName,
-        bodies: &[InFlightBody],
+        tries: u64,
         writes: &mut WriteBatch<'_>,
     ) -> Result<(), StoreError> {
         let day = self.now().as_millis() / DAY_MS;
-        let work_bits = self.work_bits.load(Ordering::Relaxed);
-        let tries =
-            bodies.iter().map(|InFlightBody { sealed: SealedBody { body, .. }, .. }| {
-                let content = body.payload.content_bytes();
-                let bits = required_bits(work_bits, content, body.sequence.registers());
-                1_u64.checked_shl(bits.into()).unwrap_or(u64::MAX)
-            });
         let done = self.sender.store.work(device, day)?;
-        writes.set_work(device, day, tries.fold(done, u64::saturating_add));
+        writes.set_work(device, day, done.saturating_add(tries));
         Ok(())
     }
 }

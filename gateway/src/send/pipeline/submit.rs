@@ -60,7 +60,9 @@ impl DeliveryPipeline {
                 }
                 Err(error) => error,
             };
-            if let Some(problem) = error.problem().filter(|problem| !problem.is_transient()) {
+            // A node that lags attaches below the upgrade, where bundles are invalid.
+            let is_early = body.is_bundle() && error.has_code(codes::ANCHOR);
+            if let Some(problem) = error.problem().filter(|it| !it.is_transient() && !is_early) {
                 if body.outgoing.sequence.is_some() && Obstacle::explains(&problem.code) {
                     self.keep_refused(body);
                     return Err(NotPosted::Obstructed);

@@ -58,6 +58,11 @@ impl WaitingMessages {
         Ok(all)
     }
 
+    /// Whether a public reading still waits.
+    pub(super) fn has_public(&self) -> bool {
+        self.public.values().any(|queue| !queue.is_empty())
+    }
+
     /// Takes the message of a public reading.
     pub(super) fn take_reading(
         &mut self,

@@ -8,7 +8,7 @@ use weft_sdk::devices::{manage::set_input, registry::RegistryAccess};
 
 use crate::{failure::Failure, import::timestamp::parse_zone, output::Output};
 
-/// Options for a sender that cannot be changed.
+/// Options for the messages of one device.
 #[derive(Debug, clap::Args)]
 pub(super) struct InputArgs {
     /// Member with the time of each reading, such as ts or rxInfo.0.time [default: the time of
@@ -30,6 +30,10 @@ pub(super) struct InputArgs {
     /// repeated
     #[arg(long, value_name = "FILTER")]
     ignore: Vec<TopicPattern>,
+    /// Never let a reading wait for a bundle; --immediate=false ends this
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true")]
+    immediate: Option<bool>,
 }
 
 /// Arguments of `weft device set`.
@@ -52,6 +56,7 @@ impl InputArgs {
         settings.reply = self.reply;
         settings.topics = self.topic;
         settings.ignore = self.ignore;
+        settings.immediate = self.immediate;
         settings
     }
 }

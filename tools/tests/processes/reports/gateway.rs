@@ -1,10 +1,15 @@
 //! A gateway that reports a stream to an agreement, and publishes the steps over MQTT.
 
-use std::time::Duration;
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use rumqttc::{AsyncClient, Event, EventLoop, MqttOptions, Packet, QoS};
 use serde_json::Value;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
+use wast::{Wat, parser};
+use weft_client::host::Cursor;
 use weft_core::agreement::{Action, Event as ModuleEvent};
 
 use super::Shipment;
@@ -144,4 +149,56 @@ async fn each_reading_reaches_the_agreement_once_and_in_order_until_its_end() {
     let rows = shipment.run("export box/temp").ok();
     assert!(rows.contains(&format!("{:0>80}", 119)), "{rows}");
     shipment.run("device report box/temp --stop").ok();
+    loses_no_reading_without_fuel(&mut shipment, &gateway).await;
+}
+
+/// A module that needs about 150,000 fuel for the text `slow`, and never ends for the text `hang`.
+const GREEDY: &str = r#"(module (memory (export "memory") 1) (data (i32.const 0) "\01")
+    (func (export "room") (param i32) (result i32)
+        (i32.store (i32.const 12) (local.get 0)) (i32.const 16))
+    (func (export "step") (result i64) (local $at i32) (local $word i32) (local $turns i32)
+        (local.set $at (i32.load (i32.const 12)))
+        (loop $scan
+            (local.set $word (i32.load offset=15 (local.get $at)))
+            (loop $hang (br_if $hang (i32.eq (local.get $word) (i32.const 0x676e6168))))
+            (if (i32.eq (local.get $word) (i32.const 0x776f6c73)) (then (loop $slow
+                (local.set $turns (i32.add (local.get $turns) (i32.const 1)))
+                (br_if $slow (i32.lt_u (local.get $turns) (i32.const 20000))))))
+            (br_if $scan (local.tee $at (i32.sub (local.get $at) (i32.const 1)))))
+        (i64.const 12))
+    (func (export "describe") (result i64) (i64.const 0)))"#;
+
+async fn loses_no_reading_without_fuel(shipment: &mut Shipment, gateway: &Gateway) {
+    let text = parser::ParseBuffer::new(GREEDY).unwrap();
+    let code = parser::parse::<Wat<'_>>(&text).unwrap().encode().unwrap();
+    fs::write(shipment.nodes.dir().join("greedy.wasm"), code).unwrap();
+    let sensor = format!("{}/box/load", shipment.address("weft-gateway.key"));
+    let new = format!("agree new module greedy.wasm --end 1d --sensor {sensor} --unchecked");
+    let proposed = json(&shipment.run(&format!("{new} --key net/demo1.key --json")).ok());
+    proposed["agreement"].as_str().unwrap().clone_into(&mut shipment.id);
+    shipment.run(&format!("device report box/load {}", shipment.id)).ok();
+    gateway.post("load", "hang");
+    assert_eq!(applied(shipment, 1).await, ["hang"]);
+    gateway.post("load", "slow");
+    assert_eq!(reported(shipment, 1).await[0].1, ["slow"]);
+    assert_eq!(applied(shipment, 2).await, ["hang", "slow"]);
+}
+
+/// Returns the texts of `box/load` that took effect, once there are `count`.
+async fn applied(shipment: &Shipment, count: usize) -> Vec<String> {
+    let (node, start) = (shipment.nodes.client(0), Instant::now());
+    loop {
+        let all = node.readings("box/load", Cursor::START, 10, None).await.unwrap().items;
+        let mut texts = Vec::new();
+        for reading in all {
+            let outcome = node.body(reading.body).await.unwrap().fate.outcome;
+            texts
+                .extend(reading.content.text.filter(|_| outcome.is_some_and(|it| it.is_applied())));
+        }
+        if texts.len() >= count {
+            return texts;
+        }
+        assert!(start.elapsed() < DEADLINE, "{texts:?}");
+        sleep(Duration::from_millis(100)).await;
+    }
 }
