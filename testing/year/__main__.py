@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import changes
 import first_day
 import stages
-from checks import check_all
+from checks import check_all, require_bundle
 from plant import Plant, Record
 from ports import reserve_ports
 from program import StepError
@@ -69,6 +69,7 @@ def run(program: Path, folder: Path, validators: int, seed: int) -> None:
             stage(plant, random)
             check(plant, stage.__name__, random.uniform(1, STAGE_DAYS_MAX))
         check(plant, "last_day", DAYS - plant.day())
+        require_bundle(plant)
         plant.close()
     copy = folder.with_name(f"{folder.name}-copy")
     with Plant.open(program, folder, copy) as plant:
@@ -94,6 +95,7 @@ def run_changes(program: Path, folder: Path, seed: int) -> None:
             check_all(plant, random)
             name = change.__name__ if change else "first_day"
             print(f"{name:<18} ok  {time.monotonic() - start:4.0f} s", flush=True)
+        require_bundle(plant)
     print(f"each service continued after each of {len(changes.CHANGES)} changes")
 
 

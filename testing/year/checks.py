@@ -85,6 +85,13 @@ def check_public_readings(plant: Plant, node: int) -> str | None:
     return compare(f"{PUBLIC} at node {node}", found, wanted)
 
 
+def require_bundle(plant: Plant) -> None:
+    """Fails unless readings have shared a bundle, whose members differ in the end of their id."""
+    bodies = [body for body, _ in plant.record.final.values()]
+    if len({body[:-4] for body in bodies}) == len(bodies):
+        raise StepError(f"none of {len(bodies)} public readings has shared a bundle")
+
+
 def check_private_readings(plant: Plant, node: int) -> str | None:
     """The owner gets each private reading, or a note of the gap. No node has one in the clear."""
     page = plant.net.get(node, f"/v1/readings?stream={PRIVATE}&issuer=all&limit=1000")

@@ -33,6 +33,8 @@ COLLEAGUE = "colleague.key"
 SHOP = "shop.key"
 PUBLIC, PRIVATE, METER, SOLD = "hall/temp", "lab/ppm", "meter/energy", "prices"
 LOT = "B1217"
+# Readings of a burst. The first four leave at once.
+BURST = 8
 READING_PRICE = 2
 KWH_PRICE = 30
 BUDGET = 100_000
@@ -218,6 +220,11 @@ class Plant:
             self.send(PRIVATE)
             self.sell()
         self.ship()
+
+    def burst(self) -> None:
+        """Sends public readings so quickly that the last ones share a bundle."""
+        for _ in range(BURST):
+            self.send(PUBLIC)
 
     def send(self, stream: str) -> None:
         """Sends the next reading of a device, until the gateway acknowledges it."""

@@ -6,7 +6,7 @@ import shutil
 import time
 from typing import TYPE_CHECKING
 
-from checks import check_buyer, check_reader, check_trace, require
+from checks import check_buyer, check_public_readings, check_reader, check_trace, require
 from clock import DAY, HOUR, MINUTE
 from network import CLOCK_TOLERANCE
 from plant import (
@@ -33,6 +33,7 @@ def pass_days(plant: Plant, random: Random, days: float) -> None:
     """Lets days pass, and then lets all sources work."""
     plant.clock.advance(days * DAY)
     plant.net.settle()
+    plant.burst()
     plant.work(random.randint(1, 3))
     plant.send(METER)
 
@@ -81,10 +82,13 @@ def restore_validator(plant: Plant, random: Random) -> None:
 def restore_gateway(plant: Plant, random: Random) -> None:
     """Backs up the running gateway, loses its disk a day later, and restores the backup."""
     plant.work(2)
+    # The backup has readings that wait for a bundle, and the lost run posts them.
+    plant.burst()
     plant.weft.run("backup", "gateway", "gateway.backup", *GATEWAY_FILES).ok()
     kept = {stream: len(plant.record.sent[stream]) for stream in (PRIVATE, LOT)}
     pass_days(plant, random, 1)
     require(plant, lambda: check_reader(plant) or check_trace(plant))
+    require(plant, lambda: check_public_readings(plant, 0))
     plant.gateway.kill()
     _delete(plant, *GATEWAY_PATHS)
     for stream, count in kept.items():

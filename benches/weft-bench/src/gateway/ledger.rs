@@ -1,7 +1,7 @@
 //! Delivery check: counts how often each message of a device took effect on the ledger.
 //!
-//! Invariant: a message counts once for each body with an effect that contains it. The result is
-//! complete only when the outcome of all bodies is known.
+//! Invariant: a message counts once for each body with an effect that contains it. Events name
+//! each member of a bundle like a body. The result is complete only when all outcomes are known.
 
 use std::{
     collections::HashMap,
@@ -41,8 +41,10 @@ pub(super) struct Counts {
     last: Vec<Option<u32>>,
     /// Messages that were attached after a later one of their device.
     pub(super) disordered: u64,
-    /// Bodies with an effect.
+    /// Bodies with an effect. A bundle counts once.
     pub(super) bodies: u64,
+    /// The last body with an effect. The members of a bundle follow each other.
+    last_body: BodyId,
     /// Bodies without an effect, by reason.
     pub(super) without_effect: HashMap<String, u64>,
     /// Time from the schedule of a message to its commit, in microseconds.
@@ -61,6 +63,7 @@ impl Ledger {
             last: vec![None; count],
             disordered: 0,
             bodies: 0,
+            last_body: BodyId::ZERO,
             without_effect: HashMap::new(),
             latencies: Latencies::default(),
         };
@@ -141,7 +144,9 @@ impl Counts {
             *self.without_effect.entry(outcome.code.clone()).or_default() += 1;
             return;
         }
-        self.bodies += 1;
+        let last = std::mem::replace(&mut self.last_body, body);
+        let shared = body.as_bytes().iter().zip(last.as_bytes()).take_while(|(a, b)| a == b);
+        self.bodies += u64::from(shared.count() < BodyId::BUNDLE_PREFIX_BYTES);
         for (device, number) in messages {
             let times = self.times.get_mut(device as usize);
             let Some(times) = times.and_then(|of| of.get_mut(number as usize)) else { continue };

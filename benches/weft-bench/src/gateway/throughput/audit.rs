@@ -12,7 +12,7 @@ use weft_cli::failure::Failure;
 use weft_core::{
     codec::Decode as _,
     market::batch::Chunk,
-    tx::{ContentType, Data, Payload},
+    tx::{ContentType, Data},
 };
 
 use super::{
@@ -51,10 +51,15 @@ impl<'a> Audit<'a> {
             for provable in finality.bodies(seen) {
                 seen += 1;
                 let body = finality.prove(provable.tx).await?;
-                if let Payload::Data(data) = &body.payload
-                    && let Some(device) = devices.get(data.stream.as_str())
-                {
-                    audit.count(*device, body.sequence.0, &numbers(data), provable);
+                let mut by_device = HashMap::<usize, Vec<u32>>::new();
+                for reading in body.readings() {
+                    if let Some(device) = devices.get(reading.data.stream.as_str()) {
+                        by_device.entry(*device).or_default().extend(numbers(reading.data));
+                    }
+                }
+                audit.bodies += usize::from(!by_device.is_empty());
+                for (device, numbers) in by_device {
+                    audit.count(device, body.sequence.0, &numbers, provable);
                 }
             }
             if audit.lost() == 0 || Instant::now() > deadline {
@@ -100,7 +105,6 @@ impl<'a> Audit<'a> {
         let Some((log, places)) = self.logs.get(device).zip(self.places.get_mut(device)) else {
             return;
         };
-        self.bodies += 1;
         for (index, number) in numbers.iter().copied().enumerate() {
             let Some(place @ None) = places.get_mut(number as usize) else {
                 self.doubled += 1;

@@ -15,9 +15,7 @@ use tokio::time::sleep;
 use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
-use weft_core::{
-    codec::Decode as _, digest::TxId, genesis::Genesis, keys::HostVerifier, proof::Proof, tx::Body,
-};
+use weft_core::{digest::TxId, epoch::Trust, genesis::Genesis, keys::HostVerifier, tx::Body};
 
 /// One of this many bodies is in the sample.
 const SAMPLE_PERIOD: usize = 32;
@@ -55,6 +53,7 @@ impl<'a> Finality<'a> {
         let filter = EventFilter { kinds, ..EventFilter::default() };
         let mut events = pin!(self.node.events_after_commit(filter, 0));
         let (mut uncertified, mut samples) = (VecDeque::new(), FuturesUnordered::new());
+        let mut last = None;
         loop {
             let event = tokio::select! {
                 event = events.next() => event,
@@ -65,7 +64,11 @@ impl<'a> Finality<'a> {
             };
             match event {
                 Some(Ok(NodeEvent::Committed(committed))) if committed.outcome.is_applied() => {
-                    uncertified.push_back((committed.commit, committed.id));
+                    // The members of a bundle share their place.
+                    let place = (committed.commit, committed.leaf);
+                    if last.replace(place) != Some(place) {
+                        uncertified.push_back((committed.commit, committed.id));
+                    }
                 }
                 Some(Ok(NodeEvent::Certified(index))) => {
                     let (mut bodies, certified) = (lock(&self.bodies), Instant::now());
@@ -115,17 +118,21 @@ impl<'a> Finality<'a> {
     }
 
     /// Fetches the proof of `tx`, verifies it with the genesis, and returns the proven body.
+    /// The id of a member gives the whole bundle.
     pub(super) async fn prove(&self, tx: TxId) -> Result<Body, Failure> {
         let invalid = |cause: String| Failure::failed(format!("invalid proof of {tx}: {cause}"));
-        let proof = Proof::from_bytes(&self.node.proof(tx).await?);
-        let proof = proof.map_err(|error| invalid(error.to_string()))?;
-        let (committee, network) = (&self.genesis.committee, self.genesis.network());
-        let proven = proof.verify(committee, network, &HostVerifier, None);
-        let proven = proven.map_err(|error| invalid(error.to_string()))?;
+        let trust = Trust::from(self.genesis);
+        let mut proof = self.node.inclusion_proof(tx, 0).await?;
+        let tx = tx.member(proof.member());
+        if proof.member().is_some() {
+            proof = self.node.inclusion_proof(tx, 0).await?;
+        }
+        let proven = proof.verify(&trust, &HostVerifier);
+        let (proven, _) = proven.map_err(|error| invalid(error.to_string()))?;
         if proven.tx != tx {
             return Err(invalid(format!("the proof is of {}", proven.tx)));
         }
-        Ok(proof.body)
+        Ok(proof.linked.proof.body)
     }
 
     async fn sample(&self, index: usize, tx: TxId) -> Result<(), Failure> {
