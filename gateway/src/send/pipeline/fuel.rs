@@ -27,7 +27,9 @@ impl DeliveryPipeline {
             self.requeue(failed).await;
             return None;
         };
-        let (pipeline, old, time) = (self.clone(), failed.id, failed.sealed.body.time);
+        let pipeline = self.clone();
+        let old = failed.id;
+        let time = failed.sealed.body.time;
         let entries = failed.outgoing.entries.clone();
         let replace = move || {
             let body = pipeline.sign_messages((payload, time), entries, None)?;

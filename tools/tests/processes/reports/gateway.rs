@@ -186,7 +186,8 @@ async fn loses_no_reading_without_fuel(shipment: &mut Shipment, gateway: &Gatewa
 
 /// Returns the texts of `box/load` that took effect, once there are `count`.
 async fn applied(shipment: &Shipment, count: usize) -> Vec<String> {
-    let (node, start) = (shipment.nodes.client(0), Instant::now());
+    let node = shipment.nodes.client(0);
+    let start = Instant::now();
     loop {
         let all = node.readings("box/load", Cursor::START, 10, None).await.unwrap().items;
         let mut texts = Vec::new();
