@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! lock      held by the process that has the store open
-//! format    the line `weft-store 4`; 5 to 10 with data of protocol 2 to 7; 11 with pieces
+//! format    the line `weft-store 4`; 5 to 10 with data of protocol 2 to 7; 11 with pieces;
+//!           12 with data of protocol 8
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -19,8 +20,8 @@ use std::{
 
 use weft_core::{
     epoch::{
-        PROTOCOL_AGREEMENTS, PROTOCOL_CORRECTIONS, PROTOCOL_DEVICES, PROTOCOL_RECOVERY,
-        PROTOCOL_ROUND_TIME,
+        PROTOCOL_AGREEMENTS, PROTOCOL_BUNDLES, PROTOCOL_CORRECTIONS, PROTOCOL_DEVICES,
+        PROTOCOL_RECOVERY, PROTOCOL_ROUND_TIME,
     },
     machine::Batch,
 };
@@ -46,6 +47,8 @@ const FORMAT_CORRECTIONS: u8 = 10;
 /// Any of the above, and checkpoints in pieces, of which earlier programs would read only the
 /// first. A store gets this format with its first new checkpoint, under each protocol.
 const FORMAT_PIECES: u8 = 11;
+/// Format 11, and bundles, counts and other data that programs of protocol 7 cannot read.
+const FORMAT_BUNDLES: u8 = 12;
 
 /// A directory that this process alone uses.
 #[derive(Debug)]
@@ -65,11 +68,13 @@ impl Directory {
                 DirectoryError::Foreign(found) => StoreError::NotAStore { dir: dir(), found },
                 DirectoryError::File(path, source) => StoreError::File { path, source },
             })?;
-        match (FORMAT..=FORMAT_PIECES).find(|known| format_line(*known) == actual) {
+        match (FORMAT..=FORMAT_BUNDLES).find(|known| format_line(*known) == actual) {
             Some(format) => Ok(Self { locked, format: AtomicU8::new(format) }),
-            None => {
-                Err(StoreError::Format { dir: dir(), expected: format_line(FORMAT_PIECES), actual })
-            }
+            None => Err(StoreError::Format {
+                dir: dir(),
+                expected: format_line(FORMAT_BUNDLES),
+                actual,
+            }),
         }
     }
 
@@ -84,7 +89,8 @@ impl Directory {
     /// Raises the format durably for a handover to `protocol`.
     pub(crate) fn raise_format_for_protocol(&self, protocol: u16) -> io::Result<()> {
         match protocol {
-            PROTOCOL_CORRECTIONS.. => self.raise_format(FORMAT_CORRECTIONS),
+            PROTOCOL_BUNDLES.. => self.raise_format(FORMAT_BUNDLES),
+            PROTOCOL_CORRECTIONS => self.raise_format(FORMAT_CORRECTIONS),
             PROTOCOL_AGREEMENTS => self.raise_format(FORMAT_AGREEMENTS),
             PROTOCOL_RECOVERY => self.raise_format(FORMAT_RECOVERY),
             PROTOCOL_DEVICES => self.raise_format(FORMAT_DEVICES),
@@ -93,7 +99,7 @@ impl Directory {
         }
     }
 
-    /// Whether the store has had a record in several pieces.
+    /// Whether the format of the store has records in several pieces.
     pub(crate) fn has_pieces(&self) -> bool {
         self.format.load(Ordering::Relaxed) >= FORMAT_PIECES
     }

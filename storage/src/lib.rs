@@ -91,6 +91,7 @@ pub trait Store: Reads + Send + Sync {
     /// At most `limit` readings of `stream` above `after`, each at the lowest remaining attachment
     /// of its body. If pruning removes that attachment and a later one stays, the reading moves up
     /// to it. A client that pages by position may therefore see a reading twice, but misses none.
+    /// A bundle is listed once in each stream of its members.
     fn readings(&self, stream: &StreamId, after: Option<Position>, limit: usize) -> Vec<LogEntry>;
 
     /// The first [`ATTACHMENTS_LISTED_MAX`] remaining attachments of a body.
@@ -124,6 +125,17 @@ pub trait Store: Reads + Send + Sync {
 
     /// The encoded transaction, as received.
     fn transaction(&self, id: &TxId) -> Option<Bytes>;
+
+    /// The stored transaction whose id shares [`TxId::BUNDLE_PREFIX_BYTES`] with `member`. The caller
+    /// checks that the transaction has such a member. `None` for a store that cannot find it.
+    fn bundle_transaction(&self, _member: &TxId) -> Option<TxId> {
+        None
+    }
+
+    /// As [`Self::bundle_transaction`], for the id of a body.
+    fn bundle_body(&self, _member: &BodyId) -> Option<BodyId> {
+        None
+    }
 
     /// Storage statistics.
     fn stats(&self) -> Stats;

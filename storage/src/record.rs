@@ -5,8 +5,9 @@
 //! t  TxId                          -> position
 //! b  BodyId                        -> position 8 | body | seal  by body: its first attachment
 //! h  BodyId   position             -> TxId                   further attachments of a body
-//! s  StreamId position             ->                        the first attachment of each body
-//! i  Address  sequence  position   -> BodyId                 the same, by issuer
+//! s  StreamId position             ->                        the first attachment of each body,
+//!                                                            once for each of its streams
+//! i  Address  sequence  position   -> BodyId                 the first attachment, by issuer
 //! k  KeyId                         -> scheme 1 | public key
 //! a                                -> count 2 | addresses    the address book
 //! f                                -> totals 40 | totals 40  of pruned and of all transactions
@@ -27,10 +28,12 @@
 //! with the position of the other, whose `h` is replaced by `s` and `i`. Two bodies of one issuer
 //! with one sequence both stay, since the position is part of the key.
 
+use std::{collections::BTreeSet, ops::RangeInclusive};
+
 use weft_core::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader},
-    digest::{BodyId, KeyId, StreamId, TxId},
+    digest::{BodyId, DIGEST_BYTES, KeyId, StreamId, TxId},
     machine::{LogEntry, Table},
     tx::{Attachment, Body},
     units::{Position, Sequence},
@@ -130,11 +133,26 @@ pub(crate) fn issued(issuer: &Address, sequence: Sequence, position: Position) -
     key(b"i", &[issuer.first_key().as_bytes(), &sequence, &position])
 }
 
-/// The index keys of `body`, whose first attachment is at `position`: by stream, if it is a
-/// reading, and by issuer.
-pub(crate) fn listed(body: &Body, position: Position) -> (Option<Vec<u8>>, Vec<u8>) {
-    let reading = body.payload.reading().map(|data| reading(&data.stream.id(), position));
-    (reading, issued(&body.issuer, body.sequence, position))
+/// The streams of the readings of `body`.
+pub(crate) fn streams(body: &Body) -> BTreeSet<StreamId> {
+    body.readings().map(|reading| reading.data.stream.id()).collect()
+}
+
+/// The index keys of `body`, whose first attachment is at `position`: one for each of its streams,
+/// and one by issuer.
+pub(crate) fn listed(body: &Body, position: Position) -> (Vec<Vec<u8>>, Vec<u8>) {
+    let readings = streams(body).iter().map(|stream| reading(stream, position)).collect();
+    (readings, issued(&body.issuer, body.sequence, position))
+}
+
+/// The ids among which the bundle of a member with this id is.
+pub(crate) fn bundle_ids(member: [u8; DIGEST_BYTES]) -> RangeInclusive<[u8; DIGEST_BYTES]> {
+    let filled = |byte| {
+        let mut id = member;
+        id.iter_mut().skip(TxId::BUNDLE_PREFIX_BYTES).for_each(|last| *last = byte);
+        id
+    };
+    filled(0)..=filled(u8::MAX)
 }
 
 /// The value of a body whose first attachment is at `position`.

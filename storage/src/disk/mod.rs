@@ -150,8 +150,9 @@ impl FjallStore {
             directory,
         };
         let lost = disk.check(journal_bytes)?;
-        disk.raise_format_for_stored()?;
+        // First, because format 12 implies pieces.
         disk.count_whole_checkpoints();
+        disk.raise_format_for_stored()?;
         Ok(Opened { store: Self { disk: Arc::new(disk), request: None }, lost })
     }
 }
@@ -301,8 +302,8 @@ impl Disk {
     ) -> Slice {
         let value = Slice::from(record::placed(position, sealed));
         records.insert(&self.records, record::body(id), value.clone());
-        let (reading, issued) = record::listed(body, position);
-        if let Some(reading) = reading {
+        let (readings, issued) = record::listed(body, position);
+        for reading in readings {
             records.insert(&self.records, reading, []);
         }
         records.insert(&self.records, issued, *id.as_bytes());

@@ -122,7 +122,7 @@ impl Disk {
     /// Removes the data of an entry, except its body.
     fn remove(&self, record: &LogRecord, body: &Body, records: &mut OwnedWriteBatch) {
         let LogRecord { entry, first_of_body, .. } = record;
-        let (reading, issued) = record::listed(body, entry.position);
+        let (readings, issued) = record::listed(body, entry.position);
         // An entry that arrived without its body may have become the first attachment since. An
         // entry that arrived with it may have lost that role: if a disk loses a batch that pruned
         // the body and keeps the one that added it again, the body is listed at both. All possible
@@ -130,7 +130,7 @@ impl Disk {
         let further =
             (!first_of_body).then(|| record::further_attachment(&entry.body, entry.position));
         let keys = [record::log(entry.position), record::transaction(&entry.id), issued];
-        for key in keys.into_iter().chain(reading).chain(further) {
+        for key in keys.into_iter().chain(readings).chain(further) {
             records.remove(&self.records, key);
         }
     }

@@ -11,7 +11,7 @@ use fjall::{Guard, Readable as _, Slice, Snapshot};
 use weft_core::{
     address::Address,
     codec::{Decode as _, DecodeError, Encode as _, Reader},
-    digest::{BodyId, KeyId, StreamId, TxId},
+    digest::{BodyId, DIGEST_BYTES, KeyId, StreamId, TxId},
     keys::PublicKey,
     machine::{Batch, LogEntry, Reads, Table},
     message::PeerAddress,
@@ -162,6 +162,18 @@ impl Disk {
         let mut bytes = entry.attachment.to_bytes();
         bytes.extend_from_slice(&body.ok_or(ReadError::Missing("a transaction"))?);
         Ok(Some(bytes.into()))
+    }
+
+    /// The id in the key that shares the prefix of a bundle with `key(member)`.
+    fn try_bundle(
+        &self,
+        member: [u8; DIGEST_BYTES],
+        key: fn([u8; DIGEST_BYTES]) -> Vec<u8>,
+    ) -> Read<Option<[u8; DIGEST_BYTES]>> {
+        let (lowest, highest) = record::bundle_ids(member).into_inner();
+        let mut found = self.database.snapshot().range(&self.records, key(lowest)..=key(highest));
+        let found = found.next().map(Guard::key).transpose()?;
+        Ok(found.and_then(|key| key.last_chunk().copied()))
     }
 
     fn try_key(&self, id: &KeyId) -> Read<Option<PublicKey>> {
@@ -344,6 +356,14 @@ impl Store for FjallStore {
 
     fn transaction(&self, id: &TxId) -> Option<Bytes> {
         self.answer(self.disk.try_transaction(id))
+    }
+
+    fn bundle_transaction(&self, member: &TxId) -> Option<TxId> {
+        self.answer(self.disk.try_bundle(member.0, |id| record::transaction(&TxId(id)))).map(TxId)
+    }
+
+    fn bundle_body(&self, member: &BodyId) -> Option<BodyId> {
+        self.answer(self.disk.try_bundle(member.0, |id| record::body(&BodyId(id)))).map(BodyId)
     }
 
     fn space(&self) -> Option<Space> {

@@ -5,12 +5,13 @@
 //! s  name                                          -> number of issuers 8
 //! n  name 0x00  series 8                           -> issuer 32
 //! i  name 0x00  issuer 32                          -> series
-//! t  series 8  time 8  position 8  item 2  part 2  -> TxId
+//! t  series 8  time 8  position 8  item 2  part 2  -> TxId, or nothing
 //! ```
 //!
 //! Integers are big-endian in keys and little-endian in values. A series is identified by the
 //! ledger position of its first transaction, so `n` lists issuers in the order of their first
-//! posts. Each write replaces `i`. No query scans `i`, because a scan visits all old versions.
+//! posts. A bundle can begin many series: except in `n`, the highest 10 bits tell those apart.
+//! Each write replaces `i`. No query scans `i`, because a scan visits all old versions.
 
 use weft_core::{
     address::Address,
@@ -18,6 +19,7 @@ use weft_core::{
     digest::{CommitId, TxId},
     params::LEAVES_MAX,
     time::Time,
+    tx::Bundle,
     units::CommitIndex,
 };
 
@@ -25,6 +27,11 @@ pub(super) const PROGRESS: [u8; 1] = *b"p";
 
 /// The range of all keys of [`listed`].
 pub(super) const LISTED: std::ops::Range<[u8; 1]> = *b"n"..*b"o";
+
+/// Bits of the id of a series that hold the position of its first transaction.
+const POSITION_BITS: u32 = 54;
+
+const _: () = assert!(Bundle::MEMBERS_MAX <= 1 << (u64::BITS - POSITION_BITS));
 
 /// Position of a transaction in the ledger, equal on every node: commit x 4,096 + leaf.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +64,7 @@ pub struct RowOrder {
     pub time: Time,
     /// Position of the transaction.
     pub position: LedgerPosition,
-    /// Number of the reading in its batch.
+    /// Number of the reading among those of its transaction: of a batch, or of all members.
     pub item: u16,
     /// Number of the first value in its SenML pack.
     pub part: u16,
@@ -84,7 +91,8 @@ impl RowOrder {
 pub struct Row {
     /// Sort key.
     pub order: RowOrder,
-    /// Transaction that contains the reading.
+    /// Transaction that contains the reading. [`TxId::ZERO`] takes no space, and leaves the reader
+    /// to find the transaction in the leaves of its commit.
     pub tx: TxId,
 }
 
@@ -98,7 +106,12 @@ impl Row {
             item: u16::from_be_bytes(reader.array()?),
             part: u16::from_be_bytes(reader.array()?),
         };
-        Ok(Self { order, tx: TxId::from_bytes(value)? })
+        let tx = if value.is_empty() { TxId::ZERO } else { TxId::from_bytes(value)? };
+        Ok(Self { order, tx })
+    }
+
+    pub(super) fn value(&self) -> &[u8] {
+        if self.tx == TxId::ZERO { &[] } else { &self.tx.0 }
     }
 }
 
@@ -191,8 +204,14 @@ pub(super) fn stream(name: &str) -> Vec<u8> {
     [b"s", name.as_bytes()].concat()
 }
 
+/// The id of a series. `number` counts the series that begin in the same transaction.
+pub(super) const fn series_id(first: LedgerPosition, number: u64) -> LedgerPosition {
+    LedgerPosition(number << POSITION_BITS | first.0)
+}
+
 pub(super) fn listed(name: &str, series: LedgerPosition) -> Vec<u8> {
-    [b"n", name.as_bytes(), &[0], &series.0.to_be_bytes()].concat()
+    let first = series.0 & ((1 << POSITION_BITS) - 1);
+    [b"n", name.as_bytes(), &[0], &first.to_be_bytes()].concat()
 }
 
 pub(super) fn series(name: &str, issuer: &Address) -> Vec<u8> {

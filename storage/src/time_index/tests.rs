@@ -69,11 +69,12 @@ proptest! {
         let (index, mut model) = (open(dir.path()), Vec::new());
         for (commit, (transactions, pruning, (since, until))) in (4..).zip(commits) {
             let mut batch = IndexBatch::default();
-            for (leaf, (stream, issuer, times)) in (0..).zip(transactions) {
-                let position = LedgerPosition::new(CommitIndex(commit), leaf);
-                let rows = (0..).zip(times).map(|(item, ms)| Row {
+            for (member, (stream, issuer, times)) in (0_u16..).zip(transactions) {
+                // The readings of one issuer are the members of a bundle.
+                let position = LedgerPosition::new(CommitIndex(commit), issuer.into());
+                let rows = (2 * member..).zip(times).map(|(item, ms)| Row {
                     order: RowOrder { position, item, ..at(u64::from(ms) % 16) },
-                    tx: TxId([ms; 32]),
+                    tx: TxId([ms % 4; 32]),
                 });
                 let (name, issuer) = (STREAMS[stream], Address::of(KeyId([issuer; 32])));
                 model.extend(rows.clone().map(|row| (name, issuer, row)));

@@ -13,7 +13,8 @@ pub struct IndexBatch {
 }
 
 impl IndexBatch {
-    /// Adds the rows of one transaction. Each transaction must be added once, in ledger order.
+    /// Adds the rows of one transaction in one stream. Each row must be added once, in ledger order,
+    /// and all rows of a transaction to the same batch.
     pub fn add(&mut self, stream: StreamName, issuer: Address, rows: impl Iterator<Item = Row>) {
         self.streams.entry(stream).or_default().entry(issuer).or_default().extend(rows);
     }
@@ -23,18 +24,21 @@ impl TimeIndex {
     /// Writes a batch that ends at `progress`. Only one thread may write and sweep.
     pub fn write(&self, batch: &IndexBatch, progress: Progress) -> Result<(), IndexError> {
         let mut writes = self.database.batch();
+        let mut begun = BTreeMap::<_, u64>::new();
         for (stream, issuers) in &batch.streams {
             let (name, mut new_issuers) = (stream.as_str(), 0);
             for (&issuer, rows) in issuers {
                 let Some(Row { order, .. }) = rows.first() else { continue };
                 let mut series = self.series(name, &issuer)?.unwrap_or_else(|| {
-                    let id = order.position;
+                    let number = begun.entry(order.position).or_default();
+                    let id = record::series_id(order.position, *number);
+                    *number += 1;
                     new_issuers += 1;
                     writes.insert(&self.records, record::listed(name, id), issuer.to_bytes());
                     Series { id, issuer, rows: 0, first: order.time, last: order.time }
                 });
-                for Row { order, tx } in rows {
-                    writes.insert(&self.records, record::row(series.id, *order), *tx.as_bytes());
+                for row @ Row { order, .. } in rows {
+                    writes.insert(&self.records, record::row(series.id, *order), row.value());
                     series.rows += 1;
                     series.first = series.first.min(order.time);
                     series.last = series.last.max(order.time);

@@ -73,6 +73,7 @@ fn a_handover_to_a_newer_protocol_raises_the_format_whichever_program_stored_it(
         (5, "weft-store 8\n"),
         (6, "weft-store 9\n"),
         (7, "weft-store 10\n"),
+        (8, "weft-store 12\n"),
     ] {
         config.protocol = protocol;
         let batch = record(Table::Handover, &protocol.to_be_bytes(), &config);

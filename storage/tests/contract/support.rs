@@ -19,7 +19,10 @@ use weft_core::{
     params::Params,
     pow::Search,
     time::Time,
-    tx::{Attachment, Body, CommitRef, ContentType, Data, Payload, Seal, SealedBody, StreamName},
+    tx::{
+        Attachment, Body, Bundle, BundleMember, CommitRef, ContentType, Data, Payload, Seal,
+        SealedBody, StreamName,
+    },
     units::{Position, Sequence},
 };
 use weft_storage::{ATTACHMENTS_LISTED_MAX, Store};
@@ -66,6 +69,15 @@ pub(crate) fn reading(issuer: usize, sequence: u64, stream: &str, content: Vec<u
         }),
     };
     seal(issuer, body)
+}
+
+/// A bundle with two members in the stream of `plain`, and one in the first stream.
+fn bundle(issuer: usize, plain: SealedBody) -> SealedBody {
+    let data = plain.body.payload.reading().unwrap().clone();
+    let other = Data { stream: StreamName::parse(STREAMS[0]).unwrap(), ..data.clone() };
+    let members = [data.clone(), other, data].map(|data| BundleMember { time: Time::ZERO, data });
+    let payload = Payload::Bundle(Bundle::new([7; 16], members.into()).unwrap());
+    seal(issuer, Body { payload, ..plain.body })
 }
 
 pub(crate) fn seal(issuer: usize, body: Body) -> SealedBody {
@@ -118,10 +130,13 @@ fn sealed(tx: &Verified) -> SealedBody {
     SealedBody { body: tx.body.clone(), seal: tx.seal.clone() }
 }
 
-/// Few bodies with many attachments each, in rotation.
+/// Few bodies with many attachments each, in rotation. Every third body is a bundle.
 pub(crate) fn tangle() -> &'static [Arc<Verified>] {
     static TANGLE: LazyLock<Vec<Arc<Verified>>> = LazyLock::new(|| {
-        let body = |n: usize| reading(n % 2, n as u64 / 3, STREAMS[n % 2], vec![n as u8; n * 300]);
+        let body = |n: usize| {
+            let plain = reading(n % 2, n as u64 / 3, STREAMS[n % 2], vec![n as u8; n * 300]);
+            if n % 3 == 1 { bundle(n % 2, plain) } else { plain }
+        };
         let bodies: Vec<SealedBody> = (0..8).map(body).collect();
         let attachments =
             |turn| bodies.iter().map(move |body| attach(body.clone(), [TxId::ZERO; 2], turn));
@@ -215,8 +230,7 @@ impl Model {
 
     fn readings(&self, id: StreamId) -> Vec<LogEntry> {
         let of_stream = |attached: &&Attached| {
-            let reading = attached.tx.transaction().body.payload.reading();
-            reading.is_some_and(|data| data.stream.id() == id)
+            attached.tx.transaction().body.readings().any(|one| one.data.stream.id() == id)
         };
         self.bodies().filter(of_stream).map(entry).collect()
     }
@@ -242,6 +256,8 @@ impl Model {
             assert_eq!(store.entry(&id), here.get(&id).copied());
             assert_eq!(store.transaction(&id), here.get(&id).map(|_| tx.bytes().clone()));
             let first = bodies.get(&body);
+            assert_eq!(store.bundle_transaction(&id.member(511)), here.get(&id).map(|_| id));
+            assert_eq!(store.bundle_body(&body.member(0)), first.map(|_| body));
             assert_eq!(store.sealed_body(&body), first.map(|first| first.tx.sealed_body()));
             let hanging = entries.iter().filter(|entry| entry.body == body).map(|entry| entry.id);
             let hanging: Vec<TxId> = hanging.take(ATTACHMENTS_LISTED_MAX).collect();
