@@ -18,7 +18,8 @@ use crate::{
 pub struct Decoded {
     /// Time of the reading, in ms since the Unix epoch.
     pub time: u64,
-    /// Number of the reading in its batch; 0 without a batch.
+    /// Number of the reading in its batch; 0 without a batch. Final readings of a bundle are
+    /// numbered across all its members.
     pub item: u16,
     /// Number of the first value in its SenML pack or line protocol; 0 for other formats.
     pub part: u16,

@@ -17,6 +17,7 @@
 
 mod added;
 pub mod batch;
+mod body_items;
 mod c_string;
 mod cbor;
 pub mod check;
@@ -44,6 +45,7 @@ use weft_core::{
 
 pub use self::{
     added::ADDED_VALUES_MAX,
+    body_items::BodyItems,
     c_string::without_final_nul,
     clock::{CLOCK_AHEAD_MAX, CommitClock},
     decoded::Decoded,

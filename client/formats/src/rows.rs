@@ -47,27 +47,8 @@ pub(crate) fn split<T>(
 ) -> Vec<T> {
     let mut rows = Vec::new();
     let mut add_reading = |item, content_type, bytes: &[u8], time| {
-        let mut key = RowKey { time: correct(time), item, part: 0 };
-        let arrival = key.time;
-        let bytes = if rules == Rules::V1 { bytes } else { trim_nul(content_type, bytes) };
-        let mut add_row = |time: Option<Time>, values: usize, content: RowContent<'_>| {
-            key.time = time.map_or(arrival, &correct);
-            rows.push(convert(Row { key, content_type, content }));
-            key.part = key.part.saturating_add(values.try_into().unwrap_or(u16::MAX));
-        };
-        if let Some(pack) = parse_pack(content_type, bytes, arrival) {
-            for records in pack.records.chunk_by(|one, next| one.time() == next.time()) {
-                let values = records.iter().map(count_values).sum();
-                add_row(records.first().map(Resolved::time), values, RowContent::Records(records));
-            }
-        } else if let Some(points) = parse_points(rules, content_type, bytes) {
-            for point in &points {
-                let values = 1 + point.tags.len() + point.fields.len();
-                add_row(point.time(), values, RowContent::Point(point));
-            }
-        } else {
-            add_row(None, 1, RowContent::Bytes(bytes));
-        }
+        let key = RowKey { time, item, part: 0 };
+        split_item(rules, key, content_type, bytes, &correct, |row| rows.push(convert(row)));
     };
     match (content_type == ContentType::BATCH).then(|| Chunk::from_bytes(bytes)) {
         Some(Ok(batch)) => {
@@ -78,6 +59,37 @@ pub(crate) fn split<T>(
         Some(Err(_)) | None => add_reading(0, content_type, bytes, time),
     }
     rows
+}
+
+/// Passes each row of one reading to `add`. `key` has its number, and the time of the device.
+pub(crate) fn split_item(
+    rules: Rules,
+    mut key: RowKey,
+    content_type: ContentType,
+    bytes: &[u8],
+    correct: impl Fn(Time) -> Time,
+    mut add: impl FnMut(Row<'_>),
+) {
+    let arrival = correct(key.time);
+    let bytes = if rules == Rules::V1 { bytes } else { trim_nul(content_type, bytes) };
+    let mut add_row = |time: Option<Time>, values: usize, content: RowContent<'_>| {
+        key.time = time.map_or(arrival, &correct);
+        add(Row { key, content_type, content });
+        key.part = key.part.saturating_add(values.try_into().unwrap_or(u16::MAX));
+    };
+    if let Some(pack) = parse_pack(content_type, bytes, arrival) {
+        for records in pack.records.chunk_by(|one, next| one.time() == next.time()) {
+            let values = records.iter().map(count_values).sum();
+            add_row(records.first().map(Resolved::time), values, RowContent::Records(records));
+        }
+    } else if let Some(points) = parse_points(rules, content_type, bytes) {
+        for point in &points {
+            let values = 1 + point.tags.len() + point.fields.len();
+            add_row(point.time(), values, RowContent::Point(point));
+        }
+    } else {
+        add_row(None, 1, RowContent::Bytes(bytes));
+    }
 }
 
 /// Plain JSON counts as SenML only if no member would be lost.
