@@ -12,6 +12,8 @@ export interface Row extends RawContent { values: NamedValue[] }
 export interface ReadingsEvent extends Origin {
   commit: number;
   leaf: number;
+  /** The leaf if each member of a bundle counts as a transaction. */
+  number?: number;
   committed: number;
   decoded: Row[];
 }

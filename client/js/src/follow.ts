@@ -52,7 +52,8 @@ export async function* follow(
       for await (const { event, id, data } of parseEvents(events)) {
         const final = event === "readings" && parse<ReadingsEvent>(data);
         if (final && await isSelected(final)) {
-          const { commit, leaf, decoded } = final;
+          const { commit, decoded } = final;
+          const leaf = final.number ?? final.leaf;
           for (const [row, content] of decoded.entries()) {
             if (commit === start.commit && leaf === start.leaf && row <= start.row) continue;
             signal?.throwIfAborted();

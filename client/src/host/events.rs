@@ -16,7 +16,7 @@ mod handover;
 
 use std::{collections::VecDeque, time::Duration};
 
-use futures_util::{Stream, stream};
+use futures_util::{Stream, TryStreamExt as _, stream};
 use reqwest::Response;
 use serde::Deserialize;
 use tokio::time::{sleep, timeout};
@@ -106,7 +106,7 @@ impl EventFilter {
 pub enum NodeEvent {
     /// A reading was attached.
     Reading(Box<Reading>),
-    /// A transaction was ordered.
+    /// A transaction was ordered. A stream with readings has one event for each member of a bundle.
     Committed(Box<Committed>),
     /// A quorum certified this commit and all earlier ones.
     Certified(u64),
@@ -132,6 +132,15 @@ impl NodeClient {
         &self,
         filter: EventFilter,
     ) -> impl Stream<Item = Result<NodeEvent, ClientError>> + Send + use<> {
+        self.follow(filter, None).map_ok(|(event, _)| event)
+    }
+
+    /// As [`Self::events`], and says of each reading whether a further member of its bundle
+    /// follows. The members share a cursor, so a caller that saves cursors stops after the last.
+    pub fn events_with_continuation(
+        &self,
+        filter: EventFilter,
+    ) -> impl Stream<Item = Result<(NodeEvent, bool), ClientError>> + Send + use<> {
         self.follow(filter, None)
     }
 
@@ -143,14 +152,14 @@ impl NodeClient {
         filter: EventFilter,
         commit: u64,
     ) -> impl Stream<Item = Result<NodeEvent, ClientError>> + Send + use<> {
-        self.follow(EventFilter { after: None, ..filter }, Some(commit))
+        self.follow(EventFilter { after: None, ..filter }, Some(commit)).map_ok(|(event, _)| event)
     }
 
     fn follow(
         &self,
         filter: EventFilter,
         floor: Option<u64>,
-    ) -> impl Stream<Item = Result<NodeEvent, ClientError>> + Send + use<> {
+    ) -> impl Stream<Item = Result<(NodeEvent, bool), ClientError>> + Send + use<> {
         let state = Follower {
             nodes: self.clone(),
             node: self.pin(),
@@ -167,7 +176,9 @@ impl NodeClient {
             if next.is_err() {
                 follower.state = FollowerState::Ended;
             }
-            Some((next, follower))
+            // An event id inside of a bundle has the form `CURSOR-MEMBERS`.
+            let continues = follower.last.as_ref().is_some_and(|id| id.contains('-'));
+            Some((next.map(|event| (event, continues)), follower))
         })
     }
 }

@@ -139,7 +139,7 @@ impl NodeClient {
         self.json(&["v1", "bodies", &id.to_string()], &[]).await
     }
 
-    /// Returns the encoded transaction.
+    /// Returns the encoded transaction; for a member of a bundle, the whole bundle.
     pub async fn transaction_bytes(&self, id: TxId) -> Result<Bytes, ClientError> {
         let path = ["v1", "transactions", &id.to_string()];
         self.fetch(|node| node.get(&path, &[]).header(ACCEPT, OCTETS)).await
@@ -181,7 +181,7 @@ impl NodeClient {
     }
 
     /// Returns at most `limit` (1 to 1,000) readings of `stream` after the cursor `after`, of one
-    /// issuer or of all.
+    /// issuer or of all. Further members of the last bundle can exceed the limit.
     pub async fn readings(
         &self,
         stream: &str,

@@ -55,6 +55,7 @@ pub mod market;
 mod market_answers;
 pub mod names;
 pub mod network;
+mod operation;
 #[cfg(feature = "peer-quic")]
 pub mod peer;
 mod poster;
@@ -91,6 +92,7 @@ pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
     OfferTerms,
 };
+pub use operation::describe_operation;
 pub use poster::{
     Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Poster, Resumption, Retry,
 };

@@ -41,7 +41,9 @@ impl FollowOptions {
 /// The place of a reading in the ledger. Its text is `COMMIT.LEAF.ROW`, or `0` before all readings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FollowCursor {
-    position: HistoryPosition,
+    commit: u64,
+    /// Index in the commit, where each member of a bundle counts as a transaction.
+    leaf: u32,
     row: usize,
 }
 
@@ -91,7 +93,11 @@ impl Client {
         let selector = Selector::new(node, stream, options.issuer.as_deref(), self.key()).await?;
         StreamName::parse(&selector.name).map_err(Error::usage)?;
         let first = match options.after {
-            Some(cursor) => cursor.position,
+            // A commit with bundles can have more members than positions.
+            Some(FollowCursor { commit, leaf, .. }) => {
+                HistoryPosition::new(CommitIndex(commit), leaf)
+                    .min(HistoryPosition::end_of(CommitIndex(commit)))
+            }
             None => {
                 HistoryPosition::end_of(CommitIndex(node.status().await?.finality.committed)).next()
             }
@@ -169,10 +175,11 @@ impl Follower {
     }
 
     fn queue(&mut self, readings: FinalReadings) {
-        let FinalReadings { stream, issuer, id, body, decoded, commit, leaf, .. } = readings;
-        let position = HistoryPosition::new(CommitIndex(commit), leaf);
+        let FinalReadings { stream, issuer, id, body, decoded, commit, leaf, number, .. } =
+            readings;
+        let leaf = number.unwrap_or(leaf);
         for (row, decoded) in decoded.into_iter().enumerate() {
-            let cursor = FollowCursor { position, row };
+            let cursor = FollowCursor { commit, leaf, row };
             if Some(cursor) > self.after && !is_sealed(&decoded) {
                 self.ready.push_back(FollowedReading {
                     decoded,
@@ -195,7 +202,7 @@ impl Serialize for FollowCursor {
 
 impl fmt::Display for FollowCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.position, self.row)
+        write!(f, "{}.{}.{}", self.commit, self.leaf, self.row)
     }
 }
 
@@ -205,7 +212,12 @@ impl FromStr for FollowCursor {
     fn from_str(text: &str) -> Result<Self, String> {
         let parse = |text: &str| {
             let (position, row) = if text == "0" { ("0.0", "0") } else { text.rsplit_once('.')? };
-            Some(Self { position: position.parse().ok()?, row: row.parse().ok()? })
+            let (commit, leaf) = position.split_once('.')?;
+            Some(Self {
+                commit: commit.parse().ok()?,
+                leaf: leaf.parse().ok()?,
+                row: row.parse().ok()?,
+            })
         };
         parse(text.trim()).ok_or_else(|| {
             format!("invalid cursor {text:?}; pass the cursor of a followed reading, or \"0\"")

@@ -22,7 +22,7 @@ use crate::host::{
     text,
 };
 
-/// Decoded readings of a transaction that took effect.
+/// Decoded readings of a transaction that took effect, or of one member of a bundle.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[non_exhaustive]
 pub struct FinalReadings {
@@ -30,6 +30,8 @@ pub struct FinalReadings {
     pub commit: u64,
     /// Index of the transaction in the commit.
     pub leaf: u32,
+    /// The index if each member of a bundle counts as a transaction. `None` if it equals `leaf`.
+    pub number: Option<u32>,
     /// Ledger time of the commit, in ms since the Unix epoch.
     #[serde(default)]
     pub committed: u64,
@@ -70,6 +72,7 @@ pub struct FinalFeed {
 impl NodeClient {
     /// Follows the final readings of a stream and an issuer, or of all, from position `first` on.
     /// Position 0 stands for the oldest stored commit; another pruned one gives the code `pruned`.
+    /// The leaf of the position is a [`FinalReadings::number`].
     pub async fn final_feed(
         &self,
         stream: Option<String>,

@@ -6,9 +6,9 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use weft_core::digest::BodyId;
+use weft_core::{digest::BodyId, tx::Bundle};
 
-use super::NodeEvent;
+use super::{Committed, NodeEvent};
 
 /// Readings after the last certified commit, above which a stream waits for its own node.
 const UNCERTIFIED_MAX: usize = 1 << 15;
@@ -25,6 +25,8 @@ pub(super) struct Handover {
     uncertified: usize,
     /// Commit and leaf of the last `committed` event.
     committed: Option<(u64, u32)>,
+    /// Ids of the events with that commit and leaf: the members of a bundle share both.
+    members: HashSet<BodyId>,
     /// Commit of the last `certified` event.
     certified: Option<u64>,
     seen: HashSet<BodyId>,
@@ -49,13 +51,23 @@ impl Handover {
     pub(super) fn record(&mut self, event: &NodeEvent) -> bool {
         match event {
             NodeEvent::Reading(reading) => self.record_body(reading.body),
-            NodeEvent::Committed(event) => raise(&mut self.committed, (event.commit, event.leaf)),
+            NodeEvent::Committed(event) => self.record_committed(event),
             NodeEvent::Certified(commit) => {
                 self.advance(*commit);
                 raise(&mut self.certified, *commit)
             }
             NodeEvent::Cut { .. } => true,
         }
+    }
+
+    fn record_committed(&mut self, event: &Committed) -> bool {
+        let place = (event.commit, event.leaf);
+        if raise(&mut self.committed, place) {
+            self.members.clear();
+        }
+        self.committed == Some(place)
+            && self.members.len() < Bundle::MEMBERS_MAX
+            && self.members.insert(event.body)
     }
 
     fn record_body(&mut self, body: BodyId) -> bool {
