@@ -318,6 +318,7 @@ impl Components {
             work_pool: WorkPool::new(config.work_queue),
             body_locks: BodyLocks::default(),
             lists: Arc::default(),
+            final_bodies: Arc::default(),
             registrations: Recent::new(REGISTRATIONS_MAX),
             subscribers: Arc::new(Semaphore::new(config.subscribers_max)),
             history_reads: Arc::new(Semaphore::new(api::routes::history_feed::READS_MAX)),

@@ -30,8 +30,8 @@ use crate::{
         http::problem::{ApiResult, Problem},
         services::{
             authenticator::Authenticator, authenticity::ListFilter, body_locks::BodyLocks,
-            operator::OperatorAuth, proof_of_work::WorkPool, purchases::Purchases, quota::Quota,
-            seller_probe::SellerProbe,
+            final_bodies::FinalBodies, operator::OperatorAuth, proof_of_work::WorkPool,
+            purchases::Purchases, quota::Quota, seller_probe::SellerProbe,
         },
         views::tx_status::AsOf,
     },
@@ -83,6 +83,7 @@ pub(crate) struct Api {
     pub(crate) work_pool: WorkPool,
     pub(crate) body_locks: BodyLocks,
     pub(crate) lists: Arc<ListFilter>,
+    pub(crate) final_bodies: Arc<FinalBodies>,
     /// Transactions that registered accounts through this API.
     pub(crate) registrations: Recent<Address, TxId>,
     pub(crate) subscribers: Arc<Semaphore>,

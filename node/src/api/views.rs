@@ -7,6 +7,7 @@ mod agreement;
 pub(super) mod device;
 pub(super) mod governance;
 pub(super) mod market;
+mod operation;
 mod payload;
 pub(super) mod tx_status;
 
@@ -15,16 +16,17 @@ use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,
-    codec::{Decode as _, Encode},
+    codec::Encode,
     digest::{BodyId, TxId},
     machine::LogEntry,
-    tx::{Body, Data, Payload, Transaction},
+    tx::{Body, BodyReading, Data, Payload, Transaction},
     units::Position,
 };
 use weft_formats::{Decoded, Rules};
 
 pub(crate) use self::payload::PayloadView;
 use super::{http::params::Cursor, views::tx_status::TxStatus};
+use crate::{ops::metrics::source_kind, pipeline::feed::Attachment};
 
 /// Maximum length of the field `decoded` in JSON, in bytes. Clients accept events of 256 KiB, and
 /// the escaped content can take 144 KiB.
@@ -81,19 +83,19 @@ pub(crate) struct Content {
 }
 
 impl Content {
-    /// `None` if the body is no reading.
-    fn of(body: &Body) -> Option<Self> {
-        let Data { stream, content_type, bytes } = body.payload.reading()?;
+    /// One of the readings of `body`.
+    fn of(body: &Body, reading: &BodyReading<'_>) -> Self {
+        let Data { stream, content_type, bytes } = reading.data;
         let decode = |rules: Rules| {
             let decoded =
-                rules.decode(stream.as_str(), *content_type, bytes, body.time.as_millis());
+                rules.decode(stream.as_str(), *content_type, bytes, reading.time.as_millis());
             let json = serde_json::to_vec(&decoded).ok()?;
             (json.len() <= DECODED_BYTES_MAX).then_some(decoded)
         };
         // Added values must not remove a field that clients got without them.
         let decoded = decode(Rules::LATEST).or_else(|| decode(Rules::V1)).unwrap_or_default();
         let (text, data) = text_or_hex(bytes);
-        Some(Self {
+        Self {
             stream: stream.as_str().to_owned(),
             content_type: content_type.0,
             content_type_name: content_type.name(),
@@ -104,11 +106,11 @@ impl Content {
                 Payload::AgreementCall(call) => Some(call.agreement.to_string()),
                 _ => None,
             },
-        })
+        }
     }
 }
 
-/// Reading with its transaction.
+/// Reading with its transaction. A member of a bundle has its own ids, time and size.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Reading {
@@ -127,6 +129,9 @@ pub(crate) struct Reading {
     time: u64,
     /// Size of the transaction, in bytes.
     size: u64,
+    /// Index of the reading in its bundle, if it is a member of one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) member: Option<u16>,
     /// Always `data`.
     kind: &'static str,
     /// Content of the reading.
@@ -141,21 +146,14 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// Reading from the store; `None` for other bodies.
-    pub(crate) fn stored(entry: &LogEntry, body: Authentic<'_>, kind: NetworkKind) -> Option<Self> {
-        Some(Self {
-            cursor: Cursor::of(entry.position),
-            id: entry.id.to_string(),
-            body: entry.body.to_string(),
-            issuer: body.issuer.text(kind),
-            sequence: body.sequence.0,
-            time: body.time.as_millis(),
-            size: entry.bytes.into(),
-            kind: "data",
-            content: Content::of(&body)?,
-            attached_at: None,
-            source: None,
-        })
+    /// The selected readings of a body from the store.
+    pub(crate) fn stored(
+        entry: &LogEntry,
+        body: Authentic<'_>,
+        kind: NetworkKind,
+        is_selected: impl Fn(&BodyReading<'_>) -> bool,
+    ) -> Vec<Self> {
+        body.readings().filter(is_selected).map(|one| Self::of(entry, &body, &one, kind)).collect()
     }
 
     /// Size of the decoded content in memory, in bytes.
@@ -163,29 +161,55 @@ impl Reading {
         self.content.decoded.iter().map(Decoded::memory_bytes).sum()
     }
 
-    /// Reading from the event feed; `None` for other bodies.
+    /// The selected readings of a transaction from the event feed.
     pub(crate) fn live(
-        event: &crate::pipeline::feed::Attachment,
+        event: &Attachment,
         kind: NetworkKind,
-    ) -> Option<Self> {
-        let (tx, body) = (&event.tx, &event.tx.transaction().body);
-        Some(Self {
-            cursor: Cursor::of(event.position),
-            id: tx.id().to_string(),
-            body: tx.body_id().to_string(),
+        is_selected: impl Fn(&BodyReading<'_>) -> bool,
+    ) -> Vec<Self> {
+        let Transaction { attachment, body, .. } = event.tx.transaction();
+        let entry = LogEntry {
+            position: event.position,
+            id: event.tx.id(),
+            attachment: *attachment,
+            body: event.tx.body_id(),
+            bytes: event.tx.bytes().len().try_into().unwrap_or(u32::MAX),
+            is_own: false,
+        };
+        let live = |reading| Self {
+            attached_at: Some(event.at.as_millis()),
+            source: Some(source_kind(&event.source)),
+            ..Self::of(&entry, body, &reading, kind)
+        };
+        body.readings().filter(is_selected).map(live).collect()
+    }
+
+    fn of(entry: &LogEntry, body: &Body, reading: &BodyReading<'_>, kind: NetworkKind) -> Self {
+        Self {
+            cursor: Cursor::of(entry.position),
+            id: entry.id.member(reading.member).to_string(),
+            body: entry.body.member(reading.member).to_string(),
             issuer: body.issuer.text(kind),
             sequence: body.sequence.0,
-            time: body.time.as_millis(),
-            size: tx.bytes().len() as u64,
+            time: reading.time.as_millis(),
+            size: size(entry, body, reading.member),
+            member: reading.member,
             kind: "data",
-            content: Content::of(body)?,
-            attached_at: Some(event.at.as_millis()),
-            source: Some(crate::ops::metrics::source_kind(&event.source)),
-        })
+            content: Content::of(body, reading),
+            attached_at: None,
+            source: None,
+        }
     }
 }
 
-/// Transaction.
+/// Size of a transaction or of one member, in bytes. That of a bundle would reveal the length of
+/// other members.
+fn size(entry: &LogEntry, body: &Body, member: Option<u16>) -> u64 {
+    let member = member.and_then(|at| body.payload.bundle()?.members().get(usize::from(at)));
+    member.map_or(entry.bytes.into(), |member| member.encoded_bytes() as u64)
+}
+
+/// Transaction, or a member of a bundle as a plain reading with its own ids, time and size.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Described))]
 pub(crate) struct TransactionView {
@@ -215,6 +239,12 @@ pub(crate) struct TransactionView {
     expires: u64,
     /// Size of the transaction, in bytes.
     size: u64,
+    /// Index in the bundle, for a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    member: Option<u16>,
+    /// Transaction id of the bundle, for a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bundle: Option<String>,
     /// Payload of the body.
     content: PayloadView,
     /// Id of the signing key.
@@ -230,18 +260,26 @@ pub(crate) struct TransactionView {
 }
 
 impl TransactionView {
-    /// Decodes the transaction of `entry` from its bytes; `None` if they are invalid.
+    /// The transaction of `entry`, or a member of it; `None` if it has no such member.
     pub(crate) fn of(
         entry: &LogEntry,
-        bytes: &[u8],
+        transaction: &Transaction,
+        member: Option<u16>,
         kind: NetworkKind,
         tx_status: TxStatus,
         authentic: bool,
     ) -> Option<Self> {
-        let Transaction { attachment, body, seal } = Transaction::from_bytes(bytes).ok()?;
+        let Transaction { attachment, body, seal } = transaction;
+        let (time, content) = match member {
+            Some(index) => {
+                let plain = body.member(index)?;
+                (plain.time, PayloadView::of(&plain, kind))
+            }
+            None => (body.time, PayloadView::of(body, kind).with_members(entry, body)),
+        };
         Some(Self {
-            id: entry.id.to_string(),
-            body: entry.body.to_string(),
+            id: entry.id.member(member).to_string(),
+            body: entry.body.member(member).to_string(),
             position: Cursor::of(entry.position),
             parents: attachment.transactions().map(|parent| parent.to_string()).collect(),
             anchor: HEXLOWER.encode(&attachment.anchor.to_bytes()),
@@ -249,10 +287,12 @@ impl TransactionView {
             authentic,
             issuer: body.issuer.text(kind),
             sequence: body.sequence.0,
-            time: body.time.as_millis(),
+            time: time.as_millis(),
             expires: body.expires.as_millis(),
-            size: bytes.len() as u64,
-            content: PayloadView::of(&body, kind),
+            size: size(entry, body, member),
+            member,
+            bundle: member.map(|_| entry.id.to_string()),
+            content,
             key: body.signing_key().to_string(),
             scheme: seal.scheme().name(),
             tx_status,
@@ -287,7 +327,7 @@ impl TransactionView {
     /// Adds all attachments of the body.
     #[must_use]
     pub(crate) fn with_attachments(self, attachments: &[TxId]) -> Self {
-        let attachments = attachments.iter().map(ToString::to_string).collect();
+        let attachments = attachments.iter().map(|id| id.member(self.member).to_string()).collect();
         Self { attachments, ..self }
     }
 }

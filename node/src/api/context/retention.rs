@@ -74,7 +74,7 @@ impl Api {
     /// Rejects a new reading while the node lacks space. Other payloads pass: a key rotation or the
     /// claim of a channel cannot wait.
     pub(crate) fn check_space(&self, payload: &Payload) -> ApiResult<()> {
-        if payload.reading().is_none() || !self.refuses_readings() {
+        if !payload.has_readings() || !self.refuses_readings() {
             return Ok(());
         }
         let usage = self.disk.usage();

@@ -5,9 +5,14 @@
 
 use std::convert::Infallible;
 
-use axum::{extract::FromRequestParts, http::request::Parts};
+use axum::{
+    extract::FromRequestParts,
+    http::{StatusCode, request::Parts},
+};
 use weft_client::host::codes::PROTOCOL_HEADER;
-use weft_core::epoch::PROTOCOL_BUNDLES;
+use weft_core::{epoch::PROTOCOL_BUNDLES, tx::Payload};
+
+use super::problem::{ApiResult, Problem};
 
 /// The protocol that a request states; 0 for a client that states none.
 #[derive(Clone, Copy, Debug, Default)]
@@ -17,6 +22,19 @@ impl ClientProtocol {
     /// Whether the client can decode the data of protocol 8.
     pub(crate) const fn knows_bundles(self) -> bool {
         self.0 >= PROTOCOL_BUNDLES
+    }
+
+    /// Refuses signed bytes that the client cannot decode. No projection of them would verify.
+    pub(crate) fn require_known(self, payload: &Payload) -> ApiResult<()> {
+        if self.knows_bundles() || payload.is_known_in(PROTOCOL_BUNDLES - 1) {
+            return Ok(());
+        }
+        let what = if payload.bundle().is_some() { "a bundle" } else { "a payload" };
+        let detail = format!(
+            "the signed bytes have {what} of protocol {PROTOCOL_BUNDLES}, which this client cannot \
+             decode; upgrade the client, or add protocol={PROTOCOL_BUNDLES} to a request by hand"
+        );
+        Err(Problem::new(StatusCode::NOT_ACCEPTABLE, "outdated_client", detail))
     }
 }
 

@@ -92,10 +92,7 @@ struct Vertex {
     parents: Vec<u64>,
     /// Address of the issuer. Empty, with the kind `foreign`, if the signing key is not in force.
     issuer: String,
-    /// `data`, `transfer`, `key_rotate`, `offer`, `offer_end`, `channel_open`, `channel_top_up`,
-    /// `channel_claim`, `channel_close`, `channel_withdraw`, `governance_proposal`,
-    /// `governance_approval`, `device_claim`, `device_update`, `device_purchase`, `grant_request`,
-    /// `grant_issuance`, `grant_update`, `recovery_policy_update` or `recovery_approval`.
+    /// Kind of the payload, as in `content.kind` of a transaction, such as `data` or `bundle`.
     kind: &'static str,
     /// Stream name, if the transaction is a reading.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -10,6 +10,8 @@
 //! to resume and disconnected; other subscribers are not delayed.
 
 mod commits;
+mod committed;
+mod filter;
 mod kinds;
 mod readings;
 mod resume;
@@ -28,21 +30,12 @@ use axum::{
     },
 };
 use futures_util::{Stream, stream};
-use serde::{Deserialize, Serialize};
-use weft_core::{
-    address::{Address, NetworkKind},
-    authenticity::Authentic,
-    codec::Decode as _,
-    commit::Leaf,
-    digest::StreamId,
-    time::Time,
-    tx::{Body, SealedBody},
-    units::CommitIndex,
-};
-use weft_storage::Store;
+use serde::Deserialize;
+use weft_core::units::CommitIndex;
 
 use self::{
-    commits::CommitKind,
+    commits::LeafStart,
+    filter::Filter,
     kinds::Kinds,
     subscriber::{Phase, Subscriber},
 };
@@ -58,15 +51,10 @@ use crate::api::{
     context::{Api, SharedApi},
     http::{
         ClientProtocol,
-        params::{Cursor, Params, stream_name},
+        params::{Cursor, Params},
         problem::{ApiResult, Problem},
     },
-    services::{
-        authenticity::authenticate,
-        reader::Reader,
-        resolution::{Issuers, NameRequest, NamedDevice},
-    },
-    views::tx_status::OutcomeView,
+    services::reader::Reader,
 };
 
 /// Interval of comments that keep an idle connection open.
@@ -100,30 +88,6 @@ struct EventParams {
     after: Option<String>,
 }
 
-/// Commit of a transaction.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct CommittedEvent {
-    /// Index of the commit.
-    commit: u64,
-    /// Index of the transaction in the commit.
-    leaf: u32,
-    /// Ledger time of the commit, in ms since the Unix epoch.
-    time: u64,
-    /// Transaction id.
-    id: String,
-    /// Body id.
-    body: String,
-    /// Result of the execution.
-    outcome: OutcomeView,
-    /// Address of the issuer; only in filtered streams.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    issuer: Option<String>,
-    /// Sequence of the body; only in filtered streams.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    sequence: Option<u64>,
-}
-
 /// Data of an event, by kind.
 #[cfg(test)]
 #[derive(utoipa::ToSchema)]
@@ -133,7 +97,7 @@ enum EventData {
     /// `attached`.
     Attached(Box<Reading>),
     /// `committed`.
-    Committed(CommittedEvent),
+    Committed(committed::CommittedEvent),
     /// `certified`: a quorum signed this commit and thereby all earlier ones.
     Certified {
         /// Index of the commit.
@@ -171,12 +135,18 @@ enum EventData {
 /// excludes the other kinds of commits, follows a reader token, and leaves no gap either. Without
 /// `attached`, the event ids after `0` or `0.COMMIT` are valid at every node.
 ///
+/// Each member of a bundle has its own `attached` and `readings` event. It also has its own
+/// `committed` event if the request has `attached`, a stream, a device, or a token for some
+/// streams. Without `protocol=8`, `leaf` counts members like transactions in `readings`, and in
+/// `committed` beside `attached`, because earlier clients drop an event with a repeated `leaf`.
+///
 /// A body under a key that the ledger does not authorise for its issuer appears only as `committed`
 /// in a stream without a filter.
 ///
 /// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
 /// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
-/// commit: then commits start with the next one, or with the first one after cursor 0.
+/// commit: then commits start with the next one, or with the first one after cursor 0. Inside of a
+/// bundle, `-MEMBERS` follows the cursor.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/events", tag = "events",
     params(EventParams, ("Last-Event-ID" = Option<String>, Header)),
@@ -191,11 +161,11 @@ async fn events(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
     Params(query): Params<EventParams>,
-    client: ClientProtocol,
+    protocol: ClientProtocol,
     headers: HeaderMap,
 ) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
     let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
-    let filter = Filter::new(&api, reader, &query, kinds, client).await?;
+    let filter = Filter::new(&api, reader, &query, kinds).await?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());
     let floor = query.after.as_deref().and_then(takeover::parse);
     let after = last.or(query.after.as_deref().filter(|_| floor.is_none()));
@@ -224,12 +194,15 @@ async fn events(
     let stored = Cursor::newest(api.checks.store.next_position());
     if is_ahead || cursor.is_some_and(|cursor| cursor > stored) {
         let shown = kinds.shown(CommitProgress::all_of(last.committed), last.certified);
-        return Err(ahead(Resume { cursor: stored, shown }));
+        return Err(ahead(Resume { cursor: stored, members: 0, shown }));
     }
     let replays = cursor.is_some() && kinds.attached;
     let subscriber = Subscriber {
         next: cursor.unwrap_or(newest).begin(),
+        resumed: after,
         shown,
+        unread: LeafStart::default(),
+        protocol,
         // A resuming client learns the current progress at once.
         certified: if after.is_some() { CommitIndex::ZERO } else { last.certified },
         phase: if replays { Phase::Replay } else { Phase::Live { has_received: true } },
@@ -249,98 +222,6 @@ async fn events(
         Some((Ok(event), subscriber))
     });
     Ok(Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT).text("alive")))
-}
-
-/// Filter of events.
-#[derive(Clone)]
-struct Filter {
-    reader: Reader,
-    stream: Option<StreamId>,
-    issuer: Option<Address>,
-    device: Option<NamedDevice>,
-    account: Option<Address>,
-    client: ClientProtocol,
-}
-
-impl Filter {
-    /// Refuses a request for content that the reader may not read.
-    async fn new(
-        api: &Api,
-        reader: Reader,
-        query: &EventParams,
-        kinds: Kinds,
-        client: ClientProtocol,
-    ) -> ApiResult<Self> {
-        match kinds.commits {
-            Some(CommitKind::Devices | CommitKind::Agreements) => reader.require_all(),
-            Some(CommitKind::Committed | CommitKind::Readings) | None => reader.require_no_grant(),
-        }?;
-        let kind = api.genesis.kind;
-        let mut request = NameRequest::parse([&query.issuer, &query.owner, &query.caller], kind)?;
-        if request.issuers == Issuers::All {
-            return Err(Problem::parameter("events have all issuers by default; omit issuer=all"));
-        }
-        let name =
-            query.stream.as_deref().map(|name| request.take_owner(name, kind)).transpose()?;
-        let stream = name.map(stream_name).transpose()?.map(|name| name.id());
-        name.iter().try_for_each(|name| reader.require_stream(name))?;
-        let account = query.account.as_ref().map(|text| api.address(text)).transpose()?;
-        let device = api.named_device(name, &request).await?;
-        Ok(Self { reader, stream, issuer: request.issuer(), device, account, client })
-    }
-
-    /// Returns `None` if a leaf is filtered out, and its body if the filter had to read the body.
-    fn pass(&self, store: &dyn Store, leaf: &Leaf, committed: Time) -> Option<Option<SealedBody>> {
-        if self.takes_all_payloads() && self.issuer.is_none() {
-            return Some(None);
-        }
-        let sealed = SealedBody::from_bytes(&store.sealed_body(&leaf.body)?).ok()?;
-        let is_authentic = || {
-            Authentic::executed(&sealed.body, leaf.outcome)
-                .or_else(|| authenticate(store, &leaf.body, &sealed.body))
-                .is_some()
-        };
-        (self.matches(&sealed.body, Some(committed)) && is_authentic()).then_some(Some(sealed))
-    }
-
-    /// Whether the subscriber has requested a body and may read it.
-    fn matches(&self, body: &Body, committed: Option<Time>) -> bool {
-        let is_selected = match body.payload.reading() {
-            Some(data) => {
-                let name = data.stream.as_str();
-                self.stream.is_none_or(|stream| stream == data.stream.id())
-                    && self.reader.reads(name)
-                    && self.device.as_ref().is_none_or(|it| it.admits(name, body.issuer, committed))
-            }
-            None => self.takes_all_payloads(),
-        };
-        is_selected && self.issuer.is_none_or(|issuer| issuer == body.issuer)
-    }
-
-    fn takes_all_payloads(&self) -> bool {
-        self.stream.is_none() && self.device.is_none() && self.reader.reads_all()
-    }
-}
-
-impl CommittedEvent {
-    fn of(
-        leaf: &Leaf,
-        (index, number, time): (CommitIndex, u32, Time),
-        sealed: Option<SealedBody>,
-        kind: NetworkKind,
-    ) -> Self {
-        let body = sealed.map(|sealed| sealed.body);
-        Self {
-            commit: index.0,
-            leaf: number,
-            time: time.as_millis(),
-            id: leaf.tx.to_string(),
-            body: leaf.body.to_string(),
-            outcome: leaf.outcome.into(),
-            issuer: body.as_ref().map(|body| body.issuer.text(kind)),
-            sequence: body.as_ref().map(|body| body.sequence.0),
-        }
-    }
 }
 
 /// Refuses a cursor after which events may be pruned. Cursor 0 means the oldest stored commit.

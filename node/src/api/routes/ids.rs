@@ -9,7 +9,11 @@ use std::{collections::BTreeSet, iter::successors};
 use axum::{Extension, Json, extract::State};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
-use weft_core::{digest::DIGEST_BYTES, machine::Table};
+use weft_core::{
+    codec::Decode as _,
+    digest::{DIGEST_BYTES, TxId},
+    machine::{Archive, Table},
+};
 use weft_storage::Store;
 
 use super::table::{Routes, routes};
@@ -19,7 +23,7 @@ use crate::api::{
         params::{LIMIT_DEFAULT, Paging, Params},
         problem::{ApiResult, Problem},
     },
-    services::reader::Reader,
+    services::{members::count_members, reader::Reader},
 };
 
 /// Keys of one index after which a page ends.
@@ -85,7 +89,8 @@ struct IdPage {
 }
 
 /// Finds ledger objects and final transactions by the first digits of their ids. Only a client that
-/// may read all content finds agreements and transactions.
+/// may read all content finds agreements and transactions. The members of a bundle share its first
+/// 60 digits, so a shorter prefix finds the bundle alone.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/ids", tag = "query", params(IdParams, Paging),
     responses((status = 200, body = IdPage), (status = 400, body = Problem))
@@ -103,8 +108,14 @@ async fn ids(
         let is_content = matches!(kind, IdKind::Agreement | IdKind::Transaction);
         only.is_none_or(|only| only == kind) && (!is_content || reader.reads_all())
     };
+    let names_members = prefix.len() > 2 * TxId::BUNDLE_PREFIX_BYTES;
     let page = api.read_ledger(move |ledger| {
         let mut ids = BTreeSet::new();
+        let matches = |id: &[u8]| (lowest.as_slice()..=highest.as_slice()).contains(&id);
+        if names_members && after.is_empty() && is_searched(IdKind::Transaction) {
+            let found = members_near(ledger.store, &lowest).into_iter().filter(|id| matches(&id.0));
+            ids.extend(found.map(|id| FoundId { kind: IdKind::Transaction, id: id.to_string() }));
+        }
         for (kind, table) in INDEXES.into_iter().filter(|(kind, _)| is_searched(*kind)) {
             let from = match after.split_first() {
                 Some((tag, _)) if *tag > kind as u8 => continue,
@@ -116,10 +127,10 @@ async fn ids(
                 if is_sorted { (from.max(lowest.clone()), limit) } else { (from, SCANNED_MAX) };
             for (scanned, (key, _)) in (1..).zip(ledger.store.records(table, &from, count)) {
                 let id = key.rchunks(DIGEST_BYTES).next().unwrap_or_default();
-                if (lowest.as_slice()..=highest.as_slice()).contains(&id) {
+                if matches(id) {
                     ids.insert(FoundId { kind, id: HEXLOWER.encode(id) });
                 }
-                if ids.len() == limit || scanned == SCANNED_MAX {
+                if ids.len() >= limit || scanned == SCANNED_MAX {
                     let next = HEXLOWER.encode(&[&[kind as u8], key.as_slice()].concat());
                     return IdPage { ids, next, more: true };
                 }
@@ -144,6 +155,14 @@ fn with_steps(store: &dyn Store, lowest: &[u8], highest: &[u8]) -> impl Iterator
         Some(key.get(..DIGEST_BYTES)?.to_vec()).filter(|id| id.as_slice() <= highest)
     };
     successors(first_from(lowest), move |id| first_from(&[id.as_slice(), &[u8::MAX; 8]].concat()))
+}
+
+/// The members of the final bundle whose id differs from `id` in its last bytes at most.
+fn members_near(store: &dyn Store, id: &[u8]) -> Vec<TxId> {
+    let bundle = TxId::from_bytes(id).ok().and_then(|id| store.bundle_transaction(&id));
+    let bundle = bundle.filter(|id| Archive::new(store).place(id).is_some());
+    let Some(entry) = bundle.and_then(|id| store.entry(&id)) else { return Vec::new() };
+    (0..count_members(store, &entry.body)).map(|index| entry.id.member(index)).collect()
 }
 
 /// The id that begins with `prefix` and continues with `digit` alone.

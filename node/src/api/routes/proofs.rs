@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{
+    Extension,
     extract::State,
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
@@ -17,8 +18,9 @@ use weft_core::{
     codec::Encode as _,
     committee::Committee,
     digest::{BodyId, TxId},
-    epoch::EpochProof,
+    epoch::{EpochProof, InclusionProof},
     machine::{Archive, Epoch, NoProof},
+    tx::Body,
 };
 use weft_storage::Store;
 
@@ -26,8 +28,13 @@ use super::table::{Routes, routes};
 use crate::api::{
     context::{Api, SharedApi},
     http::{
+        ClientProtocol,
         params::{Params, Segment},
         problem::{ApiResult, Problem},
+    },
+    services::{
+        members::{Located, locate_body, locate_transaction, read_body},
+        reader::Reader,
     },
     views::tx_status::consumer,
 };
@@ -49,32 +56,44 @@ struct ProofParams {
 /// Returns the proof of a transaction and its outcome, or of the attachment that decided a body.
 /// `weft verify` checks the proof with the keys of the trusted committee alone. If too few of its
 /// validators remain, the proof has version 2 and begins with handovers.
+///
+/// The proof of a member of a bundle has version 3, and shows no other member. A reader token gets
+/// the proofs of the readings of its streams; all other proofs need a token for all content.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/proofs/{id}", tag = "ledger", params(("id" = String,), ProofParams),
     responses(
         (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
         (status = 400, body = Problem),
         (status = 404, description = "Unknown, or not certified yet", body = Problem),
+        (status = 406, description = "`outdated_client`: add `protocol=8`", body = Problem),
         (status = 409, description = "No signatures lead from the trusted epoch", body = Problem),
     )
 ))]
 async fn proof(
     State(api): State<SharedApi>,
+    Extension(reader): Extension<Reader>,
+    protocol: ClientProtocol,
     Segment(id): Segment<TxId>,
     Params(ProofParams { trust }): Params<ProofParams>,
 ) -> ApiResult<Response> {
     let trusted = api.epoch(trust.unwrap_or(0)).await?;
     let found = api.read(move |store| {
-        let tx = if store.entry(&id).is_some() { id } else { decisive(store, &BodyId(id.0))? };
+        let located = locate_decisive(store, id)?;
         let archive = Archive::new(store);
-        (!archive.is_below(&tx)).then(|| (tx, archive.place(&tx)))
+        let body = read_body(store, &store.entry(&located.id)?.body)?;
+        (!archive.is_below(&located.id)).then(|| (located, body, archive.place(&located.id)))
     });
     let absent = || api.absent(&format!("transaction or body {id}"));
+    let Some((Located { id: tx, member }, body, place)) = found.await? else {
+        return reader.require_all().and(Err(absent()));
+    };
+    require_access(&reader, &body, member)?;
+    protocol.require_known(&body.payload)?;
     let not_yet = |detail: String| {
         Problem::new(StatusCode::NOT_FOUND, codes::NOT_FINAL, detail)
             .retry_after(Duration::from_secs(1))
     };
-    let (tx, Some(place)) = found.await?.ok_or_else(absent)? else {
+    let Some(place) = place else {
         return Err(not_yet(format!(
             "{id} is attached but not ordered yet; retry in a second, or see /readyz"
         )));
@@ -82,6 +101,10 @@ async fn proof(
     let certified = api.certified();
     match api.shortest_proof(tx, &trusted).await? {
         Ok(proof) => {
+            let proof = match member {
+                Some(index) => InclusionProof::of_member(proof, index).ok_or_else(absent)?,
+                None => proof.into(),
+            };
             let octets = HeaderValue::from_static("application/octet-stream");
             Ok(([(header::CONTENT_TYPE, octets)], proof.to_bytes()).into_response())
         }
@@ -97,6 +120,24 @@ async fn proof(
             Err(Problem::new(StatusCode::CONFLICT, "not_linked", cause.to_string()))
         }
     }
+}
+
+/// A token for some streams opens one reading of them, and never a whole bundle. The refusal names
+/// no stream.
+fn require_access(reader: &Reader, body: &Body, member: Option<u16>) -> ApiResult<()> {
+    let proven = body.readings().find(|reading| reading.member == member);
+    if proven.is_some_and(|reading| reader.reads(reading.data.stream.as_str())) {
+        return Ok(());
+    }
+    reader.require_all()
+}
+
+/// Resolves the id of a transaction, or that of a body to its [`decisive`] attachment.
+pub(super) fn locate_decisive(store: &dyn Store, id: TxId) -> Option<Located<TxId>> {
+    locate_transaction(store, id).or_else(|| {
+        let Located { id, member } = locate_body(store, BodyId(id.0))?;
+        Some(Located { id: decisive(store, &id)?, member })
+    })
 }
 
 /// Returns the attachment that consumed the sequence of a body, else an ordered one, else the

@@ -9,9 +9,10 @@ use axum::{
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_core::{
-    codec::Encode as _,
+    codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
     machine::{Archive, LogEntry, SubmitRefusal},
+    tx::Transaction,
 };
 use weft_storage::Store;
 
@@ -22,11 +23,13 @@ use crate::api::{
         wait::{FinalityWait, WaitParams},
     },
     http::{
+        ClientProtocol,
         params::{Cursor, Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
     },
     services::{
         authenticity::{authenticate, stored_body},
+        members::{Located, locate_body, locate_transaction},
         reader::Reader,
     },
     views::{TransactionView, tx_status::TxStatus},
@@ -136,7 +139,8 @@ struct TransactionParams {
     raw: Option<String>,
 }
 
-/// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept: application/octet-stream`).
+/// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept: application/octet-stream`). The id
+/// of a member of a bundle gives that reading as JSON, and the bytes of the whole bundle.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/transactions/{id}", tag = "query", params(TransactionParams, ("id" = String,)),
     responses(
@@ -148,6 +152,7 @@ struct TransactionParams {
         (status = 401, body = Problem),
         (status = 403, body = Problem),
         (status = 404, body = Problem),
+        (status = 406, description = "`outdated_client`: add `protocol=8`", body = Problem),
     )
 ))]
 async fn transaction(
@@ -155,31 +160,36 @@ async fn transaction(
     Extension(reader): Extension<Reader>,
     Segment(id): Segment<TxId>,
     Params(query): Params<TransactionParams>,
+    protocol: ClientProtocol,
     headers: HeaderMap,
 ) -> ApiResult<Response> {
     let as_of = api.as_of();
     let found = api.read(move |store| {
+        let Located { id, member } = locate_transaction(store, id)?;
         let (entry, bytes) = (store.entry(&id)?, store.transaction(&id)?);
         if Archive::new(store).is_below(&id) {
             return None;
         }
-        Some((entry, bytes, TxStatus::of(store, &id, as_of), is_authentic(store, &entry)))
+        Some((entry, bytes, member, TxStatus::of(store, &id, as_of), is_authentic(store, &entry)))
     });
     let absent = || api.absent(&format!("transaction {id}"));
-    let Some((entry, bytes, tx_status, authentic)) = found.await? else {
+    let Some((entry, bytes, member, tx_status, authentic)) = found.await? else {
         return reader.require_all().and(Err(absent()));
     };
+    let tx = Transaction::from_shared(&bytes).map_err(|_| unreadable())?;
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let raw = matches!(query.raw.as_deref(), Some("1" | "true"));
     if raw || accept.is_some_and(|accept| accept.contains(OCTETS)) {
         if let Err(refusal) = reader.require_all() {
             return Err(if tx_status.needs_attachment() { resubmit() } else { refusal });
         }
+        protocol.require_known(&tx.body.payload)?;
         let octets = [(header::CONTENT_TYPE, HeaderValue::from_static(OCTETS))];
         return Ok((octets, bytes).into_response());
     }
-    let described = TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status, authentic)
-        .ok_or_else(unreadable)?;
+    let described =
+        TransactionView::of(&entry, &tx, member, api.genesis.kind, tx_status, authentic)
+            .ok_or_else(unreadable)?;
     match reader.require_all() {
         Ok(()) => Ok(Json(described).into_response()),
         // A new account attaches to its registration until the registration is ordered.
@@ -196,7 +206,8 @@ fn resubmit() -> Problem {
 
 /// Returns the first attachment of a body with the ids of all attachments and the status of the
 /// body. At a node with reader tokens, only a token for all content gets more than ids, expiry and
-/// status: otherwise `content.kind` is `withheld`, and the other fields are empty.
+/// status: otherwise `content.kind` is `withheld`, and the other fields are empty. The id of a
+/// member of a bundle gives that reading.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/bodies/{id}", tag = "query", params(WaitParams, ("id" = String,)),
     responses(
@@ -211,8 +222,10 @@ async fn body(
     Segment(id): Segment<BodyId>,
     Params(WaitParams { wait }): Params<WaitParams>,
 ) -> ApiResult<Json<TransactionView>> {
+    let absent = || api.absent(&format!("body {id}"));
+    let located = api.read(move |store| locate_body(store, id));
+    let Located { id, member } = located.await?.ok_or_else(absent)?;
     if let Some(mut finals) = FinalityWait::begin(&api, wait) {
-        // A missing body has no status, so there is nothing to wait for.
         api.await_outcome(id, &mut finals).await?;
     }
     let as_of = api.as_of();
@@ -227,10 +240,11 @@ async fn body(
         let (entry, bytes) = (store.entry(first)?, store.transaction(first)?);
         Some((entry, bytes, attachments, tx_status, is_authentic(store, &entry)))
     });
-    let absent = || api.absent(&format!("body {id}"));
     let (entry, bytes, attachments, tx_status, authentic) = found.await?.ok_or_else(absent)?;
-    let described = TransactionView::of(&entry, &bytes, api.genesis.kind, tx_status, authentic)
-        .ok_or_else(unreadable)?;
+    let tx = Transaction::from_shared(&bytes).map_err(|_| unreadable())?;
+    let described =
+        TransactionView::of(&entry, &tx, member, api.genesis.kind, tx_status, authentic)
+            .ok_or_else(unreadable)?;
     let described = if reader.reads_all() { described } else { described.redacted() };
     Ok(Json(described.with_attachments(&attachments)))
 }

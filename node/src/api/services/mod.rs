@@ -3,7 +3,9 @@
 pub(crate) mod authenticator;
 pub(crate) mod authenticity;
 pub(crate) mod body_locks;
+pub(crate) mod final_bodies;
 pub(crate) mod grant_token;
+pub(crate) mod members;
 pub(crate) mod operator;
 pub(crate) mod proof_of_work;
 pub(crate) mod pruned;

@@ -1,8 +1,10 @@
 //! JSON representation of payloads, by kind.
 
 use serde::Serialize;
+use weft_client::host::describe_operation;
 use weft_core::{
     address::NetworkKind,
+    machine::LogEntry,
     tx::{self, Body, CallInput, Payload, Transfer},
 };
 
@@ -14,6 +16,9 @@ use super::{
     market::{
         ChannelReference, ChannelTerms, ClaimPayload, ClosePayload, OfferPayload, OfferReference,
         TopUpPayload,
+    },
+    operation::{
+        BundlePayload, CountPayload, DescribedOfferPayload, OfferUpdatePayload, SelectorPayload,
     },
     text_or_hex,
 };
@@ -82,14 +87,28 @@ pub(crate) enum PayloadView {
     AgreementTopUp(AgreementPayload),
     /// Transfer or Grant by an agreement; only in `devices` events.
     AgreementEffect(DevicePayload),
+    /// Readings of many streams.
+    Bundle(BundlePayload),
+    /// Start of counted streams.
+    CountStart(CountPayload),
+    /// End of counted streams.
+    CountEnd(CountPayload),
+    /// Offer of a stream, with a description.
+    DescribedOffer(DescribedOfferPayload),
+    /// Renewal or correction of an offer.
+    OfferUpdate(OfferUpdatePayload),
+    /// Publication of a selector for the sources of agreements.
+    SelectorPublication(SelectorPayload),
+    /// Confirmation of Grants by the account that they name.
+    GrantConfirmation(DevicePayload),
     /// Payload without a JSON representation.
     Other,
 }
 
 impl PayloadView {
     pub(crate) fn of(body: &Body, kind: NetworkKind) -> Self {
-        if let Some(content) = Content::of(body) {
-            return Self::Data(content);
+        if let Some(reading) = body.readings().next().filter(|first| first.member.is_none()) {
+            return Self::Data(Content::of(body, &reading));
         }
         let agreement = || AgreementPayload::of(body, kind);
         match &body.payload {
@@ -126,12 +145,49 @@ impl PayloadView {
             Payload::AgreementCall(call) => match call.input {
                 CallInput::Acceptance => Self::AgreementAcceptance(agreement()),
                 CallInput::Statement(_) => Self::AgreementStatement(agreement()),
-                CallInput::Evidence(_) => Self::AgreementEvidence(agreement()),
+                CallInput::Evidence(_) | CallInput::MemberEvidence(_) => {
+                    Self::AgreementEvidence(agreement())
+                }
                 _ => Self::Other,
             },
             Payload::AgreementTopUp(_) => Self::AgreementTopUp(agreement()),
             Payload::AgreementVote(_) | Payload::AgreementSettlement(_) => {
                 Self::AgreementSettlement(agreement())
+            }
+            other => Self::of_protocol_8(other, kind),
+        }
+    }
+
+    /// Adds the members to the view of a bundle. Lists of transactions omit them.
+    pub(super) fn with_members(self, entry: &LogEntry, body: &Body) -> Self {
+        match self {
+            Self::Bundle(bundle) => Self::Bundle(bundle.with_members(entry, body)),
+            other => other,
+        }
+    }
+
+    fn of_protocol_8(payload: &Payload, kind: NetworkKind) -> Self {
+        let summary = describe_operation(payload, kind).unwrap_or_default();
+        match payload {
+            Payload::Bundle(bundle) => Self::Bundle(BundlePayload::of(summary, bundle)),
+            Payload::CountStart(start) => {
+                Self::CountStart(CountPayload::of(summary, start.issuer.text(kind), &start.streams))
+            }
+            Payload::CountEnd(end) => {
+                Self::CountEnd(CountPayload::of(summary, end.issuer.text(kind), &end.streams))
+            }
+            Payload::DescribedOffer(offer) => {
+                Self::DescribedOffer(DescribedOfferPayload::of(summary, offer, kind))
+            }
+            Payload::OfferUpdate(update) => {
+                Self::OfferUpdate(OfferUpdatePayload::of(summary, update))
+            }
+            Payload::SelectorPublication(publication) => {
+                Self::SelectorPublication(SelectorPayload::of(summary, publication))
+            }
+            Payload::GrantConfirmation(confirmation) => {
+                let grants = confirmation.grants.iter().map(ToString::to_string).collect();
+                Self::GrantConfirmation(DevicePayload { summary, device: None, grants })
             }
             _ => Self::Other,
         }

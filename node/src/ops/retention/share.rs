@@ -178,7 +178,7 @@ impl ShareMonitor {
             let sealed = store.sealed_body(&entry.body);
             let sealed = sealed.and_then(|bytes| SealedBody::from_bytes(&bytes).ok());
             sealed.is_some_and(|SealedBody { body, .. }| {
-                body.payload.reading().is_some()
+                body.payload.has_readings()
                     && share.is_funded(Archive::new(store), &body, &[entry.id])
             })
         };

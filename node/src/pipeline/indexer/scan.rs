@@ -3,14 +3,14 @@
 use weft_core::{
     codec::Decode as _,
     commit::CommitRecord,
-    digest::BodyId,
+    digest::{BodyId, TxId},
     machine::Archive,
     outcome::Outcome,
     time::Time,
     tx::{Payload, SealedBody},
     units::CommitIndex,
 };
-use weft_formats::{CommitClock, RowKey, Rules};
+use weft_formats::{BodyItems, CommitClock, RowKey, Rules};
 use weft_storage::{
     Store,
     time_index::{IndexBatch, LedgerPosition, Progress, Row, RowOrder},
@@ -18,6 +18,10 @@ use weft_storage::{
 
 /// Number of commits, transactions and rows after which a scan ends, even inside of a commit.
 const WORK_MAX: usize = 16_384;
+
+/// Number of transactions up to which a query reads the leaves of a commit for one row. The rows of
+/// a bundle in such a commit omit the transaction id, which would be two thirds of their size.
+const SHORT_COMMIT: usize = 64;
 
 /// The store lacks data above its retention floor.
 #[derive(Debug, thiserror::Error)]
@@ -88,8 +92,10 @@ fn scan_stored(
                 Payload::GrantUpdate(update) => grants.extend(update.grants()),
                 _ => {}
             }
-            let Some(data) = body.payload.reading() else { continue };
-            let Some(keys) = Rules::V2.final_keys(data, body.time, clock) else {
+            let omits_id = body.payload.bundle().is_some() && leaves.len() <= SHORT_COMMIT;
+            let tx = if omits_id { TxId::ZERO } else { leaf.tx };
+            let Some(rows) = add_rows(&mut batch, &BodyItems::new(body), position, tx, clock)
+            else {
                 return Ok(Scanned {
                     batch,
                     grants,
@@ -97,12 +103,7 @@ fn scan_stored(
                     is_deferred: true,
                 });
             };
-            work += keys.len();
-            let row = |RowKey { time, item, part }| Row {
-                order: RowOrder { time, position, item, part },
-                tx: leaf.tx,
-            };
-            batch.add(data.stream.clone(), body.issuer, keys.into_iter().map(row));
+            work += rows;
         }
         next = LedgerPosition::new(CommitIndex(commit.0 + 1), 0);
         work += 1;
@@ -110,4 +111,26 @@ fn scan_stored(
             return Ok(Scanned { batch, grants, progress: progress(next), is_deferred: false });
         }
     }
+}
+
+/// Adds all rows of a transaction, and returns their number. Adds none if one of them needs a
+/// confirmation time that does not exist yet.
+fn add_rows(
+    batch: &mut IndexBatch,
+    items: &BodyItems,
+    position: LedgerPosition,
+    tx: TxId,
+    clock: CommitClock<'_>,
+) -> Option<usize> {
+    let keys = items.readings().map(|(_, one)| Rules::V2.final_keys(one.data, one.time, clock));
+    let keys: Vec<_> = keys.collect::<Option<_>>()?;
+    let count = keys.iter().map(Vec::len).sum();
+    for ((first, reading), keys) in items.readings().zip(keys) {
+        let row = |RowKey { time, item, part }| Row {
+            order: RowOrder { time, position, item: first + item, part },
+            tx,
+        };
+        batch.add(reading.data.stream.clone(), items.body().issuer, keys.into_iter().map(row));
+    }
+    Some(count)
 }

@@ -18,13 +18,15 @@ use crate::api::{
         ledger_state::{LedgerState, not_proven, octets},
     },
     http::{
+        ClientProtocol,
         params::Segment,
         problem::{ApiResult, Problem},
     },
     routes::{
-        proofs::decisive,
+        proofs::locate_decisive,
         table::{Routes, routes},
     },
+    services::members::{Located, read_body},
 };
 
 /// Longest wait for a certified state root: two periods of state roots. An agreement with frequent
@@ -70,33 +72,45 @@ async fn agreement_proof(
 
 /// Returns the evidence of an applied reading for payload 29, by the id of its transaction or body.
 /// The evidence leads to the last commit, and the ledger accepts it for 30 s. The answer is 503
-/// with the code `not_proven` until a commit follows that of the reading.
+/// with the code `not_proven` until a commit follows that of the reading. For a member of a bundle,
+/// the evidence is that of payload 34, which begins with the opening of the member.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/proofs/reading/{id}", tag = "agreements", params(("id" = String,)),
     responses(
         (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
+        (status = 406, description = "`outdated_client`: add `protocol=8`", body = Problem),
         (status = 409, description = "No applied reading", body = Problem),
     )
 ))]
 async fn reading_evidence(
     State(api): State<SharedApi>,
+    protocol: ClientProtocol,
     Segment(id): Segment<TxId>,
 ) -> ApiResult<Response> {
     let recent = api.committed();
     let found = api.read(move |store| {
-        let tx = if store.entry(&id).is_some() { id } else { decisive(store, &BodyId(id.0))? };
+        let Located { id: tx, member } = locate_decisive(store, id)?;
+        if let Err(outdated) =
+            protocol.require_known(&read_body(store, &store.entry(&tx)?.body)?.payload)
+        {
+            return Some(Err(outdated));
+        }
         let archive = Archive::new(store);
         if archive.place(&tx).is_none_or(|place| place.index >= recent) {
             let early = || not_proven(&format!("no commit follows that of {id} yet"));
             return (!archive.is_below(&tx)).then(|| Err(early()));
         }
-        Some(archive.reading_evidence(&tx, recent).ok_or_else(|| {
+        let evidence = match member {
+            Some(index) => archive.member_evidence(&tx, index, recent).map(|found| octets(&found)),
+            None => archive.reading_evidence(&tx, recent).map(|found| octets(&found)),
+        };
+        Some(evidence.ok_or_else(|| {
             let detail = format!("{id} is no applied reading; see `weft get {id}`");
             Problem::new(StatusCode::CONFLICT, "no_reading", detail)
         }))
     });
     let absent = || api.absent(&format!("transaction or body {id}"));
-    Ok(octets(&found.await?.ok_or_else(absent)??))
+    found.await?.ok_or_else(absent)?
 }

@@ -1,25 +1,32 @@
 //! Events of commits: ordered transactions, readings, changes of devices, and steps of agreements.
 //!
 //! Invariant: the number of an event within its commit is the same at every node and with every
-//! filter, so an event id resumes anywhere.
+//! filter, so an event id resumes anywhere. In `committed` and `readings`, a bundle takes one
+//! number for each member.
 
 use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
+    commit::{CommitRecord, Leaf},
     digest::BodyId,
     machine::{Archive, Place},
     outcome::Outcome,
+    tx::Body,
     units::CommitIndex,
 };
 use weft_storage::Store;
 
-use super::{CommittedEvent, Filter, readings::ReadingsEvent};
-use crate::api::routes::{
-    agreements::{StepView, stored_spec},
-    devices::DeviceEvent,
+use super::{Filter, Kinds, committed::CommittedEvent, readings::ReadingsEvent};
+use crate::api::{
+    http::ClientProtocol,
+    routes::{
+        agreements::{StepView, stored_spec},
+        devices::DeviceEvent,
+    },
+    services::members::read_body,
 };
 
-/// Size of the `readings` events at which a read ends. The next read continues the commit.
+/// Size of the events of transactions at which a read ends. The next read continues the commit.
 const READ_BYTES_MAX: usize = 256 << 10;
 
 /// Kind of the events that a subscriber receives from commits.
@@ -32,12 +39,6 @@ pub(super) enum CommitKind {
 }
 
 impl CommitKind {
-    /// Whether a read that returned `events` stopped at its limit, before the end of the commit.
-    pub(super) fn is_partial(self, events: &[(u32, String)]) -> bool {
-        self == Self::Readings
-            && events.iter().map(|(_, data)| data.len()).sum::<usize>() >= READ_BYTES_MAX
-    }
-
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Committed => "committed",
@@ -48,11 +49,50 @@ impl CommitKind {
     }
 }
 
+/// A transaction of a commit, and the number of its first event.
+#[derive(Clone, Copy, Default)]
+pub(super) struct LeafStart {
+    index: u32,
+    number: u32,
+}
+
+/// Result of one read of a commit.
+#[derive(Default)]
+pub(super) struct CommitPage {
+    /// Number and data of each event.
+    pub(super) events: Vec<(u32, String)>,
+    /// Start of the next read, if this read stopped at its limit.
+    pub(super) unread: Option<LeafStart>,
+}
+
+/// A transaction of a commit.
+pub(super) struct OrderedTx<'a> {
+    pub(super) record: &'a CommitRecord,
+    pub(super) leaf: &'a Leaf,
+    /// Index in the commit.
+    pub(super) index: u32,
+    /// `None` if the body is pruned.
+    pub(super) body: Option<Body>,
+    first_number: u32,
+}
+
+impl OrderedTx<'_> {
+    /// The number of the event of a member. A whole bundle has that of its last member.
+    pub(super) fn number_of(&self, member: Option<u16>) -> u32 {
+        let member = member.or_else(|| self.body.as_ref()?.readings().last()?.member);
+        self.first_number + u32::from(member.unwrap_or(0))
+    }
+}
+
 /// Reader of the events of one commit.
 pub(super) struct CommitEvents<'a> {
     pub(super) store: &'a dyn Store,
     pub(super) filter: &'a Filter,
+    pub(super) kinds: Kinds,
+    pub(super) protocol: ClientProtocol,
     pub(super) index: CommitIndex,
+    /// A transaction at or before the first event that the subscriber lacks.
+    pub(super) start: LeafStart,
     /// Number of the first event that the subscriber lacks.
     pub(super) first: u32,
     pub(super) network: NetworkKind,
@@ -60,43 +100,48 @@ pub(super) struct CommitEvents<'a> {
 }
 
 impl CommitEvents<'_> {
-    /// Returns number and data of each event. `None` if the commit is pruned.
-    pub(super) fn read(&self, kind: CommitKind) -> Option<Vec<(u32, String)>> {
+    /// Returns the next events. `None` if the commit is pruned.
+    pub(super) fn read(&self, kind: CommitKind) -> Option<CommitPage> {
+        let whole = |events| CommitPage { events, unread: None };
         match kind {
-            CommitKind::Committed => self.transactions(),
-            CommitKind::Readings => self.readings(),
-            CommitKind::Devices => self.device_changes(),
-            CommitKind::Agreements => self.steps(),
+            CommitKind::Committed => self.transactions(CommittedEvent::all_of),
+            CommitKind::Readings => {
+                let page = self.transactions(ReadingsEvent::all_of);
+                // Checked last: pruning can remove the bodies during the reads.
+                page.filter(|_| self.index >= Archive::new(self.store).lowest())
+            }
+            CommitKind::Devices => self.device_changes().map(whole),
+            CommitKind::Agreements => self.steps().map(whole),
         }
     }
 
-    fn transactions(&self) -> Option<Vec<(u32, String)>> {
-        let (archive, index) = (Archive::new(self.store), self.index);
-        let (record, leaves) = (archive.record(index)?, archive.leaves(index)?);
-        let events = self.unsent(&leaves).filter_map(|(leaf, number)| {
-            let sealed = self.filter.pass(self.store, leaf, record.time)?;
-            let place = (index, number, record.time);
-            encode(number, &CommittedEvent::of(leaf, place, sealed, self.network))
-        });
-        Some(events.collect())
-    }
-
-    fn readings(&self) -> Option<Vec<(u32, String)>> {
+    fn transactions<T: Serialize>(
+        &self,
+        events_of: impl Fn(&Self, &OrderedTx<'_>) -> Vec<(u32, T)>,
+    ) -> Option<CommitPage> {
         let archive = Archive::new(self.store);
-        let (record, leaves) = (archive.record(self.index)?, archive.leaves(self.index)?);
-        let (mut events, mut bytes) = (Vec::new(), 0);
-        for (leaf, number) in self.unsent(&leaves) {
+        let record = archive.record(self.index)?;
+        let leaves = archive.leaves(self.index)?;
+        let mut events = Vec::new();
+        let mut bytes = 0;
+        let mut number = self.start.number;
+        for (leaf, index) in leaves.iter().zip(0..).skip(self.start.index as usize) {
             if bytes >= READ_BYTES_MAX {
-                break;
+                return Some(CommitPage { events, unread: Some(LeafStart { index, number }) });
             }
-            if let Some(event) = ReadingsEvent::stored(self, &record, leaf, number) {
-                let (number, data) = encode(number, &event)?;
+            let body = read_body(self.store, &leaf.body);
+            let tx = OrderedTx { record: &record, leaf, index, body, first_number: number };
+            number = tx.number_of(None) + 1;
+            if number <= self.first {
+                continue;
+            }
+            for (number, event) in events_of(self, &tx).iter().filter(|(at, _)| *at >= self.first) {
+                let (number, data) = encode(*number, event)?;
                 bytes += data.len();
                 events.push((number, data));
             }
         }
-        // Checked last: pruning can remove the bodies during the reads.
-        (self.index >= archive.lowest()).then_some(events)
+        Some(CommitPage { events, unread: None })
     }
 
     /// The effects of agreements follow the transactions.
@@ -105,7 +150,10 @@ impl CommitEvents<'_> {
         let leaves = Archive::new(store).leaves(index)?;
         let applied = self.unsent(&leaves).filter(|(leaf, _)| leaf.outcome == Outcome::Applied);
         let posted = applied.filter_map(|(leaf, number)| {
-            filter.pass(store, leaf, self.now)?;
+            let passes = |body: Body| filter.passes(store, leaf, &body, self.now);
+            if !filter.takes_all() && !read_body(store, &leaf.body).is_some_and(passes) {
+                return None;
+            }
             DeviceEvent::stored(store, Place { index, number }, &leaf.tx, network)
         });
         let effects = DeviceEvent::of_steps(store, index, leaves.len().try_into().ok()?, network);
@@ -128,7 +176,7 @@ impl CommitEvents<'_> {
         let selected = self.unsent(&steps).filter(|((id, _), _)| is_selected(id));
         let events = selected.filter_map(|((id, step_number), number)| {
             let (_, step) = archive.steps(id, *step_number, 1).pop()?;
-            let client = self.filter.client;
+            let client = self.protocol;
             encode(number, &StepView::of(archive, (id, *step_number), &step, self.network, client))
         });
         let events = events.collect();

@@ -15,18 +15,21 @@ use tokio::{
     },
     time::sleep,
 };
-use weft_core::units::{CommitIndex, Position};
+use weft_core::{
+    tx::BodyReading,
+    units::{CommitIndex, Position},
+};
 
 use super::{
     Filter, Kinds,
-    commits::{CommitEvents, CommitKind},
+    commits::{CommitEvents, CommitKind, CommitPage, LeafStart},
     resume::{CommitProgress, Resume},
     takeover::is_ordered_by,
 };
 use crate::{
     api::{
         context::SharedApi,
-        http::params::Cursor,
+        http::{ClientProtocol, params::Cursor},
         services::authenticity::{OUTCOME_POLL, Undecided, stored_body},
         views::Reading,
     },
@@ -34,7 +37,8 @@ use crate::{
     stop::StopSignal,
 };
 
-/// Log entries per read during the replay. Bounds the memory of a subscriber.
+/// Log entries per read during the replay, and readings after which a read takes no further entry.
+/// Bounds the memory of a subscriber.
 const REPLAY_PAGE: usize = 64;
 
 /// Commits without events that one read skips.
@@ -63,8 +67,13 @@ pub(super) struct Subscriber {
     pub(super) reached: watch::Receiver<FinalityProgress>,
     /// The first position that was not sent.
     pub(super) next: Position,
+    /// The event id with which the stream began, which can be inside of a bundle.
+    pub(super) resumed: Option<Resume>,
     /// Progress in the commits.
     pub(super) shown: CommitProgress,
+    /// The start of the next read in the commit after `shown`.
+    pub(super) unread: LeafStart,
+    pub(super) protocol: ClientProtocol,
     /// The last commit that was reported as certified.
     pub(super) certified: CommitIndex,
     /// The last epoch that was reported.
@@ -94,7 +103,13 @@ impl Subscriber {
     /// The event id after all sent events.
     fn resume(&self) -> Resume {
         let cursor = Cursor::newest(self.next);
-        Resume { cursor, shown: self.kinds.shown(self.shown, self.certified) }
+        let shown = self.kinds.shown(self.shown, self.certified);
+        Resume { cursor, members: self.passed_members(cursor), shown }
+    }
+
+    /// Members of the bundle after `cursor` that the client passed in its previous stream.
+    fn passed_members(&self, cursor: Cursor) -> u16 {
+        self.resumed.filter(|resumed| resumed.cursor == cursor).map_or(0, |it| it.members)
     }
 
     /// Reads one page from the store. A failed read ends the stream.
@@ -103,10 +118,10 @@ impl Subscriber {
         let (floor, lists) = (self.floor, self.api.lists.clone());
         let status = self.api.status.borrow().clone();
         let page = self.api.read(move |store| {
-            let (entries, end) = match filter.stream {
+            let (entries, end) = match &filter.stream {
                 Some(stream) => {
                     let after = next.0.checked_sub(1).map(Position);
-                    let entries = store.readings(&stream, after, REPLAY_PAGE);
+                    let entries = store.readings(&stream.id(), after, REPLAY_PAGE);
                     let end = entries.len() < REPLAY_PAGE;
                     (entries, end)
                 }
@@ -116,29 +131,34 @@ impl Subscriber {
                     (entries, end)
                 }
             };
-            let (mut readings, mut last) = (Vec::new(), None);
+            let (mut bodies, mut last) = (Vec::<(Position, Vec<Reading>)>::new(), None);
             for entry in entries {
+                if bodies.iter().map(|(_, readings)| readings.len()).sum::<usize>() >= REPLAY_PAGE {
+                    return (bodies, last, Ok(false));
+                }
                 // Further attachments carry no new data; the stream index excludes them.
                 let first = filter.stream.is_some()
                     || store.attachments(&entry.body).first() == Some(&entry.id);
                 let is_known = floor.is_some_and(|floor| is_ordered_by(store, &entry.body, floor));
                 let sealed = if first && !is_known { stored_body(store, &entry) } else { None };
                 if let Some(sealed) = sealed
-                    && sealed.body.payload.reading().is_some()
+                    && sealed.body.payload.has_readings()
                     && filter.matches(&sealed.body, None)
                 {
                     let Ok(body) = lists.check(store, &status, &entry, &sealed.body) else {
-                        return (readings, last, Err(Undecided));
+                        return (bodies, last, Err(Undecided));
                     };
-                    readings.extend(body.and_then(|body| Reading::stored(&entry, body, kind)));
+                    let selects = |one: &BodyReading<'_>| filter.selects(&sealed.body, one, None);
+                    let readings = body.map(|body| Reading::stored(&entry, body, kind, selects));
+                    bodies.extend(readings.map(|readings| (entry.position, readings)));
                 }
                 last = Some(entry.position);
             }
-            (readings, last, Ok(end))
+            (bodies, last, Ok(end))
         });
-        let (readings, last, end) = page.await.ok()?;
-        for reading in &readings {
-            self.attached(reading);
+        let (bodies, last, end) = page.await.ok()?;
+        for (position, readings) in &bodies {
+            self.attached(*position, readings);
         }
         if let Some(last) = last {
             self.next = Cursor::of(last).begin();
@@ -210,19 +230,20 @@ impl Subscriber {
         if attachment.position < self.next {
             return;
         }
+        let body = &attachment.tx.transaction().body;
         let is_selected = attachment.first_of_body
-            && self.filter.matches(&attachment.tx.transaction().body, None);
-        if is_selected
-            && !(attachment.is_authentic && attachment.is_admitted)
-            && attachment.tx.transaction().body.payload.reading().is_some()
-        {
+            && body.payload.has_readings()
+            && self.filter.matches(body, None);
+        if is_selected && !(attachment.is_authentic && attachment.is_admitted) {
             // The replay waits for the outcome, and then sends or skips the reading.
             (self.next, self.phase) = (attachment.position, Phase::Replay);
             return;
         }
         self.next = Cursor::of(attachment.position).begin();
-        if is_selected && let Some(reading) = Reading::live(attachment, self.api.genesis.kind) {
-            self.attached(&reading);
+        if is_selected {
+            let selects = |one: &BodyReading<'_>| self.filter.selects(body, one, None);
+            let readings = Reading::live(attachment, self.api.genesis.kind, selects);
+            self.attached(attachment.position, &readings);
         }
     }
 
@@ -238,11 +259,21 @@ impl Subscriber {
         self.phase = Phase::Cut;
     }
 
-    /// Encoding cannot fail: the data has no line breaks.
-    fn attached(&mut self, reading: &Reading) {
-        let id = Resume { cursor: reading.cursor, ..self.resume() };
-        let event = Event::default().event("attached").id(id.to_string()).json_data(reading);
-        self.ready.extend(event.ok());
+    /// Sends the selected readings of one transaction. Only the id of the last one passes the
+    /// transaction. Encoding cannot fail: the data has no line breaks.
+    fn attached(&mut self, position: Position, readings: &[Reading]) {
+        let before = Cursor::newest(position);
+        let passed = self.passed_members(before);
+        let is_new = |reading: &&Reading| reading.member.is_none_or(|member| member >= passed);
+        let mut readings = readings.iter().filter(is_new).peekable();
+        while let Some(reading) = readings.next() {
+            let id = match reading.member.filter(|_| readings.peek().is_some()) {
+                Some(member) => Resume { cursor: before, members: member + 1, ..self.resume() },
+                None => Resume { cursor: reading.cursor, members: 0, ..self.resume() },
+            };
+            let event = Event::default().event("attached").id(id.to_string()).json_data(reading);
+            self.ready.extend(event.ok());
+        }
     }
 
     /// Sends the events of the next commit up to `last` that has any. A failed read ends the
@@ -258,20 +289,34 @@ impl Subscriber {
             coverage.ok().filter(|it| it.examined >= last)?;
         }
         let now = self.api.wall.now();
+        let Self { kinds, protocol, unread, .. } = *self;
         let read = self.api.read(move |store| {
-            let mut found = (CommitIndex(start), Vec::new());
+            let mut found = (CommitIndex(start), CommitPage::default());
             for index in (start..=last.0.max(start)).take(COMMITS_PER_READ).map(CommitIndex) {
-                let first = if index.0 == next { from.leaves } else { 0 };
-                let events = CommitEvents { store, filter: &filter, index, first, network, now };
-                found = (index, events.read(kind).or_else(|| skips_pruned.then(Vec::new))?);
-                if !found.1.is_empty() {
+                let is_begun = index.0 == next;
+                let events = CommitEvents {
+                    store,
+                    filter: &filter,
+                    kinds,
+                    protocol,
+                    index,
+                    start: if is_begun { unread } else { LeafStart::default() },
+                    first: if is_begun { from.leaves } else { 0 },
+                    network,
+                    now,
+                };
+                found =
+                    (index, events.read(kind).or_else(|| skips_pruned.then(CommitPage::default))?);
+                if !found.1.events.is_empty() {
                     break;
                 }
             }
             Some(found)
         });
-        let (index, events) = read.await.ok()??;
-        let (count, is_complete) = (events.len(), !kind.is_partial(&events));
+        let (index, CommitPage { events, unread }) = read.await.ok()??;
+        let count = events.len();
+        let is_complete = unread.is_none();
+        self.unread = unread.unwrap_or_default();
         for (at, (number, json)) in events.into_iter().enumerate() {
             // The id of the last event marks the commit as complete.
             let (commit, leaves) = (CommitIndex(index.0 - 1), number.saturating_add(1));

@@ -52,7 +52,11 @@ pub(super) async fn resume(api: &Api, floor: CommitIndex) -> ApiResult<Resume> {
         );
         Problem::new(StatusCode::BAD_REQUEST, "cursor", detail)
     })?;
-    Ok(Resume { cursor: Cursor::newest(start), shown: Some(CommitProgress::all_of(floor)) })
+    Ok(Resume {
+        cursor: Cursor::newest(start),
+        members: 0,
+        shown: Some(CommitProgress::all_of(floor)),
+    })
 }
 
 /// Whether a commit up to `floor` contains the body.

@@ -3,7 +3,7 @@
 use tokio::time::sleep;
 use weft_core::{
     address::Address,
-    tx::{SealedBody, StreamName},
+    tx::{BodyReading, SealedBody, StreamName},
 };
 
 use super::{PAGE_BYTES, PageItem, ReadingPage};
@@ -38,6 +38,7 @@ impl Api {
         }
     }
 
+    /// Ends after a whole transaction, because the members of a bundle share a cursor.
     /// Ends before an undecided body. Fails at a first one: an unchanged cursor means the end.
     async fn page_by_cursor(
         &self,
@@ -48,17 +49,18 @@ impl Api {
         let (lists, kind) = (self.lists.clone(), self.genesis.kind);
         let status = self.status.borrow().clone();
         let stream = name.id();
-        let is_selected = move |SealedBody { body, .. }: &SealedBody| {
-            issuer.is_none_or(|issuer| issuer == body.issuer)
-                && device.as_ref().is_none_or(|it| it.admits(name.as_str(), body.issuer, None))
-        };
         let page = self.read(move |store| {
+            let is_selected = |SealedBody { body, .. }: &SealedBody| {
+                issuer.is_none_or(|issuer| issuer == body.issuer)
+                    && device.as_ref().is_none_or(|it| it.admits(name.as_str(), body.issuer, None))
+            };
+            let is_of_stream = |reading: &BodyReading<'_>| reading.data.stream == name;
             let (mut readings, mut next, mut bytes) = (Vec::new(), after, 0);
             for entry in store.readings(&stream, after.position(), limit) {
-                if bytes > PAGE_BYTES {
+                if bytes > PAGE_BYTES || readings.len() >= limit {
                     break;
                 }
-                let sealed = stored_body(store, &entry).filter(&is_selected);
+                let sealed = stored_body(store, &entry).filter(is_selected);
                 let checked =
                     sealed.as_ref().map(|it| lists.check(store, &status, &entry, &it.body));
                 let body = match checked.unwrap_or(Ok(None)) {
@@ -66,10 +68,11 @@ impl Api {
                     checked => checked?,
                 };
                 next = Cursor::of(entry.position);
-                if let Some(reading) = body.and_then(|body| Reading::stored(&entry, body, kind)) {
-                    bytes += reading.decoded_bytes().max(entry.bytes as usize);
-                    readings.push(PageItem::Attached(reading));
-                }
+                let Some(body) = body else { continue };
+                let found = Reading::stored(&entry, body, kind, is_of_stream);
+                let decoded_bytes: usize = found.iter().map(Reading::decoded_bytes).sum();
+                bytes += decoded_bytes.max(entry.bytes as usize);
+                readings.extend(found.into_iter().map(PageItem::Attached));
             }
             let (next, pruned_before) = (next.to_string(), pruned_before(store));
             Ok(ReadingPage { readings, next, pruned_before, ignored: Vec::new(), by_time: None })

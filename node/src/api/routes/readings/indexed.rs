@@ -1,11 +1,6 @@
 //! Indexed reads: waits for the time index, and loads the readings that its rows refer to.
 
-use std::{
-    collections::{HashMap, hash_map::Entry},
-    fmt::Display,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::HashMap, fmt::Display, sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
 use serde::Serialize;
@@ -21,7 +16,7 @@ use weft_core::{
     time::Time,
     units::Position,
 };
-use weft_formats::{CommitClock, Decoded, Rules, table::Origin};
+use weft_formats::{BodyItems, CommitClock, Decoded, Rules, table::Origin};
 use weft_storage::{
     Store,
     time_index::{IndexError, LedgerPosition, Row, RowOrder, Series, TimeIndex},
@@ -38,7 +33,12 @@ use crate::{
             params::Cursor,
             problem::{ApiResult, Problem},
         },
-        services::{authenticity::stored_body, pruned::pruned_before, resolution::Resolver},
+        services::{
+            final_bodies::{FinalBodies, FinalBody},
+            members::read_body,
+            pruned::pruned_before,
+            resolution::Resolver,
+        },
     },
     pipeline::indexer::{NameIndex, confirmation_time},
 };
@@ -78,7 +78,7 @@ impl FinalReading {
     }
 }
 
-/// Transaction that contains a final reading.
+/// Transaction that contains a final reading. A member of a bundle has its own ids.
 #[derive(Clone, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ReadingOrigin {
@@ -183,9 +183,18 @@ impl Api {
     ) -> ApiResult<T> {
         let (index, kind) = (self.index.index.clone(), self.genesis.kind);
         let names = self.index.names.clone();
+        let bodies = self.final_bodies.clone();
         let answer = self.read(move |store| {
-            let (index, loaded, version_1_end) = (&*index, HashMap::new(), index.version_1_end()?);
-            read(&mut IndexedStore { store, index, names, kind, version_1_end, loaded, bytes: 0 })
+            read(&mut IndexedStore {
+                store,
+                index: &index,
+                names,
+                kind,
+                version_1_end: index.version_1_end()?,
+                bodies: &bodies,
+                packs: HashMap::new(),
+                bytes: 0,
+            })
         });
         answer.await?
     }
@@ -198,9 +207,10 @@ pub(super) struct IndexedStore<'a> {
     names: Arc<NameIndex>,
     pub(super) kind: NetworkKind,
     version_1_end: LedgerPosition,
-    /// Transactions of this page: the rows of a batch share one.
-    loaded: HashMap<TxId, (ReadingOrigin, Vec<Decoded>)>,
-    /// Size of the loaded transactions with their decoded content.
+    bodies: &'a FinalBodies,
+    /// Items of this page that have several rows, such as SenML packs.
+    packs: HashMap<(u64, u16), (ReadingOrigin, Vec<Decoded>)>,
+    /// Size of the transactions that this page has read from the store, and of its decoded items.
     bytes: usize,
 }
 
@@ -253,38 +263,62 @@ impl IndexedStore<'_> {
 
     fn load(&mut self, row: &Row) -> Option<FinalReading> {
         let RowOrder { position, item, part, .. } = row.order;
-        let (origin, decoded) = match self.loaded.entry(row.tx) {
-            Entry::Occupied(loaded) => loaded.into_mut(),
-            Entry::Vacant(slot) => {
-                let entry = self.store.entry(&row.tx)?;
-                let body = stored_body(self.store, &entry)?.body;
-                let record = Archive::new(self.store).record(position.commit())?;
-                let confirmed = || confirmation_time(self.store, &record);
-                let clock = CommitClock { committed: record.time, confirmed: &confirmed };
-                let data = body.payload.reading()?;
-                // Rows of version 1 get the new values too, unless their keys would change.
-                let keys = |rules: Rules| rules.final_keys(data, body.time, clock);
-                let is_old = position < self.version_1_end && keys(Rules::V1) != keys(Rules::V2);
-                let rules = if is_old { Rules::V1 } else { Rules::V2 };
-                let decoded = rules.decode_final(data, body.time, clock)?;
-                self.bytes += entry.bytes as usize;
-                self.bytes += decoded.iter().map(Decoded::memory_bytes).sum::<usize>();
-                let origin = ReadingOrigin {
-                    stream: data.stream.to_string(),
-                    issuer: body.issuer.text(self.kind),
-                    id: entry.id.to_string(),
-                    body: entry.body.to_string(),
-                    cursor: Cursor::of(entry.position),
-                    sequence: body.sequence.0,
-                    commit: position.commit().0,
-                    leaf: position.leaf(),
-                    committed: record.time.as_millis(),
-                };
-                slot.insert((origin, decoded))
+        let key = (position.0, item);
+        if !self.packs.contains_key(&key) {
+            let (origin, mut rows) = self.decode_item(row)?;
+            if rows.len() == 1 {
+                return Some(FinalReading { decoded: rows.pop()?, origin });
             }
+            self.packs.insert(key, (origin, rows));
+        }
+        let (origin, rows) = self.packs.get(&key)?;
+        let at = rows.binary_search_by_key(&part, |one| one.part).ok()?;
+        Some(FinalReading { decoded: rows.get(at)?.clone(), origin: origin.clone() })
+    }
+
+    /// Decodes the item of a row, and no other item of its transaction.
+    fn decode_item(&mut self, row: &Row) -> Option<(ReadingOrigin, Vec<Decoded>)> {
+        let RowOrder { position, item, .. } = row.order;
+        let bodies = self.bodies;
+        let body = bodies.find_or_load(position, || self.read_final_body(row))?;
+        let FinalBody { entry, record, issuer, rules, items } = &*body;
+        let confirmed = || confirmation_time(self.store, record);
+        let clock = CommitClock { committed: record.time, confirmed: &confirmed };
+        let (reading, rows) = items.decode_final(item, *rules, clock)?;
+        self.bytes += rows.iter().map(Decoded::memory_bytes).sum::<usize>();
+        let origin = ReadingOrigin {
+            stream: reading.data.stream.to_string(),
+            issuer: issuer.clone(),
+            id: entry.id.member(reading.member).to_string(),
+            body: entry.body.member(reading.member).to_string(),
+            cursor: Cursor::of(entry.position),
+            sequence: items.body().sequence.0,
+            commit: position.commit().0,
+            leaf: position.leaf(),
+            committed: record.time.as_millis(),
         };
-        let at = decoded.binary_search_by_key(&(item, part), |it| (it.item, it.part)).ok()?;
-        Some(FinalReading { decoded: decoded.get(at)?.clone(), origin: origin.clone() })
+        Some((origin, rows))
+    }
+
+    fn read_final_body(&mut self, row: &Row) -> Option<FinalBody> {
+        let position = row.order.position;
+        let archive = Archive::new(self.store);
+        let tx = match row.tx {
+            TxId::ZERO => archive.leaves(position.commit())?.get(position.leaf() as usize)?.tx,
+            stated => stated,
+        };
+        let entry = self.store.entry(&tx)?;
+        let body = read_body(self.store, &entry.body)?;
+        let record = archive.record(position.commit())?;
+        let confirmed = || confirmation_time(self.store, &record);
+        let clock = CommitClock { committed: record.time, confirmed: &confirmed };
+        // Rows of version 1 get the new values too, unless their keys would change.
+        let keys = |rules: Rules| rules.final_keys(body.payload.reading()?, body.time, clock);
+        let is_old = position < self.version_1_end && keys(Rules::V1) != keys(Rules::V2);
+        let rules = if is_old { Rules::V1 } else { Rules::V2 };
+        self.bytes += entry.bytes as usize;
+        let issuer = body.issuer.text(self.kind);
+        Some(FinalBody { entry, record, issuer, rules, items: BodyItems::new(body) })
     }
 }
 

@@ -91,7 +91,8 @@ struct StreamParam {
 ///
 /// Each other request is a query by cursor: each body once, in the order of arrival at this
 /// node, final or not. The list ends where `next` no longer changes. An owner or a device selects
-/// the present signer.
+/// the present signer. A page has all members that a bundle has in the stream, so it can exceed
+/// `limit`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/readings", tag = "query", params(StreamParam, Paging, ReadingParams),
     responses((status = 200, body = ReadingPage), (status = 400, body = Problem))

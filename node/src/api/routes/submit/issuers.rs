@@ -92,9 +92,8 @@ impl Api {
     /// Refuses a reading or a large payload that the network does not admit. Waits for the next
     /// commits first, which can admit the issuer or its new key.
     async fn check_member(&self, body: &Body) -> ApiResult<()> {
-        let is_bulk = || {
-            body.payload.reading().is_some() || body.payload.content_bytes() > OUTSIDER_BYTES_MAX
-        };
+        let is_bulk =
+            || body.payload.has_readings() || body.payload.content_bytes() > OUTSIDER_BYTES_MAX;
         if !self.is_for_members() || !is_bulk() {
             return Ok(());
         }
@@ -155,7 +154,7 @@ impl Api {
     /// The key whose part of the share pays for a body. Only readings count: other payloads can
     /// have a deadline, such as the claim of a channel.
     async fn payer(&self, body: &Body) -> ApiResult<Option<KeyId>> {
-        if body.payload.reading().is_none() || !self.disk.usage().limits_unfunded {
+        if !body.payload.has_readings() || !self.disk.usage().limits_unfunded {
             return Ok(None);
         }
         let (disk, body) = (self.disk.clone(), body.clone());
