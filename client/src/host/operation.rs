@@ -1,27 +1,30 @@
 //! One-line descriptions of the payloads of protocol 8, for people.
 
-use std::collections::BTreeSet;
-
 use weft_core::{
-    address::NetworkKind,
+    address::{Address, NetworkKind},
     market::details::OfferDetails,
     tx::{Offer, Payload, StreamName},
 };
 
-/// Describes a bundle, a count, a described offer or its update, a selector, or a confirmation of
-/// Grants. `None` for other payloads. The result contains text of the issuer.
+use super::time_text::{self, TimeZone};
+
+/// Describes a payload that protocol 8 introduces. `None` for other payloads. The result contains
+/// text of the issuer.
 pub fn describe_operation(payload: &Payload, kind: NetworkKind) -> Option<String> {
+    let streams = |names: &[StreamName], issuer: &Address| {
+        let names = Vec::from_iter(names.iter().map(|name| format!("{:?}", name.as_str())));
+        format!("{} of {}", names.join(", "), issuer.text(kind))
+    };
+    let date = |time| time_text::format(time, &TimeZone::UTC);
     Some(match payload {
         Payload::Bundle(bundle) => {
-            let streams = BTreeSet::from_iter(bundle.members().iter().map(|it| &it.data.stream));
-            let members = counted(bundle.members().len(), "member");
-            format!("a bundle of {members} in {}", counted(streams.len(), "stream"))
+            format!("posted a bundle of {} readings", bundle.members().len())
         }
         Payload::CountStart(start) => {
-            format!("start to count {} of {}", named(&start.streams), start.issuer.text(kind))
+            format!("start to count {}", streams(&start.streams, &start.issuer))
         }
         Payload::CountEnd(end) => {
-            format!("end the count of {} of {}", named(&end.streams), end.issuer.text(kind))
+            format!("end the count of {}", streams(&end.streams, &end.issuer))
         }
         Payload::DescribedOffer(described) => {
             let Offer { stream, price, unit, .. } = &described.offer;
@@ -29,25 +32,16 @@ pub fn describe_operation(payload: &Payload, kind: NetworkKind) -> Option<String
             format!("offered {:?} for {price} per {unit}", stream.as_str())
         }
         Payload::OfferUpdate(update) => {
-            format!("updated offer {} from revision {}", update.offer, update.revision)
+            let title = update.title.as_str();
+            format!("updated offer {}: {title:?} until {}", update.offer, date(update.expiry))
         }
-        Payload::SelectorPublication(publication) => {
-            format!("publish the selector {:?}", publication.selector.as_str())
+        Payload::SelectorPublication(one) => {
+            format!("publish selector {:?} until {}", one.selector.as_str(), date(one.expiry))
         }
-        Payload::GrantConfirmation(confirmation) => {
-            format!("confirm {}", counted(confirmation.grants.len(), "Grant"))
+        Payload::GrantConfirmation(one) => {
+            let ids = Vec::from_iter(one.grants.iter().map(ToString::to_string));
+            format!("confirm the Grants {}", ids.join(", "))
         }
         _ => return None,
     })
-}
-
-fn named(streams: &[StreamName]) -> String {
-    match streams {
-        [stream] => format!("the stream {:?}", stream.as_str()),
-        several => counted(several.len(), "stream"),
-    }
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -5,11 +5,11 @@ use std::{fs, path::PathBuf};
 use serde::Serialize;
 use weft_client::host::{
     BodyView, ClientError, NodeClient, ReadingView, TxDetails, codes,
-    content::{Decoded, foreign},
+    content::{Decoded, decode, foreign},
 };
 use weft_core::{
     digest::{BodyId, TxId},
-    tx::ContentType,
+    tx::{Body, BodyReading, ContentType, Data},
 };
 use weft_sdk::{
     files::labels::labelled,
@@ -29,7 +29,7 @@ pub(crate) struct Args {
     /// Id of a transaction or of its signed content (body); the first digits suffice for a final
     /// transaction
     id: ShortId,
-    /// Write the binary transaction to FILE; `-` = standard output
+    /// Write the binary transaction to FILE, for a member its whole bundle; `-` = standard output
     #[arg(long, value_name = "FILE")]
     raw: Option<PathBuf>,
     #[command(flatten)]
@@ -46,6 +46,37 @@ struct DecodedTx<'a> {
     decoded: &'a [Decoded],
     #[serde(flatten)]
     other: OtherPayload,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    members: Vec<Member>,
+}
+
+/// A member of a bundle.
+#[derive(Serialize)]
+struct Member {
+    id: String,
+    body: String,
+    stream: String,
+    decoded: Vec<Decoded>,
+}
+
+impl Member {
+    fn all_of(tx: &TxDetails, body: &Body) -> Vec<Self> {
+        let member = |BodyReading { member, time, data, .. }: BodyReading<'_>| {
+            let Data { stream, content_type, bytes } = data;
+            Self {
+                id: tx.id.member(member).to_string(),
+                body: tx.body.member(member).to_string(),
+                stream: stream.to_string(),
+                decoded: decode(stream.as_str(), *content_type, bytes, time.as_millis()),
+            }
+        };
+        body.readings().map(member).collect()
+    }
+
+    fn line(&self) -> String {
+        let content = Vec::from_iter(self.decoded.iter().map(values)).join("; ");
+        format!("{}  {}  {content}", self.id, foreign::line(&self.stream))
+    }
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -61,9 +92,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             BodyView::Data(content) => content.decoded(described.time),
             _ => Vec::new(),
         };
-        let other = OtherPayload::fetch(&node, described.id, &described.content).await;
+        let fetched = OtherPayload::fetch_with_body(&node, described.id, &described.content).await;
+        let (other, members) = fetched
+            .map(|(other, body)| (other, Member::all_of(&described, &body)))
+            .unwrap_or_default();
         let authentic = node.is_authentic(described.body).await?;
-        let shown = DecodedTx { tx: &described, authentic, decoded: &decoded, other };
+        let shown = DecodedTx { tx: &described, authentic, decoded: &decoded, other, members };
         return output.show(&shown, || text(&shown));
     };
     let bytes = node.transaction_bytes(described.id).await?;
@@ -100,14 +134,17 @@ async fn find(node: &NodeClient, id: TxId) -> Result<TxDetails, Failure> {
     }
 }
 
-fn text(DecodedTx { tx, authentic, decoded, other }: &DecodedTx<'_>) -> String {
+fn text(DecodedTx { tx, authentic, decoded, other, members }: &DecodedTx<'_>) -> String {
     let TxDetails { id, body, issuer, sequence, scheme, key, anchor, size, position, .. } = tx;
     let list = |ids: &[TxId]| match ids {
         [] => "none".to_owned(),
         ids => ids.iter().map(TxId::to_string).collect::<Vec<_>>().join("\n             "),
     };
     let (about, text) = match other.text() {
-        Some(operation) => (format!("operation    {operation}\n"), String::new()),
+        Some(operation) => (
+            format!("operation    {operation}\n"),
+            Vec::from_iter(members.iter().map(Member::line)).join("\n"),
+        ),
         None => describe_payload(&tx.content, decoded),
     };
     let attachments = match tx.attachments.as_slice() {

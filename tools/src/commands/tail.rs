@@ -1,8 +1,8 @@
 //! `weft tail`: follows streams and prints one JSON value per reading.
 //!
 //! Invariant: each reading is printed once, also across reconnects, and across two runs if the
-//! second one starts after the last cursor of the first. The readings of a batch share one cursor
-//! and are printed together.
+//! second one starts after the last cursor of the first. The readings of a batch or a bundle share
+//! one cursor and are printed together.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -56,7 +56,7 @@ pub(crate) struct Args {
     /// Read the name as a pattern, even if a stream of yours has exactly this name
     #[arg(long)]
     pattern: bool,
-    /// Stop after this many readings; a batch is printed as a whole
+    /// Stop after this many readings; a batch or a bundle is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
     /// Key file that opens private streams, and whose devices come first [default:
@@ -95,13 +95,16 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         ..EventFilter::default()
     };
     let mut opener = args.opener(&node, filter.stream.as_deref(), output).await?;
-    let mut events = pin!(node.events(filter));
+    let mut events = pin!(node.events_with_continuation(filter));
     let mut left = args.limit.unwrap_or(u64::MAX);
-    while left > 0
+    let mut is_inside_bundle = false;
+    while (left > 0 || is_inside_bundle)
         && let Some(followed) = events.next().await
     {
-        match followed? {
+        let (event, continues) = followed?;
+        match event {
             NodeEvent::Reading(reading) => {
+                is_inside_bundle = continues;
                 let name = &reading.content.stream;
                 if pattern.as_ref().is_some_and(|it| !it.matches(name) || !selector.covers(name)) {
                     continue;

@@ -1,18 +1,14 @@
 //! One-line descriptions of readings, market operations and other payloads, for people.
 
 use serde::Serialize;
-use weft_client::host::{BodyView, NodeClient, ReadingView, content::foreign};
+use weft_client::host::{BodyView, NodeClient, ReadingView, content::foreign, describe_operation};
 use weft_core::{
-    address::{Address, NetworkKind},
+    address::NetworkKind,
     codec::Decode as _,
     digest::TxId,
-    market::details::OfferDetails,
-    tx::{Offer, Payload, StreamName, Transaction},
+    tx::{Body, Payload, Transaction},
 };
-use weft_sdk::{
-    files::labels::labelled,
-    text::{minute, values},
-};
+use weft_sdk::{files::labels::labelled, text::values};
 
 /// Maximum length of a summary, in characters.
 const SUMMARY_CHARS_MAX: usize = 160;
@@ -66,42 +62,6 @@ fn governance_operation(payload: &Payload, kind: NetworkKind) -> Option<String> 
     }
 }
 
-/// Describes a payload that protocol 8 introduces. `None` for other payloads.
-fn later_operation(payload: &Payload, kind: NetworkKind) -> Option<String> {
-    let streams = |names: &[StreamName], issuer: &Address| {
-        let names = Vec::from_iter(names.iter().map(|name| format!("{:?}", name.as_str())));
-        format!("{} of {}", names.join(", "), issuer.text(kind))
-    };
-    Some(match payload {
-        Payload::Bundle(bundle) => {
-            format!("posted a bundle of {} readings", bundle.members().len())
-        }
-        Payload::CountStart(start) => {
-            format!("start to count {}", streams(&start.streams, &start.issuer))
-        }
-        Payload::CountEnd(end) => {
-            format!("end the count of {}", streams(&end.streams, &end.issuer))
-        }
-        Payload::DescribedOffer(described) => {
-            let Offer { stream, price, unit, .. } = &described.offer;
-            let unit = if described.is_net { OfferDetails::NET_UNIT } else { unit.name() };
-            format!("offered {:?} for {price} per {unit}", stream.as_str())
-        }
-        Payload::OfferUpdate(update) => {
-            let (title, until) = (update.title.as_str(), minute(update.expiry));
-            format!("updated offer {}: {title:?} until {until}", update.offer)
-        }
-        Payload::SelectorPublication(one) => {
-            format!("publish selector {:?} until {}", one.selector.as_str(), minute(one.expiry))
-        }
-        Payload::GrantConfirmation(one) => {
-            let ids = Vec::from_iter(one.grants.iter().map(ToString::to_string));
-            format!("confirm the Grants {}", ids.join(", "))
-        }
-        _ => return None,
-    })
-}
-
 /// Description of a payload for which [`BodyView`] has no variant.
 #[derive(Default, Serialize)]
 pub(crate) struct OtherPayload {
@@ -114,7 +74,7 @@ pub(crate) struct OtherPayload {
     /// An operation on a module or an agreement.
     #[serde(skip_serializing_if = "Option::is_none")]
     agreement_operation: Option<String>,
-    /// A payload that protocol 8 introduces.
+    /// A bundle, or another payload of protocol 8.
     #[serde(skip_serializing_if = "Option::is_none")]
     operation: Option<String>,
 }
@@ -129,19 +89,25 @@ impl OtherPayload {
             governance: governance_operation(payload, kind),
             device_operation,
             agreement_operation,
-            operation: later_operation(payload, kind),
+            operation: describe_operation(payload, kind),
         }
     }
 
     /// Describes a transaction from its bytes. Empty for other content, and if the node does not
     /// supply the transaction.
     pub(crate) async fn fetch(node: &NodeClient, id: TxId, content: &BodyView) -> Self {
-        let described = async {
-            let BodyView::Other = content else { return None };
-            let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.ok()?).ok()?;
-            Some(Self::of(&tx.body.payload, node.tips().await.ok()?.kind))
-        };
-        described.await.unwrap_or_default()
+        Self::fetch_with_body(node, id, content).await.map(|(other, _)| other).unwrap_or_default()
+    }
+
+    /// As [`Self::fetch`], with the body.
+    pub(crate) async fn fetch_with_body(
+        node: &NodeClient,
+        id: TxId,
+        content: &BodyView,
+    ) -> Option<(Self, Body)> {
+        let BodyView::Other = content else { return None };
+        let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.ok()?).ok()?;
+        Some((Self::of(&tx.body.payload, node.tips().await.ok()?.kind), tx.body))
     }
 
     pub(crate) fn text(&self) -> Option<String> {
