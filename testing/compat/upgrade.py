@@ -197,7 +197,7 @@ def check(old: Weft, new: Weft) -> None:
         upgrade_with_proofs(net)
         replace_validator(net)
         refused = old.run("node", *net.args[3])
-        if refused.code == 0 or "weft-store 11" not in refused.err:
+        if refused.code == 0 or "weft-store 12" not in refused.err:
             raise StepError(f"the released program does not name the store format: {refused.err}")
         print("ok  the released program refuses a store of a later format")
         net.upgrade(FOLLOWER)

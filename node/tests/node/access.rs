@@ -115,6 +115,8 @@ async fn live_and_replayed_events_contain_the_streams_of_the_token_only() {
     assert_eq!(event.data["decoded"][0]["text"], "2");
     let page = api.get_with_token("/v1/readings?stream=hall/temp", ann.as_str()).await;
     assert_eq!(page.json["readings"][0]["text"], "2");
+    let proof = api.get_with_token(&format!("/v1/proofs/{}", own.id()), ann.as_str()).await;
+    assert!(proof.status == 200 || proof.code() == (404, "not_final"), "{proof:?}");
     let list = api.get_with_token("/v1/streams?limit=1", ann.as_str()).await.json;
     assert_eq!((&list["streams"][0]["name"], &list["more"]), (&json!("hall/temp"), &json!(false)));
     let access = api.get_with_token("/v1/access", ann.as_str()).await.json;

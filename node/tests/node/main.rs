@@ -9,6 +9,7 @@
 mod access;
 mod agreements;
 mod authenticity;
+mod bundles;
 mod cors;
 mod devices;
 mod epochs;

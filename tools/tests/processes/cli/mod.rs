@@ -2,6 +2,7 @@
 
 mod bench;
 mod benchmarks;
+mod bundles;
 mod contexts;
 mod files;
 mod foreign;
