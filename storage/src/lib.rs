@@ -126,8 +126,8 @@ pub trait Store: Reads + Send + Sync {
     /// The encoded transaction, as received.
     fn transaction(&self, id: &TxId) -> Option<Bytes>;
 
-    /// The stored transaction whose id shares [`TxId::BUNDLE_PREFIX_BYTES`] with `member`. The caller
-    /// checks that the transaction has such a member. `None` for a store that cannot find it.
+    /// The stored transaction whose id shares [`TxId::BUNDLE_PREFIX_BYTES`] with `member`. The
+    /// caller checks that the transaction has such a member. `None` if the store cannot find it.
     fn bundle_transaction(&self, _member: &TxId) -> Option<TxId> {
         None
     }

@@ -13,8 +13,8 @@ pub struct IndexBatch {
 }
 
 impl IndexBatch {
-    /// Adds the rows of one transaction in one stream. Each row must be added once, in ledger order,
-    /// and all rows of a transaction to the same batch.
+    /// Adds the rows of one transaction in one stream. Each row must be added once, in ledger
+    /// order, and all rows of a transaction to the same batch.
     pub fn add(&mut self, stream: StreamName, issuer: Address, rows: impl Iterator<Item = Row>) {
         self.streams.entry(stream).or_default().entry(issuer).or_default().extend(rows);
     }
