@@ -139,8 +139,8 @@ struct TransactionParams {
     raw: Option<String>,
 }
 
-/// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept: application/octet-stream`). The id
-/// of a member of a bundle gives that reading as JSON, and the bytes of the whole bundle.
+/// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept: application/octet-stream`). The
+/// id of a member of a bundle gives that reading as JSON, and the bytes of the whole bundle.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/transactions/{id}", tag = "query", params(TransactionParams, ("id" = String,)),
     responses(

@@ -1,4 +1,4 @@
-//! Filter of an event stream: the transactions and readings that a subscriber asks for and may read.
+//! Filter of events: the transactions and readings that a subscriber asks for and may read.
 
 use weft_core::{
     address::Address,
