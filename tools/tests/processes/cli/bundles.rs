@@ -32,7 +32,7 @@ async fn commands_and_followers_show_each_member() {
     assert!(node.run(&["get", &second]).ok().contains("stream       hall/b"));
     assert!(node.run(&["get", &id.to_string()]).ok().contains(&format!("{second}  hall/b")));
     let history = node.run(&["history", &poster.address()]).ok();
-    assert!(history.contains("a bundle of 3 members in 3 streams"), "{history}");
+    assert!(history.contains("a bundle of 3 readings"), "{history}");
 
     let settings = Settings::default().with_nodes(&node.url).with_key(node.nodes.dir().join("key"));
     let client = Client::new(settings).unwrap();
