@@ -137,7 +137,8 @@ async fn ids(
             }
         }
         if is_searched(IdKind::Agreement) {
-            let stored = with_steps(ledger.store, &lowest, &highest).take(limit - ids.len());
+            let stored =
+                with_steps(ledger.store, &lowest, &highest).take(limit.saturating_sub(ids.len()));
             ids.extend(
                 stored.map(|id| FoundId { kind: IdKind::Agreement, id: HEXLOWER.encode(&id) }),
             );

@@ -142,7 +142,7 @@ pub(super) fn locate_decisive(store: &dyn Store, id: TxId) -> Option<Located<TxI
 
 /// Returns the attachment that consumed the sequence of a body, else an ordered one, else the
 /// first.
-pub(super) fn decisive(store: &dyn Store, body: &BodyId) -> Option<TxId> {
+fn decisive(store: &dyn Store, body: &BodyId) -> Option<TxId> {
     let attachments = store.attachments(body);
     let first = *attachments.first()?;
     let archive = Archive::new(store);

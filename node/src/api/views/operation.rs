@@ -80,8 +80,6 @@ pub(crate) struct DescribedOfferPayload {
     /// The offer.
     #[serde(flatten)]
     offer: OfferPayload,
-    /// Whether the blinding record of a chunk is free.
-    net: bool,
     /// The description.
     #[serde(flatten)]
     description: DescriptionView,
@@ -91,8 +89,7 @@ impl DescribedOfferPayload {
     pub(super) fn of(summary: String, described: &DescribedOffer, kind: NetworkKind) -> Self {
         Self {
             summary,
-            offer: OfferPayload::of(&described.offer, kind),
-            net: described.is_net,
+            offer: OfferPayload::of(&described.offer, kind).net_if(described.is_net),
             description: DescriptionView::of(&described.description),
         }
     }
