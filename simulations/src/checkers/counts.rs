@@ -12,7 +12,7 @@ use weft_core::{
     tx::{Body, CallInput, CountEnd, CountStart, Data, Payload, StreamName},
 };
 
-use super::{Rule, Violation, expect};
+use super::{Rule, Violation, devices::Devices, expect};
 
 /// All running and ended counts.
 #[derive(Debug, Default)]
@@ -72,10 +72,21 @@ impl Counts {
         Ok(bonds)
     }
 
-    pub(super) fn end(&mut self, by: Address, end: &CountEnd, time: Time) -> Outcome {
+    /// Executes an end by the payer, the payer's present or last owner, or the issuer's owner.
+    pub(super) fn end(
+        &mut self,
+        by: Address,
+        end: &CountEnd,
+        time: Time,
+        devices: &Devices,
+    ) -> Outcome {
+        let is_entitled = |payer: Address| {
+            [payer, devices.payee(payer)].contains(&by)
+                || [payer, end.issuer].iter().any(|account| devices.owner(account) == Some(by))
+        };
         let is_named = |one: &&mut Count| end.streams.iter().any(|it| one.counts(end.issuer, it));
         let named = Vec::from_iter(self.0.iter_mut().filter(is_named));
-        if named.iter().any(|count| count.payer != by) {
+        if named.iter().any(|count| !is_entitled(count.payer)) {
             return Outcome::NotYours;
         }
         named.into_iter().for_each(|count| count.end = Some(time));

@@ -171,7 +171,9 @@ impl ReferenceLedger {
                 return self.devices.purchase(purchase.device, body.issuer, time);
             }
             Payload::CountStart(start) => return self.start_count(body, start, time),
-            Payload::CountEnd(end) => return self.counts.end(body.issuer, end, time),
+            Payload::CountEnd(end) => {
+                return self.counts.end(body.issuer, end, time, &self.devices);
+            }
             payload if payload.is_governance() => return self.governance.execute(body),
             _ => {
                 let balance = self.of(body.issuer).balance;

@@ -4,7 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use weft_core::{digest::KeyId, time::Time, tx::Body, units::Sequence};
+use weft_core::{
+    digest::KeyId,
+    time::Time,
+    tx::{Body, Payload},
+    units::Sequence,
+};
 
 /// The first sequence that a restart reopens. The ledger time of a simulation is lower.
 const FLOOR: Sequence = Sequence(1 << 40);
@@ -22,9 +27,10 @@ pub(super) struct Sequences {
 impl Sequences {
     /// Whether `body` has a used sequence, or can have used it before a restart.
     pub(super) fn refuses(&self, body: &Body) -> bool {
-        let is_new_key = body.signer.is_some_and(|key| !self.former.contains(&key));
+        let is_new_reading = matches!(body.payload, Payload::Data(_) | Payload::Bundle(_))
+            && body.signer.is_some_and(|key| !self.former.contains(&key));
         let may_be_replayed = |(highest, time): (Sequence, Time)| {
-            (FLOOR..=highest).contains(&body.sequence) && !(is_new_key && body.time >= time)
+            (FLOOR..=highest).contains(&body.sequence) && !(is_new_reading && body.time >= time)
         };
         self.used.contains(&body.sequence) || self.reopened.is_some_and(may_be_replayed)
     }
