@@ -24,6 +24,10 @@ async function run(line) {
     case "post":
       await client.post(stream, text);
       return client.flush();
+    case "prove_range": {
+      const range = await weft.verifyRange(await client.rangeProof(stream), await client.genesis());
+      return [range.statement, range.readings.map((reading) => reading.text)];
+    }
     case "send":
       return (await client.send(to, amount, { once })).body;
     default:

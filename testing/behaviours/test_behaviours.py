@@ -15,6 +15,7 @@ from contextlib import suppress
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any
 
+import weft_client
 from clients import REFUSED, USAGE, Adapter, ClientError
 from network import ROOT
 from program import PATIENCE, poll
@@ -201,6 +202,29 @@ class Results(unittest.TestCase):
         self.assertEqual(site().balance(to), FUNDS + 7)
 
 
+class Ranges(unittest.TestCase):
+    """The libraries prove the same complete log."""
+
+    def test_ended_count_has_one_statement(self) -> None:
+        key, stream = site().new_key(FUNDS), site().unique("counted")
+        client = site().client(key)
+        [count] = client.count_streams(stream)
+        client.post_many(stream, [4.5, "warm"])
+        client.flush()
+        client.range_proof(stream)
+        [ended] = client.end_counts(stream)
+        self.assertEqual((ended.id, ended.readings, client.counts(stream)), (count.id, 2, [ended]))
+        file = client.range_proof(stream)
+        proven = weft_client.verify_range(file, client.genesis(), issuer=count.issuer)
+        self.assertEqual((proven.since, proven.until), (count.provable_since, ended.end))
+        self.assertEqual([reading.value for reading in proven.readings], [4.5, None])
+        stated = [proven.statement, [reading.text for reading in proven.readings]]
+        self.assertEqual(site().typescript.call("prove_range", key, stream=stream), stated)
+        verify = partial(weft_client.verify_range, trust="net/genesis.toml")
+        self.assertRaises(weft_client.ProofError, verify, file.replace(b"warm", b"cold"))
+        self.assertRaises(weft_client.ProofError, verify, file, since=count.start)
+
+
 class Abilities(unittest.TestCase):
     """A client that lacks an operation says so, and the examples of the library work."""
 
@@ -210,7 +234,7 @@ class Abilities(unittest.TestCase):
         operations = set(re.findall(r"(?<!hidden\)\])\n    pub async fn (\w+)", methods))
         present = (
             "address balance balance_of buy flush follow post post_batches post_many proof read "
-            "send streams"
+            "range_proof send streams"
         )
         self.assertLess(set(present.split()), operations)
         key = site().new_key()

@@ -9,6 +9,7 @@ import { after, describe, test } from "node:test";
 import {
   client, eventually, killAll, listen, program, start, startNetwork, take, weft,
 } from "./installed.mjs";
+import { checkBundleAndRange } from "./ranges.mjs";
 
 const { Client, Key, NotFoundError, PendingError, UnreachableError, UsageError, verify } = client;
 const node = await startNetwork("--set api.readers=tokens");
@@ -64,6 +65,9 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     assert.equal((await weft("verify proof --committee net/genesis.toml")).id, first.id);
     await assert.rejects(own.read("kind/none"), NotFoundError);
   });
+
+  test("follows and proves the members of a bundle, and proves a range", () =>
+    checkBundleAndRange(node.api));
 
   test("supplies its key to a node that lacks it", async () => {
     const key = await Key.generate();

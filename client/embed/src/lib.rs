@@ -20,6 +20,7 @@ mod buy;
 mod caller;
 mod client;
 mod columns;
+mod counts;
 mod devices;
 mod grants;
 mod post;
@@ -32,7 +33,7 @@ use std::{io, os::unix::net::UnixStream, path::PathBuf, sync::LazyLock, thread};
 
 use serde::Deserialize;
 use tokio::runtime::Runtime;
-use weft_sdk::{Error, NewGrant, Settings};
+use weft_sdk::{CountOptions, Error, NewGrant, RangeCheck, Settings};
 
 use self::caller::Caller;
 
@@ -57,7 +58,10 @@ enum Call {
     Buy(buy::Args),
     ChangeAgreement(agreements::ChangeArgs),
     Claim { directory: PathBuf },
+    Counts { stream: Option<String>, options: CountOptions },
+    CountStreams(counts::Args),
     CreateKey { path: PathBuf },
+    EndCounts(counts::Args),
     EndOffer { offer: String },
     Flush {},
     Device(devices::Args),
@@ -69,6 +73,7 @@ enum Call {
     Post(post::Args),
     Proof { id: String },
     Propose(agreements::ProposeArgs),
+    RangeProof(read::Args),
     Read(read::Args),
     Revoke { id: String },
     Sell(sell::Args),
@@ -76,6 +81,7 @@ enum Call {
     Streams { pattern: Option<String> },
     Table(read::Args),
     Verify(proofs::Claim),
+    VerifyRange { claim: proofs::Claim, check: RangeCheck },
 }
 
 /// Starts to serve one call on `socket`, and returns at once.
@@ -111,7 +117,12 @@ async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(),
             caller.item(agreements::change(&client()?, args).await?).await
         }
         Call::Claim { directory } => caller.item(sell::claim(&client()?, &directory).await?).await,
+        Call::Counts { stream, options } => {
+            caller.item(client()?.counts(stream.as_deref(), &options).await?).await
+        }
+        Call::CountStreams(args) => caller.item(args.start(&client()?).await?).await,
         Call::CreateKey { path } => caller.item(wallet::create_key(&path)?).await,
+        Call::EndCounts(args) => caller.item(args.end(&client()?).await?).await,
         Call::EndOffer { offer } => caller.item(client()?.end_offer(&offer).await?).await,
         Call::Flush {} => client()?.flush().await,
         Call::Device(args) => caller.item(devices::run(&client()?, args).await?).await,
@@ -123,6 +134,7 @@ async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(),
         Call::Post(args) => post::post(&client()?, args, caller).await,
         Call::Proof { id } => caller.item(proofs::proof(&client()?, &id).await?).await,
         Call::Propose(args) => caller.item(agreements::propose(&client()?, args).await?).await,
+        Call::RangeProof(args) => proofs::range_proof(&client()?, args, caller).await,
         Call::Read(args) => read::read(&client()?, args, caller).await,
         Call::Revoke { id } => caller.item(client()?.revoke(&id).await?.value).await,
         Call::Sell(args) => sell::sell(&client()?, args, caller).await,
@@ -130,5 +142,6 @@ async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(),
         Call::Streams { pattern } => read::streams(&client()?, pattern, caller).await,
         Call::Table(args) => read::table(&client()?, args, caller).await,
         Call::Verify(claim) => caller.item(claim.verify()?).await,
+        Call::VerifyRange { claim, check } => claim.verify_range(&check, caller).await,
     }
 }

@@ -1,4 +1,4 @@
-//! Calls for proofs: `genesis`, `proof`, and `verify`, which needs no node.
+//! Calls for proofs: `genesis`, `proof` and `range_proof`, and their verification without a node.
 
 use std::path::PathBuf;
 
@@ -8,9 +8,15 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     genesis::Genesis,
 };
-use weft_sdk::{Client, Error, ErrorKind, files::committee_file, text::hex};
+use weft_sdk::{Client, Error, ErrorKind, RangeCheck, files::committee_file, text::hex};
 
-use crate::caller::HexBytes;
+use crate::{
+    caller::{Caller, HexBytes},
+    read,
+};
+
+/// Bytes of a range proof in one item.
+const ITEM_BYTES: usize = 64 << 10;
 
 /// A proof, and the committee that must have signed it.
 #[derive(Deserialize)]
@@ -41,20 +47,55 @@ pub(crate) async fn proof(client: &Client, id: &str) -> Result<String, Error> {
     Ok(hex(&client.proof(id).await?))
 }
 
+/// Reports the file in pieces.
+pub(crate) async fn range_proof(
+    client: &Client,
+    args: read::Args,
+    caller: &Caller,
+) -> Result<(), Error> {
+    let (stream, options) = args.parse()?;
+    for piece in client.range_proof(&stream, &options).await?.chunks(ITEM_BYTES) {
+        caller.item(hex(piece)).await?;
+    }
+    Ok(())
+}
+
 impl Claim {
     /// Returns the statements of the proof, as a browser gets them.
     pub(crate) fn verify(&self) -> Result<Value, Error> {
-        let mut trust = self.trust.read()?;
-        if let Input::File(file) = &self.trust
-            && Genesis::from_bytes(&trust).is_err()
-        {
-            trust = committee_file::load(file)?.to_string().into_bytes();
-        }
-        let verdict = weft_verifier::check_proof(&trust, &self.proof.read()?);
+        let verdict = weft_verifier::check_proof(&self.trusted()?, &self.proof.read()?);
         match serde_json::from_str(&verdict).map_err(Error::failed)? {
             Verdict::Proven(statements) => Ok(statements),
             Verdict::Refused(cause) => Err(Error::new(ErrorKind::NotProven, cause)
                 .next("do not rely on the content; as `trust`, pass the path of its genesis file")),
+        }
+    }
+
+    /// Reports the statement of a range proof, and then each reading.
+    pub(crate) async fn verify_range(
+        &self,
+        check: &RangeCheck,
+        caller: &Caller,
+    ) -> Result<(), Error> {
+        let trust = weft_verifier::read_trust(&self.trusted()?).map_err(|cause| {
+            Error::usage(cause).next("as `trust`, pass the path of a genesis or committee file")
+        })?;
+        let range = check.verify(&self.proof.read()?, &trust)?;
+        caller.item(&range).await?;
+        for reading in range.readings() {
+            caller.item(reading).await?;
+        }
+        Ok(())
+    }
+
+    /// An encoded genesis, or the text of a committee file.
+    fn trusted(&self) -> Result<Vec<u8>, Error> {
+        let bytes = self.trust.read()?;
+        match &self.trust {
+            Input::File(file) if Genesis::from_bytes(&bytes).is_err() => {
+                Ok(committee_file::load(file)?.to_string().into_bytes())
+            }
+            _ => Ok(bytes),
         }
     }
 }

@@ -79,12 +79,18 @@ pub(crate) async fn follow(
 
 impl Args {
     async fn open(self, client: &Client) -> Result<Readings, Error> {
+        let (stream, options) = self.parse()?;
+        client.read(&stream, &options).await
+    }
+
+    /// The stream, and the selection of its readings.
+    pub(crate) fn parse(self) -> Result<(String, ReadOptions), Error> {
         let mut options = ReadOptions::default();
         options.since = self.since;
         options.until = self.until;
         options.last = self.last.map(NonZeroU32::get);
         options.issuer = self.issuer;
         options.share = parse_some("share", self.share.as_deref())?;
-        client.read(&self.stream, &options).await
+        Ok((self.stream, options))
     }
 }

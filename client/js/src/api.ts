@@ -17,6 +17,7 @@ export interface ReadingsEvent extends Origin {
   committed: number;
   decoded: Row[];
 }
+export interface Count { start: number; end?: number | null; provable_since: number }
 export interface Signer { issuer: string; until?: number | null }
 export interface Resolution {
   by: string;

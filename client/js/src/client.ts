@@ -1,12 +1,11 @@
 // Client: the calls of a program, for one network and one key.
 
 import type { Account } from "./api.js";
-import { Backoff } from "./backoff.js";
 import { type BuyOptions, type PaidReading, buy } from "./buy.js";
 import {
   type PostManyOptions, type PostOptions, type Value, draftBatches, draftReading, draftTransfer,
 } from "./draft.js";
-import { UsageError, hasCode } from "./errors.js";
+import { UsageError } from "./errors.js";
 import { type FollowOptions, follow } from "./follow.js";
 import type { CallOptions } from "./http.js";
 import { Key } from "./key.js";
@@ -16,10 +15,12 @@ import { Payments } from "./payments.js";
 import { platform } from "./platform.js";
 import { Poster } from "./poster.js";
 import { type ReadOptions, type Stream, listStreams, scan } from "./query.js";
+import { type RangeOptions, fetchRange } from "./range.js";
 import { ReadingOutcomes } from "./reading-outcomes.js";
 import type { FollowedReading, Reading } from "./reading.js";
 import { type Applied, type Posted, Submitter } from "./submitter.js";
 import { addUnsupported } from "./unsupported.js";
+import { type ProofOptions, fetchProof } from "./verify.js";
 
 export interface ClientOptions {
   /** A key, or the path of a key file. Default: `WEFT_KEY`, or the default file of `weft`. */
@@ -43,11 +44,6 @@ export interface SendOptions extends CallOptions {
    * nothing, and gives the first result. Needs a key file.
    */
   once?: string;
-}
-
-export interface ProofOptions extends CallOptions {
-  /** Epoch of the committee that the verifier trusts. Default 0, the genesis. */
-  epoch?: number;
 }
 
 const DEFAULT_NODES = "127.0.0.1:14265,127.0.0.1:4811";
@@ -163,17 +159,16 @@ export class Client {
   }
 
   /** Waits for the proof of a transaction or body. The bytes are a file for `weft verify`. */
-  async proof(id: string, { epoch, signal }: ProofOptions = {}): Promise<Uint8Array> {
-    const backoff = new Backoff(this.nodes.patienceMs, signal);
-    const path = `/v1/proofs/${encodeURIComponent(id)}`;
-    for (;;) {
-      try {
-        return await this.nodes.bytes({ path, query: { trust: epoch }, signal });
-      } catch (error) {
-        if (!hasCode(error, "not_final")) throw error;
-        await backoff.pause(error);
-      }
-    }
+  proof(id: string, options: ProofOptions = {}): Promise<Uint8Array> {
+    return fetchProof(this.nodes, id, options);
+  }
+
+  /**
+   * Waits for the proof of all readings of a counted stream in a span of ledger time. The bytes are
+   * a file for `verifyRange` and `weft verify`.
+   */
+  async rangeProof(stream: string, options: RangeOptions = {}): Promise<Uint8Array> {
+    return fetchRange(this.nodes, await this.select(stream, options), options);
   }
 
   /** Returns the genesis as the node states it. Compare `Proven.genesis` with a known id. */

@@ -1,7 +1,7 @@
 // Client of the Weft ledger. This file is the entry for browsers; node/index.ts adds files.
 
 export type { BuyOptions, PaidReading } from "./buy.js";
-export { Client, type ClientOptions, type ProofOptions, type SendOptions } from "./client.js";
+export { Client, type ClientOptions, type SendOptions } from "./client.js";
 export type { PostManyOptions, PostOptions, Value } from "./draft.js";
 export type { ChangeResult } from "./errors.js";
 export {
@@ -13,6 +13,10 @@ export type { CallOptions } from "./http.js";
 export { Key } from "./key.js";
 export type { NameOptions, Omission } from "./names.js";
 export type { ReadOptions, Stream } from "./query.js";
+export {
+  type CountedReading, type Interval, type ProvenRange, type RangeCheck, type RangeOptions,
+  type RangeSummary, verifyRange,
+} from "./range.js";
 export type { Content, FollowedReading, Reading } from "./reading.js";
 export type { Applied, Posted } from "./submitter.js";
-export { type Payment, type Proven, verify } from "./verify.js";
+export { type Payment, type ProofOptions, type Proven, verify } from "./verify.js";

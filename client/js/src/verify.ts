@@ -1,11 +1,19 @@
-// Offline verification of proofs.
+// Proofs of transactions: their download, and their verification without a node.
 
+import { Backoff } from "./backoff.js";
 import { type Bytes, toBytes, toHex } from "./bytes.js";
-import { ProofError, UsageError } from "./errors.js";
+import { ProofError, UsageError, hasCode } from "./errors.js";
+import type { CallOptions, Request } from "./http.js";
+import type { Nodes } from "./nodes.js";
 import { type Reading, toReading } from "./reading.js";
 import { call } from "./wasm.js";
 
-/** Statements of a valid proof. */
+export interface ProofOptions extends CallOptions {
+  /** Epoch of the committee that the verifier trusts. Default 0, the genesis. */
+  epoch?: number;
+}
+
+/** Statements of a valid proof. A member of a bundle has its own `id` and `body`. */
 export interface Proven {
   /** Genesis id of the trusted network. */
   genesis: string;
@@ -33,8 +41,11 @@ export interface Payment {
   reference: string;
 }
 
-/** A longer input is refused. A proof has some kilobytes, and as many per handover. */
-const INPUT_BYTES_MAX = 16 << 20;
+/** A longer input is refused. The proof of a transaction has some kilobytes per handover. */
+export const INPUT_BYTES_MAX = 16 << 20;
+
+/** The newest protocol whose proofs this package can decode. */
+const PROTOCOL = 8;
 
 /**
  * Verifies a proof without a node, and throws a `ProofError` if the proof is invalid.
@@ -42,18 +53,51 @@ const INPUT_BYTES_MAX = 16 << 20;
  * @param trust Content of a file of `weft committee save`, or the result of `Client.genesis`.
  */
 export async function verify(proof: ArrayBuffer | ArrayBufferView, trust: Bytes): Promise<Proven> {
-  if (toBytes(proof).length + toBytes(trust).length > INPUT_BYTES_MAX) {
-    throw new UsageError(`proof and committee exceed ${INPUT_BYTES_MAX} bytes; check both files`);
-  }
-  const request = { trust: toHex(trust), proof: toHex(proof) };
-  // Separately, because an invalid committee is no fault of the proof.
-  await call("trust", request.trust);
-  const { stream, rows, ...proven } = await call("verify", request, ProofError);
+  const proven = await call("verify", await toClaim(proof, trust), ProofError);
   return {
     ...proven,
     notBefore: proven.notBefore === null ? undefined : new Date(proven.notBefore),
     notAfter: new Date(proven.notAfter),
-    readings: rows.map((row) => toReading({ ...proven, stream }, row)),
+    readings: proven.readings.flatMap(({ rows, ...origin }) =>
+      rows.map((row) => toReading({ ...origin, issuer: proven.issuer }, row))),
     payments: proven.payments.map((payment) => ({ ...payment, amount: BigInt(payment.amount) })),
   };
+}
+
+/** Checks the arguments of a verification. An invalid committee is no fault of the proof. */
+export async function toClaim(
+  proof: ArrayBuffer | ArrayBufferView, trust: Bytes,
+): Promise<{ trust: string; proof: string }> {
+  if (toBytes(proof).length + toBytes(trust).length > INPUT_BYTES_MAX) {
+    const next = "check both files, or use `weft verify`";
+    throw new UsageError(`proof and committee exceed ${INPUT_BYTES_MAX} bytes; ${next}`);
+  }
+  const claim = { trust: toHex(trust), proof: toHex(proof) };
+  await call("trust", claim.trust);
+  return claim;
+}
+
+/** Fetches the proof of a transaction, a body or a member. Refuses the proof of another id. */
+export async function fetchProof(
+  nodes: Nodes, id: string, { epoch, signal }: ProofOptions,
+): Promise<Uint8Array> {
+  const path = `/v1/proofs/${encodeURIComponent(id)}`;
+  const query = { trust: epoch, protocol: PROTOCOL };
+  const proof = await waitForProof(nodes, { path, query, signal });
+  const ids = await call("claimedIds", toHex(proof), ProofError);
+  if (ids.includes(id.toLowerCase())) return proof;
+  throw new ProofError(`the node sent the proof of ${ids[0]}, not of ${id}`);
+}
+
+/** Repeats a request for a proof until the validators have signed what the proof needs. */
+export async function waitForProof(nodes: Nodes, request: Request): Promise<Uint8Array> {
+  const backoff = new Backoff(nodes.patienceMs, request.signal);
+  for (;;) {
+    try {
+      return await nodes.bytes(request);
+    } catch (error) {
+      if (!hasCode(error, "not_final", "not_proven")) throw error;
+      await backoff.pause(error);
+    }
+  }
 }

@@ -10,6 +10,8 @@ export interface Signer { key: string; address: string; network: string }
 export interface Sealed { body: string; sequence: number; bytes: string }
 export interface Transaction { id: string; bytes: string }
 
+type Span = [since: number, until: number];
+
 interface Functions {
   address(request: { id: string; account?: string; prefix: string }): string;
   attach(request: {
@@ -17,11 +19,14 @@ interface Functions {
     random: string;
   }): Transaction | null;
   batches(request: { stream: string; drafts: string[] }): { draft: string; count: number }[];
+  claimedIds(proof: string): [id: string, body: string];
+  claimedSpan(proof: string): Span;
   decode(request: { stream: string; contentType: number; content: string; time: number }): Row[];
   filter(request: { pattern: string; name?: string }): {
     hasWildcard: boolean; covering: string; matches: boolean;
   };
   isSettled(outcome: string): boolean;
+  joinRanges(proofs: string[]): string;
   key(file: string): { id: string; publicKey: string; text: string };
   reading(request: {
     stream: string; contentType: string; content: string; time: number; now: number;
@@ -35,8 +40,14 @@ interface Functions {
   trust(file: string): null;
   verify(request: { trust: string; proof: string }): {
     genesis: string; id: string; body: string; issuer: string; commit: number; applied: boolean;
-    outcome: string; notBefore: number | null; notAfter: number; stream: string; rows: Row[];
+    outcome: string; notBefore: number | null; notAfter: number;
+    readings: { stream: string; id: string; body: string; rows: Row[] }[];
     payments: { to: string; amount: string; reference: string }[];
+  };
+  verifyRange(request: { trust: string; proof: string }): {
+    genesis: string; issuer: string; stream: string; span: Span; commit: number; later: number;
+    unopened: number; longestGap: Span; largestDelayMs: number; halts: Span[]; haltsSince: number;
+    leaves: [committed: number, rows: Row[]][];
   };
 }
 

@@ -18,8 +18,21 @@ from .device import Device
 from .errors import NotFoundError, ProofError, RefusedError, UnreachableError, UsageError, WeftError
 from .grants import GivenGrant, Grant
 from .management import DeviceToken, InputSettings, ListedDevice, NamedDevice
-from .offline import create_key, verify
-from .results import BoughtReading, FollowedReading, Offer, Posted, Proven, Reading, Stream
+from .offline import create_key, verify, verify_range
+from .results import (
+    BoughtReading,
+    CountedReading,
+    FollowedReading,
+    Interval,
+    Offer,
+    Posted,
+    Proven,
+    ProvenRange,
+    RangeSummary,
+    Reading,
+    Stream,
+    StreamCount,
+)
 from .sales import AsyncSale, Claim, Sale, SaleSummary
 
 __all__ = [
@@ -30,12 +43,14 @@ __all__ = [
     "BoughtReading",
     "Claim",
     "Client",
+    "CountedReading",
     "Device",
     "DeviceToken",
     "FollowedReading",
     "GivenGrant",
     "Grant",
     "InputSettings",
+    "Interval",
     "ListedAgreement",
     "ListedDevice",
     "NamedDevice",
@@ -45,15 +60,19 @@ __all__ = [
     "Posted",
     "ProofError",
     "Proven",
+    "ProvenRange",
+    "RangeSummary",
     "Reading",
     "RefusedError",
     "Sale",
     "SaleSummary",
     "Source",
     "Stream",
+    "StreamCount",
     "UnreachableError",
     "UsageError",
     "WeftError",
     "create_key",
     "verify",
+    "verify_range",
 ]

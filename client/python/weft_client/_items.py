@@ -3,11 +3,25 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Any
 
-from .results import BoughtReading, FollowedReading, Offer, Posted, Proven, Reading, Stream
+from .results import (
+    BoughtReading,
+    CountedReading,
+    FollowedReading,
+    Interval,
+    Offer,
+    Posted,
+    Proven,
+    ProvenRange,
+    RangeSummary,
+    Reading,
+    Stream,
+    StreamCount,
+)
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 # End of the year 9999. Other accounts can state any time.
@@ -51,20 +65,52 @@ def proven(item: Any) -> Proven:
     )
 
 
+def count(item: Any) -> StreamCount:
+    return StreamCount(
+        **{name: item[name] for name in ("id", "issuer", "stream", "payer", "readings")},
+        bond=int(item["bond"]),
+        start=_time(item["start"]),
+        end=optional_time(item.get("end")),
+        provable_since=_time(item["provable_since"]),
+    )
+
+
+def proven_range(item: Any, readings: Iterable[Any]) -> ProvenRange:
+    summary = RangeSummary(
+        longest_gap=_interval(item["longest_gap"]),
+        largest_delay=timedelta(milliseconds=item["largest_delay_ms"]),
+        unopened=item["unopened"],
+        later=item["later"],
+        halts=list(map(_interval, item["halts"])),
+        halts_since=_time(item["halts_since"]),
+    )
+    return ProvenRange(
+        **{name: item[name] for name in ("issuer", "stream", "commit")},
+        since=_time(item["since"]),
+        until=_time(item["until"]),
+        summary=summary,
+        readings=[
+            CountedReading(**_content_fields(one), committed=_time(one["committed"]))
+            for one in readings
+        ],
+    )
+
+
 def optional_time(ms: int | None) -> datetime | None:
     return None if ms is None else _time(ms)
 
 
 def _reading_fields(item: Any) -> dict[str, Any]:
+    return {name: item[name] for name in ("stream", "issuer", "body")} | _content_fields(item)
+
+
+def _content_fields(item: Any) -> dict[str, Any]:
     return {
-        "stream": item["stream"],
-        "issuer": item["issuer"],
         "time": _time(item["time"]),
         "values": {field["name"]: _value(field) for field in item["values"]},
         "units": {field["name"]: field["unit"] for field in item["values"] if "unit" in field},
         "text": item.get("text"),
         "data": bytes.fromhex(item["data"]) if "data" in item else None,
-        "body": item["body"],
     }
 
 
@@ -77,6 +123,10 @@ def _value(field: Any) -> float | str | None:
     if text is None:
         return int(Decimal(repr(number))) if number.is_integer() else number
     return int(text) if _INTEGER.fullmatch(text) else number
+
+
+def _interval(period: Any) -> Interval:
+    return Interval(_time(period["from"]), _time(period["to"]))
 
 
 def _time(ms: int) -> datetime:

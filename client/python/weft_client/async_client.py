@@ -11,6 +11,7 @@ from ._calls import run_async
 from ._requests import SealLevel, acknowledgements
 from ._values import FilePath, Value, When, groups
 from .agreements import AsyncAgreementCalls
+from .counts import AsyncCountCalls
 from .grants import AsyncGrantCalls
 from .management import AsyncDeviceCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
@@ -30,7 +31,9 @@ class _Queues:
         self.requests = asyncio.Semaphore(_REQUESTS_MAX)
 
 
-class AsyncClient(AsyncGrantCalls, AsyncAgreementCalls, AsyncSaleCalls, AsyncDeviceCalls):
+class AsyncClient(
+    AsyncGrantCalls, AsyncAgreementCalls, AsyncSaleCalls, AsyncDeviceCalls, AsyncCountCalls
+):
     """The methods of `Client` as coroutines. Cancelling a task cancels its call.
 
     Concurrent posts keep the order in which they began. An iterator begins with its first step.

@@ -10,6 +10,7 @@ from ._calls import run
 from ._requests import SealLevel, acknowledgements
 from ._values import FilePath, Value, When, groups
 from .agreements import AgreementCalls
+from .counts import CountCalls
 from .grants import GrantCalls
 from .management import DeviceCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     import pyarrow
 
 
-class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls):
+class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
     """Client of a network. Threads may share it, and other programs may share its key.
 
     There is nothing to close. An iterator ends its call when it is dropped.

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from . import _items
 from ._calls import request, run
-from ._values import FilePath, expand_home
-from .results import Proven
+from ._values import FilePath, When, expand_home, time_text
+from .results import Proven, ProvenRange
 
 
 def verify(proof: bytes | FilePath, trust: bytes | FilePath) -> Proven:
@@ -15,6 +15,27 @@ def verify(proof: bytes | FilePath, trust: bytes | FilePath) -> Proven:
     """
     [statements] = run(request({}, "verify", proof=_input(proof), trust=_input(trust)))
     return _items.proven(statements)
+
+
+def verify_range(
+    proof: bytes | FilePath,
+    trust: bytes | FilePath,
+    *,
+    issuer: str | None = None,
+    stream: str | None = None,
+    since: When | None = None,
+    until: When | None = None,
+) -> ProvenRange:
+    """Verifies a range proof or its file, and raises `ProofError` if it is invalid.
+
+    `trust` is that of `verify`. A proof of a shorter span, or of the same stream name of another
+    account, is valid too. So pass the `issuer`, the `stream` and the span that it must cover.
+    """
+    claim = {"proof": _input(proof), "trust": _input(trust)}
+    span = {"since": time_text(since), "until": time_text(until)}
+    check = {"issuer": issuer, "stream": stream, **span}
+    items = run(request({}, "verify_range", claim=claim, check=check))
+    return _items.proven_range(next(items), items)
 
 
 def create_key(path: FilePath) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 
@@ -16,8 +16,18 @@ class Posted:
     sequence: int
 
 
+class _Valued:
+    values: dict[str, float | str | None]
+
+    @property
+    def value(self) -> float | None:
+        """The number of a reading with exactly one field; otherwise None."""
+        only = next(iter(self.values.values())) if len(self.values) == 1 else None
+        return None if isinstance(only, str) else only
+
+
 @dataclass(frozen=True)
-class Reading:
+class Reading(_Valued):
     """A final reading. Its content is in `text` or, if binary, in `data`."""
 
     stream: str
@@ -30,12 +40,6 @@ class Reading:
     data: bytes | None
     body: str
     """The id for `Client.proof`."""
-
-    @property
-    def value(self) -> float | None:
-        """The number of a reading with exactly one field; otherwise None."""
-        only = next(iter(self.values.values())) if len(self.values) == 1 else None
-        return None if isinstance(only, str) else only
 
 
 @dataclass(frozen=True)
@@ -96,3 +100,78 @@ class Proven:
     def applied(self) -> bool:
         """Whether the transaction took effect."""
         return self.outcome == "applied"
+
+
+@dataclass(frozen=True)
+class StreamCount:
+    """The count of one stream of one issuer. Times are ledger times."""
+
+    id: str
+    issuer: str
+    stream: str
+    payer: str
+    bond: int
+    start: datetime
+    end: datetime | None
+    readings: int
+    """A batch counts as one."""
+    provable_since: datetime
+    """The first time of a span that the answering node can prove."""
+
+
+@dataclass(frozen=True)
+class Interval:
+    """A part of time, without its end."""
+
+    since: datetime
+    until: datetime
+
+
+@dataclass(frozen=True)
+class CountedReading(_Valued):
+    """A reading of a range proof, with the ledger time of its commit."""
+
+    time: datetime
+    values: dict[str, float | str | None]
+    units: dict[str, str]
+    text: str | None
+    data: bytes | None
+    committed: datetime
+
+
+@dataclass(frozen=True)
+class RangeSummary:
+    """Signs that the issuer has dropped or delayed readings before it committed them."""
+
+    longest_gap: Interval
+    """The longest part of the span without a reading, by the clock of the device."""
+    largest_delay: timedelta
+    """The longest time from a reading to its commit."""
+    unopened: int
+    """The number of sealed batches without their plaintext. Their readings and gaps are unknown."""
+    later: int
+    """The number of readings and batches after the span, up to the proven commit."""
+    halts: list[Interval]
+    """The halts of the ledger that overlap the span. The list is complete from `halts_since` on."""
+    halts_since: datetime
+
+
+@dataclass(frozen=True)
+class ProvenRange(Interval):
+    """The statements of a valid range proof. `readings` are in the order of the ledger."""
+
+    issuer: str
+    stream: str
+    commit: int
+    summary: RangeSummary
+    readings: list[CountedReading]
+
+    @property
+    def statement(self) -> str:
+        """What is proved, in words."""
+        span = f"from {_iso_time(self.since)} until {_iso_time(self.until)}"
+        return f"all that {self.issuer} committed to {self.stream} {span}"
+
+
+def _iso_time(time: datetime) -> str:
+    return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")

@@ -6,8 +6,8 @@
 use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
-    market::batch::Reading,
-    tx::{Data, Output, Payload},
+    market::{batch::Reading, details::OfferDetails},
+    tx::{BundleMember, Data, Output, Payload, StreamName},
 };
 
 /// The payload of a body.
@@ -42,10 +42,38 @@ pub(crate) enum BodyView {
     GovernanceProposal { changes: Vec<String>, deadline: u64 },
     /// The approval of a proposal.
     GovernanceApproval { proposal: String },
+    /// Readings of many streams.
+    Bundle { members: Vec<MemberView> },
+    /// The start of counted streams.
+    CountStart { issuer: String, streams: Vec<String> },
+    /// The end of counted streams.
+    CountEnd { issuer: String, streams: Vec<String> },
+    /// A stream for sale. The description is `None` if it is not UTF-8.
+    DescribedOffer {
+        stream: String,
+        title: String,
+        price: String,
+        unit: &'static str,
+        description: Option<String>,
+    },
+    /// The renewal or correction of an offer.
+    OfferUpdate { offer: String, title: String, expiry: u64, description: Option<String> },
+    /// A selector for the sources of agreements.
+    SelectorPublication { selector: String, expiry: u64 },
+    /// The confirmation of Grants by the account that they name.
+    GrantConfirmation { grants: Vec<String> },
     /// A change of a device, of Grants, of a recovery policy or of an agreement, in one line.
     Change { summary: String },
     /// A payload without a view.
     Other,
+}
+
+/// One member of a bundle.
+#[derive(Serialize)]
+pub(crate) struct MemberView {
+    /// The device's clock, ms since the Unix epoch; 0 = no clock.
+    time: u64,
+    content: BodyView,
 }
 
 /// One reading of a batch.
@@ -101,6 +129,46 @@ impl BodyView {
             Payload::GovernanceApproval(approval) => {
                 Self::GovernanceApproval { proposal: approval.proposal.to_string() }
             }
+            other => Self::of_operation(other, kind),
+        }
+    }
+
+    fn of_operation(payload: &Payload, kind: NetworkKind) -> Self {
+        let names = |streams: &[StreamName]| streams.iter().map(ToString::to_string).collect();
+        match payload {
+            Payload::Bundle(bundle) => {
+                Self::Bundle { members: bundle.members().iter().map(MemberView::of).collect() }
+            }
+            Payload::CountStart(start) => {
+                Self::CountStart { issuer: start.issuer.text(kind), streams: names(&start.streams) }
+            }
+            Payload::CountEnd(end) => {
+                Self::CountEnd { issuer: end.issuer.text(kind), streams: names(&end.streams) }
+            }
+            Payload::DescribedOffer(described) => Self::DescribedOffer {
+                stream: described.offer.stream.to_string(),
+                title: described.offer.title.as_str().to_owned(),
+                price: described.offer.price.to_string(),
+                unit: if described.is_net {
+                    OfferDetails::NET_UNIT
+                } else {
+                    described.offer.unit.name()
+                },
+                description: text(&described.description),
+            },
+            Payload::OfferUpdate(update) => Self::OfferUpdate {
+                offer: update.offer.to_string(),
+                title: update.title.as_str().to_owned(),
+                expiry: update.expiry.as_millis(),
+                description: text(&update.description),
+            },
+            Payload::SelectorPublication(publication) => Self::SelectorPublication {
+                selector: publication.selector.as_str().to_owned(),
+                expiry: publication.expiry.as_millis(),
+            },
+            Payload::GrantConfirmation(confirmation) => Self::GrantConfirmation {
+                grants: confirmation.grants.iter().map(ToString::to_string).collect(),
+            },
             other => {
                 let summary = other.describe_device_operation(kind);
                 let summary = summary.or_else(|| other.describe_recovery(kind));
@@ -120,6 +188,12 @@ impl BodyView {
             return Self::Batch { stream, readings };
         }
         Self::Data { stream, bytes: data.bytes.len(), text: text(&data.bytes) }
+    }
+}
+
+impl MemberView {
+    fn of(BundleMember { time, data }: &BundleMember) -> Self {
+        Self { time: time.as_millis(), content: BodyView::of_data(data) }
     }
 }
 
@@ -152,7 +226,7 @@ mod tests {
     }
 
     fn data(content_type: ContentType, bytes: Vec<u8>) -> Payload {
-        let stream = weft_core::tx::StreamName::parse("a/b").unwrap();
+        let stream = StreamName::parse("a/b").unwrap();
         Payload::Data(Data { stream, content_type, bytes: bytes.into() })
     }
 

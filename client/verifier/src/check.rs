@@ -6,10 +6,11 @@ use serde::Serialize;
 use weft_core::{
     authenticity::Authentic,
     codec::Decode as _,
-    epoch::{EpochProof, NetworkConfig, Trust, TrustFileError},
+    epoch::{InclusionProof, NetworkConfig, Trust, TrustFileError},
     genesis::Genesis,
     keys::DeviceVerifier,
-    proof::{Proof, Proven},
+    outcome::Outcome,
+    proof::Proven,
 };
 
 use crate::body_view::BodyView;
@@ -41,14 +42,19 @@ struct ProofView {
     trusted_since: u64,
     /// The epoch to which the handovers of the proof lead. `votes` refers to its committee.
     committee_epoch: u32,
+    /// For a member of a bundle, the ids are those of the member.
     id: String,
     body: String,
+    /// The index in the bundle, in the proof of a member.
+    member: Option<u16>,
     issuer: String,
     sequence: u64,
     /// The device's clock; 0 = no clock.
     time: u64,
     #[serde(rename = "said")]
     payload: BodyView,
+    /// Whether the body took effect. A refused body has a proof too.
+    applied: bool,
     outcome: String,
     commit: u64,
     /// `None` if there is no lower time bound; `no_lower_bound` has the reason.
@@ -75,16 +81,18 @@ pub fn check_proof(genesis: &[u8], proof: &[u8]) -> String {
 
 fn prove(trusted: &[u8], bytes: &[u8]) -> Result<ProofView, String> {
     let trust = read_trust(trusted)?;
-    let proof = EpochProof::from_bytes(bytes).map_err(|error| format!("invalid proof: {error}"))?;
+    let proof =
+        InclusionProof::from_bytes(bytes).map_err(|error| format!("invalid proof: {error}"))?;
     let (proven, signed_under) =
-        trust.verify_proof(&proof, &DeviceVerifier).map_err(|error| error.to_string())?;
-    if Authentic::executed(&proof.proof.body, proven.outcome).is_none() {
+        proof.verify(&trust, &DeviceVerifier).map_err(|error| error.to_string())?;
+    if Authentic::executed(&proof.linked.proof.body, proven.outcome).is_none() {
         return Err(format!("the proof shows no statement of the issuer: {}", proven.outcome));
     }
-    Ok(view(&trust, signed_under, &proof.proof, &proven, bytes.len()))
+    Ok(view(&trust, signed_under, &proof, &proven, bytes.len()))
 }
 
-pub(crate) fn read_trust(bytes: &[u8]) -> Result<Trust, String> {
+/// Reads an encoded genesis or the text of a committee file. The error is the reason.
+pub fn read_trust(bytes: &[u8]) -> Result<Trust, String> {
     match str::from_utf8(bytes).map(str::parse) {
         Err(_) | Ok(Err(TrustFileError::OtherFormat)) => Genesis::from_bytes(bytes)
             .map(|genesis| Trust::from(&genesis))
@@ -96,11 +104,12 @@ pub(crate) fn read_trust(bytes: &[u8]) -> Result<Trust, String> {
 fn view(
     trust: &Trust,
     signed_under: &NetworkConfig,
-    proof: &Proof,
+    proof: &InclusionProof,
     proven: &Proven,
     bytes: usize,
 ) -> ProofView {
     let committee = &signed_under.committee;
+    let body = &proof.linked.proof.body;
     ProofView {
         genesis: trust.genesis.to_string(),
         label: trust.label.clone(),
@@ -111,10 +120,12 @@ fn view(
         committee_epoch: signed_under.number,
         id: proven.tx.to_string(),
         body: proven.body.to_string(),
-        issuer: proof.body.issuer.text(trust.kind),
-        sequence: proof.body.sequence.0,
-        time: proof.body.time.as_millis(),
-        payload: BodyView::of(&proof.body.payload, trust.kind),
+        member: proof.member(),
+        issuer: body.issuer.text(trust.kind),
+        sequence: body.sequence.0,
+        time: body.time.as_millis(),
+        payload: BodyView::of(&body.payload, trust.kind),
+        applied: proven.outcome == Outcome::Applied,
         outcome: proven.outcome.to_string(),
         commit: proven.commit.0,
         not_before: proven.not_before.ok().map(weft_core::time::Time::as_millis),

@@ -4,9 +4,9 @@
 //! page passes two byte strings, the genesis and a proof, and gets JSON: the identity of the
 //! genesis, and the verified statements of the proof or the reason why it is invalid. Only the
 //! genesis is trusted; the result contains its id, which a person can compare with one from another
-//! source. A committee file can take the place of the genesis. State proofs, access checks and
-//! agreements work in the same way. The module also draws the QR code of a device label. A second
-//! module verifies trace files.
+//! source. A committee file can take the place of the genesis. State proofs, range proofs, access
+//! checks and agreements work in the same way. The module also draws the QR code of a device label.
+//! A second module verifies trace files.
 //!
 //! Invariant: verification needs no external input. The module imports no functions, so it has no
 //! access to a clock, a network or storage.
@@ -22,6 +22,8 @@ mod exports;
 #[cfg(feature = "ledger")]
 mod qr;
 #[cfg(feature = "ledger")]
+mod range;
+#[cfg(feature = "ledger")]
 mod state;
 #[cfg(feature = "trace")]
 mod trace;
@@ -30,4 +32,4 @@ mod verdict;
 
 #[doc(hidden)]
 pub use check::check_proof as judge;
-pub use check::{BYTES_MAX, check_proof};
+pub use check::{BYTES_MAX, check_proof, read_trust};

@@ -1,10 +1,11 @@
 //! Result of a check, as JSON: `{"proven": …}`, or `{"refused": REASON, "code": CODE}`.
 //!
-//! The code is `argument`, `history` for the steps of an agreement, or that of [`OfflineError`].
+//! The code is `argument`, `history` for the steps of an agreement, `range` for a range proof, or
+//! that of [`OfflineError`].
 
 use serde::Serialize;
 use weft_client::offline::OfflineError;
-use weft_core::agreement::ReplayError;
+use weft_core::{agreement::ReplayError, count::RangeError};
 
 #[derive(Serialize)]
 #[serde(untagged)]
@@ -38,6 +39,12 @@ impl Refusal {
 impl From<OfflineError> for Refusal {
     fn from(error: OfflineError) -> Self {
         Self { refused: error.to_string(), code: error.code() }
+    }
+}
+
+impl From<RangeError> for Refusal {
+    fn from(error: RangeError) -> Self {
+        Self { refused: error.to_string(), code: "range" }
     }
 }
 

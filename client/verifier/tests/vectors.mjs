@@ -29,7 +29,9 @@ for (const [, name, expected, handovers, proof, device, requester, grant, ...res
   assert.equal(verdict.proven ? "ok" : verdict.code, expected, name);
 }
 assert.ok(cases.length > 0);
-for (const name of ["weft_state", "weft_access"]) assert.equal(call(name, []).code, "argument");
+for (const name of ["weft_state", "weft_access", "weft_range", "weft_range_append"]) {
+  assert.equal(call(name, []).code, "argument");
+}
 
 const tracer = bind((await WebAssembly.instantiate(read("node/explorer/trace.wasm"))).instance);
 const committee = read("client/trace/tests/data/committee.toml");

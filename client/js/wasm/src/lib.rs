@@ -16,6 +16,7 @@ mod key;
 #[path = "../../../keys/src/key_file/content.rs"]
 mod key_file;
 mod proof;
+mod range;
 mod reading;
 mod seal;
 
@@ -70,9 +71,12 @@ fn handle_request(request: &[u8]) -> Answer {
         "address" => key::address(argument),
         "attach" => attach::step(argument),
         "batches" => reading::pack(argument),
+        "claimedIds" => proof::claimed_ids(argument),
+        "claimedSpan" => range::claimed_span(argument),
         "decode" => reading::decode(argument),
         "filter" => filter::describe(argument),
         "isSettled" => Ok(weft_client::views::is_settled(argument.text()?).into()),
+        "joinRanges" => range::join(argument),
         "key" => key::describe(&argument.bytes()?),
         "reading" => reading::draft(argument),
         "register" => seal::register(argument),
@@ -80,6 +84,7 @@ fn handle_request(request: &[u8]) -> Answer {
         "transfer" => seal::draft_transfer(argument),
         "trust" => proof::read_trust(&argument.bytes()?).map(|_| Value::Null),
         "verify" => proof::verify(argument),
+        "verifyRange" => range::verify(argument),
         name => Err(format!("unknown function {name}; use the files of one archive").into()),
     }
 }

@@ -7,12 +7,13 @@ use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,
     codec::Decode as _,
-    epoch::{EpochProof, Trust, TrustFileError},
+    epoch::{InclusionProof, Trust, TrustFileError},
     genesis::Genesis,
     keys::DeviceVerifier,
     outcome::Outcome,
+    proof::Proven,
     time::Time,
-    tx::{Output, Payload},
+    tx::{BodyReading, Output, Payload},
 };
 
 use crate::{
@@ -23,17 +24,14 @@ use crate::{
 /// Returns the statements of a valid proof.
 pub(crate) fn verify(request: Argument<'_>) -> Answer {
     let trust = read_trust(&request.field("trust").bytes()?)?;
-    let linked: EpochProof = request.field("proof").decode()?;
-    let (proven, _) = trust.verify_proof(&linked, &DeviceVerifier)?;
-    let body = &linked.proof.body;
+    let proof: InclusionProof = request.field("proof").decode()?;
+    let (proven, _) = proof.verify(&trust, &DeviceVerifier)?;
+    let body = &proof.linked.proof.body;
     Authentic::executed(body, proven.outcome)
         .ok_or_else(|| format!("the body is no statement of its issuer: {}", proven.outcome))?;
     let applied = (proven.outcome == Outcome::Applied).then_some(&body.payload);
-    let data = applied.and_then(Payload::reading);
-    let rows = data.map(|data| {
-        let (stream, time) = (data.stream.as_str(), body.time.as_millis());
-        weft_formats::decode(stream, data.content_type, &data.bytes, time)
-    });
+    let readings = body.readings().filter(|_| applied.is_some());
+    let readings = readings.map(|reading| reading_view(&proven, reading));
     Ok(object(vec![
         ("genesis", hex(&trust.genesis)),
         ("id", hex(&proven.tx)),
@@ -44,10 +42,16 @@ pub(crate) fn verify(request: Argument<'_>) -> Answer {
         ("outcome", proven.outcome.to_string().into()),
         ("notBefore", proven.not_before.ok().map(Time::as_millis).into()),
         ("notAfter", proven.not_after.as_millis().into()),
-        ("stream", data.map_or("", |data| data.stream.as_str()).into()),
-        ("rows", serde_json::to_value(rows.unwrap_or_default())?),
+        ("readings", readings.collect::<Answer>()?),
         ("payments", Value::Array(payments(applied, trust.kind))),
     ]))
+}
+
+/// Returns the ids of transaction and body that a proof states, without verification.
+pub(crate) fn claimed_ids(proof: Argument<'_>) -> Answer {
+    let ids = proof.decode::<InclusionProof>()?.claimed_ids();
+    let (tx, body) = ids.ok_or("the member is in no bundle")?;
+    Ok(Value::Array(vec![hex(&tx), hex(&body)]))
 }
 
 /// Reads the committee of a committee file, or of the bytes of a genesis.
@@ -60,6 +64,21 @@ pub(crate) fn read_trust(file: &[u8]) -> Answer<Trust> {
         }
         parsed => parsed?,
     })
+}
+
+/// Each member of a whole bundle has its own ids.
+fn reading_view(
+    proven: &Proven,
+    BodyReading { member, time, data, .. }: BodyReading<'_>,
+) -> Answer {
+    let stream = data.stream.as_str();
+    let rows = weft_formats::decode(stream, data.content_type, &data.bytes, time.as_millis());
+    Ok(object(vec![
+        ("stream", stream.into()),
+        ("id", hex(&proven.tx.member(member))),
+        ("body", hex(&proven.body.member(member))),
+        ("rows", serde_json::to_value(rows)?),
+    ]))
 }
 
 fn payments(payload: Option<&Payload>, kind: NetworkKind) -> Vec<Value> {

@@ -114,14 +114,7 @@ pub struct RangeReading {
 /// Fails with [`ErrorKind::NotProven`] if the file was changed, or states less than `check`
 /// requires.
 pub fn verify_range(file: &[u8], check: &RangeCheck) -> Result<VerifiedRange, Error> {
-    let trust = committee_file::require(check.committee.as_deref())?;
-    if !file.starts_with(&RangeProof::HEADER) {
-        return Err(Error::usage("the file is no range proof of version 1"));
-    }
-    let proof = RangeProof::from_bytes(file).map_err(invalid)?;
-    let range = VerifiedRange::new(&verify(&proof, &trust)?, &trust);
-    check.compare(&range)?;
-    Ok(range)
+    check.verify(file, &committee_file::require(check.committee.as_deref())?)
 }
 
 pub(super) fn verify<'a>(proof: &'a RangeProof, trust: &Trust) -> Result<ProvenRange<'a>, Error> {
@@ -136,6 +129,18 @@ fn invalid(cause: impl std::fmt::Display) -> Error {
 }
 
 impl RangeCheck {
+    /// [`verify_range`] with `trust` in the place of [`Self::committee`].
+    #[doc(hidden)]
+    pub fn verify(&self, file: &[u8], trust: &Trust) -> Result<VerifiedRange, Error> {
+        if !file.starts_with(&RangeProof::HEADER) {
+            return Err(Error::usage("the file is no range proof of version 1"));
+        }
+        let proof = RangeProof::from_bytes(file).map_err(invalid)?;
+        let range = VerifiedRange::new(&verify(&proof, trust)?, trust);
+        self.compare(&range)?;
+        Ok(range)
+    }
+
     fn compare(&self, range: &VerifiedRange) -> Result<(), Error> {
         let now = machine_time();
         let parse = |argument: Argument, text: &Option<String>| {

@@ -35,7 +35,7 @@ pub struct FileBatch {
     /// [`Company::id`].
     company: String,
     readings: Vec<FileReading>,
-    /// Proof of the transaction with the batch, in Base64.
+    /// Proof of the transaction or the member with the batch, in Base64.
     proof: Option<String>,
 }
 
@@ -114,7 +114,7 @@ impl TraceFile {
 }
 
 impl FileBatch {
-    /// `proof` is an encoded `EpochProof`; `None` if the store has none yet.
+    /// `proof` is an encoded `InclusionProof`; `None` if the store has none yet.
     pub fn new(company: &Company, proof: Option<&[u8]>, readings: Vec<FileReading>) -> Self {
         let proof = proof.map(|bytes| BASE64.encode(bytes));
         Self { company: company.id.clone(), readings, proof }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use weft_core::{
     codec::{Decode, Encode as _},
     commit::merkle::{self, Path},
-    epoch::{EpochProof, Trust},
+    epoch::{InclusionProof, Trust},
     keys::Verify,
     market::batch::{READING_BYTES_MAX, Reading, SealedBatch},
     outcome::Outcome,
@@ -130,13 +130,13 @@ impl FileBatch {
         verifier: &impl Verify,
     ) -> Result<(SealedBatch, ProvenBatch), String> {
         let proof = self.proof.as_ref().ok_or("the file has no proof")?;
-        let proof: EpochProof = decode(proof).ok_or("the proof is damaged")?;
-        let verdict = trust.verify_proof(&proof, verifier);
+        let proof: InclusionProof = decode(proof).ok_or("the proof is damaged")?;
+        let verdict = proof.verify(trust, verifier);
         let (proven, _) = verdict.map_err(|error| error.to_string())?;
         if proven.outcome != Outcome::Applied {
             return Err(format!("the transaction took no effect: {}", proven.outcome));
         }
-        let body = &proof.proof.body;
+        let body = &proof.linked.proof.body;
         let data = body.payload.reading();
         let batch = data.and_then(|data| Some((data.stream.as_str(), data.sealed_batch()?)));
         let (stream, sealed) = batch.ok_or("the proof contains no sealed batch")?;

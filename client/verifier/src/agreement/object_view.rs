@@ -48,7 +48,7 @@ impl AgreementView {
         let Agreement { spec, deposits, holders, .. } = agreement;
         let (status, result, end) = match agreement.status {
             Status::Proposed => ("proposed", None, spec.end),
-            Status::Active => ("active", None, spec.end),
+            Status::Active => ("active", None, agreement.end_in_force()),
             Status::Ended { result, at } => ("ended", Some(result), at),
         };
         let parties = spec.parties.iter().zip(deposits).map(|(party, remaining)| PartyView {
@@ -69,7 +69,7 @@ impl AgreementView {
             start: agreement.start.map(Time::as_millis),
             end: end.as_millis(),
             until: agreement.status_until().as_millis(),
-            timer: agreement.timer.map(Time::as_millis),
+            timer: agreement.timer_in_force().map(Time::as_millis),
             bond: agreement.bond.0.to_string(),
             steps: agreement.steps,
             parties: parties.collect(),

@@ -37,13 +37,16 @@ pub(super) struct StepView {
     expiry: Option<u64>,
     /// The amount of a top-up.
     amount: Option<String>,
+    /// Start and end of the part of a halt that extends periods.
+    halt: Option<(u64, u64)>,
     effects: Vec<EffectView>,
     /// Input, answer and used fuel of the function `step` of the module.
     invocation: Option<(String, String, u32)>,
 }
 
+/// A reading.
 #[derive(Serialize)]
-struct ReadingView {
+pub(crate) struct ReadingView {
     /// The device's clock.
     time: u64,
     bytes: usize,
@@ -102,7 +105,12 @@ impl StepView {
                 view.settlement = EffectView::list(effects);
                 ("vote", account(*member))
             }
+            Action::Expire if step.body.is_some() => ("decline", None),
             Action::Expire => ("expire", None),
+            Action::Halt { halt, .. } => {
+                view.halt = Some((halt.from.as_millis(), halt.to.as_millis()));
+                ("halt", None)
+            }
             _ => ("other", None),
         };
         view
@@ -134,7 +142,7 @@ impl StepView {
 }
 
 impl ReadingView {
-    fn of(Reading { time, content_type, bytes }: &Reading) -> Self {
+    pub(crate) fn of(Reading { time, content_type, bytes }: &Reading) -> Self {
         let (time, content_type) = (time.as_millis(), content_type.0);
         let thousandths = weft_module::Reading { time, content_type, bytes }.thousandths();
         Self { time, bytes: bytes.len(), text: body_view::text(bytes), thousandths }

@@ -1,0 +1,66 @@
+//! Range proofs: their verification, and the assembly of a file from the answers of a node.
+
+use serde_json::Value;
+use weft_core::{
+    count::{CountedReading, RangeProof},
+    keys::DeviceVerifier,
+    time::Time,
+};
+
+use crate::{
+    Answer,
+    json::{Argument, hex, object},
+    proof::read_trust,
+};
+
+/// Returns the statements of a valid proof.
+pub(crate) fn verify(request: Argument<'_>) -> Answer {
+    let trust = read_trust(&request.field("trust").bytes()?)?;
+    let proof: RangeProof = request.field("proof").decode()?;
+    let range = proof.verify(&trust, &DeviceVerifier)?;
+    let summary = range.summary();
+    let leaves = range.readings.iter().map(|counted| leaf(range.stream.as_str(), counted));
+    Ok(object(vec![
+        ("genesis", hex(&trust.genesis)),
+        ("issuer", range.issuer.text(trust.kind).into()),
+        ("stream", range.stream.as_str().into()),
+        ("span", span((range.since, range.until))),
+        ("commit", range.commit.0.into()),
+        ("later", range.later.into()),
+        ("unopened", summary.unopened.into()),
+        ("longestGap", span(summary.longest_gap)),
+        ("largestDelayMs", summary.largest_delay.as_millis().into()),
+        ("halts", range.halts.iter().map(|halt| span((halt.from, halt.to))).collect()),
+        ("haltsSince", range.halts_since.as_millis().into()),
+        ("leaves", leaves.collect::<Answer>()?),
+    ]))
+}
+
+/// Returns the span that a proof states, without verification.
+pub(crate) fn claimed_span(proof: Argument<'_>) -> Answer {
+    Ok(span(proof.decode::<RangeProof>()?.claimed_span()))
+}
+
+/// Returns one file with the proofs of consecutive spans.
+pub(crate) fn join(proofs: Argument<'_>) -> Answer {
+    let mut proofs = proofs.items()?.map(Argument::decode::<RangeProof>);
+    let mut file = proofs.next().ok_or("the list of range proofs is empty")??;
+    for next in proofs {
+        file.append(next?);
+    }
+    Ok(hex(&file))
+}
+
+/// Returns the time of the commit, and the rows of its readings.
+fn leaf(stream: &str, counted: &CountedReading) -> Answer {
+    let mut rows = Vec::new();
+    for one in counted.opened().unwrap_or_default() {
+        let time = one.time.as_millis();
+        rows.extend(weft_formats::decode(stream, one.content_type, &one.bytes, time));
+    }
+    Ok(Value::Array(vec![counted.committed.as_millis().into(), serde_json::to_value(rows)?]))
+}
+
+fn span((from, to): (Time, Time)) -> Value {
+    Value::Array(vec![from.as_millis().into(), to.as_millis().into()])
+}
