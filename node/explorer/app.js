@@ -20,6 +20,7 @@ const VIEWS = {
   epoch: ["Epoch", "./epoch.js", "epoch", "committee"],
   market: ["Market", "./market.js", "market", "market"],
   trace: ["Trace", "./trace.js", "trace", "trace"],
+  range: ["Range proof", "./completeness.js", "completeness", "streams"],
   tx: ["Transaction", "./transaction.js", "transaction"],
   body: ["Body", "./transaction.js", "body"],
   account: ["Account", "./account.js", "account"],
@@ -31,7 +32,8 @@ const VIEWS = {
 
 /** Views that need no token, and views that need a token for all content. */
 const PUBLIC =
-  ["network", "committee", "epoch", "market", "device", "devices", "matches", "trace"];
+  ["network", "committee", "epoch", "market", "device", "devices", "matches", "trace",
+    "completeness"];
 const RESTRICTED = ["live", "transaction", "body", "account", "commit", "agreement", "agreements"];
 
 /**

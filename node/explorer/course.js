@@ -73,8 +73,17 @@ export class Course {
     this.curves.set(source, curve);
     curve.count += 1;
     curve.points.push({ time, value: thousandths / 1000, text: `${thousandths / 1000}` });
-    if (curve.points.length > POINTS_MAX) curve.points = extremes(curve.points.sort(byTime));
+    if (curve.points.length > POINTS_MAX) curve.points = outline(curve.points);
   }
+}
+
+/**
+ * The points of a chart in the order of time: all, or the extremes of many.
+ * @param {Point[]} points
+ */
+export function outline(points) {
+  const sorted = points.toSorted(byTime);
+  return sorted.length > POINTS_MAX ? extremes(sorted) : sorted;
 }
 
 /** @typedef {ReturnType<Course["snapshot"]>} Summary */

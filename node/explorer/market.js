@@ -3,7 +3,8 @@
 import { el, empty, panel, replace, table } from "./dom.js";
 import { growingTable, loadList } from "./lists.js";
 import { json, Trouble } from "./node.js";
-import { accountLink, bodyLink, pill, relativeTime, streamLink, whole } from "./words.js";
+import { accountLink, bodyLink, pill, relativeTime, streamLink, untrusted, whole }
+  from "./words.js";
 
 /** Shows all offers, or the offer `id`. */
 export async function market(main, id) {
@@ -15,6 +16,8 @@ export async function market(main, id) {
     el("div", { class: "title" }, el("h1", {}, "Market"), el("p", { class: "lead" },
       "Data streams for sale, paid per reading.")),
     panel("Offers", null, list),
+    Boolean(offer?.description) && panel("Description", "written by the seller",
+      el("p", { class: "inside note" }, untrusted(offer.description))),
     el("p", { class: "note" }, "Buy a stream: ",
       el("code", {}, `weft market buy ${named} --max 1000`),
       !id && ", where OFFER is the id in the last column", ". Most sellers offer free samples: ",

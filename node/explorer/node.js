@@ -3,6 +3,9 @@
 
 import { authorization, readerToken } from "./token.js";
 
+/** The newest protocol whose payloads and steps these pages and their verifier know. */
+export const PROTOCOL = "8";
+
 /** Why something could not be had. */
 export class Trouble extends Error {
   constructor(status, code, detail) {
@@ -22,7 +25,8 @@ export const at = (path) => new URL(path.slice(1), document.baseURI).href;
 export async function ask(path) {
   let answer;
   try {
-    const headers = { accept: "application/json, */*", ...authorization() };
+    const headers = { accept: "application/json, */*", "weft-protocol": PROTOCOL,
+      ...authorization() };
     answer = await fetch(at(path), { headers });
   } catch {
     throw new Trouble(0, "unreachable", "The node does not respond. Is it running?");
@@ -66,6 +70,7 @@ export function listen(path, heard, changed = () => {}) {
   const open = () => {
     const url = new URL(at(path));
     // An event source cannot set a header.
+    url.searchParams.set("protocol", PROTOCOL);
     if (readerToken()) url.searchParams.set("access_token", readerToken());
     source = new EventSource(url);
     source.onopen = () => changed(true);

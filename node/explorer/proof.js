@@ -2,8 +2,8 @@
 // to WebAssembly. The node only hands over bytes: it cannot make them say what is not so.
 
 import { announce, el, facts, panel, replace } from "./dom.js";
-import { at, proof } from "./node.js";
-import { deal, together } from "./said.js";
+import { at, proof, PROTOCOL } from "./node.js";
+import { deal, LISTED, together } from "./said.js";
 import { readTrust, verifier } from "./verifier.js";
 import { accountLink, bytes, commitLink, epochLink, kind, moment, streamLink, whole }
   from "./words.js";
@@ -19,7 +19,7 @@ export function proofPanel(id) {
   const chosen = el("input", { type: "file", onchange: () => replace(result) });
   const verify = async (spoiled) => {
     const trust = await readTrust(chosen.files[0]);
-    save.href = at(`/v1/proofs/${id}?trust=${trust.epoch}`);
+    save.href = at(`/v1/proofs/${id}?trust=${trust.epoch}&protocol=${PROTOCOL}`);
     return run(id, trust, spoiled);
   };
   const act = (button, judged) => button.addEventListener("click", async () => {
@@ -74,11 +74,14 @@ function verdict(proven, took) {
   const { said, votes: [weight, needed, all] } = proven;
   const before = proven.not_before === null
     ? `unknown: ${proven.no_lower_bound}` : moment(proven.not_before);
-  return el("div", { class: "verdict good" },
-    el("h3", {}, `✓ Proven in ${took} ms by this browser`),
+  return el("div", { class: `verdict ${proven.applied ? "good" : "bad"}` },
+    el("h3", {}, proven.applied ? `✓ Proven in ${took} ms by this browser`
+      : "✗ Proven to have had no effect: the ledger refused this body"),
     facts([
       ["Issuer", accountLink(proven.issuer, 18, 10)],
       ["Content", words(said)],
+      proven.member !== null && ["Bundle", `member ${whole(proven.member)}`,
+        "The proof shows no other member of the bundle."],
       ["Time stated by the device",
         proven.time === 0 ? "none" : [moment(proven.time), " (not proven)"]],
       ["Outcome", [proven.outcome, " in commit ", commitLink(proven.commit)]],
@@ -115,6 +118,13 @@ function words(said) {
   if (said.kind === "sealed_batch") {
     return [`chunk ${whole(said.chunk)} of the paid stream `, streamLink(said.stream),
       `, ${whole(said.count)} readings`];
+  }
+  if (said.kind === "bundle") {
+    const more = said.members.length - LISTED;
+    return [`a bundle of ${whole(said.members.length)} members:`,
+      el("ol", { class: "readings" },
+        said.members.slice(0, LISTED).map(({ content }) => el("li", {}, words(content)))),
+      more > 0 && el("p", { class: "note" }, `and ${whole(more)} more`)];
   }
   if (said.kind === "transfer") {
     return el("ul", {}, said.outputs.map(([to, amount]) =>

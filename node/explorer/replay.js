@@ -60,6 +60,7 @@ import { call } from "./module.js";
  * @property {Effect[]} settlement
  * @property {number | null} expiry of a vote
  * @property {string | null} amount of a top-up
+ * @property {[from: number, to: number] | null} halt
  * @property {Effect[]} effects
  * @property {[input: string, answer: string, fuel: number] | null} invocation
  */

@@ -4,20 +4,38 @@
 import { el } from "./dom.js";
 import { isSealed, valueList } from "./values.js";
 import { accountLink, accountName, agreementLink, amount, bodyLink, bytes, deviceLink, kind,
-  moment, short, streamLink, whole } from "./words.js";
+  moment, short, streamLink, untrusted, whole } from "./words.js";
 
 /** Readings listed of those that were put together. */
-const LISTED = 50;
+export const LISTED = 50;
 
 /** What a word of the market or of governance says, as facts; none of what is no such word. */
 export function deal(said) {
   const offer = () => ["Offer", bodyLink(said.offer, 16, 12)];
   const channel = () => ["Channel", bodyLink(said.channel, 16, 12)];
+  const listing = () => [said.description && ["Description", untrusted(said.description)],
+    said.expiry && ["Listed until", moment(said.expiry)]];
+  const list = (items, link) => el("ul", {}, items.map((item) => el("li", {}, link(item))));
   switch (said.kind) {
     case "offer":
-      return [["Title", said.title], ["Stream", streamLink(said.stream)],
-        ["Price", `${amount(said.price)} per ${said.unit}`],
-        said.expiry && ["Listed until", moment(said.expiry)]];
+    case "described_offer":
+      return [["Title", untrusted(said.title)], ["Stream", streamLink(said.stream)],
+        ["Price", `${amount(said.price)} per ${said.unit}`,
+          said.unit === "net-reading" && "The blinding record of a chunk is free."],
+        ...listing()];
+    case "offer_update":
+      return [offer(), ["Title", untrusted(said.title)], ...listing()];
+    case "count_start":
+    case "count_end":
+      return [["Streams", list(said.streams, (name) => streamLink(name, said.issuer))],
+        ["Posted by", accountLink(said.issuer)]];
+    case "selector_publication":
+      return [["Selector", el("code", {}, untrusted(said.selector))],
+        ["Kept until", moment(said.expiry)]];
+    case "grant_confirmation":
+      return [["Grants", list(said.grants, (id) => bodyLink(id, 16, 12))]];
+    case "bundle":
+      return [["Members", whole(said.members.length)]];
     case "offer_end":
       return [offer()];
     case "channel_open":
@@ -64,7 +82,7 @@ export function summary(said) {
     const to = count === 1 ? accountName(said.outputs[0].to) : `${count} accounts`;
     return `${amount(sum)} to ${to}`;
   }
-  if (said.kind === "offer") {
+  if (said.kind === "offer" || said.kind === "described_offer") {
     return `offers ${said.stream} for ${amount(said.price)} per ${said.unit}`;
   }
   if (said.kind === "channel_open") {

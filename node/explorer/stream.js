@@ -2,6 +2,7 @@
 //
 // The page polls instead of subscribing to events, so its cost is bounded at any rate of readings.
 
+import { countPanel } from "./count.js";
 import { csvDownload } from "./csv.js";
 import { el, refresh, replace } from "./dom.js";
 import { issuerControls } from "./issuers.js";
@@ -48,6 +49,7 @@ class StreamPage {
   /** Issuers for which the controls were built. */
   #issuersKey = "";
   #pruned = el("div", { class: "message" });
+  #count = el("div", { class: "view" });
   stop = () => {};
 
   /**
@@ -78,6 +80,7 @@ class StreamPage {
         this.#view.plot),
       this.#pruned,
       ...this.#view.details,
+      this.#count,
     ];
   }
 
@@ -126,7 +129,10 @@ class StreamPage {
     const known = series.issuers.find(({ issuer }) => issuer === series.issuer);
     refresh(this.#state, known && `Newest reading: ${age(Date.now() - known.last_time)}`);
     const key = `${series.issuer} ${series.issuer_count}`;
-    if (key !== this.#issuersKey) this.#showIssuers(series);
+    if (key !== this.#issuersKey) {
+      this.#showIssuers(series);
+      this.#showCount(series.issuer);
+    }
     this.#issuersKey = key;
     this.#view.show(series, this.#query.get("field"));
     this.#download.button.hidden = !series.readings.length;
@@ -141,6 +147,13 @@ class StreamPage {
     replace(this.#issuers, issuerControls(series, (issuer) => this.#select({ issuer }),
       () => this.#showIssuers(series)));
     if (hadFocus) this.#issuers.querySelector("select, a")?.focus();
+  }
+
+  /** @param {string | null} issuer */
+  async #showCount(issuer) {
+    replace(this.#count);
+    const shown = issuer && await countPanel(issuer, this.#name, () => parseRange(this.#query));
+    if (this.#issuersKey.startsWith(`${issuer} `)) replace(this.#count, shown);
   }
 
   /** @returns {import("./readings.js").Selection} */

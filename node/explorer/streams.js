@@ -36,7 +36,8 @@ export function streams(main, _path, query, fail) {
   const list = el("section", { class: "panel" }, empty("Loading …"));
   const foot = el("div", { class: "row" });
   replace(main, el("div", { class: "title" }, el("h1", {}, "Streams"),
-    el("p", { class: "lead" }, "A stream is a series of readings under one name.")),
+    el("p", { class: "lead" }, "A stream is a series of readings under one name. ",
+      el("a", { href: "#/range" }, "Verify a range proof"))),
   filterForm("streams", "Name or pattern, such as hall/*", { filter }), list, foot);
   return often(POLL_MS, async () => {
     try {

@@ -3,8 +3,8 @@
 import { Chart } from "./chart.js";
 import { choice, el, panel, refresh, replace, table } from "./dom.js";
 import { partyRole, sourceText, splitSource } from "./template.js";
-import { accountLink, amount, bodyLink, bytes, commitLink, moment, pill, whole }
-  from "./words.js";
+import { accountLink, amount, bodyLink, bytes, commitLink, moment, pill, span, untrusted,
+  whole } from "./words.js";
 
 /** @import { Entry, Summary } from "./course.js" */
 /** @import { Agreement, Effect, Reading } from "./replay.js" */
@@ -20,6 +20,7 @@ const PLAIN_EVENTS = {
   start: "the agreement starts",
   timer: "timer",
   timer_failed: "timer, rejected or failed",
+  decline: "an invited party declines",
   expire: "the time is over",
 };
 
@@ -114,14 +115,6 @@ export class Timeline {
 }
 
 /**
- * Text of a module or an account. Control characters and changes of direction are made visible, so
- * that the text cannot reorder its neighbours.
- * @param {string} text
- */
-export const untrusted = (text) =>
-  el("bdi", {}, text.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, "\ufffd"));
-
-/**
  * Text of a module, which writes statements between backticks.
  * @param {string} text
  */
@@ -146,6 +139,10 @@ function eventText(entry, agreement) {
       return [actor, " withdraws its vote"];
     case "top_up":
       return [actor, ` adds ${amount} to its deposit`];
+    case "halt": {
+      const [from, to] = entry.halt ?? [0, 0];
+      return `a halt of the ledger extends the agreement by ${span(to - from)}`;
+    }
     case "statement":
       return [actor, " states ", text === null ? "binary data" : quote(text)];
     case "readings":
@@ -168,7 +165,7 @@ const quote = (text) => el("code", {}, untrusted(text.trim().slice(0, TEXT_CHARS
   text.trim().length > TEXT_CHARS_MAX && "…");
 
 /** @param {Reading} reading */
-function readingText({ thousandths, text, bytes: length }) {
+export function readingText({ thousandths, text, bytes: length }) {
   if (thousandths !== null) return el("b", {}, `${thousandths / 1000}`);
   return text === null ? `${bytes(length)} of binary data` : quote(text);
 }

@@ -1,16 +1,19 @@
 // One transaction, or one body with all its attachments: what it says, how far it has come, and the
 // proof of it. Follows it until a quorum vouches for it.
 
-import { el, facts, panel, replace } from "./dom.js";
+import { el, facts, panel, replace, table } from "./dom.js";
+import { growingTable } from "./lists.js";
 import * as node from "./node.js";
 import { proofPanel } from "./proof.js";
 import { deal, together } from "./said.js";
 import { sealedNotice } from "./sealed.js";
 import { isSealed, valueList } from "./values.js";
-import { accountLink, ago, bodyLink, bytes, commitLink, fate, kind, streamLink, txLink, whole }
-  from "./words.js";
+import { accountLink, ago, bodyLink, bytes, commitLink, fate, kind, moment, streamLink, txLink,
+  whole } from "./words.js";
 
 const FOLLOW_MS = 700;
+const MEMBER_COLUMNS = [["Stream", "wide"], ["Reading", "wide"], ["Time stated by the device", ""],
+  ["Member", ""]];
 
 export const transaction = (main, id) => show(main, () => node.transaction(id));
 export const body = (main, id) => show(main, () => node.body(id));
@@ -80,6 +83,7 @@ const foreignNotice = () => el("div", { class: "verdict bad" },
 /** The decoded values of a reading. */
 function reading({ content, issuer }) {
   const { stream, decoded } = content;
+  if (content.kind === "bundle") return members(content.members, issuer);
   if (isSealed(content)) return sealedNotice(stream, issuer);
   if (!decoded?.length) return null;
   const isOne = decoded.length === 1;
@@ -87,6 +91,20 @@ function reading({ content, issuer }) {
   return panel(streamLink(stream, issuer), side, isOne
     ? el("div", { class: "inside large" }, valueList(decoded[0], Infinity))
     : el("div", { class: "inside" }, together(decoded)));
+}
+
+/** The members of a bundle. Each has a page and a proof of its own. */
+function members(all, issuer) {
+  const values = (member) => {
+    const { decoded } = member;
+    if (isSealed(member)) return "sealed readings";
+    if (!decoded?.length) return "too large for a preview";
+    return decoded.length === 1 ? valueList(decoded[0], 3) : `${whole(decoded.length)} readings`;
+  };
+  const row = (member) =>
+    [streamLink(member.stream, issuer), values(member), moment(member.time), txLink(member.id)];
+  return panel("Members", null,
+    growingTable(all, (shown) => table("Members", MEMBER_COLUMNS, shown.map(row))));
 }
 
 function said({ content, issuer, authentic, sequence, time, expires }) {
@@ -109,10 +127,13 @@ function said({ content, issuer, authentic, sequence, time, expires }) {
   ])));
 }
 
-function place({ id, body, parents, position, size, scheme, key, nonce, attachments }) {
+function place(found) {
+  const { id, body, parents, position, size, scheme, key, nonce, attachments, bundle } = found;
   const list = (ids) => el("ul", {}, ids.map((id) => el("li", {}, txLink(id, 16, 12))));
   return panel("In the transaction graph", null, el("div", { class: "inside" }, facts([
     ["Transaction id", el("code", {}, id)],
+    bundle && ["Bundle", [txLink(bundle, 16, 12), `, member ${whole(found.member)}`],
+      "One signature and one transaction cover all members of a bundle."],
     ["Approves (parents)", parents.length ? list(parents) : "no earlier transaction",
       "A transaction contains the hashes of up to two earlier ones, as a block contains the hash"
       + " of the previous block."],

@@ -85,16 +85,20 @@ export async function verifyState(trust, object, request) {
  * @param {string} object
  */
 export async function fetchEvidence(trust, object) {
-  const [{ epoch, trusted }, proof] = await Promise.all([trust, fetchProof(object)]);
+  const [{ epoch, trusted }, proof] = await Promise.all([trust,
+    fetchProof(`/v1/proofs/objects/${object}`)]);
   // After the proof, so that the handovers reach its signers.
   return [trusted, await fetchHandovers(epoch), proof];
 }
 
-/** @param {string} object */
-async function fetchProof(object) {
+/**
+ * Waits until the node has a proof of its state.
+ * @param {string} path
+ */
+export async function fetchProof(path) {
   for (const until = performance.now() + WAIT_MS_MAX; ;) {
     try {
-      return await octets(`/v1/proofs/objects/${object}`);
+      return await octets(path);
     } catch (error) {
       const isEarly = error instanceof Trouble && error.code === "not_proven";
       if (!isEarly || performance.now() > until) throw error;

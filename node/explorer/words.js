@@ -76,6 +76,14 @@ export function short(id, start = 8, end = 6) {
   return id.length <= start + end + 1 ? id : `${id.slice(0, start)}…${id.slice(-end)}`;
 }
 
+/**
+ * Text of a module or an account. Control characters and changes of direction are made visible, so
+ * that the text cannot reorder its neighbours.
+ * @param {string} text
+ */
+export const untrusted = (text) =>
+  el("bdi", {}, text.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, "\ufffd"));
+
 /** A link that shows a short id and says the whole one. */
 function link(view, id, start, end) {
   const shown = short(id, start, end);
@@ -105,9 +113,14 @@ export const epochLink = (epoch) => el("a", { href: `#/epoch/${epoch}` }, `epoch
 const KINDS = {
   data: "reading",
   foreign: "body under a key that is not in force",
+  bundle: "bundle of readings",
+  count_start: "count started",
+  count_end: "count ended",
   transfer: "transfer",
   key_rotate: "key rotation",
   offer: "offer",
+  described_offer: "offer",
+  offer_update: "offer updated",
   offer_end: "offer ended",
   channel_open: "channel opened",
   channel_top_up: "channel top-up",

@@ -25,6 +25,7 @@ import devices
 import epochs
 import layout
 import quiet
+import ranges
 import sensors
 import traces
 from playwright.sync_api import expect, sync_playwright
@@ -351,7 +352,7 @@ def main():
     parser.add_argument("--smooth", action="store_true", help="only measure frames")
     parser.add_argument("--only",
                         choices=["quiet", "epochs", "device", "agreement", "sensors", "trace",
-                                 "busy"],
+                                 "range", "busy"],
                         help="check one network only")
     options = parser.parse_args()
     if options.pictures:
@@ -360,7 +361,7 @@ def main():
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
         parts = {"quiet": quiet, "epochs": epochs, "device": devices, "agreement": agreements,
-                 "sensors": sensors, "trace": traces}
+                 "sensors": sensors, "trace": traces, "range": ranges}
         for name, part in parts.items():
             if options.only in (None, name) and not options.smooth:
                 part.check(pathlib.Path(options.weft), lambda base: screens(browser, base, options))

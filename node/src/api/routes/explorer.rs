@@ -64,6 +64,8 @@ const ASSETS: &[Asset] = &assets![
     "chart.js" SCRIPT,
     "commit.js" SCRIPT,
     "committee.js" SCRIPT,
+    "completeness.js" SCRIPT,
+    "count.js" SCRIPT,
     "course.js" SCRIPT,
     "csv.js" SCRIPT,
     "dag.js" SCRIPT,
