@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import urllib.request
 
 from support import ROOT, STREAMS, NetworkTest, until, until_above
 
@@ -52,6 +53,33 @@ class Tables(NetworkTest):
         (self.folder / "a.proof").write_bytes(altered)
         self.weft(f"{verify} a.proof", code=6)
         self.assertIn("no proof", self.weft("proof --history history --at 1.4000 --out c", code=5))
+
+    def test_members_of_bundles_have_rows_and_proofs_of_their_own(self) -> None:
+        """A gateway bundles the readings. Files of 150 rows end inside the bundles."""
+        listeners = [f"--set={name}.listen=127.0.0.1:0" for name in ["mqtt", "http", "coap"]]
+        token = json.loads(self.weft("device new box --json"))["token"]
+        gateway = self.spawn("weft", "gateway", "--json", *listeners)
+        url = json.loads(self.read_line(gateway))["http"]
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        for number in range(20):
+            values = json.dumps({f"v{at}": f"secret-{number}" for at in range(20)}).encode()
+            headers = {"authorization": f"Bearer {token}", "content-type": "application/json"}
+            request = urllib.request.Request(f"{url}/up/box/s{number % 2}", values, headers)
+            opener.open(request).close()
+        self.weft("tail box/* --from 0 --limit 20")
+        self.kill(gateway)
+        self.weft("export --to history --once")
+        for stream in ["box/s0", "box/s1"]:
+            rows = self.rows(stream, "--history history")
+            self.assertEqual((len(rows), rows), (200, self.rows(stream)))
+        row = max(rows, key=lambda row: int(row["item"]))
+        self.assertGreater(int(row["item"]), 0, "a bundle")
+        proof = f"proof --history history --at {row['commit']}.{row['leaf']} --out a.proof"
+        self.weft(f"{proof} --item {row['item']}")
+        self.weft("verify a.proof --committee net/genesis.toml")
+        shown = set(re.findall(rb"secret-\d+", (self.folder / "a.proof").read_bytes()))
+        self.assertEqual(shown, {row["value"].encode()})
+        self.assertIn("no item 20", self.weft(f"{proof} --item 20", code=5))
 
     def test_killed_exporters_and_a_restarted_node_leave_each_row_once(self) -> None:
         """Two exporters write one table, and each gets SIGKILL after each of its files."""

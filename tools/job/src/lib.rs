@@ -176,6 +176,8 @@ pub struct ProofQuery {
     pub out: PathBuf,
     /// Index of a sealed reading, and the file for its path.
     pub item: Option<(u16, PathBuf)>,
+    /// Index of a reading in the transaction, which selects the member of a bundle.
+    pub member_item: Option<u16>,
 }
 
 /// Selection of readings from tables.

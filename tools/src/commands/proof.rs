@@ -50,10 +50,10 @@ pub(crate) struct Args {
     /// Position of the transaction: the columns commit and leaf of the tables
     #[arg(long, value_name = "COMMIT.LEAF", requires = "history")]
     at: Option<HistoryPosition>,
-    /// Also prove this reading of a sealed batch: the column item
-    #[arg(long, value_name = "INDEX", requires_all = ["history", "path"])]
+    /// The column item: prove only this member of a bundle, or also this reading of a sealed batch
+    #[arg(long, value_name = "INDEX", requires = "history")]
     item: Option<u16>,
-    /// File for that reading and its Merkle path, for `weft verify --path`
+    /// File for the reading of a sealed batch and its Merkle path, for `weft verify --path`
     #[arg(long, value_name = "FILE", requires = "item")]
     path: Option<PathBuf>,
     /// Key file whose devices come first, and that opens a private stream [default:
@@ -194,8 +194,9 @@ async fn from_history(args: Args, output: Output) -> Result<(), Failure> {
     let trust = args.trusted_epoch().await?;
     let (url, at) = args.history.zip(args.at).expect("the parser requires an id or a history");
     let history = args.remote.remote(&url, &args.target)?;
-    let (out, item) = (args.out, args.item.zip(args.path));
-    let query = ProofQuery { history, position: at.0, trust, out, item };
+    let member_item = args.item.filter(|_| args.path.is_none());
+    let item = args.item.zip(args.path);
+    let query = ProofQuery { history, position: at.0, trust, out: args.out, item, member_item };
     data::run(Task::Proof(query), output)
 }
 

@@ -40,7 +40,7 @@ impl NetworkFiles {
     /// Stores the handovers up to the epochs of the certificates in `records`, ascending.
     pub(super) async fn add_handovers(&mut self, records: &[Record]) -> Result<(), Failure> {
         let epochs = records.iter().filter_map(|record| match &record.content {
-            Content::Transaction(found) => Some(found.commit.as_ref()?.2.certificate.epoch()),
+            Content::Transaction(found) => Some(found.whole.commit.as_ref()?.2.certificate.epoch()),
             Content::Empty | Content::Chunk(_) => None,
         });
         let needed = epochs.max().unwrap_or(0);

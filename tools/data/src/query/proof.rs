@@ -7,13 +7,13 @@ use serde_json::json;
 use weft_core::{
     codec::{Decode, Encode as _},
     commit::{CommitRecord, Path},
-    epoch::{EpochProof, NetworkConfig},
+    epoch::{EpochProof, InclusionProof, NetworkConfig},
     keys::PublicKey,
     market::batch::Chunk,
     proof::{Linked, Proof, Signed},
 };
 use weft_formats::{
-    foreign,
+    BodyItems, foreign,
     history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
 };
 use weft_job::ProofQuery;
@@ -31,7 +31,8 @@ use crate::{
 
 pub(crate) async fn run(job: &ProofQuery, output: Output) -> Result<(), Failure> {
     let (store, at) = (HistoryStore::open(&job.history)?, HistoryPosition(job.position));
-    let proof = link(&store, assemble(&store, at).await?, job.trust).await?.to_bytes();
+    let linked = link(&store, assemble(&store, at).await?, job.trust).await?;
+    let proof = select(linked, job.member_item, at, output)?.to_bytes();
     if let Some((item, file)) = &job.item {
         let reading = prove_reading(&store, at, *item).await?;
         write(file, &[ProvenReading::FILE_HEADER, &reading.to_bytes()].concat())?;
@@ -54,7 +55,10 @@ pub(crate) async fn run(job: &ProofQuery, output: Output) -> Result<(), Failure>
 async fn assemble(store: &HistoryStore, at: HistoryPosition) -> Result<Proof, Failure> {
     let missing = || {
         Failure::new(Exit::NotFound, format!("{} has no proof of a transaction at {at}", store.url))
-            .next("check commit and leaf; the proofs of a span appear at its end")
+            .next(
+                "check commit and leaf; the proofs of a span appear at its end, and an exporter \
+                 without protocol 8 writes none for a commit with a bundle",
+            )
     };
     let commits = rows_of(store, Table::Commits, at).await?;
     let row = commits.first().ok_or_else(missing)?;
@@ -83,6 +87,37 @@ async fn assemble(store: &HistoryStore, at: HistoryPosition) -> Result<Proof, Fa
         record,
         later: is_later.then_some(Linked { record: certified.record, path: link.path }),
         certificate: certified.certificate,
+    })
+}
+
+/// Reduces the proof of a bundle to the member that has the reading `item`.
+fn select(
+    linked: EpochProof,
+    item: Option<u16>,
+    at: HistoryPosition,
+    output: Output,
+) -> Result<InclusionProof, Failure> {
+    let body = &linked.proof.body;
+    let Some(item) = item else {
+        if body.payload.bundle().is_some() {
+            output.note("note: the proof shows all members of a bundle; --item selects one");
+        }
+        return Ok(linked.into());
+    };
+    if body.payload.reading().is_some_and(|data| data.sealed_batch().is_some()) {
+        return Err(Failure::usage(format!("the transaction at {at} is a sealed batch"))
+            .next("name a file for its reading with --path"));
+    }
+    let items = BodyItems::new(body.clone());
+    let count = items.count();
+    let found = items.readings().take_while(|(first, _)| *first <= item).last();
+    let Some(member) = found.filter(|_| item < count).map(|(_, reading)| reading.member) else {
+        let cause = format!("the transaction at {at} has {count} readings, and no item {item}");
+        return Err(Failure::new(Exit::NotFound, cause).next("check the column item"));
+    };
+    Ok(match member {
+        Some(index) => InclusionProof::of_member(linked, index).expect("the bundle has the member"),
+        None => linked.into(),
     })
 }
 
@@ -117,7 +152,7 @@ async fn prove_reading(
         }
     }
     Err(Failure::new(Exit::NotFound, format!("{} has no opened chunk at {at}", store.url))
-        .next("export the chunks with --gateway; for a plain batch, use `weft verify --reading`"))
+        .next("export the chunks with --gateway; for a public reading, omit --path"))
 }
 
 /// Returns the rows of the commit of `at`, each as a batch.

@@ -7,13 +7,12 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
     market::batch::SealedBatch,
-    outcome::Outcome,
     tx::{Payload, StreamName},
 };
 use weft_formats::Rules;
 
 use super::{BatchBuilder, Table, batch::Cell, readings, sorted::SortedReadings};
-use crate::source::{Content, Record, Transaction};
+use crate::source::{Content, Record, Transaction, TransactionPart};
 
 /// Size of text and data at which a file of readings ends, in bytes.
 const READING_BYTES_MAX: usize = 128 << 20;
@@ -63,11 +62,11 @@ impl RowBuffer {
                 let content = it.chunk.to_bytes();
                 self.add_chunk(record, (&it.stream, it.issuer), &it.batch, Some(&content));
             }
-            (Table::Transfers | Table::Chunks, Content::Transaction(it)) => {
-                self.add_effect(record, it)
-            }
-            (Table::Commits, Content::Transaction(it)) => self.add_commit(record, it),
-            (Table::Proofs, Content::Transaction(it)) => self.add_proof(record, it),
+            (Table::Chunks, Content::Transaction(it)) => self.add_sealed(record, it),
+            (_, Content::Transaction(it)) if !it.is_first() => {}
+            (Table::Transfers, Content::Transaction(it)) => self.add_transfer(record, &it.whole),
+            (Table::Commits, Content::Transaction(it)) => self.add_commit(record, &it.whole),
+            (Table::Proofs, Content::Transaction(it)) => self.add_proof(record, &it.whole),
             _ => {}
         }
     }
@@ -79,31 +78,30 @@ impl RowBuffer {
         sorted.into_batches().chain((plain.rows() > 0).then(|| plain.finish()))
     }
 
-    fn add_effect(&mut self, record: &Record, Transaction { ordered, .. }: &Transaction) {
-        let is_applied = ordered.leaf.outcome == Outcome::Applied;
-        let Some(body) = ordered.body.as_ref().filter(|_| is_applied) else { return };
-        match (self.table, &body.payload) {
-            (Table::Transfers, Payload::Transfer(transfer)) => {
-                let issuer = body.issuer.text(self.kind);
-                for (item, output) in (0..).zip(transfer.outputs()) {
-                    let receiver = output.to.text(self.kind);
-                    let cells = [
-                        Cell::Int(record.at.leaf()),
-                        Cell::Int(item),
-                        Cell::Text(Some(&issuer)),
-                        Cell::Text(Some(&receiver)),
-                        Cell::Amount(output.amount.0),
-                        Cell::Binary(Some(transfer.reference())),
-                    ];
-                    self.push(record, &cells, transfer.reference().len());
-                }
-            }
-            (Table::Chunks, payload) => {
-                let Some(data) = payload.reading() else { return };
-                let Some(batch) = data.sealed_batch() else { return };
+    fn add_transfer(&mut self, record: &Record, Transaction { ordered, .. }: &Transaction) {
+        let Some(body) = ordered.applied() else { return };
+        let Payload::Transfer(transfer) = &body.payload else { return };
+        let issuer = body.issuer.text(self.kind);
+        for (item, output) in (0..).zip(transfer.outputs()) {
+            let receiver = output.to.text(self.kind);
+            let cells = [
+                Cell::Int(record.at.leaf()),
+                Cell::Int(item),
+                Cell::Text(Some(&issuer)),
+                Cell::Text(Some(&receiver)),
+                Cell::Amount(output.amount.0),
+                Cell::Binary(Some(transfer.reference())),
+            ];
+            self.push(record, &cells, transfer.reference().len());
+        }
+    }
+
+    fn add_sealed(&mut self, record: &Record, part: &TransactionPart) {
+        let Some(body) = part.whole.ordered.applied() else { return };
+        for data in part.readings().map(|(_, reading)| reading.data) {
+            if let Some(batch) = data.sealed_batch() {
                 self.add_chunk(record, (&data.stream, body.issuer), &batch, None);
             }
-            _ => {}
         }
     }
 

@@ -3,15 +3,14 @@
 use data_encoding::HEXLOWER;
 use weft_core::{
     address::NetworkKind,
-    outcome::Outcome,
-    tx::{ContentType, Data},
+    tx::{BodyReading, ContentType, Data},
 };
 use weft_formats::{CommitClock, Decoded, NamedValue, Rules};
 use weft_job::ExportedReading;
 use weft_market::access::FleetReading;
 
 use super::batch::Cell;
-use crate::source::{Content, OpenedChunk, Record};
+use crate::source::{Content, OpenedChunk, Record, TransactionPart};
 
 /// Value of a reading without values, such as binary content.
 static NO_VALUE: [NamedValue; 1] =
@@ -67,18 +66,9 @@ pub(crate) fn for_each(
     let (issuer, readings) = match &record.content {
         Content::Empty => return,
         Content::Chunk(opened) => (opened.issuer, decode_chunk(record, opened, rules)),
-        Content::Transaction(found) => {
-            let is_applied = found.ordered.leaf.outcome == Outcome::Applied;
-            let Some(body) = found.ordered.body.as_ref().filter(|_| is_applied) else { return };
-            let data = body.payload.reading();
-            let Some(data) = data.filter(|data| data.content_type != ContentType::SEALED_BATCH)
-            else {
-                return;
-            };
-            let confirmed = || found.confirmed.or(Some(record.committed));
-            let clock = CommitClock { committed: record.committed, confirmed: &confirmed };
-            let decoded = rules.decode_final(data, body.time, clock).unwrap_or_default();
-            (body.issuer, vec![(data.stream.to_string(), decoded)])
+        Content::Transaction(part) => {
+            let Some(body) = part.whole.ordered.applied() else { return };
+            (body.issuer, decode_part(record, part, rules))
         }
     };
     let mut reading = ExportedReading {
@@ -127,6 +117,24 @@ pub(crate) fn rows<'a>(
         item: decoded.item,
         part,
     })
+}
+
+/// Returns stream and decoded content of each reading of a part, without sealed batches.
+fn decode_part(
+    record: &Record,
+    part: &TransactionPart,
+    rules: Rules,
+) -> Vec<(String, Vec<Decoded>)> {
+    let confirmed = || part.whole.confirmed.or(Some(record.committed));
+    let clock = CommitClock { committed: record.committed, confirmed: &confirmed };
+    let public =
+        part.readings().filter(|(_, it)| it.data.content_type != ContentType::SEALED_BATCH);
+    let decode = |(first_item, BodyReading { time, data, .. }): (u16, BodyReading<'_>)| {
+        let mut all = rules.decode_final(data, time, clock).unwrap_or_default();
+        all.iter_mut().for_each(|one| one.item = one.item.saturating_add(first_item));
+        (data.stream.to_string(), all)
+    };
+    public.map(decode).collect()
 }
 
 /// Returns stream and decoded content of each reading of a chunk, without the blinding.

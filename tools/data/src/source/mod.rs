@@ -3,10 +3,11 @@
 //! Invariant: the position of a record is one above the cursor of the previous record, unless the
 //! origin has deleted data. Consumers detect that gap, and [`Feed::gap`] describes it.
 
+mod commit;
 mod ledger;
 mod sealed;
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use weft_client::host::{ClientError, NodeClient};
 use weft_core::{
@@ -16,9 +17,12 @@ use weft_core::{
     keys::PublicKey,
     market::batch::{Chunk, SealedBatch},
     time::Time,
-    tx::StreamName,
+    tx::{BodyReading, StreamName},
 };
-use weft_formats::history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction};
+use weft_formats::{
+    BodyItems,
+    history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
+};
 
 use self::{ledger::LedgerReader, sealed::SealedReader};
 use crate::{
@@ -28,7 +32,7 @@ use crate::{
     retry::Retry,
 };
 
-/// Transaction, empty commit or chunk.
+/// Transaction, member of a bundle, empty commit or chunk.
 pub(crate) struct Record {
     /// Position in the feed, above 0.
     pub(crate) position: u64,
@@ -43,12 +47,21 @@ pub(crate) struct Record {
 
 pub(crate) enum Content {
     Empty,
-    Transaction(Box<Transaction>),
+    Transaction(TransactionPart),
     Chunk(Box<OpenedChunk>),
+}
+
+/// A transaction, or consecutive members of its bundle.
+pub(crate) struct TransactionPart {
+    pub(crate) whole: Arc<Transaction>,
+    /// Indexes in [`BodyItems::readings`].
+    readings: Range<usize>,
 }
 
 pub(crate) struct Transaction {
     pub(crate) ordered: HistoryTransaction,
+    /// The readings that took effect.
+    items: Option<BodyItems>,
     /// Confirmation time of the commit.
     pub(crate) confirmed: Option<Time>,
     /// With proofs: the key, unless the seal contains it.
@@ -69,7 +82,7 @@ pub(crate) struct OpenedChunk {
 /// Sequence of records with a cursor of its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Feed {
-    /// Positions are those of the ledger.
+    /// Positions are those of the ledger, and each member of a bundle has one.
     Ledger,
     /// The position is one above the sequence of a chunk. The text identifies the sealed stream.
     Sealed(String),
@@ -86,6 +99,19 @@ pub(crate) struct Source {
 enum Reader {
     Ledger(LedgerReader),
     Sealed(Box<SealedReader>),
+}
+
+impl TransactionPart {
+    /// Whether this part has the rows that describe the whole transaction.
+    pub(crate) const fn is_first(&self) -> bool {
+        self.readings.start == 0
+    }
+
+    /// The readings of this part that took effect, each with the number of its first item.
+    pub(crate) fn readings(&self) -> impl Iterator<Item = (u16, BodyReading<'_>)> {
+        let all = self.whole.items.iter().flat_map(BodyItems::readings);
+        all.take(self.readings.end).skip(self.readings.start)
+    }
 }
 
 impl Feed {

@@ -11,7 +11,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
     digest::{BodyId, Hasher, KeyId, NodeId, TxId},
-    epoch::{EpochProof, Trust},
+    epoch::{InclusionProof, Trust},
     keys::HostVerifier,
     message::PeerAddress,
     outcome::Outcome,
@@ -185,7 +185,7 @@ impl SealedReader {
                     Some(trust) => trust.config.number,
                     None => self.node.status().await?.finality.epoch,
                 };
-                self.node.epoch_proof(TxId(body.0), epoch).await
+                self.node.inclusion_proof(TxId(body.0), epoch).await
             };
             let error = match ask_node(self.output, request).await {
                 Ok(found) => return self.verify(found, body).map(Some),
@@ -203,13 +203,10 @@ impl SealedReader {
         }
     }
 
-    fn verify(&self, found: EpochProof, body: BodyId) -> Result<Proof, Failure> {
-        let Some(trust) = &self.trust else { return Ok(found.proof) };
-        let cause = match trust.verify_proof(&found, &HostVerifier) {
-            Ok((proven, _)) if proven.body == body => return Ok(found.proof),
-            Ok((proven, _)) => format!("it proves body {}", proven.body),
-            Err(error) => error.to_string(),
-        };
+    /// The client has checked that `found` claims the id `body`.
+    fn verify(&self, found: InclusionProof, body: BodyId) -> Result<Proof, Failure> {
+        let verdict = self.trust.as_ref().map(|trust| found.verify(trust, &HostVerifier).map(drop));
+        let Some(Err(cause)) = verdict else { return Ok(found.linked.proof) };
         let cause = format!("the node's proof of batch {body} does not hold: {cause}");
         Err(Failure::new(Exit::NotProven, cause).next("use another node of the network"))
     }

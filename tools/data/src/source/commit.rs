@@ -1,0 +1,175 @@
+//! Whole commit: joins the parts of a commit, and splits the commit into records.
+//!
+//! Invariant: a record has the position that the projection for released programs gives it, so
+//! these programs and this one continue each other's cursors. A commit whose members exceed its
+//! positions has no projection, and one record per transaction.
+
+use std::{collections::HashMap, sync::Arc};
+
+use weft_core::{commit::CommitRecord, params::LEAVES_MAX};
+use weft_formats::{
+    BodyItems,
+    history::{HistoryCommit, HistoryPage, HistoryPosition},
+};
+
+use super::{Content, Record, Transaction, TransactionPart};
+
+/// Collects the transactions of one commit, which can fill several pages.
+#[derive(Default)]
+pub(super) struct CommitBuffer(Vec<Transaction>);
+
+impl CommitBuffer {
+    /// Returns the records of the commits that `page` completes.
+    pub(super) fn add(&mut self, page: HistoryPage) -> Vec<Record> {
+        let keys: HashMap<_, _> = page.keys.into_iter().map(|key| (key.id(), key)).collect();
+        let certified = page.certified.into_iter().map(|one| (one.record.index, Arc::new(one)));
+        let certified: HashMap<_, _> = certified.collect();
+        let mut records = Vec::new();
+        for HistoryCommit { record, confirmed, first_leaf, link, transactions } in page.commits {
+            // After a gap, the rest of the earlier commit never arrives.
+            self.0.truncate(first_leaf as usize);
+            let link = link.and_then(|link| Some((certified.get(&link.certified)?.clone(), link)));
+            let mut commit = link.map(|(certified, link)| (record.clone(), link, certified));
+            for ordered in transactions {
+                let lacks_key = ordered.sealed.as_ref().is_some_and(|(_, seal)| seal.key.is_none());
+                let body = ordered.body.as_ref().filter(|_| lacks_key);
+                let key = body.and_then(|body| keys.get(&body.signing_key())).cloned();
+                let items = ordered.applied().filter(|body| body.payload.has_readings());
+                let items = items.cloned().map(BodyItems::new);
+                self.0.push(Transaction { ordered, items, confirmed, key, commit: commit.take() });
+            }
+            if self.0.len() == record.leaves as usize {
+                records.extend(split(&record, std::mem::take(&mut self.0)));
+            }
+        }
+        records
+    }
+}
+
+fn split(record: &CommitRecord, transactions: Vec<Transaction>) -> impl Iterator<Item = Record> {
+    let positions: usize = transactions.iter().map(|one| one.ordered.projected_count()).sum();
+    let mut contents = Vec::new();
+    for (leaf, whole) in (0..).zip(transactions) {
+        let whole = Arc::new(whole);
+        let count = whole.ordered.projected_count();
+        let step = if positions <= LEAVES_MAX { 1 } else { count };
+        for first in (0..count).step_by(step) {
+            let part = TransactionPart { whole: Arc::clone(&whole), readings: first..first + step };
+            contents.push((leaf, Content::Transaction(part)));
+        }
+    }
+    if contents.is_empty() {
+        contents.push((0, Content::Empty));
+    }
+    let CommitRecord { index, time: committed, .. } = *record;
+    let count = contents.len();
+    (0..).zip(contents).map(move |(number, (leaf, content))| {
+        let position = HistoryPosition::new(index, number).0;
+        let is_last = number as usize + 1 == count;
+        let cursor = if is_last { HistoryPosition::end_of(index).0 } else { position };
+        Record { position, cursor, at: HistoryPosition::new(index, leaf), committed, content }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::{
+        address::{Address, NetworkKind},
+        checkpoint::CheckpointRef,
+        commit::Leaf,
+        committee::Author,
+        digest::{BodyId, CheckpointId, CommitId, KeyId, TxId},
+        market::batch::Reading,
+        outcome::Outcome,
+        time::Time,
+        tx::{Bundle, BundleMember, CommitRef, ContentType, Data, NetworkId, Payload, StreamName},
+        units::{CommitIndex, Round, Sequence},
+    };
+    use weft_formats::{Rules, batch, history::HistoryTransaction};
+
+    use super::*;
+    use crate::rows::{RowBuffer, Table, readings};
+
+    const TIME: Time = Time::from_millis(1_790_000_000_000);
+
+    /// A reading, or a batch of `count` readings.
+    fn data(count: usize) -> Data {
+        let reading = Reading { time: TIME, content_type: ContentType::TEXT, bytes: b"7".into() };
+        let packed = batch::pack(vec![reading; count]).pop().unwrap().content;
+        let stream = StreamName::parse("a/b").unwrap();
+        Data { stream, content_type: packed.content_type, bytes: packed.bytes.into() }
+    }
+
+    fn bundle(counts: &[usize]) -> Payload {
+        let members = counts.iter().map(|count| BundleMember { time: TIME, data: data(*count) });
+        Payload::Bundle(Bundle::new([0; 16], members.collect()).unwrap())
+    }
+
+    /// The records of commit 0, which arrives in one page per transaction.
+    fn records(payloads: Vec<Payload>) -> Vec<Record> {
+        let record = CommitRecord {
+            network: NetworkId([0; 4]),
+            index: CommitIndex(0),
+            previous: CommitId::ZERO,
+            leader: CheckpointRef { round: Round(1), author: Author(0), id: CheckpointId::ZERO },
+            time: TIME,
+            last: true,
+            leaves: payloads.len().try_into().unwrap(),
+            order_root: [0; 32],
+            history_root: [0; 32],
+            state_root: None,
+            window_root: None,
+        };
+        let mut buffer = CommitBuffer::default();
+        let add = |(first_leaf, payload)| {
+            let body = Body {
+                network: record.network,
+                issuer: Address::of(KeyId::ZERO),
+                signer: None,
+                sequence: Sequence(1),
+                time: TIME,
+                expires: Time::ZERO,
+                beacon: CommitRef::NONE,
+                payload,
+            };
+            let leaf = Leaf { tx: TxId::ZERO, body: BodyId::ZERO, outcome: Outcome::Applied };
+            let commit = HistoryCommit {
+                record: record.clone(),
+                confirmed: None,
+                first_leaf,
+                link: None,
+                transactions: vec![HistoryTransaction { leaf, body: Some(body), sealed: None }],
+            };
+            buffer.add(HistoryPage { commits: vec![commit], ..HistoryPage::default() })
+        };
+        (0..).zip(payloads).flat_map(add).collect()
+    }
+
+    /// Position, leaf and item of each row of `readings`, and the number of rows of `proofs`.
+    fn rows(records: &[Record]) -> (Vec<(u64, u32, u16)>, usize) {
+        let mut proofs = RowBuffer::new(Table::Proofs, NetworkKind::Test, Rules::LATEST);
+        let mut rows = Vec::new();
+        for record in records {
+            proofs.add(record);
+            readings::for_each(record, NetworkKind::Test, Rules::LATEST, |row| {
+                rows.push((record.position, row.leaf, row.item));
+            });
+        }
+        assert!(records.is_sorted_by(|one, next| one.cursor + 1 == next.position));
+        assert_eq!(records.last().unwrap().cursor, HistoryPosition::end_of(CommitIndex(0)).0);
+        (rows, proofs.rows())
+    }
+
+    #[test]
+    fn each_member_has_a_position_and_its_rows_keep_the_leaf() {
+        let records = records(vec![bundle(&[1, 2, 1]), Payload::Data(data(2))]);
+        let expected = vec![(0, 0, 0), (1, 0, 1), (1, 0, 2), (2, 0, 3), (3, 1, 0), (3, 1, 1)];
+        assert_eq!(rows(&records), (expected, 2));
+    }
+
+    #[test]
+    fn a_commit_with_more_members_than_positions_keeps_each_row() {
+        let expected = (0..9_u32).flat_map(|at| (0..512).map(move |item| (at.into(), at, item)));
+        assert_eq!(rows(&records(vec![bundle(&[1; 512]); 9])), (expected.collect(), 9));
+    }
+}
