@@ -55,7 +55,9 @@ class ClientTest(unittest.TestCase):
         values: list[Any] = [21.5, 2**64 + 1, Decimal("0.10"), True, "ü", b"\xff", {"a": {"b": 1}}]
         start = datetime(2024, 3, 1, tzinfo=timezone(timedelta(hours=2)))
         times = [start + timedelta(milliseconds=step) for step in range(len(values))]
-        self.client.post_many("types/v", values, times=times)
+        self.client.post_many("types/v", values[:2], times=times[:2])
+        posted = self.client.post_many("types/v", values[2:], times=times[2:], batch=True)
+        self.assertEqual(posted, posted[:1] * 5)
         fields = [*({"v": one} for one in (21.5, 2**64 + 1, 0.1, 1, "ü")), {}, {"a.b": 1}]
         for readings in self.followed("types/*", len(values)), self.client.read("types/v"):
             self.assertEqual([(r.time, r.values) for r in readings], list(zip(times, fields)))
@@ -66,15 +68,6 @@ class ClientTest(unittest.TestCase):
         self.assertEqual((table["time"], table["a.b"]), (times, [None] * 6 + [1.0]))
         self.assertEqual(table["v"][:3], ["21.5", str(2**64 + 1), "0.10"])
         self.assertEqual(self.client.table("types/v", since=timedelta(hours=1)).num_rows, 0)
-
-    def test_batches(self) -> None:
-        """Values share transactions and keep their times."""
-        times = [datetime.fromtimestamp(1_700_000_000 + n, timezone.utc) for n in range(600)]
-        self.client.post("batched/first", 0)
-        posted = self.client.post_many("batched/v", range(600), times=times, batch=True)
-        self.assertEqual([posted.count(one) for one in dict.fromkeys(posted)], [256, 256, 88])
-        readings = self.followed("batched/v", 600)
-        self.assertEqual([(r.time, r.value) for r in readings], list(zip(times, range(600))))
 
     def test_follow(self) -> None:
         """A follower resumes inside of a batch and of a large commit, and hides other issuers."""

@@ -61,7 +61,7 @@ class AsyncClient(
         content_type: str | int | None = None,
         batch: bool = False,
     ) -> list[Posted]:
-        """Posts readings in their order, several times as fast as `post`; see `Client.post_many`."""
+        """Posts readings in their order, several times as fast as `post`; see `Client`."""
         with acknowledgements() as posted:
             async with self._queues().posts:
                 for group in groups(stream, values, times, content_type):
