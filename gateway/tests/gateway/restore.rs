@@ -24,7 +24,7 @@ pub(crate) async fn copy(network: &TestNetwork, gateway: Gateway, from: &str, to
 }
 
 /// Queues a reading, and returns the location of its receipt.
-pub(crate) async fn queue(gateway: &Gateway, stream: &str, token: &str, text: &str) -> String {
+async fn queue(gateway: &Gateway, stream: &str, token: &str, text: &str) -> String {
     let (status, answer) = post(gateway, &format!("/up/{stream}"), token, &[], text).await;
     assert_eq!(status, 201, "{answer}");
     let device = stream.split('/').next().unwrap();
