@@ -40,7 +40,7 @@ impl Site {
         let posted = poster.post_draft(|builder, next| builder.payload(next, payload.clone()));
         let member = posted.await.unwrap().body.member(1);
         self.fresh_ledger_time();
-        let presented = self.run(&format!("agree evidence {id} {member} --key net/demo0.key")).ok();
+        let presented = self.run(&format!("agree evidence {id} {member} --key net/demo1.key")).ok();
         assert!(presented.contains("evidence   box/temp: 5.5"), "{presented}");
         id.to_owned()
     }

@@ -115,9 +115,10 @@ fn a_change_of_the_key_reopens_sequences_that_were_used_up() {
     on(&format!("send {receiver} 2 --key {first}")).ok();
     on("key new second").ok();
     // The counters of both keys, and the bodies of the first one, are far above the ledger's.
-    for (old, new) in [(first, "second"), ("second", first)] {
+    for (old, new, time) in [(first, "second", 1_736_946_000), ("second", first, 1_736_946_001)] {
         on(&format!("rotate --key {old} --to {new}")).ok();
-        on(&format!("post hall/temp --data 21 --time 2025-01-15 --key {new}")).ok();
+        fs::write(dir.join("old.csv"), format!("time,t\n{time},21\n")).unwrap();
+        on(&format!("post hall/temp --csv old.csv --time time --key {new}")).ok();
         on(&format!("send {receiver} 3 --key {new}")).ok();
     }
     let history = on(&format!("history --limit 2 --key {first}")).ok();
