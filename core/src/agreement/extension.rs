@@ -60,8 +60,8 @@ impl Agreement {
     pub fn clock(&self, now: Time) -> Time {
         let Some(Extension { hold, freeze, .. }) = &self.extension else { return now };
         match (self.timer, *hold) {
-            // A held timer runs at its own time, so that the next period keeps its length too.
-            (Some(timer), Some(hold)) if now > hold => timer,
+            // A held timer runs just after its own time, so that the next period keeps its length too.
+            (Some(timer), Some(hold)) if now > hold => timer + TICK,
             (Some(timer), None) if now > timer => now,
             (timer, hold) => {
                 let held = timer.filter(|_| hold.is_some()).map(|timer| timer.before(TICK));

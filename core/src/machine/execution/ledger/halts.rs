@@ -39,9 +39,11 @@ impl Ledger {
             at,
             tables,
         );
-        let open = (halt.from, Time::from_millis(u64::MAX));
+        // A timer can be overdue, and its agreement still be open.
         let keys =
-            [Table::Due, Table::Timers].map(|table| due_between(table, open, usize::MAX, tables));
+            [(Table::Due, halt.from), (Table::Timers, self.timers_from)].map(|(table, from)| {
+                due_between(table, (from, Time::from_millis(u64::MAX)), usize::MAX, tables)
+            });
         let mut recoveries = BTreeSet::new();
         for key in keys.into_iter().flatten() {
             let effect = match object(&key, tables).expect("a due object is in the ledger") {

@@ -142,7 +142,7 @@ pub(super) fn extend(
     at: (Moment, &NetworkConfig),
     tables: &Tables<'_>,
 ) -> Option<Effect> {
-    if agreement.status != Status::Active {
+    if agreement.status != Status::Active || !agreement.is_open(halt.from) {
         return None;
     }
     let stored = module(&agreement.spec.module, tables);

@@ -136,7 +136,7 @@ fn the_period_after_a_held_timer_has_its_length() {
     net.run(SELLER, say(id, timer(HOUR, timer(3 * HOUR, end(1, &[]))))).unwrap();
     net.halt(20 * DAY);
     net.wait(HOUR);
-    net.wait(2 * HOUR);
+    net.wait(2 * HOUR - 1);
     assert_eq!((net.result(id), clock(&mut net, id)), (None, 3 * HOUR - 1));
     net.wait(1);
     assert_eq!(net.result(id), Some(1));
