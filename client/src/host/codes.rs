@@ -19,6 +19,8 @@ pub const ENOUGH_ATTACHMENTS: &str = "enough_attachments";
 pub const FORBIDDEN: &str = "forbidden";
 /// The node is still building its index.
 pub const INDEXING: &str = "indexing";
+/// The node cannot decode the body.
+pub const MALFORMED: &str = "malformed";
 /// The device did not answer a control request in time.
 pub const NO_ANSWER: &str = "no_answer";
 /// No control request waits for the device.

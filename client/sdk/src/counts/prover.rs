@@ -38,6 +38,8 @@ pub(crate) struct QueryProver {
     /// Transaction and row number of the singly proved rows with the time `seen_time`.
     seen: BTreeSet<(TxId, usize)>,
     seen_time: u64,
+    /// The rows with the latest time that the range proof has covered.
+    ranged: BTreeSet<RowKey>,
     issuers: BTreeSet<String>,
     rows: u64,
     /// Number of rows that the range proof does not cover.
@@ -53,6 +55,7 @@ impl QueryProver {
             ends: None,
             seen: BTreeSet::new(),
             seen_time: 0,
+            ranged: BTreeSet::new(),
             issuers: BTreeSet::new(),
             rows: 0,
             single: 0,
@@ -75,7 +78,11 @@ impl QueryProver {
         page: &TimePage,
         is_private: bool,
     ) -> Result<(), Error> {
-        self.expected.take_if(|expected| page.issuer.as_ref() != Some(&expected.issuer));
+        // The statement about one issuer would hide the readings of another.
+        self.expected.take_if(|expected| {
+            let is_foreign = |row: &FinalReading| !is_private && row.issuer != expected.issuer;
+            page.issuer.as_ref() != Some(&expected.issuer) || page.readings.iter().any(is_foreign)
+        });
         let mut single = Vec::new();
         for row in &page.readings {
             let key = RowKey::new(&row.decoded, (!is_private).then_some(row.committed));
@@ -83,11 +90,18 @@ impl QueryProver {
             let range = self.expected.as_mut().filter(|expected| expected.issuer == row.issuer);
             if let Some(range) = range {
                 if range.take(&key) {
+                    if self.ranged.first().is_some_and(|earlier| earlier.time != key.time) {
+                        self.ranged.clear();
+                    }
+                    self.ranged.insert(key);
                     continue;
                 }
                 if !is_private && (range.since..range.until).contains(&row.committed) {
                     return Err(false_row(row, "the range proof has no such reading"));
                 }
+            }
+            if !is_private && self.ranged.contains(&key) {
+                return Err(false_row(row, "the answer repeats it"));
             }
             self.single += 1;
             single.extend((!is_private).then_some((row, key)));

@@ -3,7 +3,10 @@
 //! Invariant: each stream contributes the readings that its own name would select. The sensor
 //! of the name, `--last` and `--at` therefore apply per stream.
 
-use std::{collections::BTreeMap, vec};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    vec,
+};
 
 use weft_client::host::{FinalReading, StreamFilter};
 use weft_core::tx::StreamName;
@@ -83,17 +86,17 @@ pub fn wildcard_filter(name: &str) -> Option<StreamFilter> {
     name.parse().ok().filter(StreamFilter::has_wildcard)
 }
 
-/// Lists at least one stream.
+/// Lists at least one stream, and each once.
 async fn list(
     query: &Query,
     filter: &StreamFilter,
     notes: Notes,
 ) -> Result<Vec<StreamName>, Error> {
-    let (mut after, mut names) = (None::<String>, Vec::new());
+    let (mut after, mut names) = (None::<String>, BTreeSet::new());
     loop {
         let page = query.selector.streams(filter, after.as_deref(), notes).await?;
         for stream in &page.streams {
-            names.push(StreamName::parse(&stream.name).map_err(Error::failed)?);
+            names.insert(StreamName::parse(&stream.name).map_err(Error::failed)?);
         }
         if names.len() > STREAMS_MAX {
             let cause = format!("more than {STREAMS_MAX} streams match '{filter}'");
@@ -108,5 +111,5 @@ async fn list(
         let cause = format!("no stream matches '{filter}'");
         return Err(Error::new(ErrorKind::NotFound, cause).next("list the names: weft streams"));
     }
-    Ok(names)
+    Ok(names.into_iter().collect())
 }

@@ -60,8 +60,10 @@ impl DeliveryPipeline {
                 }
                 Err(error) => error,
             };
-            // A node that lags attaches below the upgrade, where bundles are invalid.
-            let is_early = body.is_bundle() && error.has_code(codes::ANCHOR);
+            // A node that lags attaches below the upgrade, where bundles are invalid, or cannot
+            // decode them. Another node may have this one already.
+            let is_early = body.is_bundle()
+                && [codes::ANCHOR, codes::MALFORMED].iter().any(|code| error.has_code(code));
             if let Some(problem) = error.problem().filter(|it| !it.is_transient() && !is_early) {
                 if body.outgoing.sequence.is_some() && Obstacle::explains(&problem.code) {
                     self.keep_refused(body);

@@ -53,6 +53,9 @@ const TAKEOVER: [Kind; 2] = [Kind::KeyRotate, Kind::RecoveryPolicyUpdate];
 /// Kinds that give away a deposit whose amount is on the ledger, where the agent cannot see it.
 const UNCOUNTED: [Kind; 2] = [Kind::AgreementAcceptance, Kind::AgreementSettlement];
 
+/// Kinds whose bonds stay locked for up to a year, whatever the account does.
+const LASTING: [Kind; 2] = [Kind::CountStart, Kind::SelectorPublication];
+
 /// The kinds that an agent signs. `None` allows every request.
 pub(super) struct Limits(Option<Vec<Kind>>);
 
@@ -62,7 +65,11 @@ impl Limits {
         if allowed.is_empty() {
             return Ok(Self(has_daily_amount.then(|| vec![Kind::Data, Kind::Transfer])));
         }
-        for (kinds, loss) in [(TAKEOVER, "take the account"), (UNCOUNTED, "spend any deposit")] {
+        for (kinds, loss) in [
+            (TAKEOVER, "take the account"),
+            (UNCOUNTED, "spend any deposit"),
+            (LASTING, "lock any amount for a year"),
+        ] {
             if let Some(kind) = allowed.iter().find(|kind| has_daily_amount && kinds.contains(kind))
             {
                 let kind = kind.name();
@@ -201,6 +208,7 @@ mod tests {
         let daily = Limits::new(Vec::new(), true).unwrap();
         assert!(daily.check_payload(&Payload::Bundle(bundle)).is_ok());
         assert!(daily.check_payload(&start).is_err());
-        assert!(Limits::new(vec![Kind::CountStart], true).unwrap().check_payload(&start).is_ok());
+        assert!(Limits::new(vec![Kind::CountStart], false).unwrap().check_payload(&start).is_ok());
+        assert!(Limits::new(vec![Kind::CountStart], true).is_err());
     }
 }
