@@ -82,7 +82,10 @@ mod tests {
         market::batch::Reading,
         outcome::Outcome,
         time::Time,
-        tx::{Bundle, BundleMember, CommitRef, ContentType, Data, NetworkId, Payload, StreamName},
+        tx::{
+            Body, Bundle, BundleMember, CommitRef, ContentType, Data, NetworkId, Payload,
+            StreamName,
+        },
         units::{CommitIndex, Round, Sequence},
     };
     use weft_formats::{Rules, batch, history::HistoryTransaction};
@@ -169,7 +172,8 @@ mod tests {
 
     #[test]
     fn a_commit_with_more_members_than_positions_keeps_each_row() {
-        let expected = (0..9_u32).flat_map(|at| (0..512).map(move |item| (at.into(), at, item)));
-        assert_eq!(rows(&records(vec![bundle(&[1; 512]); 9])), (expected.collect(), 9));
+        let expected =
+            (0..9_u32).flat_map(|at| (0..512).map(move |item| (u64::from(at), at, item)));
+        assert_eq!(rows(&records(vec![bundle(&[1; 512]); 9])), (Vec::from_iter(expected), 9));
     }
 }

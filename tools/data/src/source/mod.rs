@@ -97,7 +97,7 @@ pub(crate) struct Source {
 }
 
 enum Reader {
-    Ledger(LedgerReader),
+    Ledger(Box<LedgerReader>),
     Sealed(Box<SealedReader>),
 }
 
@@ -166,7 +166,7 @@ impl Source {
             }
             None => {
                 let reader = LedgerReader::open(&node, proofs, job.once, pause, output).await?;
-                (Feed::Ledger, Reader::Ledger(reader))
+                (Feed::Ledger, Reader::Ledger(Box::new(reader)))
             }
         };
         Ok(Self { node, genesis, feed, reader })
