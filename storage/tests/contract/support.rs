@@ -12,6 +12,7 @@ use weft_core::{
     admit::{Rules, Verified, admit},
     codec::Encode as _,
     digest::{BodyId, NodeId, StreamId, TxId},
+    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
     genesis::Genesis,
     keys::{DeviceKey, DeviceVerifier, PublicKey, Scheme, Sign as _},
     machine::{Attached, Batch, LogEntry, Table},
@@ -87,7 +88,9 @@ pub(crate) fn seal(issuer: usize, body: Body) -> SealedBody {
 
 /// Attaches a reading to `parents`; another `turn` gives another attachment.
 pub(crate) fn attach(sealed: SealedBody, parents: [TxId; 2], turn: u64) -> Arc<Verified> {
-    let rules = Rules::new(&GENESIS);
+    let mut config = NetworkConfig::genesis(&GENESIS);
+    config.protocol = PROTOCOL_BUNDLES;
+    let rules = Rules::new(&GENESIS).under(&config);
     let issuer = sealed.body.issuer;
     let mut tx = sealed.attach(Attachment::new(parents, GENESIS.commit()));
     let prefix = tx.attachment.work_prefix(&tx.body_id());
