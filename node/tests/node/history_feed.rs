@@ -8,14 +8,21 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     commit::merkle,
     digest::BodyId,
+    epoch::{ConfigChange, PROTOCOL_BUNDLES},
     keys::HostVerifier,
     time::Time,
     tx::{
         Bundle, BundleMember, ContentType, Data, GrantConfirmation, Payload, SealedBody, StreamName,
     },
+    units::CommitIndex,
 };
 
-use crate::support::{World, account::Account, governance::client, http::Api};
+use crate::support::{
+    World,
+    account::Account,
+    governance::{client, proposal},
+    http::Api,
+};
 
 /// Reads pages until one has the body `last`.
 async fn pages_until(node: &NodeClient, proofs: bool, last: BodyId) -> Vec<HistoryPage> {
@@ -75,7 +82,15 @@ async fn pages_have_each_transaction_once_with_a_certificate() {
     let found = shown.json["commits"].as_array().unwrap().iter().find(|it| it["index"] == commit);
     assert_eq!(found.unwrap()["transactions"][0]["signed"]["content"]["text"], "last");
     assert_eq!(api.get("/v1/history?after=7").await.code(), (400, "parameter"));
-    check_projection(&api, &client, &ann, all[all.len() - 1].0).await;
+
+    let governor = world.governor("a");
+    api.settle(&governor.reading("start", "1")).await.expect(201);
+    let upgrade = proposal(ConfigChange::Protocol(PROTOCOL_BUNDLES));
+    assert_eq!(api.outcome(&governor, upgrade).await, "applied");
+    api.until_epoch(1).await;
+    let commit = api.settle(&ann.reading("hall/temp", "new")).await.json["commit"].as_u64();
+    let from = HistoryPosition::end_of(CommitIndex(commit.unwrap()));
+    check_projection(&api, &client, &ann, from).await;
 }
 
 fn bundle(ann: &Account, count: u64) -> SealedBody {
