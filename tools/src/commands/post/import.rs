@@ -128,6 +128,11 @@ impl Importer<'_, '_> {
         }
         let (mut new, mut skipped) = (Vec::<Range<u64>>::new(), 0);
         for (at, item) in (0..).zip(file.items()?) {
+            if at >= start && self.overlap.is_exhausted() {
+                let first = new.pop_if(|range| range.end == at).map_or(at, |range| range.start);
+                new.push(first..file.count);
+                break;
+            }
             let item = item?;
             if at < start {
                 // A row of the journal uses up its stored reading, which a new row could equal.

@@ -78,6 +78,13 @@ impl<'a> Overlap<'a> {
         }
     }
 
+    /// Whether no further item can match a stored reading or cause a note.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.cursors.as_ref().is_some_and(Vec::is_empty)
+            && self.known.count() == 0
+            && self.pruned_before_ms.is_none()
+    }
+
     /// Whether the stream has the item. An item without its own times is always new.
     pub(super) async fn is_posted(&mut self, item: &Item) -> Result<bool, Failure> {
         let (rows, true) = self.destination.timed_rows(item) else { return Ok(false) };
