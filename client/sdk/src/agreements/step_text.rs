@@ -183,9 +183,14 @@ pub fn missing_text(numbers: &Range<u64>) -> String {
 
 /// The readings without the blinding, which in a private chunk is 32 raw bytes.
 pub fn measured(chunk: &Chunk, origin: Origin) -> &[Reading] {
+    if origin == Origin::Live { chunk.without_blinding() } else { measured_in_sealed(chunk) }
+}
+
+/// The same for the chunk of a sealed batch.
+pub(crate) fn measured_in_sealed(chunk: &Chunk) -> &[Reading] {
     match chunk.readings() {
         [readings @ .., Reading { content_type: ContentType::RAW, bytes, .. }]
-            if origin != Origin::Live && bytes.len() == 32 && !readings.is_empty() =>
+            if bytes.len() == 32 && !readings.is_empty() =>
         {
             readings
         }

@@ -11,7 +11,7 @@ use super::{posts::SingleNode, results::proxy};
 use crate::support::{DEADLINE, Ended, ended, json, weft};
 
 const TRUST: &str = "--committee net/genesis.toml";
-const READINGS: [&str; 4] = ["3.1", "14.2", "9.5", "3.3"];
+const READINGS: [&str; 4] = ["14.2", "3.1", "3.3", "9.5"];
 
 fn run_at(node: &SingleNode, url: &str, line: &str) -> Ended {
     let mut command = weft(node.nodes.dir(), &Vec::from_iter(line.split(' ')));
@@ -22,8 +22,12 @@ fn run(node: &SingleNode, line: &str) -> Ended {
     run_at(node, &node.url, line)
 }
 
+/// The sorted texts. Readings that are posted together have no fixed order in the ledger.
 fn texts(readings: &Value) -> Vec<&str> {
-    readings.as_array().unwrap().iter().map(|one| one["text"].as_str().unwrap()).collect()
+    let all = readings.as_array().unwrap().iter();
+    let mut texts = Vec::from_iter(all.map(|one| one["text"].as_str().unwrap()));
+    texts.sort_unstable();
+    texts
 }
 
 /// Starts a proxy that changes the readings of each page.
@@ -114,7 +118,7 @@ fn notice_lies(node: &SingleNode) {
     query(&omits, "cold").fails(6, &["omits"]);
     run_at(node, &omits, &format!("read cold --last 4 {TRUST}")).fails(6, &["omits"]);
     query(&omits, "plain").fails(0, &["completeness is not proved"]);
-    assert!(run(node, &format!("read cold {TRUST}")).ok().ends_with("  3.3\n"));
+    assert_eq!(run(node, &format!("read cold {TRUST}")).ok(), run(node, "read cold").ok());
 }
 
 async fn prove_member(node: &SingleNode) {

@@ -96,7 +96,10 @@ fn prove(story: &Story) {
         let verdict = json(&dev.local(&format!("verify log.range {trust} --json")).ok());
         let readings = verdict["readings"].as_array().unwrap();
         assert!(readings.iter().map(|one| &one["text"]).eq(&READINGS[..count]), "{verdict}");
-        assert_eq!(verdict["unopened"] == 0, count > 0, "{verdict}");
+        assert!(
+            verdict["count"] == count && (verdict["unopened"] == 0) == (count > 0),
+            "{verdict}"
+        );
     }
     let read = dev.run(&format!("read hall-2/temp --last 9 {trust} {ANN} --json"));
     let proved = &json(&read.err)["proved"];
