@@ -65,8 +65,9 @@ impl RowKey {
     /// The key of a row of a page. The key omits `item`, which depends on the rest of a bundle.
     pub(super) fn new(row: &Decoded, committed: Option<u64>) -> Self {
         let Decoded { time, part, content_type, text, data, values, .. } = row;
-        let json = serde_json::json!([part, content_type, text, data, values]).to_string();
-        let content = Hasher::personal(b"weft.row").chain(json.as_bytes()).finish();
+        let json = serde_json::to_vec(&(part, content_type, text, data, values));
+        let json = json.expect("numbers and texts are valid JSON");
+        let content = Hasher::personal(b"weft.row").chain(&json).finish();
         Self { time: *time, committed, content }
     }
 
@@ -162,8 +163,13 @@ impl ExpectedRows {
 
     fn add(&mut self, entry: &CountedReading, stream: &StreamName, query: &TimeQuery) {
         let committed = entry.chunk.is_none().then_some(entry.committed.as_millis());
-        let mut stated = decode(entry, stream, LATEST).into_iter();
-        for row in decode(entry, stream, entry.committed) {
+        let under = |confirmed| decode(entry, stream, Some(confirmed)).unwrap_or_default();
+        let (rows, stated) = match decode(entry, stream, None) {
+            Some(rows) => (rows, Vec::new()),
+            None => (under(entry.committed), under(LATEST)),
+        };
+        let mut stated = stated.into_iter();
+        for row in rows {
             let ahead = stated.next().filter(|stated| *stated != row);
             if ahead.iter().chain([&row]).any(|one| selects(query, one.time)) {
                 let key = RowKey::of_proven(row, committed);

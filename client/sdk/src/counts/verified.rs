@@ -201,7 +201,8 @@ impl VerifiedRange {
         self.entries.iter().filter(is_open).flat_map(|entry| {
             // The first commits after a halt have the time before it.
             let halt = self.listed_halts.iter().find(|halt| halt.from == entry.committed);
-            let rows = decode(entry, &self.name, halt.map_or(entry.committed, |halt| halt.to));
+            let confirmed = halt.map_or(entry.committed, |halt| halt.to);
+            let rows = decode(entry, &self.name, Some(confirmed)).unwrap_or_default();
             let committed = entry.committed.as_millis();
             rows.into_iter().map(move |decoded| RangeReading { decoded, committed })
         })
@@ -215,8 +216,12 @@ fn opened(entry: &CountedReading) -> Vec<Reading> {
     readings
 }
 
-/// The rows of an entry, or of its chunk. `confirmed` is the time of [`CommitClock::confirmed`].
-pub(super) fn decode(entry: &CountedReading, stream: &StreamName, confirmed: Time) -> Vec<Decoded> {
+/// The rows of an entry, or of its chunk. `None` if they need a missing confirmation time.
+pub(super) fn decode(
+    entry: &CountedReading,
+    stream: &StreamName,
+    confirmed: Option<Time>,
+) -> Option<Vec<Decoded>> {
     if entry.chunk.is_some() {
         let readings = (0..).zip(opened(entry));
         let rows = readings.flat_map(|(item, one)| {
@@ -224,10 +229,10 @@ pub(super) fn decode(entry: &CountedReading, stream: &StreamName, confirmed: Tim
             let rows = content::decode(stream.as_str(), one.content_type, &one.bytes, time);
             rows.into_iter().map(move |row| Decoded { item, ..row })
         });
-        return rows.collect();
+        return Some(rows.collect());
     }
     let content_type = entry.content_type;
     let data = Data { stream: stream.clone(), content_type, bytes: entry.bytes.clone() };
-    let clock = CommitClock { committed: entry.committed, confirmed: &|| Some(confirmed) };
-    content::decode_final(&data, entry.time, clock).unwrap_or_default()
+    let clock = CommitClock { committed: entry.committed, confirmed: &|| confirmed };
+    content::decode_final(&data, entry.time, clock)
 }

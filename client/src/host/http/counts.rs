@@ -1,10 +1,15 @@
 //! Counts of streams, and range proofs.
 
+use std::time::Duration;
+
 use serde::Deserialize;
 use weft_core::{codec::Decode as _, count::RangeProof, time::Time};
 
 use super::{NodeClient, market::paging};
 use crate::host::{ClientError, MarketPage, StreamCount};
+
+/// Time for the wait of a node, and for 8 MiB over a link of 1 Mbit/s.
+const PART_TIMEOUT: Duration = Duration::from_secs(90);
 
 impl NodeClient {
     /// Returns at most `limit` (1 to 1,000) running and ended counts of the account at `issuer`,
@@ -46,7 +51,8 @@ impl NodeClient {
         ];
         query.extend(since.map(|time| ("since", time.as_millis().to_string())));
         query.extend(until.map(|time| ("until", time.as_millis().to_string())));
-        let bytes = self.fetch(|node| node.get(&["v1", "ranges"], &query)).await?;
+        let bytes =
+            self.fetch(|node| node.get(&["v1", "ranges"], &query).timeout(PART_TIMEOUT)).await?;
         RangeProof::from_bytes(&bytes).map_err(|error| self.invalid(format!("proof: {error}")))
     }
 }

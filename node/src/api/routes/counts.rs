@@ -45,8 +45,8 @@ const PART_BYTES: usize = 8 << 20;
 /// Number of handovers that a verifier accepts in a proof.
 const HANDOVERS_MAX: usize = 1_024;
 
-/// Longest wait for a certified state root: two of their periods.
-const ROOT_WAIT: Duration = Duration::from_secs(4);
+/// Longest wait for a certified state root: an idle network needs 5 s, and clients wait for 10 s.
+const ROOT_WAIT: Duration = Duration::from_secs(8);
 
 /// Time by which a span may end after the clock of this node. A client then waits for that end.
 const AHEAD_MAX: Span = Span::from_secs(60);
@@ -188,6 +188,7 @@ async fn range(
     let first = query.clone();
     let count = api.read_ledger(move |ledger| first.count(ledger.archive)).await??;
     let mut wanted = count.tally.last_time().filter(|_| until.is_none());
+    let mut is_running = false;
     loop {
         let newest = certificates.borrow_and_update().values().next_back().cloned();
         let permit = api.history_reads.clone().acquire_owned().await;
@@ -201,7 +202,9 @@ async fn range(
         }
         let has_news = Instant::now() < deadline
             && matches!(timeout_at(deadline, certificates.changed()).await, Ok(Ok(())));
-        if !has_news && wanted.take().is_none() {
+        is_running |= has_news;
+        // During a standstill, a span without an end ends at the last certified root.
+        if !has_news && (is_running || wanted.take().is_none()) {
             return Err(not_proven("no certified state covers the span yet"));
         }
     }
