@@ -1,9 +1,10 @@
 //! State proofs and access checks against a trusted committee, with the result as JSON.
 //!
 //! Fields have the names of the node's API.
+//!
+//! Left out on purpose: `serde_json::Value`, whose maps and floats the module has no room for.
 
 use serde::Serialize;
-use serde_json::{Map, Value};
 use weft_client::{
     offline::{AccessRequest, Freshness, OfflineError, VerifiedState},
     views::DeviceView,
@@ -35,7 +36,7 @@ struct StateView {
     members: Option<String>,
     commit: u64,
     time: u64,
-    devices: Vec<Map<String, Value>>,
+    devices: Vec<DeviceView>,
     memberships: Vec<MembershipView>,
 }
 
@@ -113,9 +114,7 @@ impl StateView {
         for object in state.objects() {
             match object {
                 Object::Device(device) => {
-                    let mut fields = DeviceView::brief(device, trust.kind, state.time);
-                    fields.remove("bond");
-                    devices.push(fields);
+                    devices.push(DeviceView::new(device, trust.kind, state.time, state.commit.0));
                 }
                 Object::Grant(grant) => {
                     memberships.extend(MembershipView::of(grant, state, trust.kind));
