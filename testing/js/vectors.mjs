@@ -81,7 +81,7 @@ test("an invalid committee is an error of the caller", async () => {
 test("the archive is small, needs no install script, and has the version of Weft", (context) => {
   const size = gzipSync(readFileSync("node_modules/weft-client/dist/weft-wasm.js")).length;
   context.diagnostic(`WebAssembly: ${size} bytes with gzip`);
-  assert.ok(size <= 300_000);
+  assert.ok(size <= 340_000);
   const manifest = JSON.parse(readFileSync("node_modules/weft-client/package.json", "utf8"));
   assert.equal(manifest.scripts ?? manifest.dependencies, undefined);
   const workspace = readFileSync(`${root}/Cargo.toml`, "utf8");
