@@ -61,7 +61,8 @@ impl NewEntry {
         let entry = Device { batch: self.batch, quota: self.quota, ..Device::new(hash) };
         registrar.registry.devices.insert(name.clone(), entry);
         registrar.registry.check_size()?;
-        if let Some(inputs) = Inputs::load(registry)?.with(name, self.input.clone()) {
+        let input = self.input.clone().or(InputSettings::default());
+        if let Some(inputs) = Inputs::load(registry)?.with(name, input) {
             registrar.store_inputs(&inputs)?;
         }
         if self.private {
