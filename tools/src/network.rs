@@ -70,7 +70,7 @@ impl Network {
 
     /// Like [`Self::open_or_make`], with the signature schemes and the start protocol of a new
     /// network.
-    pub(crate) fn open_or_make_with(
+    pub fn open_or_make_with(
         dir: &Path,
         plan: &Plan<'_>,
         schemes: &[Scheme],

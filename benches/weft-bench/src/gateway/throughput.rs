@@ -29,6 +29,8 @@ use weft_cli::{
     ports::loopback,
     time::now_ms,
 };
+use weft_client::host::NodeClient;
+use weft_core::{epoch::PROTOCOL_RELEASED, params::Params};
 
 use self::{audit::Audit, broker::Broker, finality::Finality};
 pub(crate) use self::{
@@ -108,9 +110,14 @@ async fn measure(
     files: &Files,
 ) -> Result<(Value, Result<(), Failure>), Failure> {
     let plan = Plan { label: "bench", work_bits: args.mode.work_bits };
-    let network = Network::open_or_make(&files.dir().join("net"), &plan, &free_ports(1)?)?;
+    let dir = files.dir().join("net");
+    let schemes = Params::dev().schemes;
+    let network =
+        Network::open_or_make_with(&dir, &plan, &schemes, PROTOCOL_RELEASED, &free_ports(1)?)?;
     network.write_config(0)?;
     let node = ClusterNode::start(&network, 0, [], &files.dir().join("node.log")).await?;
+    await_protocol(&node.client, load.patience).await?;
+    let upgraded = node.client.network().await?.last_commit.index;
     let finality = Finality::new(node.client.clone(), &network.genesis);
     let tokens = register(files, args.devices, !args.one_by_one)?;
     let settings = [&[BATCH_WAIT.to_owned()], &args.set[..]].concat();
@@ -136,8 +143,21 @@ async fn measure(
     });
     tokio::select! {
         measured = measured => measured,
-        failure = finality.follow() => Err(failure),
+        failure = finality.follow(upgraded) => Err(failure),
     }
+}
+
+/// Waits until the network has the protocol of new networks, so that readings can share bundles.
+async fn await_protocol(node: &NodeClient, patience: Duration) -> Result<(), Failure> {
+    let deadline = Instant::now() + patience;
+    while node.network().await?.config.protocol < PROTOCOL_RELEASED {
+        if Instant::now() > deadline {
+            let cause = format!("the node did not reach protocol {PROTOCOL_RELEASED}");
+            return Err(Failure::failed(cause).next("check its log, or raise --patience"));
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    Ok(())
 }
 
 fn usage([gateway, node, own]: [u32; 3]) -> Result<[Usage; 3], Failure> {

@@ -47,11 +47,11 @@ impl<'a> Finality<'a> {
         Self { node, genesis, bodies: Mutex::new(Vec::new()) }
     }
 
-    /// Follows the events of the node. Returns only on an error.
-    pub(super) async fn follow(&self) -> Failure {
+    /// Follows the events of the node after `commit`. Returns only on an error.
+    pub(super) async fn follow(&self, commit: u64) -> Failure {
         let kinds = EventKinds { attached: false, ..EventKinds::ALL };
         let filter = EventFilter { kinds, ..EventFilter::default() };
-        let mut events = pin!(self.node.events_after_commit(filter, 0));
+        let mut events = pin!(self.node.events_after_commit(filter, commit));
         let (mut uncertified, mut samples) = (VecDeque::new(), FuturesUnordered::new());
         let mut last = None;
         loop {
