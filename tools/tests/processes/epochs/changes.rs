@@ -139,6 +139,24 @@ fn protocol_3_sets_the_round_time_and_survives_a_kill() {
     };
     let node = start();
     assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["protocol"], 3);
+    command(&nodes, "network upgrade --key net/node0/node.key")
+        .fails(4, &["protocol 3 is in force"]);
+    let round_ms = || result(&nodes, "network")["config"]["params"]["round_ms"].clone();
+    assert_eq!(round_ms(), 5);
+    result(&nodes, &format!("network set round_ms 20ms {FIRST}"));
+    node.kill();
+    let _node = start();
+    pay(&nodes, &nodes.url(0));
+    assert_eq!(round_ms(), 20);
+    result(&nodes, &format!("network set round_ms auto {FIRST}"));
+    assert_eq!(round_ms(), 5);
+}
+
+#[test]
+fn too_old_node_ends_with_code_2_and_continues_after_its_upgrade() {
+    let nodes = Nodes::init_old(1).started();
+    join(&nodes, "old");
+    let (old, _) = start(&nodes, "old", &["--set", "machine.protocol_max=1"]);
     let upgrade = command(&nodes, &format!("network upgrade {FIRST}"));
     assert!(upgrade.err.contains("cannot read bundles"), "{upgrade:?}");
     assert!(upgrade.ok().contains("protocol 8"));
