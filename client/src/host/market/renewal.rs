@@ -111,6 +111,8 @@ impl Renewal {
         if let Some(open) = &mut resumed {
             match extend_channel(&*self.ledger, &open.channel).await {
                 Ok(expiry) => open.channel.terms.expiry = expiry,
+                // The channel can outlast a halt, but no seller serves it for a replaced key.
+                Err(error) if error.has_code_in(&[codes::BAD_KEY]) => return Err(error.into()),
                 // The channel may have ended meanwhile. Otherwise it serves until its expiry.
                 Err(_) => (survey, resumed) = self.survey().await?,
             }
