@@ -139,8 +139,7 @@ fn protocol_3_sets_the_round_time_and_survives_a_kill() {
     };
     let node = start();
     assert_eq!(result(&nodes, &format!("network upgrade {FIRST}"))["protocol"], 3);
-    command(&nodes, "network upgrade --key net/node0/node.key")
-        .fails(4, &["protocol 3 is in force"]);
+    command(&nodes, &format!("network upgrade {FIRST}")).fails(4, &["protocol 3 is in force"]);
     let round_ms = || result(&nodes, "network")["config"]["params"]["round_ms"].clone();
     assert_eq!(round_ms(), 5);
     result(&nodes, &format!("network set round_ms 20ms {FIRST}"));
