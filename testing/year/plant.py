@@ -207,7 +207,11 @@ class Plant:
         self.record.agreement = self.weft.value(*proposal)["agreement"]
         self.weft.run("agree", "accept", self.record.agreement, "--yes", "--key", OWNER).ok()
         self.record.meter_start = len(self.record.sent[METER])
+        path = f"/v1/agreements/{self.record.agreement}"
+        steps = self.net.get(0, path)["steps"]
         self.send(METER)
+        # After a jump of the clock, the module would ignore this reading as late.
+        poll("the first report", lambda: self.net.get(0, path)["steps"] > steps, PATIENCE)
 
     def bill(self) -> int:
         """Returns the price of the energy under the running agreement."""
