@@ -77,7 +77,7 @@ pub enum Object {
     },
     /// A selector, at its stream name.
     Selector(Box<StoredSelector>),
-    /// The ledger time at which the account in the terms of a Grant confirmed it, at the Grant's id.
+    /// The time at which the account in the terms of a Grant confirmed it, at the Grant's id.
     Confirmation(Time),
     /// The delay of a pending recovery, by which a halt finds the policy. At the account's address.
     RecoveryDelay {

@@ -66,8 +66,8 @@ impl SequenceRestart {
 
     /// Whether `body` cannot have taken effect before the restart. `is_true` checks its beacon.
     ///
-    /// Only a true beacon shows that. Small devices have no beacon, and some have no clock. So plain
-    /// readings of a new key also count, unless their time is earlier.
+    /// Only a true beacon shows that. Small devices have no beacon, and some have no clock. So
+    /// plain readings of a new key also count, unless their time is earlier.
     pub fn admits(&self, body: &Body, is_true: impl FnOnce(&CommitRef) -> bool) -> bool {
         let is_new_reading = matches!(body.payload, Payload::Data(_) | Payload::Bundle(_))
             && body.signer.is_some_and(|key| !self.former.contains(&key))

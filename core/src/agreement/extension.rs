@@ -60,7 +60,7 @@ impl Agreement {
     pub fn clock(&self, now: Time) -> Time {
         let Some(Extension { hold, freeze, .. }) = &self.extension else { return now };
         match (self.timer, *hold) {
-            // A held timer runs just after its own time, so that the next period keeps its length too.
+            // A held timer runs just after its own time, so the next period keeps its length.
             (Some(timer), Some(hold)) if now > hold => timer + TICK,
             (Some(timer), None) if now > timer => now,
             (timer, hold) => {

@@ -54,7 +54,7 @@ impl Selector {
         &self.0
     }
 
-    /// The stream of a source with this selector: `series-`, and 57 digits of `H("weft.sel", text)`.
+    /// The stream name for a source: `series-`, and 57 digits of `H("weft.sel", text)`.
     pub fn stream(&self) -> StreamName {
         let digest = StreamId(Hasher::personal(b"weft.sel").chain(self.0.as_bytes()).finish());
         let mut name = format!("series-{digest}");

@@ -68,7 +68,7 @@ impl Mountain {
         self.append_node(0, leaf(id.as_bytes()))
     }
 
-    /// Appends the root of a perfect tree. The count must be a multiple of its `1 << height` leaves.
+    /// Appends the root of a perfect tree. The count must be a multiple of its leaves.
     pub(crate) fn append_node(&mut self, height: u8, digest: [u8; DIGEST_BYTES]) -> Vec<Placed> {
         let mut new = Placed { height, number: self.count >> height, digest };
         let mut placed = Vec::from([new]);

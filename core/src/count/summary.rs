@@ -1,4 +1,4 @@
-//! Range summary: the signs that an issuer has dropped or delayed readings before it committed them.
+//! Range summary: the signs that an issuer has dropped or delayed readings before their commit.
 
 use alloc::vec::Vec;
 

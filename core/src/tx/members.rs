@@ -57,8 +57,8 @@ impl Body {
         }))
     }
 
-    /// A member of a bundle as a plain reading, with the head of the bundle and its own time. Nobody
-    /// has signed the id of the result; [`Self::opening`] leads to the signed id.
+    /// A member of a bundle as a plain reading, with the head of the bundle and its own time.
+    /// Nobody has signed the id of the result; [`Self::opening`] leads to the signed id.
     pub fn member(&self, index: u16) -> Option<Self> {
         let BundleMember { time, data } =
             self.payload.bundle()?.members().get(usize::from(index))?;

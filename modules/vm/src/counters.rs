@@ -63,7 +63,7 @@ pub fn instrument(code: &[u8]) -> Result<Vec<u8>, InvalidModule> {
 /// [`instrument`] for protocol 8 and later: the limits are higher, and the export `halts` stays.
 ///
 /// # Errors
-/// Those of [`instrument`].
+/// If [`instrument`] would fail for another reason than its lower limits.
 pub fn instrument_long(code: &[u8]) -> Result<Vec<u8>, InvalidModule> {
     check_limit("bytes of code", code.len(), LONG_CODE_BYTES_MAX)?;
     add_counters(code, Sections::read(code, FEATURES)?, LONG_STORED_BYTES_MAX)

@@ -53,7 +53,7 @@ impl CountStart {
     /// Maximum number of streams in one payload.
     pub const STREAMS_MAX: usize = 64;
 
-    /// Adds the consent of the issuer's current `key`, for the body of `payer` with this `sequence`.
+    /// Adds the consent of the issuer's current `key`, for this `payer` and `sequence`.
     pub fn with_consent(
         self,
         genesis: &GenesisId,

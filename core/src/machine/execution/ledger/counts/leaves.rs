@@ -1,13 +1,13 @@
 //! Leaf log: the leaves of counts, stored as long as the commits that appended them.
 //!
 //! ```text
-//! CountLeaf   id 32 | index 8     -> leaf | transaction 32 | member | nodes that end before the leaf
+//! CountLeaf   id 32 | index 8     -> leaf | transaction 32 | member | nodes that end before it
 //! CountBase   id 32               -> tally of the leaves before the first record
 //! CountedBy   commit 8 | TxId     -> id and index of each appended leaf
 //! ```
 //!
 //! Invariant: if a count has the record of its last leaf, it has each record from its base on. The
-//! records are not part of the state root, so a node that started from a snapshot lacks earlier ones.
+//! records are not part of the state root, so a node from a snapshot lacks earlier ones.
 
 use alloc::vec::Vec;
 

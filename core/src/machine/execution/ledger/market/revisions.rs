@@ -46,7 +46,7 @@ pub(in super::super) fn update(
     store(Listing { offer, ..before }, details, &update.description, set)
 }
 
-/// Writes an offer with a new description, whose bond replaces that of the description in `details`.
+/// Writes an offer with a new description, whose bond replaces the one in `details`.
 fn store(
     mut listing: Listing,
     details: OfferDetails,

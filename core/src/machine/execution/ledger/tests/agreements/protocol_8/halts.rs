@@ -172,7 +172,8 @@ fn a_module_that_reads_halts_gets_them_and_the_true_time() {
         (data (i32.const 1024) "\02\00\00\00\01\00\00\00\00\00\00\00\00\00\00\00")
         (func (export "step") (result i64)
           (i32.store8 (i32.const 1025) (i32.load8_u (i32.const 47)))
-          (select (i64.const 0x40000000004) (i64.const 0x4040000000c) (i32.load8_u (i32.const 47)))))"#;
+          (select (i64.const 0x40000000004) (i64.const 0x4040000000c)
+            (i32.load8_u (i32.const 47)))))"#;
     let text = parser::ParseBuffer::new(text).unwrap();
     let code = parser::parse::<Wat<'_>>(&text).unwrap().encode().unwrap();
     let results = Network::under_7_and_8(|net| {
