@@ -8,7 +8,7 @@ use weft_simulations::dst::{CampaignKind, Plan};
 const SEEDS: [u64; 8] = [0, 1, 2, 6, 7, 8, 10, 16];
 
 /// Events that must occur in some run; otherwise the campaign does not test them.
-const EVENTS: [&str; 38] = [
+const EVENTS: [&str; 54] = [
     "votes before the upgrade",
     "top-ups",
     "replayed after not_member",
@@ -47,6 +47,22 @@ const EVENTS: [&str; 38] = [
     "nodes that pruned",
     "nodes that replayed",
     "jumped by a snapshot",
+    "bundles",
+    "counts",
+    "counts with a consent",
+    "ends of counts",
+    "offer updates",
+    "halts",
+    "extensions by a halt",
+    "declines",
+    "proposals that left the ledger",
+    "refused votes of an only party",
+    "refused registrations",
+    "replayed registrations",
+    "reports without fuel",
+    "restarts of sequences",
+    "range proofs",
+    "range proofs after a snapshot",
 ];
 
 #[test]
