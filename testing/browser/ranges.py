@@ -66,7 +66,7 @@ def check_stream(screen: Screen) -> bytes:
     expect(page.locator(".verdict.good")).to_contain_text(VERIFIED)
     expect(rows(page, "Proven readings").first).to_contain_text(MARKUP)
     expect_text(page, "Lowest -18.6, highest 4.5.")
-    screen.done("range-of-stream", statuses=[503])
+    screen.done("range-of-stream", statuses=(503,))
     with page.expect_download() as download:
         page.get_by_role("button", name="Download proof").click()
     return Path(download.value.path()).read_bytes()
