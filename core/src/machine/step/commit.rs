@@ -14,6 +14,7 @@ use super::super::{
 };
 use crate::{
     checkpoint::VerifiedCheckpoint, commit::CommitRecord, digest::TxId, params::LEAVES_MAX,
+    tx::Bundle,
 };
 
 impl Components {
@@ -31,10 +32,9 @@ impl Components {
         let transactions = transactions.iter().map(|id| self.load(id, cx)).collect();
         let transactions =
             fill_positions(transactions, |tx: &OrderedTx| (tx.body().issuer, tx.body().sequence));
-        let mut parts: Vec<&[OrderedTx]> = transactions.chunks(LEAVES_MAX).collect();
-        if parts.is_empty() {
-            parts.push(&[]);
-        }
+        let parts = split_into_records(&transactions, |tx| {
+            tx.body().payload.bundle().map_or(1, |bundle| bundle.members().len())
+        });
         let (count, state) = (parts.len(), self.consensus.engine.state());
         for (number, part) in parts.into_iter().enumerate() {
             let last = number + 1 == count;
@@ -120,5 +120,52 @@ impl Components {
             self.consensus.alarm(divergence.to_string(), cx);
         }
         record
+    }
+}
+
+/// Splits the output of a leader into at least one record. Each takes transactions while their
+/// positions fit into [`LEAVES_MAX`], because cursors of clients number the members of bundles too.
+fn split_into_records<T>(mut rest: &[T], positions: impl Fn(&T) -> usize) -> Vec<&[T]> {
+    let mut records = Vec::new();
+    loop {
+        let mut used = 0;
+        let overflow = rest.iter().position(|tx| {
+            used += positions(tx);
+            used > LEAVES_MAX
+        });
+        let Some(overflow) = overflow else {
+            records.push(rest);
+            return records;
+        };
+        let record;
+        (record, rest) = rest.split_at(overflow);
+        records.push(record);
+    }
+}
+
+// Each transaction fits into an empty record, so that the split advances.
+const _: () = assert!(Bundle::MEMBERS_MAX <= LEAVES_MAX);
+
+#[cfg(test)]
+mod tests {
+    use proptest::{collection::vec, prelude::*};
+
+    use super::{Bundle, LEAVES_MAX, split_into_records};
+
+    proptest! {
+        #[test]
+        fn records_are_as_full_as_their_positions_allow(
+            sizes in vec(prop_oneof![Just(1), Just(512), 1..=Bundle::MEMBERS_MAX], 0..80),
+        ) {
+            let records = split_into_records(&sizes, |size| *size);
+            prop_assert_eq!(&records.concat(), &sizes);
+            prop_assert!(!records.is_empty());
+            for (number, record) in records.iter().enumerate() {
+                let used: usize = record.iter().sum();
+                prop_assert!(used <= LEAVES_MAX);
+                let is_full = |next: &&[usize]| used + next[0] > LEAVES_MAX;
+                prop_assert!(records.get(number + 1).is_none_or(is_full));
+            }
+        }
     }
 }

@@ -1,12 +1,11 @@
 //! Whole commit: joins the parts of a commit, and splits the commit into records.
 //!
 //! Invariant: a record has the position that the projection for released programs gives it, so
-//! these programs and this one continue each other's cursors. A commit whose members exceed its
-//! positions has no projection, and one record per transaction.
+//! these programs and this one continue each other's cursors.
 
 use std::{collections::HashMap, sync::Arc};
 
-use weft_core::{commit::CommitRecord, params::LEAVES_MAX};
+use weft_core::commit::CommitRecord;
 use weft_formats::{
     BodyItems,
     history::{HistoryCommit, HistoryPage, HistoryPosition},
@@ -47,14 +46,11 @@ impl CommitBuffer {
 }
 
 fn split(record: &CommitRecord, transactions: Vec<Transaction>) -> impl Iterator<Item = Record> {
-    let positions: usize = transactions.iter().map(|one| one.ordered.projected_count()).sum();
     let mut contents = Vec::new();
     for (leaf, whole) in (0..).zip(transactions) {
         let whole = Arc::new(whole);
-        let count = whole.ordered.projected_count();
-        let step = if positions <= LEAVES_MAX { 1 } else { count };
-        for first in (0..count).step_by(step) {
-            let part = TransactionPart { whole: Arc::clone(&whole), readings: first..first + step };
+        for member in 0..whole.ordered.projected_count() {
+            let part = TransactionPart { whole: Arc::clone(&whole), member };
             contents.push((leaf, Content::Transaction(part)));
         }
     }
@@ -171,9 +167,9 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_with_more_members_than_positions_keeps_each_row() {
-        let expected =
-            (0..9_u32).flat_map(|at| (0..512).map(move |item| (u64::from(at), at, item)));
-        assert_eq!(rows(&records(vec![bundle(&[1; 512]); 9])), (Vec::from_iter(expected), 9));
+    fn a_commit_whose_members_fill_all_positions_keeps_each_row() {
+        let row = |at, item| (u64::from(at * 512 + u32::from(item)), at, item);
+        let expected = (0..8_u32).flat_map(|at| (0..512).map(move |item| row(at, item)));
+        assert_eq!(rows(&records(vec![bundle(&[1; 512]); 8])), (Vec::from_iter(expected), 8));
     }
 }

@@ -7,7 +7,7 @@ mod commit;
 mod ledger;
 mod sealed;
 
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use weft_client::host::{ClientError, NodeClient};
 use weft_core::{
@@ -51,11 +51,11 @@ pub(crate) enum Content {
     Chunk(Box<OpenedChunk>),
 }
 
-/// A transaction, or consecutive members of its bundle.
+/// A transaction, or one member of its bundle.
 pub(crate) struct TransactionPart {
     pub(crate) whole: Arc<Transaction>,
-    /// Indexes in [`BodyItems::readings`].
-    readings: Range<usize>,
+    /// Index in [`BodyItems::readings`].
+    member: usize,
 }
 
 pub(crate) struct Transaction {
@@ -104,13 +104,13 @@ enum Reader {
 impl TransactionPart {
     /// Whether this part has the rows that describe the whole transaction.
     pub(crate) const fn is_first(&self) -> bool {
-        self.readings.start == 0
+        self.member == 0
     }
 
     /// The readings of this part that took effect, each with the number of its first item.
     pub(crate) fn readings(&self) -> impl Iterator<Item = (u16, BodyReading<'_>)> {
         let all = self.whole.items.iter().flat_map(BodyItems::readings);
-        all.take(self.readings.end).skip(self.readings.start)
+        all.skip(self.member).take(1)
     }
 }
 

@@ -68,7 +68,6 @@ struct FeedParams {
         )),
         (status = 400, body = Problem),
         (status = 404, description = "The next commit is pruned", body = Problem),
-        (status = 406, description = "The next commit needs a newer client", body = Problem),
     )
 ))]
 async fn ledger_history(
@@ -136,9 +135,6 @@ impl Api {
         page.map_err(|error| match error {
             PageError::Pruned { .. } => {
                 self.pruned_problem(StatusCode::NOT_FOUND, error.to_string())
-            }
-            PageError::Unprojectable(_) => {
-                Problem::new(StatusCode::NOT_ACCEPTABLE, "upgrade_client", error.to_string())
             }
             PageError::Missing(_) => {
                 Problem::new(StatusCode::SERVICE_UNAVAILABLE, "store", error.to_string())

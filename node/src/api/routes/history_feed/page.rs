@@ -12,7 +12,6 @@ use weft_core::{
     digest::KeyId,
     machine::Archive,
     outcome::Outcome,
-    params::LEAVES_MAX,
     proof::Linked,
     tx::{Body, CommitRef, SealedBody},
     units::CommitIndex,
@@ -60,11 +59,6 @@ pub(super) enum PageError {
     Pruned { wanted: CommitIndex, lowest: CommitIndex },
     #[error("the store lacks data of commit {0}; ask another node")]
     Missing(CommitIndex),
-    #[error(
-        "commit {0} has more than {LEAVES_MAX} readings in bundles, which this program cannot \
-         read; upgrade weft and weft-data, and repeat the command"
-    )]
-    Unprojectable(CommitIndex),
 }
 
 impl PageRequest {
@@ -102,13 +96,7 @@ impl PageReader<'_> {
         while from.commit() <= self.request.last && self.bytes < PAGE_BYTES {
             let index = from.commit();
             let record = Archive::new(self.store).record(index).ok_or(PageError::Missing(index))?;
-            let commit = match self.read_commit(record, from.leaf()) {
-                Ok(Some(commit)) => commit,
-                Ok(None) => break,
-                // The client first gets the commits that it can read.
-                Err(PageError::Unprojectable(_)) if !self.page.commits.is_empty() => break,
-                Err(error) => return Err(error),
-            };
+            let Some(commit) = self.read_commit(record, from.leaf())? else { break };
             from = commit.last().next();
             if commit.first_leaf == 0 || !commit.transactions.is_empty() {
                 self.page.commits.push(commit);
@@ -171,9 +159,6 @@ impl PageReader<'_> {
                     self.add(commit, projected);
                 }
                 commit.record.leaves += 1;
-            }
-            if commit.record.leaves as usize > LEAVES_MAX {
-                return Err(PageError::Unprojectable(index));
             }
         }
         Ok(has_members)
