@@ -30,7 +30,7 @@ impl CountedReading {
     pub fn opened(&self) -> Option<Vec<Reading>> {
         let Self { time, content_type, .. } = *self;
         let mut readings = match content_type {
-            ContentType::SEALED_BATCH => self.chunk.as_ref()?.without_blinding().to_vec(),
+            ContentType::SEALED_BATCH => self.chunk.as_ref()?.without_sealed_blinding().to_vec(),
             ContentType::BATCH if let Ok(batch) = Chunk::from_bytes(&self.bytes) => {
                 batch.into_readings()
             }

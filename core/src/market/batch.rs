@@ -101,6 +101,18 @@ impl Chunk {
         }
     }
 
+    /// The same for the chunk of a [`SealedBatch`], whose blinding can also be 32 raw bytes.
+    pub fn without_sealed_blinding(&self) -> &[Reading] {
+        match self.readings() {
+            [readings @ .., Reading { content_type: ContentType::RAW, bytes, .. }]
+                if bytes.len() == 32 && !readings.is_empty() =>
+            {
+                readings
+            }
+            _ => self.without_blinding(),
+        }
+    }
+
     /// Consumes the chunk and returns its readings.
     pub fn into_readings(self) -> Vec<Reading> {
         self.0

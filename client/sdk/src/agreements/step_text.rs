@@ -8,7 +8,6 @@ use weft_core::{
     agreement::{Action, Agreement, Answer, Effect, Event, Level, Member, Origin, Step},
     market::batch::{Chunk, Reading},
     time::Time,
-    tx::ContentType,
 };
 
 use super::rules::{Rules, clean};
@@ -183,19 +182,7 @@ pub fn missing_text(numbers: &Range<u64>) -> String {
 
 /// The readings without the blinding, which in a private chunk is 32 raw bytes.
 pub fn measured(chunk: &Chunk, origin: Origin) -> &[Reading] {
-    if origin == Origin::Live { chunk.without_blinding() } else { measured_in_sealed(chunk) }
-}
-
-/// The same for the chunk of a sealed batch.
-pub(crate) fn measured_in_sealed(chunk: &Chunk) -> &[Reading] {
-    match chunk.readings() {
-        [readings @ .., Reading { content_type: ContentType::RAW, bytes, .. }]
-            if bytes.len() == 32 && !readings.is_empty() =>
-        {
-            readings
-        }
-        _ => chunk.without_blinding(),
-    }
+    if origin == Origin::Live { chunk.without_blinding() } else { chunk.without_sealed_blinding() }
 }
 
 fn readings_text(stream: &str, readings: &[Reading]) -> String {

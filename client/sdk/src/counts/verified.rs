@@ -14,14 +14,12 @@ use weft_core::{
     epoch::Trust,
     halt::Halt,
     keys::HostVerifier,
-    market::batch::Reading,
     time::Time,
     tx::{Data, StreamName},
 };
 
 use crate::{
     Error, ErrorKind,
-    agreements::step_text::measured_in_sealed,
     argument::{Argument, COMMITTEE, SINCE, UNTIL},
     devices::names::resolve_offline,
     files::committee_file,
@@ -179,7 +177,8 @@ impl VerifiedRange {
             stream: range.stream.to_string(),
             since: range.since.as_millis(),
             until: range.until.as_millis(),
-            count: range.readings.iter().map(|entry| opened(entry).len() as u64).sum(),
+            count: range.readings.iter().flat_map(|it| it.opened().unwrap_or_default()).count()
+                as u64,
             unopened: summary.unopened,
             longest_gap: period(summary.longest_gap),
             largest_delay_ms: summary.largest_delay.as_millis(),
@@ -209,13 +208,6 @@ impl VerifiedRange {
     }
 }
 
-/// The single readings of an entry, without the blinding of a private chunk.
-fn opened(entry: &CountedReading) -> Vec<Reading> {
-    let mut readings = entry.opened().unwrap_or_default();
-    readings.truncate(entry.chunk.as_ref().map_or(usize::MAX, |it| measured_in_sealed(it).len()));
-    readings
-}
-
 /// The rows of an entry, or of its chunk. `None` if they need a missing confirmation time.
 pub(super) fn decode(
     entry: &CountedReading,
@@ -223,7 +215,7 @@ pub(super) fn decode(
     confirmed: Option<Time>,
 ) -> Option<Vec<Decoded>> {
     if entry.chunk.is_some() {
-        let readings = (0..).zip(opened(entry));
+        let readings = (0..).zip(entry.opened().unwrap_or_default());
         let rows = readings.flat_map(|(item, one)| {
             let time = one.time.as_millis();
             let rows = content::decode(stream.as_str(), one.content_type, &one.bytes, time);
