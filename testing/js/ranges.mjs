@@ -90,7 +90,7 @@ export async function checkBundleAndRange(api) {
 
 /**
  * @param {string} api
- * @param {InstanceType<typeof Client>} reader
+ * @param {import("../../client/js/src/client.js").Client} reader
  * @param {{issuer: string, stream: string}} check
  */
 async function checkRange(api, reader, check) {
