@@ -23,8 +23,9 @@ use crate::templates;
 pub(crate) const TARGET: &str = "wasm32-unknown-unknown";
 /// Cargo optimises at link time only if no `rlib` is built too.
 const BUILD: &str = "cargo rustc --package weft-verifier --profile browser --crate-type cdylib";
-/// Without this flag, the linker pads each index and address to 5 bytes.
-const LINK: &str = "-C link-arg=--compress-relocations";
+/// Without the first flag, the linker pads each index and address to 5 bytes. The data follows the
+/// stack, so with a stack of 768 KiB its addresses take 3 bytes, not 4.
+const LINK: &str = "-C link-arg=--compress-relocations -C link-arg=-zstack-size=786432";
 const BUILT: &str = "target/wasm32-unknown-unknown/browser/weft_verifier.wasm";
 const SERVED: &str = "node/explorer/verifier.wasm";
 
