@@ -134,7 +134,9 @@ fn check_batches(node: &SingleNode) {
         // A closed output ends the command at its first id.
         let mut command = weft(node.nodes.dir(), &args(flags[0]));
         command.args(["--node", &node.url]);
-        command.stdout(io::pipe().unwrap().1).stderr(Stdio::null()).status().unwrap();
+        let (reader, closed) = io::pipe().unwrap();
+        drop(reader);
+        command.stdout(closed).stderr(Stdio::null()).status().unwrap();
         assert_eq!(node.run(&args(flags[1])).ok().lines().count(), ids);
         node.post(&[stream, "--data", "end"]);
         let read = node.stream(stream, ids + 1).into_iter().map(|(_, text)| text);
