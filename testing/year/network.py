@@ -94,7 +94,9 @@ class Network:
     def apply_recovery(self, index: int) -> None:
         """Gives a node the recovery file, which it needs again after the loss of its store."""
         flags = ("--config", self.config(index), "--yes", "--no-wait")
-        self.weft.run("committee", "recover", RECOVERY_FILE, *flags).ok()
+        # A new node first fetches the snapshot, which takes as long as any other sync.
+        patience = f"--patience={self.weft.patience - 10:.0f}"
+        self.weft.run("committee", "recover", RECOVERY_FILE, patience, *flags).ok()
 
     def renew_machine(self, index: int, peer: int) -> None:
         """Replaces a node by one with a new key and an empty store, at the same ports."""
