@@ -109,6 +109,8 @@ impl Store for Lagging {
         highest_sequence(issuer: &Address) -> Option<Sequence>;
         last_registration(issuer: &Address) -> Option<BodyId>;
         transaction(id: &TxId) -> Option<Bytes>;
+        bundle_transaction(member: &TxId) -> Option<TxId>;
+        bundle_body(member: &BodyId) -> Option<BodyId>;
         stats() -> Stats;
         serve(request: &mut dyn FnMut(&dyn Store)) -> Result<(), StoreError>;
     }
