@@ -78,7 +78,7 @@ class Tables(NetworkTest):
         self.weft(f"{proof} --item {row['item']}")
         self.weft("verify a.proof --committee net/genesis.toml")
         shown = set(re.findall(rb"secret-\d+", (self.folder / "a.proof").read_bytes()))
-        self.assertEqual(shown, {row["value"].encode()})
+        self.assertEqual(shown, {row["text"].encode()})
         self.assertIn("no item 20", self.weft(f"{proof} --item 20", code=5))
 
     def test_killed_exporters_and_a_restarted_node_leave_each_row_once(self) -> None:

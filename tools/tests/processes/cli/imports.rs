@@ -139,7 +139,7 @@ fn check_batches(node: &SingleNode) {
         command.stdout(closed).stderr(Stdio::null()).status().unwrap();
         assert_eq!(node.run(&args(flags[1])).ok().lines().count(), ids);
         node.post(&[stream, "--data", "end"]);
-        let read = node.stream(stream, ids + 1).into_iter().map(|(_, text)| text);
+        let read = node.stream(stream, rows + 1).into_iter().map(|(_, text)| text);
         assert!(read.eq(lines.lines().chain(["end"])), "each row once, in order");
     }
 
@@ -148,7 +148,7 @@ fn check_batches(node: &SingleNode) {
     let posted = node.post(&["timed", "--csv", "timed.csv", "--time", "t", "--batch", "--json"]);
     let count = |line: &String| serde_json::from_str::<Value>(line).unwrap()["readings"].clone();
     assert_eq!(Vec::from_iter(posted.iter().map(count)), [256, 44]);
-    let times = node.timed("timed", 2).into_iter().map(|(time, _)| time);
+    let times = node.timed("timed", 300).into_iter().map(|(time, _)| time);
     assert!(times.eq((0..300).map(|row| (1_767_480_600 - row) * 1_000)));
     fs::copy(node.nodes.dir().join("timed.csv"), node.nodes.dir().join("copy.csv")).unwrap();
     assert!(node.post(&["timed", "--csv", "copy.csv", "--time", "t"]).is_empty());
