@@ -11,9 +11,11 @@ from clock import DAY, HOUR, MINUTE
 from network import CLOCK_TOLERANCE
 from plant import (
     BANK,
+    CUSTOMER,
     GATEWAY_FILES,
     LOT,
     METER,
+    OWNER,
     PRIVATE,
     PUBLIC,
     Plant,
@@ -25,8 +27,10 @@ if TYPE_CHECKING:
 
 # Files that the restore of a gateway must bring back.
 GATEWAY_PATHS = ("queue", "gateway.key", "gateway.id", "trace-keys", "*.toml", "*.json")
-# The day by which the first agreement has ended, despite halts.
-LAST_END_DAY = 390
+# The first agreement ends within this many days unless the ledger halts.
+TERM_DAYS = 365
+# Halts extend deadlines by at most this many days, and a quarter of the ledger time.
+HALT_ALLOWANCE_DAYS = 90
 
 
 def pass_days(plant: Plant, random: Random, days: float) -> None:
@@ -174,7 +178,7 @@ def accept_clock(plant: Plant, _random: Random) -> None:
 
 
 def outlive_terms(plant: Plant, _random: Random) -> None:
-    """Passes the first expiry of the offer, which stays, and replaces the ended agreement."""
+    """Passes the first expiry of the offer, which stays, and replaces the agreement."""
     record = plant.record
     plant.clock.advance((367 - plant.day()) * DAY)
     plant.net.settle()
@@ -185,12 +189,15 @@ def outlive_terms(plant: Plant, _random: Random) -> None:
         return None if is_renewed else f"the seller has not renewed its offer: {offer}"
 
     require(plant, check_renewal)
-    # The jump has used up the allowance of halts, so further ones extend only by a quarter.
-    while plant.weft.value("agree", "show", record.agreement)["status"] != "ended":
-        if plant.day() > LAST_END_DAY:
-            raise StepError("halts have kept the agreement from ending")
-        plant.clock.advance(8 * DAY)
-        plant.net.settle()
+    # Each jump of the clock is a halt, which extends the agreement. Its parties may have to end it.
+    shown = plant.net.get(0, f"/v1/agreements/{record.agreement}")
+    extension = (shown["end"] - shown["start"]) / 1000 / DAY - TERM_DAYS
+    if not 0 < extension <= HALT_ALLOWANCE_DAYS + plant.day() / 4:
+        raise StepError(f"halts have extended the agreement by {extension:.0f} days")
+    for key in (CUSTOMER, OWNER) if shown["status"] == "active" else ():
+        plant.weft.run("agree", "settle", record.agreement, "--refund", "--key", key).ok()
+    show = ("agree", "show", record.agreement)
+    poll("the end of the agreement", lambda: plant.weft.value(*show)["status"] == "ended")
     record.customer_funds -= plant.bill()
     plant.start_billing()
 
