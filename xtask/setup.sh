@@ -109,7 +109,6 @@ fi
     want "test gateway and guides" mosquitto-clients libcoap3-bin curl jq
 python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || want "test the Python package" python3-venv
 has npm || want "check JavaScript" nodejs npm
-has valgrind || want "count instructions" valgrind
 unpack prometheus usr/bin/promtool
 
 components=
@@ -132,6 +131,7 @@ add_target thumbv7em-none-eabihf
 
 # Debian installs some programs there.
 PATH=$PATH:/usr/sbin
+has valgrind || want "count instructions" valgrind
 has chromium || want "test the explorer" chromium
 has ip || want "test multicast DNS" iproute2
 has java || want "test Spark" default-jre-headless

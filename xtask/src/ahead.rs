@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use crate::shell::Command;
-use crate::{bare, counts, data};
+use crate::{bare, data};
 
 const POLL: Duration = Duration::from_millis(200);
 
@@ -18,7 +18,6 @@ const POLL: Duration = Duration::from_millis(200);
 pub(crate) fn builds_of(step: &str) -> Vec<Command> {
     match step {
         "bare" => bare::builds(),
-        "counts" => vec![Command::new(counts::BUILD)],
         "data" => data::builds(),
         _ => Vec::new(),
     }

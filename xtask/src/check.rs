@@ -22,7 +22,7 @@ pub(crate) enum Scope<'a> {
     Commit,
     /// The steps of the submission tier whose inputs differ from this commit.
     Since(&'a str),
-    /// The whole submission tier, which ends with the step `data`.
+    /// The whole submission tier, with the step `data`.
     Data,
     /// The whole submission tier, and the step `sql`.
     All,
@@ -177,7 +177,7 @@ mod tests {
     fn each_scope_extends_the_one_before() {
         let scopes = [Scope::Commit, Scope::Data, Scope::All, Scope::Release].map(selected);
         let last = scopes.each_ref().map(|names| *names.last().unwrap());
-        assert_eq!(last, ["reference", "data", "sql", "mutants"]);
+        assert_eq!(last, ["reference", "slow", "sql", "mutants"]);
         assert!(scopes.windows(2).all(|pair| pair[1].starts_with(&pair[0])), "{scopes:?}");
         assert_eq!(scopes[3].len(), STEPS.len());
     }

@@ -27,8 +27,6 @@ pub(crate) const CLIENT: Inputs =
 pub(crate) const WASM: Inputs = &["core", "modules", "client", "node/explorer"];
 pub(crate) const JS: Inputs =
     &["core", "modules/vm", "client", "node/src/api", "testing/js", "xtask/lint"];
-pub(crate) const COUNTED: Inputs =
-    &["core", "modules/vm", "client", "storage", "benches", "xtask/src/counts"];
 
 /// The package, the shared code of the commands, and the services that the package talks to.
 pub(crate) const PYTHON: Inputs = &[

@@ -77,11 +77,11 @@ pub(crate) const STEPS: &[Step] = &[
     submission("features", "no warning with fewer features", inputs::CLIENT, lints::features),
     submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc),
     submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
+    submission("data", "weft-data passes lints and tests", inputs::DATA, data::step),
     submission("year", "one validator and its users run for a year", inputs::YEAR, year::step),
     submission("slow", "the slow tests", inputs::TESTED, nextest::slow_step),
-    submission("counts", "the hot paths take no more instructions", inputs::COUNTED, counts::step),
-    submission("data", "weft-data passes lints and tests", inputs::DATA, data::step),
     release("sql", "weft-data passes with the feature sql", data::sql_step),
+    release("counts", "the hot paths take no more instructions", counts::step),
     release("seeds", "all tests pass with other random inputs", nextest::seeds_step),
     release("engines", "V8 and wasmi agree on random modules", suites::engines),
     release("delivery", "clients lose no reading or event in a crash", suites::delivery),
@@ -103,9 +103,11 @@ pub(crate) const STEPS: &[Step] = &[
     release("mutants", "a test fails for each rule that is broken on purpose", mutants::step),
 ];
 
-/// Steps that run beside others, each with the step at which it starts. The year mostly waits for
-/// timers, and starts after the steps that time a network. The mutants have their own build.
-pub(crate) const BACKGROUND: [(&str, &str); 2] = [("year", "bare"), ("mutants", "sql")];
+/// Steps that run beside others, each with the step at which it starts. The first three mostly wait
+/// for timers. The year starts after the steps that time a network, and ends before the slow tests.
+/// The mutants have their own build.
+pub(crate) const BACKGROUND: [(&str, &str); 4] =
+    [("guides", "compat"), ("python", "compat"), ("year", "bare"), ("mutants", "sql")];
 
 /// The step of that name.
 pub(crate) fn find(name: &str) -> Option<&'static Step> {

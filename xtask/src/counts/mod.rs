@@ -21,7 +21,7 @@ use self::baseline::Baseline;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-pub(crate) const BUILD: &str = "cargo build --release --package weft-benches --bin counts";
+const BUILD: &str = "cargo build --release --package weft-benches --bin counts";
 const PROGRAM: &str = "target/release/counts";
 const BLESS: &str = "cargo xtask counts --bless";
 
