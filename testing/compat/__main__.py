@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import backups
+import bundles
 import clients
 import commands
 import http_api
@@ -48,6 +49,7 @@ def observe(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> dict
         if not sample.is_expired(facts):
             found |= sessions.market(weft, facts)
         found |= later.answers(weft, url, facts)
+        found |= bundles.answers(weft, facts)
         found |= traces.answers(weft, url, facts)
         found |= backups.answers(weft, facts)
         found |= commands.changes(weft, facts)

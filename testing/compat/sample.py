@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import backups
+import bundles
 import later
 import traces
 from expect import loosen
@@ -82,6 +83,7 @@ def make(weft: Weft) -> None:
         ledger(weft)
         facts["protocol"] = str(weft.value("network", "upgrade")["protocol"])
         weft.run("network", "set", "round_ms", "10", "--key", "net/node0/node.key", "--yes").ok()
+        bundles.make(weft)
         market(weft, facts)
         devices(weft)
         later.make_agreement(weft, facts)
@@ -205,6 +207,7 @@ def gateway(weft: Weft, facts: dict[str, str], validator: Server, follower: Serv
             # Its receipt is told to listeners alone.
             stream = ("tail", f"{device}/temp", "--from", "0", "--limit", "2")
             weft.run(*stream, "--node", follower.ready["api"]).ok()
+        bundles.leave_in_flight(weft, facts, url, follower.ready["api"])
         # A body that the device sealed: what the follower has behind the attachment.
         at = ("--node", follower.ready["api"])
         posted = weft.value("post", "own/temp", "--data", "1", *at)["id"]
@@ -271,9 +274,9 @@ def pack(folder: Path, archive: Path) -> None:
 
 
 def name_folder(folder: Path, old: str, new: str) -> None:
-    """Changes how configurations name the folder of the sample."""
-    for name in (CONFIGURATION, ALL_SETTINGS):
-        path = folder / name
+    """Changes how configurations and journals name the folder of the sample."""
+    paths = [folder / name for name in (CONFIGURATION, ALL_SETTINGS, bundles.JOURNAL)]
+    for path in filter(Path.exists, paths):
         path.write_text(path.read_text().replace(old, new))
 
 

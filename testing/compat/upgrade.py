@@ -1,7 +1,7 @@
 """Rolling upgrade: a network of a released program gets this program and a new committee.
 
 The released program stays the client throughout. Node 4 is a follower that is upgraded last.
-A release with agreements begins with protocol 6 and an active agreement.
+A release with agreements begins with its newest protocol and an active agreement.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from itertools import cycle
 from threading import Event
 from typing import Any
 
+import bundles
 import later
 from program import Server, StepError, Weft, ask, poll
 
@@ -79,7 +80,8 @@ class Network:
 def start_released(net: Network) -> None:
     """Starts four validators and a follower with the released program."""
     net.old.run("init", "--nodes", "4", "--out", "net", "--base-port", str(PORT)).ok()
-    if net.has_agreements:
+    # Later releases begin with their newest protocol.
+    if net.has_agreements and b"--protocol" not in net.old.run("init", "--help").out:
         net.old.environment["WEFT_MACHINE__PROTOCOL_MAX"] = "6"
     for number in VALIDATORS:
         net.start(net.old, number, "--config", f"net/node{number}.toml")
@@ -127,9 +129,10 @@ def vote(weft: Weft, agreement: str, party: str) -> str:
 
 def upgrade_with_proofs(net: Network) -> None:
     """Upgrades between the creation and the verification of proofs, and between two votes."""
-    proofs, agreement = ["old.proof"], ""
+    proofs, agreement, is_vote_void = ["old.proof"], "", False
     if net.has_agreements:
         net.old.run("network", "upgrade", *APPROVE).ok()
+        is_vote_void = net.get(0, "/v1/network")["config"]["protocol"] == 6
         agreement = later.start_agreement(net.old)
         vote(net.old, agreement, "buyer")
         net.old.run("agree", "save", agreement, "old.agreement").ok()
@@ -137,11 +140,12 @@ def upgrade_with_proofs(net: Network) -> None:
     net.old.run("proof", net.post(0), "--out", "old.proof").ok()
     upgrade_under_load(net)
     if agreement:
-        states = [vote(net.old, agreement, party) for party in ("seller", "buyer")]
-        if states != ["active", "ended"]:
-            raise StepError(f"two votes after the upgrade gave {states}")
+        votes = {"seller": "active", "buyer": "ended"} if is_vote_void else {"seller": "ended"}
+        states = {party: vote(net.old, agreement, party) for party in votes}
+        if states != votes:
+            raise StepError(f"the votes after the upgrade gave {states}")
         net.new.run("agree", "save", agreement, "new.agreement").ok()
-        print("ok  the upgrade voids a stored vote, and the released program settles")
+        print(f"ok  the released program settles with {len(votes)} votes after the upgrade")
     for proof in proofs:
         net.new.run("verify", proof, "--committee", "net/genesis.toml").ok()
     print(f"ok  {', '.join(proofs)} verified")
@@ -195,6 +199,10 @@ def check(old: Weft, new: Weft) -> None:
         net = Network(old, new, stack)
         start_released(net)
         upgrade_with_proofs(net)
+        for weft in (old, new):
+            weft.use(net.url(0))
+        bundles.read_with_released(old, new)
+        bundles.trade_with_released(old, new)
         replace_validator(net)
         refused = old.run("node", *net.args[3])
         if refused.code == 0 or "weft-store 12" not in refused.err:
