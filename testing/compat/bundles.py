@@ -28,7 +28,7 @@ def upload(gateway: str, token: str, path: str, value: str) -> str:
 def texts(weft: Weft, *command: str) -> list[str]:
     """Returns the contents of the readings that a command prints."""
     lines = weft.run("--json", *command).ok().lines()
-    return [line.get("content", line)["text"] for line in lines]
+    return [str(line.get("text", line.get("content"))) for line in lines]
 
 
 def await_bundle(weft: Weft, pattern: str, count: int, *more: str) -> None:
@@ -102,10 +102,10 @@ def trade_with_released(old: Weft, new: Weft) -> None:
         what = (f"sold/{name}", "-", "--price", "1", "--listen", "127.0.0.1:0")
         who = ("--key", "net/demo1.key", "--dir", f"{name}.market")
         with seller.serve("open", "market", "sell", *what, *who, stdin="1\n2\n3\n") as server:
-            order = (server.ready["offer"], "--max", "100", "--from", "0", "--limit", "3")
-            bought = old.run("market", "buy", *order, "--key", "net/demo0.key").ok().out
-        if [line.split()[-1] for line in bought.splitlines()] != [b"1", b"2", b"3"]:
-            raise StepError(f"the released program has bought {bought!r}")
+            order = (server.ready["offer"], "--max", "1000", "--from", "0", "--limit", "3")
+            bought = texts(old, "market", "buy", *order, "--key", "net/demo0.key")
+        if bought != ["1", "2", "3"]:
+            raise StepError(f"the released program has bought {bought}")
     payee = old.value("address", "--key", "net/demo1.key")["address"]
     old.run("send", payee, "5", "--key", "net/demo0.key").ok()
     print("ok  the released program pays, and buys from a released and a new seller")

@@ -145,7 +145,7 @@ def upgrade_with_proofs(net: Network) -> None:
         if states != votes:
             raise StepError(f"the votes after the upgrade gave {states}")
         net.new.run("agree", "save", agreement, "new.agreement").ok()
-        print(f"ok  the released program settles with {len(votes)} votes after the upgrade")
+        print(f"ok  the released program settles after the upgrade: {states}")
     for proof in proofs:
         net.new.run("verify", proof, "--committee", "net/genesis.toml").ok()
     print(f"ok  {', '.join(proofs)} verified")
