@@ -10,8 +10,10 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use weft_core::{
     address::NetworkKind,
+    agreement::Origin,
     codec::Encode,
     device::{AccountRef, Device, DeviceState, Grant, GrantState, Receiver},
+    market::batch::{Chunk, Reading},
     time::Time,
 };
 
@@ -19,6 +21,11 @@ pub use self::{
     stream_filter::StreamFilter,
     stream_pattern::{StreamPattern, StreamPatternError},
 };
+
+/// The readings of an event without the blinding, which in a private chunk is 32 raw bytes.
+pub fn measured(chunk: &Chunk, origin: Origin) -> &[Reading] {
+    if origin == Origin::Live { chunk.without_blinding() } else { chunk.without_sealed_blinding() }
+}
 
 /// Claimed device.
 #[derive(Clone, Debug, Serialize)]

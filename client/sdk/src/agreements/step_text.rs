@@ -4,9 +4,10 @@ use std::{fmt, ops::Range};
 
 use serde::Serialize;
 use weft_client::host::content;
+pub use weft_client::views::measured;
 use weft_core::{
     agreement::{Action, Agreement, Answer, Effect, Event, Level, Member, Origin, Step},
-    market::batch::{Chunk, Reading},
+    market::batch::Reading,
     time::Time,
 };
 
@@ -178,11 +179,6 @@ pub fn missing_text(numbers: &Range<u64>) -> String {
         (first, last) if first == last => format!("step {first} is missing"),
         (first, last) => format!("steps {first} to {last} are missing"),
     }
-}
-
-/// The readings without the blinding, which in a private chunk is 32 raw bytes.
-pub fn measured(chunk: &Chunk, origin: Origin) -> &[Reading] {
-    if origin == Origin::Live { chunk.without_blinding() } else { chunk.without_sealed_blinding() }
 }
 
 fn readings_text(stream: &str, readings: &[Reading]) -> String {

@@ -4,6 +4,7 @@
 
 use data_encoding::BASE64;
 use serde::Serialize;
+use weft_client::views::measured;
 use weft_core::{
     address::NetworkKind,
     agreement::{Action, Agreement, Effect, Event, Member, Origin, Step},
@@ -131,7 +132,7 @@ impl StepView {
                 ("statement", Some(address.text(kind)))
             }
             Event::Readings { source, origin, by, chunk, .. } => {
-                self.readings = chunk.without_blinding().iter().map(ReadingView::of).collect();
+                self.readings = measured(chunk, *origin).iter().map(ReadingView::of).collect();
                 self.source = Some(*source);
                 let name = if *origin == Origin::Live { "readings" } else { "evidence" };
                 (name, account(&agreement.spec, *by, kind))

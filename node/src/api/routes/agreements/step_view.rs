@@ -2,6 +2,7 @@
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
+use weft_client::views::measured;
 use weft_core::{
     address::NetworkKind,
     agreement::{Action, Answer, Effect, Event, Member, Origin, Step},
@@ -196,7 +197,7 @@ impl StepView {
             }
             Event::Readings { source, origin, by, chunk, .. } => Self {
                 source: Some(*source),
-                readings: Some(chunk.without_blinding().len() as u64),
+                readings: Some(measured(chunk, *origin).len() as u64),
                 ..Self::by(if *origin == Origin::Live { "readings" } else { "evidence" }, *by)
             },
             _ => Self::named("other"),
