@@ -164,6 +164,18 @@ impl Command {
         !matches!(self, Self::Context(_) | Self::Dev(_) | Self::Node(_) | Self::Gateway(_))
             && !matches!(self, Self::Backup(_) | Self::Restore(_))
     }
+
+    /// Whether a closed output ends the command. All others finish first, so that exit code 0 means
+    /// that they took effect.
+    pub(crate) const fn is_for_its_output(&self) -> bool {
+        match self {
+            Self::Agree(args) => args.is_watch(),
+            Self::Market(args) => args.is_purchase(),
+            Self::Dev(_) | Self::Export(_) | Self::Get(_) | Self::History(_) => true,
+            Self::Peer(_) | Self::Read(_) | Self::Streams(_) | Self::Tail(_) => true,
+            _ => false,
+        }
+    }
 }
 
 fn with_defaults(command: clap::Command) -> clap::Command {

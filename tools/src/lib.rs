@@ -103,6 +103,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
     if command.uses_context() {
         weft_sdk::files::contexts::active()?;
     }
+    let output = if command.is_for_its_output() { output } else { output.of_change() };
     match command {
         Command::Dev(args) => dev::run(args, output).await,
         Command::Init(args) => init::run(args, output).await,

@@ -1,7 +1,8 @@
 //! Output of commands: text for people, or one JSON value per line for programs.
 //!
 //! Invariant: results go to standard output, everything else to standard error, so a pipe carries
-//! results only. A closed pipe ends the command without an error. No output controls a terminal.
+//! results only. A closed pipe ends a command that reads, without an error, and is ignored by one
+//! that changes something. No output controls a terminal.
 
 use std::{
     io::{self, Write as _},
@@ -22,12 +23,18 @@ static SELECTED: OnceLock<Output> = OnceLock::new();
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
     json: bool,
+    needs_reader: bool,
 }
 
 impl Output {
     /// Output as JSON, or as text for people.
     pub const fn new(json: bool) -> Self {
-        Self { json }
+        Self { json, needs_reader: true }
+    }
+
+    /// The output of a command that must finish its change, also if nobody reads the report.
+    pub(crate) const fn of_change(self) -> Self {
+        Self { needs_reader: false, ..self }
     }
 
     /// Makes this the format of [`Self::selected`].
@@ -66,9 +73,10 @@ impl Output {
     /// Prints bytes, unchanged unless they go to a terminal.
     pub(crate) fn bytes(self, bytes: &[u8]) -> Result<(), Failure> {
         let mut stdout = foreign::Stdout::default();
-        stdout.write_all(bytes).and_then(|()| stdout.flush()).map_err(|error| match error.kind() {
-            io::ErrorKind::BrokenPipe => Failure::closed(),
-            _ => Failure::failed(format!("cannot write to standard output: {error}")),
+        stdout.write_all(bytes).and_then(|()| stdout.flush()).or_else(|error| match error.kind() {
+            io::ErrorKind::BrokenPipe if self.needs_reader => Err(Failure::closed()),
+            io::ErrorKind::BrokenPipe => Ok(()),
+            _ => Err(Failure::failed(format!("cannot write to standard output: {error}"))),
         })
     }
 

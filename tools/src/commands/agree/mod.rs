@@ -41,6 +41,12 @@ pub(crate) struct Args {
     signer: SignerArgs,
 }
 
+impl Args {
+    pub(crate) const fn is_watch(&self) -> bool {
+        matches!(self.action, Action::Watch(_))
+    }
+}
+
 #[derive(Debug, clap::Subcommand)]
 enum Action {
     /// List the templates

@@ -39,6 +39,12 @@ pub(crate) struct Args {
     command: Command,
 }
 
+impl Args {
+    pub(crate) const fn is_purchase(&self) -> bool {
+        matches!(self.command, Command::Buy(_))
+    }
+}
+
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Seller: sell a private stream, standard input, a CSV file, or this machine's telemetry

@@ -1,6 +1,6 @@
 //! Tests of `weft post --csv` and `--lines` with files of spreadsheets and loggers.
 
-use std::{collections::BTreeSet, fs, io, process::Stdio};
+use std::{collections::BTreeSet, fs, process::Stdio};
 
 use serde_json::{Value, json};
 use weft_core::{
@@ -131,12 +131,11 @@ fn check_batches(node: &SingleNode) {
         let lines: String = (0..rows).map(|row| format!("{row}\n")).collect();
         node.write("many.txt", lines.as_bytes());
         let args = |flag| ["post", stream, "--lines", "many.txt", flag];
-        // A closed output ends the command at its first id.
+        // A full output ends the command at its first id.
         let mut command = weft(node.nodes.dir(), &args(flags[0]));
         command.args(["--node", &node.url]);
-        let (reader, closed) = io::pipe().unwrap();
-        drop(reader);
-        command.stdout(closed).stderr(Stdio::null()).status().unwrap();
+        let Ok(full) = fs::File::options().write(true).open("/dev/full") else { continue };
+        assert_eq!(command.stdout(full).stderr(Stdio::null()).status().unwrap().code(), Some(1));
         assert_eq!(node.run(&args(flags[1])).ok().lines().count(), ids);
         node.post(&[stream, "--data", "end"]);
         let read = node.stream(stream, rows + 1).into_iter().map(|(_, text)| text);

@@ -199,8 +199,10 @@ fn closed_output_ends_a_command_without_an_error() {
     let node = SingleNode::start();
     node.post(&["s", "--data", "1"]);
     node.post(&["s", "--data", "2"]);
+    node.write("rows.txt", "1\n".repeat(257).as_bytes());
     for args in [
         &["tail", "s", "--from", "0", "--node", &node.url][..],
+        &["post", "rows", "--lines", "rows.txt", "--node", &node.url],
         &["--help"],
         &["completions", "bash"],
         &["status", "--node", &node.url],
@@ -214,4 +216,6 @@ fn closed_output_ends_a_command_without_an_error() {
         assert_eq!(output.status.code(), Some(0), "{args:?}: {output:?}");
         assert!(output.stderr.is_empty(), "{args:?}: {output:?}");
     }
+    // The import has continued after its first group of 256 rows.
+    assert_eq!(node.stream("rows", 257).len(), 257);
 }
