@@ -83,10 +83,19 @@ fn copy_unchanged(store: &Path, to: &Path) -> io::Result<bool> {
         copy.parent().map(fs::create_dir_all).transpose()?;
         match store.join(path).is_dir() {
             true => fs::create_dir_all(copy)?,
-            false => drop(fs::copy(store.join(path), copy)?),
+            false => copy_uncached(&store.join(path), &copy)?,
         }
     }
     Ok(list(store)? == before)
+}
+
+/// Reading fills the cache with large pages, and Linux would count a whole one for each later small
+/// write of the node. So the pages leave the cache again.
+fn copy_uncached(from: &Path, to: &Path) -> io::Result<()> {
+    fs::copy(from, to)?;
+    #[cfg(target_os = "linux")]
+    rustix::fs::fadvise(fs::File::open(from)?, 0, None, rustix::fs::Advice::DontNeed)?;
+    Ok(())
 }
 
 /// The files and folders of the databases, with the lengths of files that are no journals.
