@@ -107,7 +107,8 @@ impl Importer<'_, '_> {
         };
         if is_same {
             let (posted, count) = (progress.posted, file.count);
-            self.output.note(&format!("{posted} of {count} readings are already posted"));
+            let bound = if progress.count > 0 { "at least " } else { "" };
+            self.output.note(&format!("{bound}{posted} of {count} readings are already posted"));
         } else if !file.has_times() {
             self.output.note("the file has changed since the last import: starting at its top");
         }

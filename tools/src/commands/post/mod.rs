@@ -236,6 +236,7 @@ async fn post_all(
     sender: &mut Sender<'_>,
     output: Output,
 ) -> Result<(), Failure> {
+    let items = if is_batched { batching::until_signal(items) } else { items };
     let mut chunks = items.ready_chunks(if is_batched { 1 } else { CHUNK_MAX });
     let mut skipped = 0;
     while let Some(mut chunk) = chunks.next().await {

@@ -103,6 +103,14 @@ fn posts_lines_as_they_arrive_and_prints_ids_in_order() {
     }
     assert!(post.wait().success());
     assert_eq!(node.stream("lines", 200).len(), 200);
+
+    // The last row waits for further ones when the signal comes.
+    let args = ["--json", "post", "rows", "-", "--batch", "--node", &node.url];
+    let mut post = Process::start(node.nodes.dir(), "batch", &args);
+    post.write(&["1"; 300].join("\n"));
+    post.json();
+    assert_eq!(post.terminate().code(), Some(1));
+    assert_eq!(node.stream("rows", 300).len(), 300);
 }
 
 #[test]
