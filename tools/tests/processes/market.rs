@@ -187,6 +187,11 @@ fn corrected_offer_keeps_its_buyer(mut market: Market, offer: &str, buyer: &Proc
     assert_eq!(number(&listed["bond"]), 11_000);
     let text = run(market.dir(), &["market", "list", "--node", &market.nodes.url(0)]).ok();
     assert!(text.contains(r#""Cel\u{1b}[2J""#), "{text}");
+
+    assert!(seller.terminate().success());
+    let seller = market.sell(&["--count", "5"]);
+    assert_ne!(event(&seller, "open")["offer"], offer);
+    assert!(seller.errors().contains(&format!("offer {offer} has ended")));
 }
 
 #[tokio::test(flavor = "multi_thread")]

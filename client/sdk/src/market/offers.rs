@@ -1,7 +1,7 @@
 //! Offers of a seller: ends them, and claims their payments.
 
 use weft_client::host::{
-    ListedOffer, NodeClient,
+    ListedOffer, NodeClient, codes,
     market::{ClaimResult, claim, post},
 };
 use weft_core::tx::{OfferEnd, Payload};
@@ -47,15 +47,37 @@ pub async fn claim_payments(
     Ok(())
 }
 
-async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Error> {
+/// The listed offers of `seller` for `stream`.
+pub(super) async fn of_stream(
+    node: &NodeClient,
+    seller: &str,
+    stream: &str,
+) -> Result<Vec<ListedOffer>, Error> {
     let mut offers = Vec::new();
     let own =
         async |after: Option<String>| node.offers(after.as_deref(), PAGE, None, Some(seller)).await;
     for_each(own, |listed| {
-        offers.extend((listed.offer.stream == text).then_some(listed));
+        offers.extend((listed.offer.stream == stream).then_some(listed));
         Ok(())
     })
     .await?;
+    Ok(offers)
+}
+
+/// Names each offer of `before` that the start of a seller has ended.
+pub(super) async fn report_replaced(node: &NodeClient, before: Vec<ListedOffer>, notes: Notes) {
+    for ListedOffer { id, .. } in before {
+        if node.offer(id).await.is_err_and(|error| error.has_code(codes::NOT_FOUND)) {
+            notes.note(&format!(
+                "note: offer {id} has ended, because its terms differ, such as price, unit or size \
+                 of a chunk; its buyers must buy the new offer"
+            ));
+        }
+    }
+}
+
+async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Error> {
+    let offers = of_stream(node, seller, text).await?;
     if !offers.is_empty() {
         return Ok(offers);
     }

@@ -36,6 +36,7 @@ use weft_market::{drive::SellerServiceEvent, seal::ChunkLimits};
 
 use super::{
     context::MarketContext,
+    offers,
     private_source::PrivateSource,
     sale_notes::{describe_expiry, report_blinding, report_start, report_unclaimed},
     source_choice::select_source,
@@ -239,10 +240,13 @@ impl Sale {
         let ledger = context.ledger;
         let description = options.description.as_deref().unwrap_or_default();
         let dir = market.seller_dir(&name);
+        let before =
+            offers::of_stream(&market.node, &ledger.poster().address(), name.as_str()).await;
         let stream =
             StreamSale::open_described(settings, description, &dir, endpoint, ledger.clone());
         let stream = stream.await?;
         context.lock.share().await?;
+        offers::report_replaced(&market.node, before.unwrap_or_default(), notes).await;
         report_start(stream.start(), notes);
         private.iter().try_for_each(|source| source.continue_at(stream.start()))?;
         report_blinding(&stream, notes);
