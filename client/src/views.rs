@@ -2,6 +2,7 @@
 //!
 //! The comments of the types and fields are their descriptions in the OpenAPI document.
 
+mod range_figures;
 mod stream_filter;
 mod stream_pattern;
 
@@ -18,6 +19,7 @@ use weft_core::{
 };
 
 pub use self::{
+    range_figures::RangeFigures,
     stream_filter::StreamFilter,
     stream_pattern::{StreamPattern, StreamPatternError},
 };

@@ -118,7 +118,8 @@ export function report(proven, source = "this node") {
       + " delayed a reading before it committed the others."),
     facts([
       ["Longest gap", lasting(proven.longest_gap), "Without a reading, by the device's clock."],
-      ["Largest delay", span(proven.largest_delay_ms), "From a reading to its commit."],
+      ["Largest delay", span(proven.largest_delay_ms),
+        "From a reading to its commit, without times inside of SenML."],
       unopened > 0 && ["Unopened batches", whole(unopened),
         "The file lacks their plaintext, so their readings and gaps are unknown."],
       ["Halts of the ledger", halts.map(lasting).join("; ") || "none",

@@ -52,6 +52,8 @@ export interface ProvenRange extends Interval {
 export interface RangeSummary {
   /** The longest part of the span without a reading, in the time of the device. */
   longestGap: Interval;
+  /** The longest time between two readings, also outside of the span, as in an import. */
+  longestPause: Interval | null;
   /** The longest time from a reading to its commit. */
   largestDelayMs: number;
   /** Number of sealed batches without their plaintext. Their readings and gaps are unknown. */
@@ -94,6 +96,7 @@ export async function verifyRange(
     statement, genesis, issuer, stream, since, until, commit,
     summary: {
       longestGap: toInterval(proven.longestGap), largestDelayMs, unopened, later,
+      longestPause: proven.longestPause && toInterval(proven.longestPause),
       halts: proven.halts.map(toInterval), haltsSince: new Date(proven.haltsSince),
     },
     readings: proven.leaves.flatMap(([committed, rows]) =>

@@ -47,7 +47,7 @@ interface Functions {
   verifyRange(request: { trust: string; proof: string }): {
     genesis: string; issuer: string; stream: string; span: Span; commit: number; later: number;
     unopened: number; longestGap: Span; largestDelayMs: number; halts: Span[]; haltsSince: number;
-    leaves: [committed: number, rows: Row[]][];
+    longestPause: Span | null; leaves: [committed: number, rows: Row[]][];
   };
 }
 

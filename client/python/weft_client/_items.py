@@ -83,6 +83,7 @@ def proven_range(item: Any, readings: Iterable[Any]) -> ProvenRange:
         later=item["later"],
         halts=list(map(_interval, item["halts"])),
         halts_since=_time(item["halts_since"]),
+        longest_pause=item["longest_pause"] and _interval(item["longest_pause"]),
     )
     return ProvenRange(
         **{name: item[name] for name in ("issuer", "stream", "commit")},

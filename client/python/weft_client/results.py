@@ -154,6 +154,8 @@ class RangeSummary:
     halts: list[Interval]
     """The halts of the ledger that overlap the span. The list is complete from `halts_since` on."""
     halts_since: datetime
+    longest_pause: Interval | None = None
+    """The longest time between two readings, also outside of the span, as in an import."""
 
 
 @dataclass(frozen=True)

@@ -178,6 +178,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 if failure.exit() != Exit::NotFound || failure.code().is_some() {
                     return failure;
                 }
+                let cause = format!("{cause}; {}", failure.cause());
                 Failure::usage(format!("{name} is no id and no stream with readings: {cause}"))
                     .next("list the streams with `weft streams`, or name the issuer with --issuer")
             });

@@ -101,10 +101,9 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let verdict = whole.verify(&trust, &HostVerifier);
     let (proven, signers) = verdict.map_err(|error| {
         let next = if matches!(error, EpochProofError::Replaced { .. }) {
-            "do not rely on the transaction, which may not exist on the recovered network"
+            "do not rely on the transaction, which may not exist on the recovered network".into()
         } else {
-            "download the proof again from a node of this network, with the same --committee; the \
-             file was changed, or belongs to another network or committee"
+            committee_file::advice_for_invalid_proof(&trust)
         };
         Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(next)
     })?;

@@ -1,6 +1,7 @@
 //! Range proofs: their verification, and the assembly of a file from the answers of a node.
 
 use serde_json::Value;
+use weft_client::views::RangeFigures;
 use weft_core::{
     count::{CountedReading, RangeProof},
     keys::DeviceVerifier,
@@ -18,8 +19,10 @@ pub(crate) fn verify(request: Argument<'_>) -> Answer {
     let trust = read_trust(&request.field("trust").bytes()?)?;
     let proof: RangeProof = request.field("proof").decode()?;
     let range = proof.verify(&trust, &DeviceVerifier)?;
-    let summary = range.summary();
-    let leaves = range.readings.iter().map(|counted| leaf(range.stream.as_str(), counted));
+    let mut times = Vec::new();
+    let leaves = range.readings.iter().map(|it| leaf(range.stream.as_str(), it, &mut times));
+    let leaves = leaves.collect::<Answer>()?;
+    let summary = RangeFigures::new(&range, times);
     Ok(object(vec![
         ("genesis", hex(&trust.genesis)),
         ("issuer", range.issuer.text(trust.kind).into()),
@@ -29,10 +32,11 @@ pub(crate) fn verify(request: Argument<'_>) -> Answer {
         ("later", range.later.into()),
         ("unopened", summary.unopened.into()),
         ("longestGap", span(summary.longest_gap)),
+        ("longestPause", summary.longest_pause.map_or(Value::Null, span)),
         ("largestDelayMs", summary.largest_delay.as_millis().into()),
         ("halts", range.halts.iter().map(|halt| span((halt.from, halt.to))).collect()),
         ("haltsSince", range.halts_since.as_millis().into()),
-        ("leaves", leaves.collect::<Answer>()?),
+        ("leaves", leaves),
     ]))
 }
 
@@ -52,12 +56,14 @@ pub(crate) fn join(proofs: Argument<'_>) -> Answer {
 }
 
 /// Returns the time of the commit, and the rows of its readings.
-fn leaf(stream: &str, counted: &CountedReading) -> Answer {
+/// Adds the device time and the commit time of each row to `times`.
+fn leaf(stream: &str, counted: &CountedReading, times: &mut Vec<(Time, Time)>) -> Answer {
     let mut rows = Vec::new();
     for one in counted.opened().unwrap_or_default() {
         let time = one.time.as_millis();
         rows.extend(weft_formats::decode(stream, one.content_type, &one.bytes, time));
     }
+    times.extend(rows.iter().map(|row| (Time::from_millis(row.time), counted.committed)));
     Ok(Value::Array(vec![counted.committed.as_millis().into(), serde_json::to_value(rows)?]))
 }
 

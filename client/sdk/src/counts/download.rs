@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use weft_client::host::codes;
+use weft_client::host::{StreamCount, codes};
 use weft_core::{
     codec::Encode as _,
     count::RangeProof,
@@ -16,7 +16,10 @@ use weft_core::{
 };
 use weft_market::access::{AccessClientError, Denial};
 
-use super::verified::{VerifiedRange, verify};
+use super::{
+    manage::list,
+    verified::{VerifiedRange, verify},
+};
 use crate::{
     Error, ErrorKind, Notes,
     argument::{SINCE, UNTIL},
@@ -71,7 +74,36 @@ pub async fn file(
         let cause = format!("the proof exceeds {} MiB before {reached}", FILE_BYTES_MAX >> 20);
         return Err(Error::usage(cause).next(format!("split the span with {SINCE} and {UNTIL}")));
     }
-    Ok((whole.to_bytes(), VerifiedRange::new(&verify(&whole, trust)?, trust)))
+    let range = VerifiedRange::new(&verify(&whole, trust)?, trust);
+    if selection.since.is_none() {
+        note_earlier(
+            &list(&query.selector.node, issuer, Some(&range.stream)).await?,
+            &range,
+            notes,
+        );
+    }
+    Ok((whole.to_bytes(), range))
+}
+
+/// Names the counted readings that a proof without a lower bound leaves out.
+fn note_earlier(counts: &[StreamCount], range: &VerifiedRange, notes: Notes) {
+    for count in counts.iter().filter(|count| count.readings > 0) {
+        let first = count.start.saturating_add(1);
+        let start = date(first);
+        if let Some(end) = count.end.filter(|end| *end <= range.since) {
+            notes.note(&format!(
+                "note: the file omits an earlier count, from {start} until {}; select it with \
+                 {SINCE} and {UNTIL}",
+                date(end)
+            ));
+        } else if first < range.since {
+            notes.note(&format!(
+                "note: the file omits the readings of the count from {start} until {}, which this \
+                 node has deleted; ask an archive node",
+                date(range.since)
+            ));
+        }
+    }
 }
 
 impl RangeParts<'_> {

@@ -3,7 +3,7 @@
 //! A range has ledger times, and a reading can be committed at any time after it was taken. So the
 //! range begins before the query and ends at the newest certified state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use weft_client::host::{
     StreamCount, TimeQuery, codes,
@@ -54,8 +54,12 @@ pub(super) struct ExpectedRows {
     pub(super) until: u64,
     /// The commit whose state the proof has.
     pub(super) commit: u64,
-    /// Each row with the number of its occurrences.
-    rows: BTreeMap<RowKey, u32>,
+    /// Each row with its place in the proof, which orders the rows of one moment.
+    rows: BTreeSet<(RowKey, usize)>,
+    /// The row that was taken last, with its place.
+    taken: Option<(RowKey, usize)>,
+    /// The rows of the first moment that the query has returned, with their places.
+    first: Vec<(RowKey, usize)>,
     /// Rows that are dated far ahead of their commit, with their key at the time of the commit. The
     /// proof lacks the confirmation time, so a node may show either form.
     ahead: BTreeMap<RowKey, RowKey>,
@@ -69,6 +73,11 @@ impl RowKey {
         let json = json.expect("numbers and texts are valid JSON");
         let content = Hasher::personal(b"weft.row").chain(&json).finish();
         Self { time: *time, committed, content }
+    }
+
+    /// The times by which a page is sorted. Rows of one moment follow in ledger order.
+    pub(super) const fn moment(&self) -> (u64, Option<u64>) {
+        (self.time, self.committed)
     }
 
     /// The key that a proven row has in a page. Parsing JSON can change a number's last bit.
@@ -112,7 +121,9 @@ impl ExpectedRows {
             since: u64::MAX,
             until: 0,
             commit: 0,
-            rows: BTreeMap::new(),
+            rows: BTreeSet::new(),
+            taken: None,
+            first: Vec::new(),
             ahead: BTreeMap::new(),
         };
         while let Some((mut part, commit)) = parts.next().await? {
@@ -131,15 +142,36 @@ impl ExpectedRows {
         Ok(Some(expected))
     }
 
-    /// Removes a row that the query has returned. False if the proof has no such row left.
+    /// Removes a row that the query has returned. False if the proof has no such row left, after
+    /// the previous row of the same moment.
     pub(super) fn take(&mut self, key: &RowKey) -> bool {
-        let other = self.ahead.get(key);
-        let is_open = |key: &&RowKey| self.rows.contains_key(key);
-        let Some(key) = [key].into_iter().chain(other).find(is_open).copied() else { return false };
-        if let Some(more @ 2..) = self.rows.remove(&key) {
-            self.rows.insert(key, more - 1);
+        // The client itself orders the rows of private chunks.
+        let previous =
+            self.taken.filter(|(it, _)| it.committed.is_some() && it.moment() == key.moment());
+        let find = |key: RowKey, from| self.rows.range((key, from)..=(key, usize::MAX)).next();
+        let Some(&row) = find(*key, previous.map_or(0, |(_, place)| place)) else {
+            let corrected = self.ahead.get(key).and_then(|key| find(*key, 0)).copied();
+            return corrected.is_some_and(|row| self.rows.remove(&row));
+        };
+        if self.first.first().is_none_or(|(first, _)| first.moment() == key.moment()) {
+            self.first.push(row);
         }
-        true
+        self.taken = Some(row);
+        self.rows.remove(&row)
+    }
+
+    /// Whether the returned rows of the moment of `oldest` are the last ones of that moment, as in
+    /// the answer to a query for the newest readings.
+    pub(super) fn begins_a_tail(&self, oldest: RowKey) -> bool {
+        let uncertain = BTreeSet::from_iter(self.ahead.values());
+        let counts = |(key, _): &&(RowKey, usize)| {
+            key.committed.is_some() && key.moment() == oldest.moment() && !uncertain.contains(key)
+        };
+        let returned = Vec::from_iter(self.first.iter().filter(counts));
+        let mut all = Vec::from_iter(self.rows.iter().chain(&self.first).filter(counts));
+        all.sort_unstable_by_key(|(_, place)| place);
+        // Equal rows are interchangeable, so places do not count.
+        returned.iter().rev().zip(all.iter().rev()).all(|(one, other)| one.0 == other.0)
     }
 
     /// Begins the span at the oldest commit that the node still has.
@@ -147,18 +179,16 @@ impl ExpectedRows {
         if ledger_ms > self.since {
             // The node can have pruned earlier commits of the same time.
             self.since = ledger_ms.saturating_add(1).min(self.until);
-            self.rows.retain(|key, _| key.committed.is_none_or(|time| time > ledger_ms));
+            self.rows.retain(|(key, _)| key.committed.is_none_or(|time| time > ledger_ms));
         }
     }
 
     /// The rows that `query` selects in each of their forms, and that it has not returned.
-    pub(super) fn missing(mut self, query: &TimeQuery) -> impl Iterator<Item = RowKey> {
-        for (ahead, corrected) in &self.ahead {
-            if !selects(query, ahead.time) {
-                self.rows.remove(corrected);
-            }
-        }
-        self.rows.into_keys().filter(|key| selects(query, key.time))
+    pub(super) fn missing(self, query: &TimeQuery) -> impl Iterator<Item = RowKey> {
+        let elsewhere = self.ahead.into_iter().filter(|(ahead, _)| !selects(query, ahead.time));
+        let elsewhere = BTreeSet::from_iter(elsewhere.map(|(_, corrected)| corrected));
+        let keys = self.rows.into_iter().map(|(key, _)| key);
+        keys.filter(move |key| selects(query, key.time) && !elsewhere.contains(key))
     }
 
     fn add(&mut self, entry: &CountedReading, stream: &StreamName, query: &TimeQuery) {
@@ -173,7 +203,7 @@ impl ExpectedRows {
             let ahead = stated.next().filter(|stated| *stated != row);
             if ahead.iter().chain([&row]).any(|one| selects(query, one.time)) {
                 let key = RowKey::of_proven(row, committed);
-                *self.rows.entry(key).or_default() += 1;
+                self.rows.insert((key, self.rows.len()));
                 self.ahead.extend(ahead.map(|row| (RowKey::of_proven(row, committed), key)));
             }
         }

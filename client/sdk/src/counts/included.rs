@@ -30,6 +30,8 @@ pub(super) struct IncludedRows {
     sequence: u64,
     commit: u64,
     leaf: u32,
+    /// The index in its bundle, or 0.
+    member: u16,
     /// Each form that a node may give to a row, with the number of the row.
     rows: BTreeSet<(RowKey, usize)>,
 }
@@ -66,6 +68,7 @@ impl IncludedRows {
             sequence: proof.body.sequence.0,
             commit: proven.commit.0,
             leaf: proof.leaf,
+            member: found.opening.as_ref().map_or(0, |opening| opening.index()),
             rows,
         })
     }
@@ -73,6 +76,11 @@ impl IncludedRows {
     pub(super) fn has_origin_of(&self, row: &FinalReading) -> bool {
         (&self.issuer, &self.stream, self.body) == (&row.issuer, &row.stream, row.body)
             && (self.sequence, self.commit, self.leaf) == (row.sequence, row.commit, row.leaf)
+    }
+
+    /// The place in the ledger, which orders the rows of one time.
+    pub(super) const fn position(&self) -> (u64, u32, u16) {
+        (self.commit, self.leaf, self.member)
     }
 
     /// The numbers of the rows that can have this key.

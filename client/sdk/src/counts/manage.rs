@@ -30,7 +30,7 @@ use crate::{
         resolver,
     },
     key_source,
-    query::wildcard_filter,
+    query::{Selector, wildcard_filter},
     session::key_check::require_in_force,
 };
 
@@ -86,7 +86,10 @@ impl<'a> CountManager<'a> {
             for stream in streams {
                 fleet::refuse_sealed(&self.ledger, &self.registry, issuer, stream).await?;
                 let newest = self.newest(issuer, stream).await?;
-                missing.extend(newest.is_none_or(|one| one.end.is_some()).then(|| stream.clone()));
+                if newest.is_none_or(|one| one.end.is_some()) {
+                    self.check_guess(issuer, payer, stream).await?;
+                    missing.push(stream.clone());
+                }
             }
             for streams in missing.chunks(CountStart::STREAMS_MAX) {
                 let start = CountStart { issuer, streams: streams.to_vec(), consent: None };
@@ -197,6 +200,40 @@ impl<'a> CountManager<'a> {
         Ok((address_of(self.key)?, parse(name)?))
     }
 
+    /// The payer is the issuer of a stream without a known device. Refuses that guess if only other
+    /// accounts post to the stream, because the count would stay empty.
+    async fn check_guess(
+        &self,
+        issuer: Address,
+        payer: Address,
+        stream: &StreamName,
+    ) -> Result<(), Error> {
+        if issuer != payer || self.options.issuer.is_some() || self.options.issuer_key.is_some() {
+            return Ok(());
+        }
+        let own = payer.text(self.ledger.kind);
+        let Some(posters) = self.posters(stream).await else { return Ok(()) };
+        if posters.is_empty() {
+            let note = format!("note: {stream} has no readings yet; those of {own} will count");
+            self.ledger.notes.note(&note);
+        } else if !posters.contains(&own) {
+            let cause =
+                format!("your account has not posted to {stream}, but {}", posters.join(", "));
+            return Err(Error::usage(cause).next(format!(
+                "for a gateway, pass its key file with {ISSUER_KEY:#}; for your own later \
+                 readings, set {ISSUER:#} to {own}"
+            )));
+        }
+        Ok(())
+    }
+
+    /// The first accounts that have posted to `stream`. `None` if the node does not tell.
+    async fn posters(&self, stream: &StreamName) -> Option<Vec<String>> {
+        let selector = Selector::of_issuer(&self.ledger.node, stream.as_str(), None, self.key);
+        let page = selector.look_up(stream.as_str()).await.ok()?;
+        Some(page.issuers.into_iter().map(|one| one.issuer).collect())
+    }
+
     async fn named_issuer(&self, stream: &str) -> Result<Option<Address>, Error> {
         let Some(text) = &self.options.issuer else {
             return self.options.issuer_key.as_deref().map(|uri| address_of(Some(uri))).transpose();
@@ -224,7 +261,12 @@ impl<'a> CountManager<'a> {
         for file in files {
             let key = key_source::open(&file)?;
             if address_for(&file, &key)? == issuer {
-                require_in_force(&self.ledger.node, &address, key.public_key().id()).await?;
+                let checked = require_in_force(&self.ledger.node, &address, key.public_key().id());
+                checked.await.map_err(|error| match error.code() {
+                    Some("bad_key") => error
+                        .next(format!("pass the current key of that account with {ISSUER_KEY:#}")),
+                    _ => error,
+                })?;
                 return Ok(Some(key));
             }
         }
@@ -248,12 +290,18 @@ impl<'a> CountManager<'a> {
         issuer: Address,
         stream: &StreamName,
     ) -> Result<StreamCount, Error> {
-        self.newest(issuer, stream).await?.ok_or_else(|| {
-            let cause = format!("{stream} of {} is not counted", self.ledger.named(&issuer));
-            Error::new(ErrorKind::NotFound, cause)
-                .with_code(codes::NOT_COUNTED)
-                .next(format!("see `weft count list`, or select the account with {ISSUER:#}"))
-        })
+        if let Some(count) = self.newest(issuer, stream).await? {
+            return Ok(count);
+        }
+        let mut cause = format!("{stream} of {} is not counted", self.ledger.named(&issuer));
+        let mut others = self.posters(stream).await.unwrap_or_default();
+        others.retain(|other| *other != issuer.text(self.ledger.kind));
+        if !others.is_empty() {
+            cause += &format!("; the stream has readings of {}", others.join(", "));
+        }
+        Err(Error::new(ErrorKind::NotFound, cause)
+            .with_code(codes::NOT_COUNTED)
+            .next(format!("see `weft count list`, or select the account with {ISSUER:#}")))
     }
 
     async fn newest_of_all(&self, all: &StreamsByIssuer) -> Result<Vec<StreamCount>, Error> {

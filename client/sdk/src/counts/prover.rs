@@ -1,7 +1,7 @@
 //! Query prover: checks each page of a query against proofs, and states what is proved.
 //!
-//! Invariant: a page passes only if a proof has issuer, stream, time and content of each row. The
-//! last page passes only if no selected row of the range proof is missing.
+//! Invariant: a page passes only if a proof has issuer, stream, time and content of each row, in
+//! this order. The last page passes only if no selected row of the range proof is missing.
 //!
 //! Left out on purpose: ids and positions of the rows of a range proof, which does not have them.
 
@@ -35,9 +35,8 @@ pub(crate) struct QueryProver {
     expected: Option<ExpectedRows>,
     /// The first and the last row so far.
     ends: Option<(RowKey, RowKey)>,
-    /// Transaction and row number of the singly proved rows with the time `seen_time`.
-    seen: BTreeSet<(TxId, usize)>,
-    seen_time: u64,
+    /// Time, ledger position and number of the last singly proved row.
+    last_single: Option<(u64, (u64, u32, u16), usize)>,
     /// The rows with the latest time that the range proof has covered.
     ranged: BTreeSet<RowKey>,
     issuers: BTreeSet<String>,
@@ -53,8 +52,7 @@ impl QueryProver {
             has_begun: false,
             expected: None,
             ends: None,
-            seen: BTreeSet::new(),
-            seen_time: 0,
+            last_single: None,
             ranged: BTreeSet::new(),
             issuers: BTreeSet::new(),
             rows: 0,
@@ -97,7 +95,10 @@ impl QueryProver {
                     continue;
                 }
                 if !is_private && (range.since..range.until).contains(&row.committed) {
-                    return Err(false_row(row, "the range proof has no such reading"));
+                    return Err(false_row(
+                        row,
+                        "the range proof has no such reading at this place",
+                    ));
                 }
             }
             if !is_private && self.ranged.contains(&key) {
@@ -183,18 +184,24 @@ impl QueryProver {
     ) -> Result<u64, Error> {
         let is_full = query.selection.last.is_some_and(|last| self.rows >= last.into());
         let oldest = self.ends.filter(|_| is_full).map(|(first, _)| first);
+        let omitted = |key: RowKey| {
+            let (stream, time) = (&query.stream, date(key.time));
+            let cause = format!("the answer omits the reading of {stream} at {time}");
+            Err(Error::new(ErrorKind::NotProven, cause).next(DISTRUST))
+        };
+        if let Some(oldest) = oldest.filter(|oldest| !expected.begins_a_tail(*oldest)) {
+            return omitted(oldest);
+        }
         let mut unread = 0;
         for key in expected.missing(&query.selection) {
-            if oldest.is_some_and(|it| (key.time, key.committed) <= (it.time, it.committed)) {
+            if oldest.is_some_and(|it| key.moment() <= it.moment()) {
                 continue;
             }
             if is_private && key.committed.is_some() {
                 unread += 1;
                 continue;
             }
-            let (stream, time) = (&query.stream, date(key.time));
-            let cause = format!("the answer omits the reading of {stream} at {time}");
-            return Err(Error::new(ErrorKind::NotProven, cause).next(DISTRUST));
+            return omitted(key);
         }
         Ok(unread)
     }
@@ -213,7 +220,7 @@ impl QueryProver {
             return Err(false_row(row, "the query does not select it"));
         }
         let (first, last) = self.ends.unwrap_or((key, key));
-        if (key.time, key.committed) < (last.time, last.committed) {
+        if key.moment() < last.moment() {
             return Err(false_row(row, "it is out of order"));
         }
         self.ends = Some((first, key));
@@ -253,13 +260,10 @@ impl QueryProver {
         if !proven.has_origin_of(row) {
             return Err(false_row(row, "its proof has another issuer, stream or position"));
         }
-        if self.seen_time != key.time {
-            self.seen_time = key.time;
-            self.seen.clear();
-        }
-        if !proven.numbers_of(key).any(|number| self.seen.insert((row.id, number))) {
-            return Err(false_row(row, "its proof has another time or content"));
-        }
+        let mut places = proven.numbers_of(key).map(|number| (key.time, proven.position(), number));
+        let place = places.find(|place| Some(*place) > self.last_single);
+        let cause = "its proof has another time, content or order";
+        self.last_single = Some(place.ok_or_else(|| false_row(row, cause))?);
         Ok(())
     }
 }

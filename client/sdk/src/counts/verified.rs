@@ -3,10 +3,13 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{
-    content::{self, CommitClock, Decoded},
-    machine_time,
-    time_text::{self, TimeZone},
+use weft_client::{
+    host::{
+        content::{self, CommitClock, Decoded},
+        machine_time,
+        time_text::{self, TimeZone},
+    },
+    views::RangeFigures,
 };
 use weft_core::{
     codec::Decode as _,
@@ -20,7 +23,7 @@ use weft_core::{
 
 use crate::{
     Error, ErrorKind,
-    argument::{Argument, COMMITTEE, SINCE, UNTIL},
+    argument::{Argument, SINCE, UNTIL},
     devices::names::resolve_offline,
     files::committee_file,
     text::date,
@@ -62,12 +65,15 @@ pub struct VerifiedRange {
     pub since: u64,
     /// The first ledger time after the span.
     pub until: u64,
-    /// The number of readings in the file. A batch counts with each of its readings.
+    /// The number of readings in the file, as [`Self::readings`] returns them.
     pub count: u64,
     /// The number of sealed batches without their plaintext. Gaps inside of them are unknown.
     pub unopened: u64,
     /// The longest part of the span without a reading, by the clock of the device.
     pub longest_gap: Period,
+    /// The longest time between two readings, also if their times lie outside of the span, as
+    /// those of an import do. `None` with fewer than two readings.
+    pub longest_pause: Option<Period>,
     /// The longest time from a reading to its commit, in ms.
     pub largest_delay_ms: u64,
     /// The halts of the ledger that overlap the span.
@@ -118,14 +124,12 @@ pub fn verify_range(file: &[u8], check: &RangeCheck) -> Result<VerifiedRange, Er
 }
 
 pub(super) fn verify<'a>(proof: &'a RangeProof, trust: &Trust) -> Result<ProvenRange<'a>, Error> {
-    proof.verify(trust, &HostVerifier).map_err(invalid)
+    proof.verify(trust, &HostVerifier).map_err(|error| invalid(error, trust))
 }
 
-fn invalid(cause: impl std::fmt::Display) -> Error {
-    Error::new(ErrorKind::NotProven, format!("invalid range proof: {cause}")).next(format!(
-        "download the proof again from another node, with the same {COMMITTEE}; it was changed, or \
-         belongs to another network or committee"
-    ))
+fn invalid(cause: impl std::fmt::Display, trust: &Trust) -> Error {
+    Error::new(ErrorKind::NotProven, format!("invalid range proof: {cause}"))
+        .next(committee_file::advice_for_invalid_proof(trust))
 }
 
 impl RangeCheck {
@@ -135,7 +139,7 @@ impl RangeCheck {
         if !file.starts_with(&RangeProof::HEADER) {
             return Err(Error::usage("the file is no range proof of version 1"));
         }
-        let proof = RangeProof::from_bytes(file).map_err(invalid)?;
+        let proof = RangeProof::from_bytes(file).map_err(|error| invalid(error, trust))?;
         let range = VerifiedRange::new(&verify(&proof, trust)?, trust);
         self.compare(&range)?;
         Ok(range)
@@ -152,7 +156,10 @@ impl RangeCheck {
         let until = parse(UNTIL, &self.until)?;
         let issuer = self.issuer.as_deref().map(resolve_offline).transpose()?;
         let cause = if issuer.is_some_and(|issuer| !issuer.eq_ignore_ascii_case(&range.issuer)) {
-            format!("the proof is of another issuer: {}", range.issuer)
+            format!(
+                "the proof is of another issuer: {}; a gateway signs for its sensors",
+                range.issuer
+            )
         } else if self.stream.as_ref().is_some_and(|stream| *stream != range.stream) {
             format!("the proof is of another stream: {:?}", range.stream)
         } else if since.is_some_and(|since| !(range.since..range.until).contains(&since))
@@ -169,7 +176,9 @@ impl RangeCheck {
 
 impl VerifiedRange {
     pub(super) fn new(range: &ProvenRange<'_>, trust: &Trust) -> Self {
-        let summary = range.summary();
+        let rows = rows_of(range.readings.iter().copied(), range.stream, &range.halts);
+        let times = rows.map(|row| [row.decoded.time, row.committed].map(Time::from_millis).into());
+        let summary = RangeFigures::new(range, times);
         let period =
             |(from, to): (Time, Time)| Period { from: from.as_millis(), to: to.as_millis() };
         Self {
@@ -177,10 +186,10 @@ impl VerifiedRange {
             stream: range.stream.to_string(),
             since: range.since.as_millis(),
             until: range.until.as_millis(),
-            count: range.readings.iter().flat_map(|it| it.opened().unwrap_or_default()).count()
-                as u64,
+            count: summary.readings,
             unopened: summary.unopened,
             longest_gap: period(summary.longest_gap),
+            longest_pause: summary.longest_pause.map(period),
             largest_delay_ms: summary.largest_delay.as_millis(),
             halts: range.halts.iter().map(|halt| period((halt.from, halt.to))).collect(),
             halts_since: range.halts_since.as_millis(),
@@ -196,16 +205,23 @@ impl VerifiedRange {
     /// Decodes the readings, in ledger order, as a query by time would. A SenML pack gives one
     /// result per time, and a sealed batch without its plaintext gives none.
     pub fn readings(&self) -> impl Iterator<Item = RangeReading> {
-        let is_open = |one: &&CountedReading| one.chunk.is_some() || one.sealed_batch().is_none();
-        self.entries.iter().filter(is_open).flat_map(|entry| {
-            // The first commits after a halt have the time before it.
-            let halt = self.listed_halts.iter().find(|halt| halt.from == entry.committed);
-            let confirmed = halt.map_or(entry.committed, |halt| halt.to);
-            let rows = decode(entry, &self.name, Some(confirmed)).unwrap_or_default();
-            let committed = entry.committed.as_millis();
-            rows.into_iter().map(move |decoded| RangeReading { decoded, committed })
-        })
+        rows_of(self.entries.iter(), &self.name, &self.listed_halts)
     }
+}
+
+fn rows_of<'a>(
+    entries: impl Iterator<Item = &'a CountedReading>,
+    stream: &'a StreamName,
+    halts: &'a [Halt],
+) -> impl Iterator<Item = RangeReading> {
+    entries.filter(|one| one.chunk.is_some() || one.sealed_batch().is_none()).flat_map(|entry| {
+        // The first commits after a halt have the time before it.
+        let halt = halts.iter().find(|halt| halt.from == entry.committed);
+        let confirmed = halt.map_or(entry.committed, |halt| halt.to);
+        let rows = decode(entry, stream, Some(confirmed)).unwrap_or_default();
+        let committed = entry.committed.as_millis();
+        rows.into_iter().map(move |decoded| RangeReading { decoded, committed })
+    })
 }
 
 /// The rows of an entry, or of its chunk. `None` if they need a missing confirmation time.

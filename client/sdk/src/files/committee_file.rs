@@ -43,6 +43,22 @@ fn unusable(error: CommitteeFileError) -> Error {
     }
 }
 
+/// The next step after a proof that is invalid under `trust`. The proof may be genuine, because
+/// only the committee for which it was written verifies it.
+pub fn advice_for_invalid_proof(trust: &Trust) -> String {
+    let other = match trust.config.number {
+        0 => "a proof for a later committee needs the file of that committee".to_owned(),
+        epoch => format!(
+            "the trusted committee is that of epoch {epoch}, and an older proof needs the genesis \
+             or the committee file of its time"
+        ),
+    };
+    format!(
+        "download the proof again, with the same {COMMITTEE}; it was changed, or belongs to \
+         another network or committee: {other}"
+    )
+}
+
 /// The file of the context with this name, or that of a user without a context.
 pub fn of_context(name: Option<&str>) -> Option<PathBuf> {
     let file = name.map_or("trusted.toml".to_owned(), |name| format!("trusted-{name}.toml"));

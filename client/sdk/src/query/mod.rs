@@ -145,9 +145,13 @@ impl Query {
         if named.is_none() {
             self.check_issuers(&page, notes)?;
         }
-        if page.resolution.is_some_and(|resolution| resolution.signers.len() > 1) {
+        let signers = page.resolution.iter().flat_map(|resolution| &resolution.signers);
+        let has_posted = |issuer: &&String| page.issuers.iter().any(|one| one.issuer == **issuer);
+        let others = signers.map(|it| &it.issuer).filter(|it| Some(*it) != page.issuer.as_ref());
+        for other in others.filter(has_posted) {
             notes.note(&format!(
-                "note: earlier readings of {stream} have another signer; select it with {ISSUER:#}"
+                "note: earlier readings of {stream} have another signer, {other}; select it with \
+                 {ISSUER:#}"
             ));
         }
         page.issuer.or(named.map(|issuer| issuer.address.clone())).ok_or_else(|| {

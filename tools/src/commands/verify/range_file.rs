@@ -61,10 +61,12 @@ fn figures(range: &VerifiedRange) -> String {
         halts.insert(0, format!("unknown before {}", date(range.halts_since)));
     }
     let halts = if halts.is_empty() { "none".to_owned() } else { halts.join("; ") };
+    let pause = range.longest_pause.map(|it| format!("{}, between two readings", period(&it)));
     format!(
         "span         {} until {}, in ledger time\n\
          readings     {count}\n\
          longest gap  {}, by the clock of the device\n\
+         pause        {}\n\
          delay        at most {} from a reading to its commit\n\
          unopened     {unopened} sealed batches\n\
          halts        {halts}\n\
@@ -73,6 +75,7 @@ fn figures(range: &VerifiedRange) -> String {
         date(range.since),
         date(range.until),
         period(&range.longest_gap),
+        pause.unwrap_or_else(|| "none, with fewer than two readings".to_owned()),
         span(range.largest_delay_ms),
         date(range.commit_time),
     )

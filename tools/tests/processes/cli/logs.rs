@@ -55,6 +55,8 @@ async fn a_counted_stream_is_proved_complete() {
     run(&node, "post cold --lines log --counted").ok();
     prove_span(&node);
     notice_lies(&node);
+    notice_orders(&node);
+    state_figures(&node);
 
     let ids = Vec::from_iter(plain.lines().map(str::to_owned));
     run(&node, &format!("proof {} --out first", ids[0])).ok();
@@ -121,6 +123,54 @@ fn notice_lies(node: &SingleNode) {
     assert_eq!(run(node, &format!("read cold {TRUST}")).ok(), run(node, "read cold").ok());
 }
 
+/// Rows of one time keep the order of the ledger, in a batch and in single transactions.
+fn notice_orders(node: &SingleNode) {
+    let swaps = lying(node, |rows| rows.swap(1, 2));
+    let repeats = lying(node, |rows| rows[3] = rows[0].clone());
+    node.write("equal", b"t,v\n1767480600,1\n1767480600,2\n1767480600,3\n1767480600,4\n");
+    for options in ["--batch --counted", "--batch", "--counted"] {
+        let stream = options.replace([' ', '-'], "");
+        run(node, &format!("post {stream} --csv equal --time t {options}")).ok();
+        let query = format!("read {stream} --last 4 {TRUST}");
+        assert_eq!(run(node, &query).ok().lines().count(), 4);
+        for url in [&swaps, &repeats] {
+            run_at(node, url, &query).fails(6, &["false reading"]);
+        }
+    }
+    let takes_older = proxy(node, |line, forward| {
+        if !line.starts_with("GET /v1/readings") {
+            return forward();
+        }
+        let response = String::from_utf8(forward()).unwrap();
+        let mut page = json(response.split_once("\r\n\r\n").unwrap().1);
+        for row in page["readings"].as_array_mut().unwrap() {
+            let older = row.to_string().replace(":4}", ":3}").replace(":4.0", ":3.0");
+            *row = json(&older);
+        }
+        format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{page}").into()
+    });
+    run_at(node, &takes_older, &format!("read batchcounted {TRUST}")).fails(6, &["omits"]);
+    run(node, "count end batchcounted counted").ok();
+}
+
+/// The figures follow the times inside of a SenML pack, also those before the span.
+fn state_figures(node: &SingleNode) {
+    let now = machine_time().as_millis() / 1_000;
+    let pack = json!([
+        { "bt": now, "n": "t", "v": 2, "t": -7_200 }, { "n": "t", "v": 3, "t": -60 },
+        { "n": "t", "v": 4 },
+    ]);
+    run(node, &format!("post pack --counted --content-type senml-json --data {pack}")).ok();
+    let figures = json(&run(node, "proof pack --out pack --json").ok());
+    assert_eq!(figures["count"], 3);
+    assert!(figures["largest_delay_ms"].as_u64().unwrap() > 7_190_000, "{figures}");
+    let pause = json!({ "from": (now - 7_200) * 1_000, "to": (now - 60) * 1_000 });
+    assert_eq!(figures["longest_pause"], pause);
+    run(node, "count end pack").ok();
+    run(node, "post pack --counted --data 5").ok();
+    run(node, "proof pack --out pack").fails(0, &["omits an earlier count"]);
+}
+
 async fn prove_member(node: &SingleNode) {
     let key = Seed::load(&node.nodes.dir().join("net/demo0.key")).unwrap().key().unwrap();
     let poster = Poster::open(node.nodes.client(0), Arc::new(key), Attach::Here).await.unwrap();
@@ -145,6 +195,8 @@ async fn prove_member(node: &SingleNode) {
 fn end_count(node: &SingleNode) {
     let issuer = run(node, "address").ok();
     let as_payer = |line: &str| run(node, &format!("count {line} --key net/demo1.key --json"));
+    as_payer("start plain").fails(2, &[issuer.trim(), "--issuer-key"]);
+    as_payer("end plain").fails(5, &[issuer.trim()]);
     as_payer(&format!("start plain --issuer {}", issuer.trim())).fails(2, &["--issuer-key"]);
     let paid = json(&as_payer("start plain --issuer-key net/demo0.key").ok());
     assert!(paid["issuer"] == issuer.trim() && paid["payer"] != issuer.trim(), "{paid}");
@@ -152,7 +204,7 @@ fn end_count(node: &SingleNode) {
 
     let ended = json(&run(node, "count end cold --json").ok());
     assert!(ended["end"].is_u64() && ended["readings"] == 5, "{ended}");
-    assert_eq!(run(node, "count list").ok().lines().count(), 2);
+    assert_eq!(run(node, "count list").ok().lines().count(), 6);
     assert!(run(node, "balance").ok().contains("counted stream"));
     let frozen = json(&run(node, "proof cold --out frozen --json").ok());
     assert_eq!([&frozen["until"], &frozen["count"]], [&ended["end"], &json!(5)]);
