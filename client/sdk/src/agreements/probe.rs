@@ -105,6 +105,12 @@ impl Probe<'_> {
             }
             None if self.selection.origin.is_some() => self
                 .warn("the field counts only through `weft agree report`, or `weft device report`"),
+            None if ledger.node.device(&self.source.account.text(ledger.kind)).await.is_ok() => {
+                self.warn(
+                    "the device signs for itself, so only its reports count: run `weft agree \
+                     report`, or call weft_journal_report in its firmware",
+                );
+            }
             None => {}
         }
         Ok(())
