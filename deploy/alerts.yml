@@ -14,6 +14,17 @@ groups:
         annotations:
           summary: "messages wait at gateway {{ $labels.instance }}: check its log and its node"
 
+      - alert: WeftSignedBodyLost
+        expr: increase(weft_gateway_lost_bodies_total[1h]) > 0
+        annotations:
+          summary: "a body that gateway {{ $labels.instance }} accepted took no effect: see its log"
+
+      - alert: WeftSignedBodyRefused
+        expr: increase(weft_gateway_refused_total{reason="signed_body"}[1h]) > 0
+        for: 2h
+        annotations:
+          summary: "gateway {{ $labels.instance }} keeps refusing signed bodies: see its log"
+
       - alert: WeftFleetUnread
         expr: weft_gateway_fleet_unread_seconds > 6 * 3600
         annotations:

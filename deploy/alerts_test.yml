@@ -74,6 +74,20 @@ tests:
           - {labels: '{alertname="WeftGatewayDiskFilling", instance="a"}', value: 1}
           - {labels: '{alertname="WeftOpenFiles", instance="b"}', value: 1}
 
+  - name: a lost signed body, and refusals that last or pass
+    interval: 10m
+    input_series:
+      - {series: 'weft_gateway_lost_bodies_total{instance="a"}', values: "0x15 1x5"}
+      - {series: 'weft_gateway_lost_bodies_total{instance="b"}', values: "3x21"}
+      - {series: 'weft_gateway_refused_total{instance="a", reason="signed_body"}', values: "0x13 4x7"}
+      - {series: 'weft_gateway_refused_total{instance="b", reason="signed_body"}', values: "0+1x21"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="WeftSignedBodyLost", instance="a"}', value: 1}
+          - {labels: '{alertname="WeftSignedBodyRefused", instance="b"}', value: 1}
+
   - name: a healthy node that orders what comes in
     interval: 30s
     input_series:

@@ -7,11 +7,11 @@
 //! ```
 //!
 //! `device` holds the devices and their files, which `management` changes for the operator.
-//! `admission` blocks devices and logs them in.
+//! `admission` blocks devices and logs them in. `signed` checks the bodies that devices sign.
 //! `epcis` keeps the supply-chain events of private devices, and traces goods through them.
 //!
 //! Each step has a module of its own. The steps before the queue answer a device within
-//! milliseconds and need no node. The steps after the queue may take hours, and lose no message.
+//! milliseconds, and work without a node. The steps after it may take hours, and lose no message.
 //!
 //! **Invariant: an acknowledged message is stored durably, and takes effect on the ledger exactly
 //! once.** A body is stored before it is sent, and each retry sends the same bytes. Its messages
@@ -43,6 +43,7 @@ mod receipt;
 mod resources;
 mod run;
 mod send;
+mod signed;
 mod start_error;
 mod supervise;
 mod upload;

@@ -20,7 +20,7 @@ use crate::{
     lock::lock,
     queue::QueueStats,
     resources::ResourceMetrics,
-    upload::{Accepted, Refusal},
+    upload::{Accepted, Refusal, SIGNED_BODY},
 };
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -46,6 +46,7 @@ pub(crate) struct Metrics {
     attached: Counter,
     finals: Family<Reason, Counter>,
     requeued: Counter,
+    lost_bodies: Counter,
     receipts_lost: Counter,
     waiting: Gauge,
     waiting_bytes: Gauge,
@@ -132,9 +133,17 @@ impl Metrics {
         let skipped = "Readings withheld from readers: of another `issuer`, or over the `backlog`";
         registry.register("readings_skipped", skipped, m.skipped.clone());
         ["issuer", "backlog"].into_iter().for_each(|reason| m.readings_skipped(reason, 0));
+        m.register_signed(&mut registry);
         m.register_restores(&mut registry);
         m.expiries.register(&mut registry);
         Self { registry: Mutex::new(registry), ..metrics }
+    }
+
+    fn register_signed(&self, registry: &mut Registry) {
+        let lost = "Bodies that devices signed, which were accepted and took no effect";
+        registry.register("lost_bodies", lost, self.lost_bodies.clone());
+        // An alert sees no increase in a counter that begins with 1.
+        self.refused.get_or_create(&Reason { reason: SIGNED_BODY }).inc_by(0);
     }
 
     fn register_restores(&self, registry: &mut Registry) {
@@ -182,6 +191,10 @@ impl Metrics {
     pub(crate) fn finalized(&self, is_applied: bool) {
         let reason = if is_applied { "applied" } else { "other" };
         self.finals.get_or_create(&Reason { reason }).inc();
+    }
+
+    pub(crate) fn lost_body(&self) {
+        self.lost_bodies.inc();
     }
 
     pub(crate) fn requeued(&self) {

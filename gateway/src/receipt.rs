@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::Serialize;
+use weft_client::host::codes::PRUNED;
 use weft_core::digest::{BodyId, TxId};
 
-use crate::{device::DeviceName, queue::Entry, upload::MessageId};
+use crate::{device::DeviceName, queue::Entry, signed::Doubt, upload::MessageId};
 
 /// Progress report for messages of one device.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,11 +22,13 @@ pub(crate) struct Receipt {
     pub(crate) stage: Stage,
 }
 
-/// Delivery stages. All but the first contain the id of the body.
+/// Delivery stages. All but the first two contain the id of the body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Stored durably by the gateway.
     Accepted,
+    /// The same for a signed body that the gateway could not check.
+    Unchecked(Doubt),
     /// Stored durably by a node.
     Attached { body: BodyId, tx: TxId },
     /// Ordered by the ledger, with its outcome.
@@ -37,6 +40,20 @@ pub(crate) enum Stage {
 }
 
 impl Stage {
+    pub(crate) fn accepted(doubt: Option<Doubt>) -> Self {
+        doubt.map_or(Self::Accepted, Self::Unchecked)
+    }
+
+    /// Returns the outcome or the reason, if the body has ended without effect.
+    pub(crate) fn failure(&self) -> Option<&str> {
+        match self {
+            Self::Accepted | Self::Unchecked(_) | Self::Attached { .. } => None,
+            Self::Final { outcome, .. } => Some(outcome.as_str()).filter(|it| !took_effect(it)),
+            Self::BadKey { reason, .. } => Some(reason),
+            Self::Refused { reason, .. } => Some(reason),
+        }
+    }
+
     fn of_member(self, index: u16) -> Self {
         match self {
             Self::Attached { body, tx } => {
@@ -46,15 +63,30 @@ impl Stage {
                 Self::Final { body: body.member(index), tx: tx.map(|tx| tx.member(index)), outcome }
             }
             // The gateway requeues the messages of a refused bundle.
-            Self::Accepted | Self::BadKey { .. } | Self::Refused { .. } => self,
+            Self::Accepted | Self::Unchecked(_) | Self::BadKey { .. } | Self::Refused { .. } => {
+                self
+            }
         }
     }
 }
 
-#[derive(Serialize)]
+/// Whether a body with this outcome took effect, or probably did.
+fn took_effect(outcome: &str) -> bool {
+    outcome == "applied" || outcome == PRUNED
+}
+
+/// Whether `json` is the final receipt of a body that took effect, or probably did.
+pub(crate) fn shows_effect(json: &[u8]) -> bool {
+    let receipt = serde_json::from_slice::<serde_json::Value>(json).unwrap_or_default();
+    receipt.get("outcome").and_then(|outcome| outcome.as_str()).is_some_and(took_effect)
+}
+
+#[derive(Default, Serialize)]
 struct Shown<'a> {
     state: &'static str,
     messages: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    checked: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     body: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -93,10 +125,12 @@ impl Receipt {
     /// Encodes the receipt as JSON.
     pub(crate) fn to_json(&self) -> Vec<u8> {
         let messages = self.messages.iter().map(MessageId::to_string).collect();
-        let shown =
-            |state| Shown { state, messages, body: None, tx: None, outcome: None, reason: None };
+        let shown = |state| Shown { state, messages, ..Shown::default() };
         let shown = match &self.stage {
             Stage::Accepted => shown("accepted"),
+            Stage::Unchecked(doubt) => {
+                Shown { checked: Some(false), reason: Some(doubt.text()), ..shown("accepted") }
+            }
             Stage::Attached { body, tx } => Shown {
                 body: Some(body.to_string()),
                 tx: Some(tx.to_string()),

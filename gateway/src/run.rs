@@ -36,7 +36,7 @@ use crate::{
     files::GatewayFiles,
     front::{
         coap,
-        http::{Http, HttpHandler},
+        http::{Http, HttpHandler, PaymentProofs},
         mqtt::{Connections, Mqtt, OwnDevices, Readers},
     },
     ingest::Ingest,
@@ -45,6 +45,7 @@ use crate::{
     preflight::{Tls, check_data_dir, node, not_whole},
     private::{ChunkStore, PrivateService},
     queue::{Backlog, CurrentStore, Incoming, Limits, StoreError},
+    signed::Lookup,
     start_error::StartError,
     supervise::{QueueSupervisor, monitor_disk_and_clock},
 };
@@ -89,6 +90,7 @@ struct Shared {
     account: Arc<GatewayAccount>,
     ingest: Arc<Ingest>,
     control: Arc<Control>,
+    node: NodeClient,
     logins: Arc<LoginService>,
     management: Arc<Management>,
     current: Arc<CurrentStore>,
@@ -264,7 +266,7 @@ impl Shared {
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
         let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
         let (waiting, counted) = (backlog.clone(), metrics.clone());
-        let (streams, seal) = (reported.clone(), config.queue.seal);
+        let (streams, seal) = (reported.clone(), (config.queue.seal, Lookup::new(node.clone())));
         let ingest =
             Ingest::new(devices.clone(), streams, seal, queue, waiting, counted, clock.clone());
         let ingest = Arc::new(ingest);
@@ -296,6 +298,7 @@ impl Shared {
         let logins = Arc::new(logins.map_err(|error| not_opened(config, &error))?);
         Ok(Self {
             account: key.clone(),
+            node: node.clone(),
             ingest,
             control,
             logins,
@@ -321,6 +324,7 @@ impl Shared {
         let mqtt_slots = ConnectionSlots::new(config.mqtt.connections_max);
         let http = HttpHandler::new(Http {
             account: self.account.clone(),
+            payments: PaymentProofs::new(self.node.clone()),
             ingest: self.ingest.clone(),
             control: self.control.clone(),
             logins: self.logins.clone(),

@@ -10,10 +10,14 @@ use weft_core::time::Time;
 use crate::{
     decode::{Declared, FormatError},
     device::DeviceName,
+    signed::{Doubt, Rejection},
 };
 
 /// Maximum length of a control message, in bytes. A longer one is refused.
 pub(crate) const CONTROL_BYTES_MAX: usize = 32 * 1024;
+
+/// Code of [`Refusal::Signed`].
+pub(crate) const SIGNED_BODY: &str = "signed_body";
 
 /// Message of an authenticated device.
 pub(crate) struct Upload<'a> {
@@ -116,6 +120,8 @@ pub(crate) struct Accepted {
     /// Whether the message was already stored.
     pub(crate) is_repeat: bool,
     pub(crate) at: Time,
+    /// Set for a signed body that the gateway could not check.
+    pub(crate) doubt: Option<Doubt>,
 }
 
 /// Refusal of a message.
@@ -133,6 +139,9 @@ pub(crate) enum Refusal {
     /// The payload does not match its declared type.
     #[error(transparent)]
     Format(#[from] FormatError),
+    /// A body that the device signed cannot take effect.
+    #[error("{0}")]
+    Signed(Rejection),
     /// The device has used its quota of the day.
     #[error("quota exceeded: {device} has used its {what} of this day; retry after midnight UTC")]
     Quota { device: DeviceName, what: &'static str, retry_after: Duration },
@@ -196,6 +205,7 @@ impl Refusal {
             Self::Login => "login",
             Self::NotAllowed { .. } => "not_allowed",
             Self::Format(_) => "format",
+            Self::Signed(_) => SIGNED_BODY,
             Self::Quota { .. } => "quota",
             Self::Full { .. } => "full",
             Self::Storage => "storage",

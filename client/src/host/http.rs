@@ -7,6 +7,7 @@
 //! [`NodeClient::events`].
 
 mod access;
+mod account_state;
 mod agreements;
 mod batch;
 mod counts;
@@ -52,6 +53,7 @@ use super::{
 };
 
 pub use access::{Access, Readers};
+pub use account_state::AccountState;
 pub use epcis::{CaptureJob, EpcisClient, EpcisCompany};
 pub use failover::DEFAULT_NODES;
 pub use gateway::{GatewayClient, GatewayLogin, LoginError};

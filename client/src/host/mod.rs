@@ -85,8 +85,8 @@ pub use final_answers::{
 };
 pub use fixed_peer::{FixedPeer, ParsePeerError};
 pub use http::{
-    Access, CaptureJob, DEFAULT_NODES, EpcisClient, EpcisCompany, GatewayClient, GatewayLogin,
-    LoginError, NodeClient, Obstacle, Readers,
+    Access, AccountState, CaptureJob, DEFAULT_NODES, EpcisClient, EpcisCompany, GatewayClient,
+    GatewayLogin, LoginError, NodeClient, Obstacle, Readers,
 };
 pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,

@@ -1,13 +1,12 @@
 //! Sealed bodies: validates a body that the device signed itself. The gateway cannot change it.
 //!
-//! Validation before the acknowledgement covers the network, the payload and, for a registration,
-//! the signature. Only the ledger knows the keys of registered accounts. So an invalid signature of
-//! another body is reported by a receipt.
+//! The checks here need no node: the network, the payload and, for a registration, the signature.
+//! [`crate::signed`] has the others.
 
 use weft_core::{
     codec::Decode as _,
     keys::{HostVerifier, Verify as _},
-    tx::{NetworkId, SealedBody},
+    tx::{NetworkId, Payload, SealedBody},
 };
 
 use super::{Decoded, FormatError};
@@ -27,8 +26,10 @@ pub(super) fn check(
     if network.is_some_and(|network| network != body.network) {
         return Err(wrong(format!("it belongs to network {}, not to this one", body.network)));
     }
-    if !body.payload.has_readings() {
-        return Err(wrong("only readings are accepted".to_owned()));
+    if !body.payload.has_readings() && !matches!(body.payload, Payload::Transfer(_)) {
+        return Err(wrong(
+            "only readings and transfers are accepted; send it to a node".to_owned(),
+        ));
     }
     let id = body.id();
     if let Some(key) = &sealed.seal.key {

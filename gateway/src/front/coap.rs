@@ -209,6 +209,7 @@ const fn code(refusal: &Refusal) -> ResponseType {
         Refusal::NotAllowed { .. } => ResponseType::Forbidden,
         Refusal::Format(FormatError::TooLong { .. }) => ResponseType::RequestEntityTooLarge,
         Refusal::Format(_) => ResponseType::BadRequest,
+        Refusal::Signed(_) => ResponseType::Conflict,
         Refusal::Quota { .. } => ResponseType::TooManyRequests,
         Refusal::Full { .. } => ResponseType::ServiceUnavailable,
         Refusal::Storage => ResponseType::InternalServerError,
@@ -323,7 +324,8 @@ fn show(device: DeviceName, accepted: Accepted, format: AnswerFormat) -> Vec<u8>
         AnswerFormat::Bytes => accepted.id.0.to_be_bytes().to_vec(),
         AnswerFormat::Text => accepted.id.to_string().into_bytes(),
         AnswerFormat::Json => {
-            Receipt { device, messages: vec![accepted.id], stage: Stage::Accepted }.to_json()
+            let stage = Stage::accepted(accepted.doubt);
+            Receipt { device, messages: vec![accepted.id], stage }.to_json()
         }
     }
 }

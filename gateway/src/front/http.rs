@@ -6,6 +6,7 @@
 //!
 //! [`readings`] also serves senders that can set only a URL, and [`influx`] clients of InfluxDB.
 //! [`epcis`] has the routes for supply-chain events, and [`admin`] those of the operator.
+//! [`payments`] relays proofs to devices.
 //!
 //! Invariant: 201 is sent after the message is stored durably.
 
@@ -17,6 +18,7 @@ mod epcis;
 mod handshake;
 mod influx;
 mod login;
+mod payments;
 mod readings;
 mod request_slots;
 mod scrape;
@@ -61,6 +63,7 @@ use weft_tls::{
     Client, ConnectionHandler, ConnectionSlots, file_shortage, only_probes, wait_until_set,
 };
 
+pub(crate) use self::payments::PaymentProofs;
 use super::mqtt::Mqtt;
 use crate::{
     account::{AccountProblem, GatewayAccount},
@@ -95,6 +98,7 @@ const HEAD_BYTES: usize = 16 * 1024;
 /// State shared by all routes.
 pub(crate) struct Http {
     pub(crate) account: Arc<GatewayAccount>,
+    pub(crate) payments: PaymentProofs,
     pub(crate) ingest: Arc<Ingest>,
     pub(crate) control: Arc<Control>,
     pub(crate) operator: OperatorToken,
@@ -137,6 +141,7 @@ impl HttpHandler {
             .route("/login", post(handshake::hello))
             .route("/login/finish", post(handshake::finish))
             .route("/receipts/{device}/{id}", get(receipt))
+            .route("/payments/{device}", get(payments::next))
             .route("/mqtt", get(websocket::upgrade))
             .route("/metrics", get(scrape::metrics))
             .route("/healthz", get(health))
@@ -297,12 +302,17 @@ fn problem(refusal: &Refusal) -> Response {
         Refusal::Format(FormatError::TooLong { .. }) => StatusCode::PAYLOAD_TOO_LARGE,
         Refusal::Format(FormatError::KeyReused) => StatusCode::UNPROCESSABLE_ENTITY,
         Refusal::Format(_) => StatusCode::BAD_REQUEST,
+        Refusal::Signed(_) => StatusCode::CONFLICT,
         Refusal::Quota { .. } => StatusCode::TOO_MANY_REQUESTS,
         Refusal::Full { .. } => StatusCode::SERVICE_UNAVAILABLE,
         Refusal::Storage => StatusCode::INTERNAL_SERVER_ERROR,
         Refusal::Control(error) => control::status(error),
     };
-    problem_text(status, refusal.code(), &refusal.to_string(), refusal.retry_after())
+    let mut problem = problem_json(status, refusal.code(), &refusal.to_string());
+    if let Refusal::Signed(rejection) = refusal {
+        rejection.add_to(&mut problem);
+    }
+    problem_response(status, &problem, refusal.retry_after())
 }
 
 fn problem_text(
@@ -311,13 +321,16 @@ fn problem_text(
     detail: &str,
     retry_after: Option<Duration>,
 ) -> Response {
-    let problem = json!({
+    problem_response(status, &problem_json(status, code, detail), retry_after)
+}
+
+fn problem_json(status: StatusCode, code: &str, detail: &str) -> Value {
+    json!({
         "type": format!("/problems/{code}"), "title": code.replace('_', " "),
         "status": status.as_u16(), "detail": detail, "code": code,
         // Clients of InfluxDB 2 and 1 show these members.
         "message": detail, "error": detail,
-    });
-    problem_response(status, &problem, retry_after)
+    })
 }
 
 fn problem_response(

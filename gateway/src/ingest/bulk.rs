@@ -51,6 +51,7 @@ impl Ingest {
                 packing: Packing::Single,
                 derived: Vec::new(),
                 delivery: Delivery::Untracked,
+                finding: None,
                 is_admitted: true,
                 answer,
             };

@@ -19,12 +19,15 @@ use std::{
     time::Duration,
 };
 
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::{
     sync::{Mutex as AsyncMutex, mpsc, oneshot},
     time::{sleep, timeout},
 };
-use weft_core::{digest::BodyId, tx::NetworkId};
+use weft_core::{
+    digest::BodyId,
+    tx::{NetworkId, SealedBody},
+};
 
 use self::privacy::PrivacyFilter;
 use crate::{
@@ -35,6 +38,7 @@ use crate::{
     lock::lock,
     metrics::Metrics,
     queue::{Backlog, ConfirmedAcks, Incoming},
+    signed::{Finding, Lookup},
     upload::{Accepted, Refusal, Upload},
 };
 
@@ -66,6 +70,7 @@ pub(crate) struct Ingest {
     wrong_times: Mutex<BTreeSet<DeviceName>>,
     /// For each device, its last body that a node refused with `unknown_key`.
     unknown_keys: Mutex<BTreeMap<DeviceName, BodyId>>,
+    lookup: Lookup,
     metrics: Arc<Metrics>,
     clock: Clock,
 }
@@ -75,6 +80,8 @@ pub(crate) struct Ingest {
 pub(crate) struct Submission {
     incoming: Incoming,
     pending: Pending,
+    /// A body that the device signed, until its lookup begins.
+    sealed: Option<Box<SealedBody>>,
 }
 
 /// Pending result of the writer.
@@ -90,6 +97,11 @@ impl Submission {
     pub(crate) const fn bytes(&self) -> u64 {
         self.incoming.payload_bytes
     }
+
+    /// Adds the result of [`Ingest::examine`].
+    pub(crate) fn set_finding(&mut self, finding: Finding) {
+        self.incoming.finding = Some(Box::new(finding));
+    }
 }
 
 impl Reservation<'_> {
@@ -100,7 +112,7 @@ impl Reservation<'_> {
 
     /// Passes a message to the writer. Fails if the reservation is used up.
     pub(crate) fn submit(&mut self, submission: Submission) -> Result<Pending, Refusal> {
-        let Submission { incoming, pending } = submission;
+        let Submission { incoming, pending, .. } = submission;
         self.0.next().ok_or(Refusal::Storage)?.send(Incoming { is_admitted: true, ..incoming });
         Ok(pending)
     }
@@ -110,7 +122,7 @@ impl Ingest {
     pub(crate) fn new(
         devices: Arc<DeviceDirectory>,
         reported: Arc<ReportedStreams>,
-        seal: SealMode,
+        (seal, lookup): (SealMode, Lookup),
         queue: mpsc::Sender<Incoming>,
         backlog: Arc<Mutex<Backlog>>,
         metrics: Arc<Metrics>,
@@ -128,6 +140,7 @@ impl Ingest {
             network: OnceLock::new(),
             wrong_times: Mutex::default(),
             unknown_keys: Mutex::default(),
+            lookup,
             metrics,
             clock,
         }
@@ -158,10 +171,19 @@ impl Ingest {
         self.metrics.refused(refusal);
     }
 
+    /// Begins the lookup for a signed body; `None` for another message, and at a second call.
+    pub(crate) fn examine(&self, submission: &mut Submission) -> Option<BoxFuture<'_, Finding>> {
+        let sealed = submission.sealed.take()?;
+        Some(async move { self.lookup.examine(&sealed).await }.boxed())
+    }
+
     /// Passes a message to the writer. Messages keep the order of these calls. A full queue refuses
     /// the message.
-    pub(crate) async fn submit(&self, submission: Submission) -> Result<Pending, Refusal> {
-        let Submission { incoming, pending } = submission;
+    pub(crate) async fn submit(&self, mut submission: Submission) -> Result<Pending, Refusal> {
+        if let Some(lookup) = self.examine(&mut submission) {
+            submission.set_finding(lookup.await);
+        }
+        let Submission { incoming, pending, .. } = submission;
         let permit = timeout(BUSY_TIME, self.queue.reserve()).await;
         let permit = permit.map_err(|_| Refusal::Full { retry_after: BUSY_PAUSE });
         match permit.and_then(|permit| permit.map_err(|_| Refusal::Storage)) {

@@ -32,11 +32,14 @@ impl Ingest {
             return Ok(None);
         };
         let stream = stream_name(&upload.device, &secrets::mask_text(&stream, upload.token));
-        let (content, delivery) = self.content(&upload, stream, input.as_deref())?;
+        let (content, delivery, sealed) = self.content(&upload, stream, input.as_deref())?;
         let (device, payload_bytes) = (upload.device, upload.payload.len() as u64);
         let now = self.clock.date(self.clock.now());
         let derived = self.reported.derive(&content, self.devices.is_private(device.as_str()), now);
-        let content = self.privacy.protect(&device, content, now)?;
+        // A transfer shows no reading of a private device.
+        let is_transfer = sealed.as_ref().is_some_and(|it| !it.body.payload.has_readings());
+        let content =
+            if is_transfer { content } else { self.privacy.protect(&device, content, now)? };
         let packing = if is_bulk { Packing::Batch } else { self.packing(&device, &content) };
         let (answer, pending) = oneshot::channel();
         let (settings, is_admitted) = (Arc::new(settings), false);
@@ -48,10 +51,11 @@ impl Ingest {
             derived,
             payload_bytes,
             delivery,
+            finding: None,
             is_admitted,
             answer,
         };
-        Ok(Some(Submission { incoming, pending: Pending(pending) }))
+        Ok(Some(Submission { incoming, pending: Pending(pending), sealed }))
     }
 
     /// Returns the kind of body that a message of `device` may share with others.
@@ -83,13 +87,14 @@ impl Ingest {
         lock(&self.unknown_keys).insert(device.clone(), body);
     }
 
-    /// Returns the stored form of a message, and the key that identifies its repeats.
+    /// Returns the stored form of a message, the key that identifies its repeats, and its body if
+    /// the device signed it.
     fn content(
         &self,
         upload: &Upload<'_>,
         stream: String,
         input: Option<&InputSettings>,
-    ) -> Result<(Content, Delivery), FormatError> {
+    ) -> Result<(Content, Delivery, Option<Box<SealedBody>>), FormatError> {
         let Upload { token, payload, declared, delivery, kind, .. } = *upload;
         let now = self.clock.payload_time();
         let (content_type, mut bytes, time, time_error) =
@@ -103,7 +108,7 @@ impl Ingest {
                 }
                 Decoded::Sealed(sealed, id) => {
                     let delivery = self.sealed_delivery(&upload.device, &sealed, id);
-                    return Ok((Content::Sealed(payload.to_vec()), delivery));
+                    return Ok((Content::Sealed(payload.to_vec()), delivery, Some(sealed)));
                 }
             };
         secrets::remove(content_type, &mut bytes, token);
@@ -136,6 +141,6 @@ impl Ingest {
         };
         // A reading without a time is dated by the sender, with its current clock offset.
         let time = time.unwrap_or(Time::ZERO);
-        Ok((Content::Reading { stream, content_type, time, bytes }, delivery))
+        Ok((Content::Reading { stream, content_type, time, bytes }, delivery, None))
     }
 }

@@ -119,6 +119,7 @@ impl Upkeep<'_> {
                 bytes,
             },
             packing: Packing::Single,
+            finding: None,
             is_admitted: false,
             derived: Vec::new(),
             answer,

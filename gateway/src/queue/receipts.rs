@@ -9,8 +9,16 @@
 //! t | slot 4 BE -> id 8 | 1 | device | newline | JSON
 //! ```
 
-use super::store::little;
-use crate::{device::DeviceName, receipt::Receipt, upload::MessageId};
+use super::{
+    Store, StoreError,
+    entry::FLEET,
+    store::{key, little, waiting},
+};
+use crate::{
+    device::DeviceName,
+    receipt::{Receipt, Stage},
+    upload::MessageId,
+};
 
 /// Number of messages whose final receipt is stored.
 pub(super) const RECEIPTS_MAX: u64 = 1 << 18;
@@ -22,6 +30,34 @@ pub(super) enum Record<'a> {
     With(MessageId),
     /// Device name and receipt.
     Receipt(&'a [u8]),
+}
+
+impl Store {
+    /// Returns the latest receipt of a message of `device`: "accepted" until the message is final,
+    /// then the final receipt while it is stored.
+    pub(crate) fn receipt(
+        &self,
+        device: &DeviceName,
+        id: MessageId,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        let in_fleet = self.entries(&FLEET, &[id])?.iter().any(|entry| entry.device == *device);
+        if in_fleet || self.records.contains_key(waiting(device, id))? {
+            let (device, messages) = (device.clone(), vec![id]);
+            return Ok(Some(Receipt { device, messages, stage: Stage::Accepted }.to_json()));
+        }
+        let get = |id: MessageId| self.records.get(slot(id));
+        let mut record = get(id)?;
+        let mut found = record.as_deref().and_then(|record| read(record, id));
+        if let Some(Record::With(other)) = found {
+            record = get(other)?;
+            found = record.as_deref().and_then(|record| read(record, other));
+        }
+        if let Some(Record::Receipt(receipt)) = found {
+            return Ok(json(receipt, device));
+        }
+        let old = self.records.get(key(b'f', &id.0.to_be_bytes()))?;
+        Ok(old.and_then(|old| json(&old, device)))
+    }
 }
 
 /// Returns the database key of a message's record.
@@ -69,7 +105,6 @@ mod tests {
     use weft_core::digest::BodyId;
 
     use super::*;
-    use crate::receipt::Stage;
 
     #[test]
     fn a_receipt_is_stored_once_and_referenced_by_the_other_messages() {

@@ -37,17 +37,12 @@ use weft_durable::{Database, out_of_files_text};
 use super::{
     Entry, FreeSpace, NetworkBinding, Outgoing, WriteBatch,
     deliveries::{DeliveryIndex, DeliveryRecord, KnownDelivery},
-    entry::{FLEET, InFlightRecord},
+    entry::InFlightRecord,
     free_space::memtable_bytes,
     group_commit::GroupCommit,
-    migrate, receipts,
+    migrate,
 };
-use crate::{
-    device::DeviceName,
-    lock::lock,
-    receipt::{Receipt, Stage},
-    upload::MessageId,
-};
+use crate::{device::DeviceName, lock::lock, signed::QueuedBodies, upload::MessageId};
 
 /// Size of the read cache, in bytes.
 const CACHE_BYTES: u64 = 16 << 20;
@@ -71,6 +66,7 @@ pub(crate) struct Store {
     /// is queued.
     next_sequence: Mutex<Sequence>,
     deliveries: Mutex<DeliveryIndex>,
+    pub(super) signed: Mutex<QueuedBodies>,
     /// Batches of the next group commit, in order. Each has a thread that waits for it.
     unwritten: Mutex<Vec<OwnedWriteBatch>>,
     pub(super) old_receipts: u64,
@@ -166,7 +162,11 @@ impl Store {
         let old_receipts = counter(&records, OLD_RECEIPTS)?;
         let (unwritten, synced) = (Mutex::default(), GroupCommit::default());
         let first_new_id = counter(&records, NEXT_ID)?;
+        let mut signed = QueuedBodies::default();
+        // The loading of the backlog reports a corrupt entry.
+        records.prefix(b"w").flat_map(entry).for_each(|entry| signed.add(&entry));
         Ok(Self {
+            signed: Mutex::new(signed),
             bundles_by_default: counter(&records, BUNDLES)? > 0,
             database,
             records,
@@ -309,32 +309,6 @@ impl Store {
         let value = self.records.get(key(b'v', device.as_str().as_bytes()))?.unwrap_or_default();
         let is_today = number(&value, 0).is_some_and(|found| found >= day);
         Ok(number(&value, 1).filter(|_| is_today).unwrap_or(0))
-    }
-
-    /// Returns the latest receipt of a message of `device`: "accepted" until the message is final,
-    /// then the final receipt while it is stored.
-    pub(crate) fn receipt(
-        &self,
-        device: &DeviceName,
-        id: MessageId,
-    ) -> Result<Option<Vec<u8>>, StoreError> {
-        let in_fleet = self.entries(&FLEET, &[id])?.iter().any(|entry| entry.device == *device);
-        if in_fleet || self.records.contains_key(waiting(device, id))? {
-            let (device, messages) = (device.clone(), vec![id]);
-            return Ok(Some(Receipt { device, messages, stage: Stage::Accepted }.to_json()));
-        }
-        let read = |id: MessageId| self.records.get(receipts::slot(id));
-        let mut record = read(id)?;
-        let mut found = record.as_deref().and_then(|record| receipts::read(record, id));
-        if let Some(receipts::Record::With(other)) = found {
-            record = read(other)?;
-            found = record.as_deref().and_then(|record| receipts::read(record, other));
-        }
-        if let Some(receipts::Record::Receipt(receipt)) = found {
-            return Ok(receipts::json(receipt, device));
-        }
-        let old = self.records.get(key(b'f', &id.0.to_be_bytes()))?;
-        Ok(old.and_then(|old| receipts::json(&old, device)))
     }
 
     /// Returns the first write failure, after which nothing is written.

@@ -1,16 +1,18 @@
 //! Write batch: atomic changes of the queue, durable when [`WriteBatch::commit`] returns.
 
+use std::time::Instant;
+
 use fjall::OwnedWriteBatch;
 use weft_core::{codec::Encode as _, digest::BodyId, units::Sequence};
 
 use super::{
-    Entry, NetworkBinding, Outgoing, Store, StoreError,
+    Content, Entry, NetworkBinding, Outgoing, Store, StoreError,
     deliveries::{DeliveryRecord, KnownDelivery},
     entry::InFlightRecord,
     receipts::{self, RECEIPTS_MAX},
     store::{GENESIS, NEXT_DELIVERY, NEXT_ID, NEXT_SEQUENCE, NODE, Usage, key, waiting},
 };
-use crate::{device::DeviceName, receipt::Receipt};
+use crate::{device::DeviceName, lock::lock, receipt::Receipt};
 
 /// Changes that become durable together.
 pub(crate) struct WriteBatch<'a> {
@@ -41,6 +43,10 @@ impl<'a> WriteBatch<'a> {
     /// Adds a waiting message.
     pub(crate) fn add_message(&mut self, entry: &Entry) {
         self.insert(waiting(entry.flow(), entry.id), entry.to_bytes());
+        // Indexed before the write, for the next body of the group. A failed write ends the store.
+        if matches!(entry.content, Content::Sealed(_)) {
+            lock(&self.store.signed).add(entry);
+        }
         self.next_id = self.next_id.max(Some(entry.id.0 + 1));
         let expired = entry.id.0.checked_sub(RECEIPTS_MAX);
         if let Some(expired) = expired.filter(|expired| *expired < self.store.old_receipts) {
@@ -98,6 +104,9 @@ impl<'a> WriteBatch<'a> {
     pub(crate) fn remove_messages(&mut self, entries: &[Entry]) {
         for entry in entries {
             self.remove(waiting(entry.flow(), entry.id));
+            if matches!(entry.content, Content::Sealed(_)) {
+                lock(&self.store.signed).remove(entry, Instant::now());
+            }
         }
     }
 

@@ -9,7 +9,7 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use tokio::{
@@ -28,7 +28,8 @@ use crate::{
     decode::FormatError,
     device::{Device, DeviceName},
     lock::lock,
-    receipt::{Downlink, Receipt, Stage},
+    receipt::{Downlink, Receipt, Stage, shows_effect},
+    signed::{Doubt, Finding},
     upload::{Accepted, Delivery, MessageId, Refusal},
 };
 
@@ -40,6 +41,9 @@ const IDLE_TIME: Duration = Duration::from_secs(1);
 
 /// Retry delay for clients while the queue is full.
 const FULL_PAUSE: Duration = Duration::from_secs(10);
+
+/// Minimum interval between logged refusals of signed bodies of one device.
+const LOG_PERIOD: Duration = Duration::from_secs(60);
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -58,6 +62,8 @@ pub(crate) struct Incoming {
     /// Payload size, which counts towards the quota.
     pub(crate) payload_bytes: u64,
     pub(crate) delivery: Delivery,
+    /// For a body that the device signed.
+    pub(crate) finding: Option<Box<Finding>>,
     /// Whether the sender waited for space in the queue, so that a full queue does not refuse the
     /// message.
     pub(crate) is_admitted: bool,
@@ -70,6 +76,7 @@ struct Admission<'a> {
     packing: Packing,
     payload_bytes: u64,
     delivery: Delivery,
+    finding: Option<&'a Finding>,
     is_admitted: bool,
 }
 
@@ -83,6 +90,8 @@ pub(crate) struct Writer {
     clock: Clock,
     dedup: Deduplicator,
     next_id: u64,
+    /// For each device, the last time at which the refusal of a signed body was logged.
+    logged: HashMap<DeviceName, Instant>,
 }
 
 /// Changes of a group that are not stored yet.
@@ -90,6 +99,7 @@ pub(crate) struct Writer {
 struct Group {
     entries: Vec<(Entry, Packing)>,
     bytes: u64,
+    doubts: HashMap<MessageId, Doubt>,
     devices: HashMap<DeviceName, DeviceUsage>,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
 }
@@ -113,7 +123,7 @@ impl Writer {
     ) -> Result<Self, StoreError> {
         let dedup = Deduplicator::open(store.clone(), confirmed_acks)?;
         let next_id = store.next_id()?;
-        Ok(Self { store, backlog, wakeup, downlink, clock, dedup, next_id })
+        Ok(Self { store, backlog, wakeup, downlink, clock, dedup, next_id, logged: HashMap::new() })
     }
 
     /// Stores messages until all listeners have closed or the queue has failed. Returns the
@@ -152,9 +162,10 @@ impl Writer {
             let Incoming { device, settings, content, packing, payload_bytes, delivery, .. } =
                 message;
             let entry = Entry { id: MessageId(self.next_id), device, received: now, content };
-            let is_admitted = message.is_admitted;
+            let (finding, is_admitted) = (message.finding.as_deref(), message.is_admitted);
+            let settings = &settings;
             let admission =
-                Admission { settings: &settings, packing, payload_bytes, delivery, is_admitted };
+                Admission { settings, packing, payload_bytes, delivery, finding, is_admitted };
             let result = self.admit(entry, admission, &mut group, &mut writes);
             if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
                 self.add_derived(message.derived, &mut group, &mut writes);
@@ -169,7 +180,7 @@ impl Writer {
             tracing::error!(%error, "cannot write to the queue; messages are refused");
         } else {
             // Published before the sender can report the next stage.
-            self.publish_accepted(&group.entries);
+            self.publish_accepted(&group);
             let mut backlog = self.backlog();
             backlog.follow_clock(&self.clock);
             // The backlog corrects only the messages that it has at a clock step.
@@ -211,14 +222,15 @@ impl Writer {
         }
     }
 
-    fn publish_accepted(&self, entries: &[(Entry, Packing)]) {
+    fn publish_accepted(&self, Group { entries, doubts, .. }: &Group) {
         for run in entries.chunk_by(|(one, _), (next, _)| one.device == next.device) {
             if !run.first().is_some_and(|(entry, _)| self.downlink.has_subscriber(&entry.device)) {
                 continue;
             }
             for (entry, _) in run {
                 let (device, messages) = (entry.device.clone(), vec![entry.id]);
-                let receipt = Receipt { device, messages, stage: Stage::Accepted };
+                let stage = Stage::accepted(doubts.get(&entry.id).copied());
+                let receipt = Receipt { device, messages, stage };
                 self.downlink.publish(&receipt.device, &receipt.topic(), receipt.to_json().into());
             }
         }
@@ -232,13 +244,22 @@ impl Writer {
         group: &mut Group,
         writes: &mut WriteBatch<'_>,
     ) -> Result<Accepted, Refusal> {
-        let Admission { settings, packing, payload_bytes, delivery, is_admitted } = admission;
+        let Admission { settings, packing, payload_bytes, delivery, finding, is_admitted } =
+            admission;
         let at = entry.received;
         if self.dedup.is_reused(delivery).map_err(|_| Refusal::Storage)? {
             return Err(FormatError::KeyReused.into());
         }
-        if let Some(id) = self.dedup.find(delivery, at).map_err(|_| Refusal::Storage)? {
-            return Ok(Accepted { id, is_repeat: true, at });
+        let earlier = self.dedup.find(delivery, at).map_err(|_| Refusal::Storage)?;
+        let (earlier, doubt) = match finding {
+            Some(finding) => {
+                let checked = self.check_signed(&entry, finding, earlier, group);
+                checked.inspect_err(|refusal| self.log(&entry.device, refusal))?
+            }
+            None => (earlier, None),
+        };
+        if let Some(id) = earlier {
+            return Ok(Accepted { id, is_repeat: true, at, doubt });
         }
         let before = self.usage(&entry.device, at, group)?;
         let DeviceUsage { usage, work } =
@@ -255,7 +276,39 @@ impl Writer {
         group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
         group.bytes = bytes;
         group.entries.push((entry, packing));
-        Ok(Accepted { id, is_repeat: false, at })
+        group.doubts.extend(doubt.map(|doubt| (id, doubt)));
+        Ok(Accepted { id, is_repeat: false, at, doubt })
+    }
+
+    /// Decides about a signed body. Returns the `earlier` message with that body only if it took
+    /// effect, or waits with the same signature: a failed delivery must not replace a valid one.
+    fn check_signed(
+        &self,
+        Entry { device, content, .. }: &Entry,
+        finding: &Finding,
+        earlier: Option<MessageId>,
+        group: &Group,
+    ) -> Result<(Option<MessageId>, Option<Doubt>), Refusal> {
+        let verdict = lock(&self.store.signed).check(device, finding, Instant::now());
+        let verdict = verdict.map_err(Refusal::Signed);
+        let Some(id) = earlier else { return Ok((None, verdict?)) };
+        let stored = self.store.entries(device, &[id]).map_err(|_| Refusal::Storage)?;
+        let mut waiting = stored.iter().chain(group.entries.iter().map(|(entry, _)| entry));
+        if waiting.any(|it| (it.id, &it.device, &it.content) == (id, device, content)) {
+            return Ok((earlier, verdict?));
+        }
+        let receipt = self.store.receipt(device, id).map_err(|_| Refusal::Storage)?;
+        match receipt.is_some_and(|json| shows_effect(&json)) {
+            true => Ok((earlier, None)),
+            false => Ok((None, verdict?)),
+        }
+    }
+
+    fn log(&mut self, device: &DeviceName, refusal: &Refusal) {
+        if self.logged.get(device).is_none_or(|at| at.elapsed() >= LOG_PERIOD) {
+            self.logged.insert(device.clone(), Instant::now());
+            tracing::warn!(%device, "{refusal}");
+        }
     }
 
     fn usage(&self, device: &DeviceName, now: Time, group: &Group) -> Result<DeviceUsage, Refusal> {

@@ -1,7 +1,16 @@
 //! Account history: bodies of an account, and transfers to it.
 
+use weft_core::params::LEAVES_MAX;
+
 use super::{NodeClient, paging};
 use crate::host::{ClientError, Cursor, HistoryEntry, IncomingTransfer, Page};
+
+impl Cursor {
+    /// Returns the cursor of [`NodeClient::received`] before the transfers of the commit `index`.
+    pub const fn before_commit(index: u64) -> Self {
+        Self(index.saturating_mul(LEAVES_MAX as u64))
+    }
+}
 
 impl NodeClient {
     /// Returns at most `limit` (1 to 1,000) bodies of the account at `address` that used their

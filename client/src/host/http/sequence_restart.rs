@@ -1,10 +1,9 @@
 //! Restart of sequences: a change of the key can lower the next sequence of an account.
 
-use serde::Deserialize;
 use weft_core::{replay::SequenceRestart, tx::Body, units::Sequence};
 
 use super::NodeClient;
-use crate::host::{ClientError, agreements::Base64};
+use crate::host::ClientError;
 
 impl NodeClient {
     /// Returns the restart of the sequences of the account at `address`, if it had one. `reached`
@@ -14,19 +13,10 @@ impl NodeClient {
         address: &str,
         reached: Sequence,
     ) -> Result<Option<SequenceRestart>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            restart: Option<Restart>,
-        }
-        #[derive(Deserialize)]
-        struct Restart {
-            bytes: Base64<SequenceRestart>,
-        }
         if reached < SequenceRestart::FLOOR_MIN {
             return Ok(None);
         }
-        let answer: Answer = self.json(&["v1", "accounts", address], &[]).await?;
-        Ok(answer.restart.map(|restart| restart.bytes.0))
+        Ok(self.account_state(address).await?.restart)
     }
 
     /// Whether `body` of the account at `address` is older than a restart of its sequence. Such a

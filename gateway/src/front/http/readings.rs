@@ -93,7 +93,8 @@ async fn store(http: &Http, upload: Upload<'_>) -> Result<Response, Response> {
         (None, None) => StatusCode::NO_CONTENT.into_response(),
         (None, Some(accepted)) => {
             let status = if accepted.is_repeat { StatusCode::OK } else { StatusCode::CREATED };
-            let receipt = Receipt { device, messages: vec![accepted.id], stage: Stage::Accepted };
+            let stage = Stage::accepted(accepted.doubt);
+            let receipt = Receipt { device, messages: vec![accepted.id], stage };
             (status, json_answer(receipt.to_json())).into_response()
         }
     };

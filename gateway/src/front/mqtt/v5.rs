@@ -216,7 +216,9 @@ const fn reason(refusal: &Refusal) -> PublishAckReason {
         Refusal::Quota { .. } | Refusal::Full { .. } => PublishAckReason::QuotaExceeded,
         Refusal::Control(ControlError::Full) => PublishAckReason::QuotaExceeded,
         // 0x83
-        Refusal::Storage | Refusal::Control(_) => PublishAckReason::ImplementationSpecificError,
+        Refusal::Signed(_) | Refusal::Storage | Refusal::Control(_) => {
+            PublishAckReason::ImplementationSpecificError
+        }
     }
 }
 

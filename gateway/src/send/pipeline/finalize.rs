@@ -10,12 +10,14 @@ use std::{
 
 use tokio::{task::spawn_blocking, time::sleep};
 use weft_client::host::{Final, Obstacle, Posted, codes::BAD_KEY};
-use weft_core::time::Span;
+use weft_core::{digest::TxId, time::Span};
 
 use super::{
     DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome, fuel::MODULE_FAILED,
+    refused::SEQ_USED,
 };
 use crate::{
+    device::DeviceName,
     queue::{StoreError, WriteBatch},
     receipt::{Receipt, Stage},
 };
@@ -42,10 +44,17 @@ impl DeliveryPipeline {
         mut posted: Posted,
         mut pending: Option<PendingOutcome>,
     ) {
-        while let Some(outcome) = self.await_outcome(&body, &mut posted, pending).await {
-            if outcome != MODULE_FAILED || !body.is_report() {
-                return self.finalize(&body, posted, outcome).await;
+        let mut was_outrun = false;
+        while let Some(outcome) = self.await_outcome(&body, &mut posted, pending.take()).await {
+            // An event is about one attachment. An earlier one of this body may have the sequence.
+            if outcome == SEQ_USED && !std::mem::replace(&mut was_outrun, true) {
+                continue;
             }
+            if outcome != MODULE_FAILED || !body.is_report() {
+                let tx = (!was_outrun || outcome == SEQ_USED).then_some(posted.id);
+                return self.finalize(&body, tx, outcome).await;
+            }
+            was_outrun = false;
             let Some(next) = self.replace_report(&body).await else { return };
             pending = Some(self.outcomes.subscribe(next.id));
             let Ok(again) = self.submit(&next, Some(Instant::now())).await else { return };
@@ -84,9 +93,9 @@ impl DeliveryPipeline {
         }
     }
 
-    async fn finalize(self: &Arc<Self>, body: &InFlightBody, posted: Posted, outcome: String) {
-        if outcome == BAD_KEY && body.outgoing.sequence.is_none() {
-            return self.hold_body(body, posted.id).await;
+    async fn finalize(self: &Arc<Self>, body: &InFlightBody, tx: Option<TxId>, outcome: String) {
+        if let (Some(tx), None, BAD_KEY) = (tx, body.outgoing.sequence, &*outcome) {
+            return self.hold_body(body, tx).await;
         }
         if Obstacle::explains(&outcome) && body.outgoing.sequence.is_some() {
             return self.keep_refused(body);
@@ -94,7 +103,7 @@ impl DeliveryPipeline {
         let is_applied = outcome == "applied";
         self.sender.metrics.finalized(is_applied);
         if is_applied || body.outgoing.sequence.is_none() {
-            self.complete(body, Stage::Final { body: body.id, tx: Some(posted.id), outcome }).await;
+            self.complete(body, Stage::Final { body: body.id, tx, outcome }).await;
         } else {
             tracing::warn!(outcome, body = %body.id, "a body took no effect; requeueing messages");
             self.requeue(body).await;
@@ -157,6 +166,11 @@ impl DeliveryPipeline {
         if let Err(error) = ended.await {
             tracing::error!(%error, "cannot complete a body before the next start");
             return false;
+        }
+        if let (None, Some(cause)) = (body.outgoing.sequence, stage.failure()) {
+            let device = body.outgoing.flow().map(DeviceName::as_str);
+            tracing::warn!(device, body = %body.id, cause, "an accepted body took no effect");
+            self.sender.metrics.lost_body();
         }
         receipts.iter().for_each(|receipt| self.publish(receipt));
         true

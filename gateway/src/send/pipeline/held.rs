@@ -105,7 +105,6 @@ impl DeliveryPipeline {
             _ => Some("the gateway keeps no further bodies of disabled devices; send it again"),
         };
         if let Some(reason) = dropped {
-            tracing::warn!(device = %entry.device, reason, "body dropped");
             self.sender.metrics.finalized(false);
             return self.complete(body, Stage::BadKey { body: body.id, tx, reason }).await;
         }

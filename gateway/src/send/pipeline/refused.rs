@@ -38,7 +38,7 @@ const PAGE: usize = 64;
 /// Time to wait for an outcome. A body without one waits on.
 const OUTCOME_TIME: Duration = Duration::from_secs(30);
 
-const SEQ_USED: &str = "seq_used";
+pub(super) const SEQ_USED: &str = "seq_used";
 
 /// The waiting bodies by sequence. All were in flight at once, which limits their number.
 #[derive(Default)]

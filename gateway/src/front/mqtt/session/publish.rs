@@ -110,11 +110,12 @@ impl Session<'_> {
             }
             Refusal::NotAllowed { .. }
             | Refusal::Format(_)
+            | Refusal::Signed(_)
             | Refusal::Quota { .. }
             | Refusal::Control(_) => {}
         }
         self.log(&topic, &refusal);
-        if !link.is_v5() || id.is_none() {
+        if !link.is_v5() || id.is_none() || matches!(refusal, Refusal::Signed(_)) {
             self.publish_refused(&topic, &refusal);
         }
         let Some(id) = id else { return Ok(()) };
@@ -123,12 +124,15 @@ impl Session<'_> {
         link.buffer(Outbound::Refused { id, is_exact, refusal }).await
     }
 
-    /// Publishes a `refused` receipt, for messages without a reason code.
+    /// Publishes a `refused` receipt, for signed bodies and for messages without a reason code.
     fn publish_refused(&self, topic: &str, refusal: &Refusal) {
-        let receipt = json!({
+        let mut receipt = json!({
             "state": "refused", "messages": [], "topic": topic, "code": refusal.code(),
             "reason": refusal.to_string(),
         });
+        if let Refusal::Signed(rejection) = refusal {
+            rejection.add_to(&mut receipt);
+        }
         let to = format!("dn/{}/rcpt", self.device);
         self.connections.publish(&self.device, &to, receipt.to_string().into());
     }
