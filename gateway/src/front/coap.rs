@@ -261,6 +261,7 @@ async fn handle_request(
     let accepted = server.ingest.store(upload).await?;
     let mut reply = reply_to_block(ResponseType::Changed, request);
     let chosen = server.ingest.devices.input(&device).and_then(|input| input.reply.clone());
+    let chosen = chosen.filter(|_| accepted.is_none_or(|it| it.doubt.is_none()));
     let (Some(accepted), None) = (accepted, &chosen) else {
         return Ok(Reply { payload: chosen.unwrap_or_default().into_bytes(), ..reply });
     };

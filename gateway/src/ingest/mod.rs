@@ -19,15 +19,13 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, future::BoxFuture};
+use futures_util::FutureExt as _;
 use tokio::{
     sync::{Mutex as AsyncMutex, mpsc, oneshot},
+    task::JoinHandle,
     time::{sleep, timeout},
 };
-use weft_core::{
-    digest::BodyId,
-    tx::{NetworkId, SealedBody},
-};
+use weft_core::{digest::BodyId, tx::NetworkId};
 
 use self::privacy::PrivacyFilter;
 use crate::{
@@ -70,7 +68,7 @@ pub(crate) struct Ingest {
     wrong_times: Mutex<BTreeSet<DeviceName>>,
     /// For each device, its last body that a node refused with `unknown_key`.
     unknown_keys: Mutex<BTreeMap<DeviceName, BodyId>>,
-    lookup: Lookup,
+    lookup: Arc<Lookup>,
     metrics: Arc<Metrics>,
     clock: Clock,
 }
@@ -80,8 +78,8 @@ pub(crate) struct Ingest {
 pub(crate) struct Submission {
     incoming: Incoming,
     pending: Pending,
-    /// A body that the device signed, until its lookup begins.
-    sealed: Option<Box<SealedBody>>,
+    /// Lookup for a body that the device signed, until it has ended.
+    lookup: Option<JoinHandle<Finding>>,
 }
 
 /// Pending result of the writer.
@@ -98,9 +96,18 @@ impl Submission {
         self.incoming.payload_bytes
     }
 
-    /// Adds the result of [`Ingest::examine`].
-    pub(crate) fn set_finding(&mut self, finding: Finding) {
-        self.incoming.finding = Some(Box::new(finding));
+    /// Ready once the message can go to the writer. Fails if the gateway is stopping.
+    pub(crate) fn poll_examined(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Refusal>> {
+        let Some(lookup) = &mut self.lookup else { return Poll::Ready(Ok(())) };
+        let finding = ready!(lookup.poll_unpin(context));
+        self.lookup = None;
+        self.incoming.finding = Some(Box::new(finding.map_err(|_| Refusal::Storage)?));
+        Poll::Ready(Ok(()))
+    }
+
+    /// Waits until the message can go to the writer.
+    pub(crate) async fn examined(mut self) -> Result<Self, Refusal> {
+        poll_fn(|context| self.poll_examined(context)).await.map(|()| self)
     }
 }
 
@@ -140,7 +147,7 @@ impl Ingest {
             network: OnceLock::new(),
             wrong_times: Mutex::default(),
             unknown_keys: Mutex::default(),
-            lookup,
+            lookup: Arc::new(lookup),
             metrics,
             clock,
         }
@@ -171,19 +178,10 @@ impl Ingest {
         self.metrics.refused(refusal);
     }
 
-    /// Begins the lookup for a signed body; `None` for another message, and at a second call.
-    pub(crate) fn examine(&self, submission: &mut Submission) -> Option<BoxFuture<'_, Finding>> {
-        let sealed = submission.sealed.take()?;
-        Some(async move { self.lookup.examine(&sealed).await }.boxed())
-    }
-
     /// Passes a message to the writer. Messages keep the order of these calls. A full queue refuses
     /// the message.
-    pub(crate) async fn submit(&self, mut submission: Submission) -> Result<Pending, Refusal> {
-        if let Some(lookup) = self.examine(&mut submission) {
-            submission.set_finding(lookup.await);
-        }
-        let Submission { incoming, pending, .. } = submission;
+    pub(crate) async fn submit(&self, submission: Submission) -> Result<Pending, Refusal> {
+        let Submission { incoming, pending, .. } = submission.examined().await?;
         let permit = timeout(BUSY_TIME, self.queue.reserve()).await;
         let permit = permit.map_err(|_| Refusal::Full { retry_after: BUSY_PAUSE });
         match permit.and_then(|permit| permit.map_err(|_| Refusal::Storage)) {

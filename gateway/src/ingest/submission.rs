@@ -55,7 +55,8 @@ impl Ingest {
             is_admitted,
             answer,
         };
-        Ok(Some(Submission { incoming, pending: Pending(pending), sealed }))
+        let lookup = sealed.map(|sealed| self.lookup.spawn(sealed));
+        Ok(Some(Submission { incoming, pending: Pending(pending), lookup }))
     }
 
     /// Returns the kind of body that a message of `device` may share with others.

@@ -228,12 +228,14 @@ impl Writer {
                 continue;
             }
             for (entry, _) in run {
-                let (device, messages) = (entry.device.clone(), vec![entry.id]);
-                let stage = Stage::accepted(doubts.get(&entry.id).copied());
-                let receipt = Receipt { device, messages, stage };
-                self.downlink.publish(&receipt.device, &receipt.topic(), receipt.to_json().into());
+                self.publish(entry.device.clone(), entry.id, doubts.get(&entry.id).copied());
             }
         }
+    }
+
+    fn publish(&self, device: DeviceName, id: MessageId, doubt: Option<Doubt>) {
+        let receipt = Receipt { device, messages: vec![id], stage: Stage::accepted(doubt) };
+        self.downlink.publish(&receipt.device, &receipt.topic(), receipt.to_json().into());
     }
 
     /// Checks one message: repeats first, then quotas, then space in the queue.
@@ -259,6 +261,9 @@ impl Writer {
             None => (earlier, None),
         };
         if let Some(id) = earlier {
+            if doubt.is_some() {
+                self.publish(entry.device, id, doubt);
+            }
             return Ok(Accepted { id, is_repeat: true, at, doubt });
         }
         let before = self.usage(&entry.device, at, group)?;

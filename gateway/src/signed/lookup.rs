@@ -4,16 +4,17 @@
 //! [`SILENT_TIME`]. Known keys still verify signatures then.
 
 use std::{
-    sync::Mutex,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
 use quick_cache::sync::Cache;
 use tokio::{
     sync::{OnceCell, Semaphore},
+    task::JoinHandle,
     time::timeout,
 };
-use weft_client::host::{AccountState, ClientError, LedgerAccount, NodeClient, codes};
+use weft_client::host::{AccountState, ClientError, Cursor, LedgerAccount, NodeClient, codes};
 use weft_core::{
     account::Account,
     address::NetworkKind,
@@ -27,7 +28,7 @@ use weft_core::{
 use super::{Doubt, Fault, Finding, LedgerView, Verdict};
 use crate::lock::lock;
 
-/// Time for all questions about one body.
+/// Time for all questions about one body, and the longest wait before them.
 const ANSWER_TIME: Duration = Duration::from_secs(4);
 
 /// Time without questions after a timeout.
@@ -59,17 +60,21 @@ impl Lookup {
         }
     }
 
-    pub(crate) async fn examine(&self, sealed: &SealedBody) -> Finding {
-        let Body { issuer, sequence, .. } = sealed.body;
-        let (id, key_id) = (sealed.body.id(), sealed.body.signing_key());
+    /// Examines a body in a task of its own, which a blocked connection does not delay.
+    pub(crate) fn spawn(self: &Arc<Self>, sealed: Box<SealedBody>) -> JoinHandle<Finding> {
+        // Before the task, so that the next body of the connection finds the key.
         if let Some(key) = &sealed.seal.key {
             self.keys.insert(key.id(), key.clone());
         }
-        let (ledger, verdict) = self.ask_in_time(sealed).await.unzip();
-        let is_valid = self
-            .keys
-            .get(&key_id)
-            .map(|key| HostVerifier.verify(&key, id.as_bytes(), &sealed.seal.signature).is_ok());
+        let lookup = self.clone();
+        tokio::spawn(async move { lookup.examine(&sealed).await })
+    }
+
+    async fn examine(&self, SealedBody { body, seal }: &SealedBody) -> Finding {
+        let (ledger, verdict) = self.ask_in_time(body).await.unzip();
+        let (id, key) = (body.id(), self.keys.get(&body.signing_key()));
+        let is_valid =
+            key.map(|key| HostVerifier.verify(&key, id.as_bytes(), &seal.signature).is_ok());
         let verdict = match (verdict, is_valid) {
             // A damaged body may name any sequence, so the other faults say nothing about it.
             (_, Some(false)) => Verdict::Invalid(Fault::Signature),
@@ -77,14 +82,15 @@ impl Lookup {
             (Some(verdict), _) => verdict,
             (None, _) => Verdict::Doubtful(Doubt::NoNode),
         };
-        Finding { body: id, issuer, sequence, ledger, verdict }
+        Finding { body: id, issuer: body.issuer, sequence: body.sequence, ledger, verdict }
     }
 
-    async fn ask_in_time(&self, sealed: &SealedBody) -> Option<(LedgerView, Verdict)> {
+    async fn ask_in_time(&self, body: &Body) -> Option<(LedgerView, Verdict)> {
+        let _turn = timeout(ANSWER_TIME, self.requests.acquire()).await.ok()?;
         if lock(&self.timed_out).is_some_and(|at| at.elapsed() < SILENT_TIME) {
             return None;
         }
-        match timeout(ANSWER_TIME, self.ask(sealed)).await {
+        match timeout(ANSWER_TIME, self.ask(body)).await {
             Ok(Ok(answer)) => return answer,
             Ok(Err(error)) => tracing::debug!(%error, "cannot check a signed body"),
             Err(_) => *lock(&self.timed_out) = Some(Instant::now()),
@@ -94,81 +100,81 @@ impl Lookup {
 
     /// Returns the state of the issuer, and the verdict for a body with a valid signature. Fetches
     /// the key. `None` if the state is malformed.
-    async fn ask(&self, sealed: &SealedBody) -> Result<Option<(LedgerView, Verdict)>, ClientError> {
-        let _turn = self.requests.acquire().await;
-        let (body, asked) = (&sealed.body, Instant::now());
+    async fn ask(&self, body: &Body) -> Result<Option<(LedgerView, Verdict)>, ClientError> {
+        let asked = Instant::now();
         let kind = self.kind.get_or_try_init(async || self.node.tips().await.map(|it| it.kind));
         let issuer = body.issuer.text(*kind.await?);
+        // A second node may lack the body that has used the sequence at the first.
+        let node = self.node.pin();
         let AccountState { account: shown, is_admitted, restart, .. } =
-            self.node.account_state(&issuer).await?;
+            node.account_state(&issuer).await?;
         let Some(account) = sequences(&shown.ledger) else { return Ok(None) };
         let key = body.signing_key();
         if self.keys.get(&key).is_none()
-            && let Some(found) = found(self.node.key(key).await)?
+            && let Some(found) = found(node.key(key).await)?
         {
             self.keys.insert(key, found);
         }
-        let is_before_restart = restart.is_some_and(|it| !it.admits(body, |_| true));
-        let verdict = if !account.is_fresh(body.sequence) || is_before_restart {
-            self.check_used(sealed, is_before_restart).await?
+        let excluding = restart.filter(|restart| !restart.admits(body, |_| true));
+        let verdict = if !account.is_fresh(body.sequence) || excluding.is_some() {
+            check_used(&node, &issuer, body).await?
         } else if shown.ledger.key != key.to_string() {
-            self.check_key(&issuer, key).await?
-        } else if is_admitted {
-            Verdict::Valid
-        } else {
+            check_key(&node, &issuer, key).await?
+        } else if !is_admitted && shown.ledger.exists && body.payload.is_agreement_operation() {
+            Verdict::Doubtful(Doubt::Membership)
+        } else if !is_admitted {
             Verdict::Invalid(Fault::Membership)
+        } else if has_expired(&node, body).await? {
+            Verdict::Invalid(Fault::Expired)
+        } else {
+            Verdict::Valid
         };
         // A claim or a change of the key also gives the node the key.
-        let lacks_registration = !shown.registered && shown.ledger.consumed == 0;
-        let lacks_registration = lacks_registration && body.signer.is_none();
-        let next = account.next().max(Sequence(shown.next));
+        let lacks_key = !shown.registered && shown.ledger.consumed == 0 && body.signer.is_none();
+        let lacks_registration = lacks_key || (!shown.ledger.exists && shown.next == 0);
+        let ceiling = excluding.map(|it| it.ceiling).filter(|it| it.0 < Sequence::LIMIT);
+        let next = account.next().max(Sequence(shown.next)).max(ceiling.unwrap_or_default());
         Ok(Some((LedgerView { asked, account, next, lacks_registration }, verdict)))
     }
+}
 
-    /// Decides about a body whose sequence is not fresh.
-    async fn check_used(
-        &self,
-        sealed: &SealedBody,
-        is_before_restart: bool,
-    ) -> Result<Verdict, ClientError> {
-        let is_pruned = match self.node.body(sealed.body.id()).await {
-            Ok(known) if known.fate.outcome.as_ref().is_some_and(|it| used_sequence(&it.code)) => {
-                return Ok(Verdict::Decided);
-            }
-            // Only a submission tells a pruned body from another one with the sequence.
-            Err(error) if error.has_code(codes::PRUNED) && !is_before_restart => {
-                match self.node.submit_body(sealed).await {
-                    Err(error) if error.is_transient() && !error.has_code("quota") => {
-                        return Err(error);
-                    }
-                    Err(error) => {
-                        [codes::PRUNED, codes::UNKNOWN_KEY].iter().any(|it| error.has_code(it))
-                    }
-                    Ok(_) => false,
-                }
-            }
-            Err(error) if error.has_code(codes::PRUNED) => true,
-            other => found(other).map(|_| false)?,
-        };
-        Ok(match is_pruned {
-            // The node may need the key in it.
-            true if sealed.body.sequence.registers() => Verdict::Decided,
-            true => Verdict::Invalid(Fault::Pruned),
-            false => Verdict::Invalid(Fault::SequenceUsed),
-        })
-    }
+/// Decides about a body whose sequence is not fresh.
+async fn check_used(node: &NodeClient, issuer: &str, body: &Body) -> Result<Verdict, ClientError> {
+    let fault = match node.body(body.id()).await {
+        Ok(known) if known.fate.outcome.as_ref().is_some_and(|it| used_sequence(&it.code)) => {
+            return Ok(Verdict::Decided(None));
+        }
+        // The history can show another body with the sequence, unless it needs a reader token.
+        Err(error) if error.has_code(codes::PRUNED) => {
+            let page = node.history(issuer, Cursor(body.sequence.0), 1).await;
+            let first = page.ok().and_then(|page| page.items.into_iter().next());
+            let is_other = first.is_some_and(|first| first.sequence == body.sequence.0);
+            if is_other { Fault::SequenceUsed } else { Fault::Pruned }
+        }
+        other => found(other).map(|_| Fault::SequenceUsed)?,
+    };
+    // Firmware repeats its registration until it is accepted, and a node may need the key in it.
+    Ok(match body.sequence.registers() {
+        true => Verdict::Decided(Some(Doubt::Registered)),
+        false => Verdict::Invalid(fault),
+    })
+}
 
-    /// Decides about a body whose key is not in force. The queue holds that of a disabled device.
-    async fn check_key(&self, issuer: &str, key: KeyId) -> Result<Verdict, ClientError> {
-        let device = match self.node.device(issuer).await {
-            Err(error) if error.has_code(codes::RETIRED) => None,
-            device => found(device)?,
-        };
-        Ok(match device.is_some_and(|device| device.key == Some(key)) {
-            true => Verdict::Doubtful(Doubt::Disabled),
-            false => Verdict::Invalid(Fault::Key),
-        })
-    }
+/// Decides about a body whose key is not in force. The queue holds that of a disabled device.
+async fn check_key(node: &NodeClient, issuer: &str, key: KeyId) -> Result<Verdict, ClientError> {
+    let device = match node.device(issuer).await {
+        Err(error) if error.has_code(codes::RETIRED) => None,
+        device => found(device)?,
+    };
+    Ok(match device.is_some_and(|device| device.key == Some(key)) {
+        true => Verdict::Doubtful(Doubt::Disabled),
+        false => Verdict::Invalid(Fault::Key),
+    })
+}
+
+async fn has_expired(node: &NodeClient, body: &Body) -> Result<bool, ClientError> {
+    let expires = body.expires.as_millis();
+    Ok(expires > 0 && node.status().await?.finality.time >= expires)
 }
 
 /// Whether a body with this outcome has used its sequence, or can have done so.

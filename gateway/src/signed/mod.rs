@@ -8,7 +8,7 @@
 //!
 //! Invariant: a body is accepted without a [`Doubt`] only if its signature is valid, its key is in
 //! force, and its sequence is fresh after all bodies that the device has queued before it. A repeat
-//! of a body that has an outcome is accepted too, so that its device learns that outcome.
+//! of a body that is queued or has used its sequence is accepted, or its device would sign again.
 
 mod lookup;
 mod queued;
@@ -47,8 +47,8 @@ struct LedgerView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
     Valid,
-    /// The body itself has used its sequence.
-    Decided,
+    /// The sequence needs no check: the body itself has used it, or is a further registration.
+    Decided(Option<Doubt>),
     Doubtful(Doubt),
     Invalid(Fault),
 }
@@ -59,14 +59,20 @@ pub(crate) enum Doubt {
     NoNode,
     UnknownKey,
     Disabled,
+    Membership,
+    Registered,
+    Queue,
 }
 
 impl Doubt {
     pub(crate) const fn text(self) -> &'static str {
         match self {
-            Self::NoNode => "no recent answer of the node; keep the body until its final receipt",
-            Self::UnknownKey => "the node lacks the key; keep the body until its final receipt",
-            Self::Disabled => "the device is disabled; keep the body until its final receipt",
+            Self::NoNode => "no recent answer of the node",
+            Self::UnknownKey => "the node lacks the key",
+            Self::Disabled => "the device is disabled",
+            Self::Membership => "the account is no member, so only a running agreement admits it",
+            Self::Registered => "the account has used sequence 0",
+            Self::Queue => "the outcome depends on bodies in the queue",
         }
     }
 }
@@ -78,6 +84,7 @@ enum Fault {
     Unregistered,
     Key,
     Membership,
+    Expired,
     SequenceUsed,
     /// The sequence is used, and the node no longer knows by which body.
     Pruned,
@@ -96,6 +103,7 @@ impl Fault {
                 codes::NOT_MEMBER,
                 "the account is no member of the network; have it claimed or added",
             ),
+            Self::Expired => ("expired", "the body has expired; sign the content again"),
             Self::SequenceUsed => ("seq_used", "the sequence is used; sign the content again"),
             Self::Pruned => (
                 codes::PRUNED,

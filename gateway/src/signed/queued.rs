@@ -24,6 +24,9 @@ use crate::{
 /// Time for which a body is remembered after it has left the queue. An older view is of no use.
 const KEEP_TIME: Duration = Duration::from_secs(60);
 
+/// Maximum bodies that one check replays. It runs in the writer of all devices.
+const REPLAY_MAX: usize = 4_096;
+
 type Sender = (DeviceName, Address);
 type Place = (Sequence, MessageId);
 type Bodies = BTreeMap<Place, Queued>;
@@ -32,6 +35,13 @@ type Bodies = BTreeMap<Place, Queued>;
 struct Queued {
     body: BodyId,
     left: Option<Instant>,
+}
+
+impl Queued {
+    /// Whether `ledger` may lack the effect of this body.
+    fn counts(&self, ledger: &LedgerView) -> bool {
+        self.left.is_none_or(|left| left >= ledger.asked)
+    }
 }
 
 /// Index of the signed bodies in the queue, and of those that have left it recently.
@@ -80,10 +90,16 @@ impl QueuedBodies {
             let last = counting(queued, ledger).next_back();
             last.and_then(|((last, _), _)| last.checked_add(1)).unwrap_or_default().max(ledger.next)
         });
-        let refuse = |fault| Err(Rejection { body: finding.body, fault, next });
+        let same = (finding.sequence, MessageId(0))..=(finding.sequence, MessageId(u64::MAX));
+        let is_open = |it: &Queued| it.left.is_none() || ledger.is_some_and(|view| it.counts(view));
+        let is_queued = queued.range(same).any(|(_, it)| it.body == finding.body && is_open(it));
+        let refuse = |fault| match is_queued && fault != Fault::Signature {
+            true => Ok(Some(Doubt::Queue)),
+            false => Err(Rejection { body: finding.body, fault, next }),
+        };
         let doubt = match finding.verdict {
             Verdict::Invalid(fault) => return refuse(fault),
-            Verdict::Decided => return Ok(None),
+            Verdict::Decided(doubt) => return Ok(doubt),
             Verdict::Doubtful(doubt) => Some(doubt),
             Verdict::Valid => None,
         };
@@ -94,10 +110,15 @@ impl QueuedBodies {
         if ledger.lacks_registration && !is_registering {
             return refuse(Fault::Unregistered);
         }
-        if Some(finding.sequence) < next && !stays_fresh(queued, ledger, finding) {
-            return refuse(Fault::SequenceUsed);
+        if Some(finding.sequence) >= next {
+            Ok(doubt)
+        } else if counting(queued, ledger).nth(REPLAY_MAX).is_some() {
+            Ok(Some(Doubt::Queue))
+        } else if stays_fresh(queued, ledger, finding) {
+            Ok(doubt)
+        } else {
+            refuse(Fault::SequenceUsed)
         }
-        Ok(doubt)
     }
 }
 
@@ -106,7 +127,7 @@ fn counting<'a>(
     queued: &'a Bodies,
     ledger: &LedgerView,
 ) -> impl DoubleEndedIterator<Item = (&'a Place, &'a Queued)> {
-    queued.iter().filter(|(_, queued)| queued.left.is_none_or(|left| left >= ledger.asked))
+    queued.iter().filter(|(_, queued)| queued.counts(ledger))
 }
 
 /// Whether the sequence of a body is fresh after the bodies before its first place in the queue.
@@ -196,6 +217,17 @@ mod tests {
                 queue.push_back((entry, sequence));
             }
         }
+    }
+
+    #[test]
+    fn a_queued_body_is_not_refused_behind_another_one_with_its_sequence() {
+        let (now, mut index) = (Instant::now(), QueuedBodies::default());
+        let [(first, _), (second, finding)] =
+            [1, 2].map(|at| message(template(), (at, Sequence(5)), (&Account::default(), now)));
+        index.add(&first);
+        assert!(index.check(&second.device, &finding, now).is_err());
+        index.add(&second);
+        assert_eq!(index.check(&second.device, &finding, now), Ok(Some(Doubt::Queue)));
     }
 
     #[test]

@@ -33,7 +33,7 @@ async fn a_device_pays_once_and_the_receiver_reads_each_proof_in_order() {
         [(0, 5_000, "applied"), (1, 7_000, "applied"), (2, 1 << 40, "insufficient")]
     {
         let outputs = vec![Output { to: address(20), amount: Amount(amount) }];
-        let draft = builder.transfer(first.checked_add(at).unwrap(), outputs, &[]).unwrap();
+        let draft = builder.transfer(first.checked_add(at).unwrap(), outputs, []).unwrap();
         let body = draft.seal(&key(OWNER)).unwrap().to_bytes();
         for _ in 0..2 {
             let (_, answer) = post(&gateway, "/up/a/pay", &token, &[], body.clone()).await;

@@ -128,7 +128,8 @@ impl NodeClient {
     }
 
     /// Returns a client that uses the current node only.
-    pub(in crate::host) fn pin(&self) -> Self {
+    #[must_use]
+    pub fn pin(&self) -> Self {
         self.pin_to(self.index())
     }
 

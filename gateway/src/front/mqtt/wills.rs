@@ -84,6 +84,7 @@ impl Wills {
             return;
         }
         let stored = async {
+            let submission = submission.examined().await.ok()?;
             let mut space = self.ingest.reserve(vec![submission.bytes()]).await?;
             self.ingest.accepted(space.submit(submission).ok()?).await.ok()
         };

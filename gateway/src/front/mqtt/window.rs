@@ -17,7 +17,6 @@ use futures_util::{FutureExt as _, future::BoxFuture};
 use super::UNACKNOWLEDGED_MAX;
 use crate::{
     ingest::{Ingest, Pending, Reservation, Submission},
-    signed::Finding,
     upload::{Accepted, Refusal},
 };
 
@@ -43,14 +42,11 @@ pub(super) struct ReceiveWindow<'a> {
     waiting: VecDeque<(PublishHead, Step<Submission>)>,
     /// Request for space. Stored, so that the connection keeps its place among the senders.
     reserving: Option<BoxFuture<'a, Option<Reservation<'a>>>>,
-    /// Lookup for the first waiting message, if its device signed it.
-    examining: Option<BoxFuture<'a, Finding>>,
 }
 
 impl<'a> ReceiveWindow<'a> {
-    pub(super) fn new(ingest: &'a Ingest) -> Self {
-        let (submitted, waiting) = (VecDeque::new(), VecDeque::new());
-        Self { ingest, submitted, waiting, reserving: None, examining: None }
+    pub(super) const fn new(ingest: &'a Ingest) -> Self {
+        Self { ingest, submitted: VecDeque::new(), waiting: VecDeque::new(), reserving: None }
     }
 
     /// Whether the connection must not be read.
@@ -86,12 +82,10 @@ impl<'a> ReceiveWindow<'a> {
     fn poll_submit(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let mut reserved = None::<Reservation<'a>>;
         while let Some((_, first)) = self.waiting.front_mut() {
-            if let Ok(Some(submission)) = first {
-                self.examining = self.examining.take().or_else(|| self.ingest.examine(submission));
-                if let Some(lookup) = &mut self.examining {
-                    submission.set_finding(ready!(lookup.poll_unpin(context)));
-                    self.examining = None;
-                }
+            if let Ok(Some(submission)) = first
+                && let Err(refusal) = ready!(submission.poll_examined(context))
+            {
+                *first = Err(refusal);
             }
             let has_space = reserved.as_ref().is_some_and(|reserved| !reserved.is_used_up());
             if matches!(first, Ok(Some(_))) && !has_space {
