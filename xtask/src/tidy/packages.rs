@@ -42,7 +42,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["weft-core", "weft-client", "weft-durable", "weft-keys", "weft-sdk", "weft-verifier"],
     ),
     ("client/python", &["weft-embed", "weft-ffi"]),
-    ("client/ffi", &["weft-core", "weft-client"]),
+    ("client/ffi", &["weft-core", "weft-client", "weft-signer"]),
+    ("client/signer", &["weft-core"]),
     ("client/js/wasm", &["weft-core", "weft-client", "weft-formats"]),
     ("net/tls", &["weft-durable"]),
     (
