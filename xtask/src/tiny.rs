@@ -32,7 +32,7 @@ const LIBRARY: &str = if cfg!(target_os = "macos") {
 /// Functions that a firmware calls to start, register and sign.
 const SEALS: &str = "-u weft_device_init -u weft_device_register -u weft_device_seal";
 /// Further functions if this library signs.
-const SIGNS: &str = "-u weft_seed_public_key -u weft_seed_sign";
+const SIGNS: &str = "-u weft_key_init -u weft_key_public_key -u weft_key_sign";
 /// Further functions if the device does its own proof of work.
 const WORKS: &str = "-u weft_work_init -u weft_work_step -u weft_work_attach";
 /// Functions of the feature `verify`.
@@ -65,12 +65,12 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         ("this machine", "target/tiny/release".to_owned(), Some(line))
     };
     let code = |calls: &[&str]| code_bytes(shell, &format!("{built}/libweft_client.a"), calls);
-    let [elsewhere, by_seed, works] =
+    let [elsewhere, by_key, works] =
         [code(&[SEALS])?, code(&[SEALS, SIGNS])?, code(&[SEALS, SIGNS, WORKS])?];
     let code = format!(
-        "code for {target}: {by_seed} bytes by seed, {elsewhere} with a signer elsewhere, {} more \
-         for work",
-        works.saturating_sub(by_seed)
+        "code for {target}: {by_key} bytes with a key, {elsewhere} with a signer elsewhere, {} \
+         more for work",
+        works.saturating_sub(by_key)
     );
     let figures = figures.trim();
     shell.say(&format!("{figures}\n{code}\n{verified}"))?;

@@ -1,6 +1,6 @@
 /*
  * Prints the memory of a device, and the stack needed for starting and sealing: with the library's
- * own signer, and with an external one, such as a secure element or a task with a separate stack.
+ * derived key, and with an external signer, such as a secure element or a separate task.
  * Fails if both signers do not produce the same bytes.
  */
 #define _POSIX_C_SOURCE 200112L
@@ -110,7 +110,13 @@ static int expect(int is_right, const char *what) {
 int main(void) {
     static struct bench internal, external;
     static int switched_on = 1;
-    internal.signer = (weft_signer){seed, weft_seed_public_key, weft_seed_sign};
+    static uint64_t memory[WEFT_KEY_BYTES / 8];
+    weft_key *key = (weft_key *)memory;
+    if (expect(weft_key_init(key, sizeof memory - 1, seed) == WEFT_MEMORY, "a key needs memory") ||
+        expect(weft_key_init(key, sizeof memory, NULL) == WEFT_NULL, "a key needs a seed") ||
+        expect(weft_key_init(key, sizeof memory, seed) == WEFT_OK, "derive"))
+        return 1;
+    internal.signer = (weft_signer){key, weft_key_public_key, weft_key_sign};
     external.signer = (weft_signer){&switched_on, external_public_key, external_sign};
     size_t base = used(idle, NULL), began[2] = {used(start, &internal), used(start, &external)};
     size_t sealed[2] = {used(enrol, &internal), used(enrol, &external)};
@@ -130,6 +136,9 @@ int main(void) {
                    "both seal the same"))
             return 1;
     }
+    weft_key_wipe(key);
+    seal(&internal);
+    if (expect(internal.error == WEFT_KEY, "a wiped key signs nothing")) return 1;
     switched_on = 0;
     seal(&external);
     if (expect(external.error == WEFT_KEY, "a failed signer is reported")) return 1;

@@ -5,8 +5,8 @@
  * over any link. Functions return 0 or an error code; weft_error_text describes it. Structures in
  * the caller's memory must be aligned to 8 and must not move while they are used.
  *
- * Only one thread at a time may use a device. weft_seed_sign needs up to 170 KiB of stack: run it
- * in a separate task, or use another signer. docs/guide/tiny-client.md has the figures.
+ * Only one thread at a time may use a device. A call needs up to 10 kB of stack with weft_key_sign,
+ * and 15 kB with weft_seed_sign. docs/guide/tiny-client.md has the figures.
  */
 #ifndef WEFT_CLIENT_H
 #define WEFT_CLIENT_H
@@ -53,8 +53,11 @@ extern "C" {
 #define WEFT_SEED_BYTES 32u
 #define WEFT_PUBLIC_KEY_BYTES 1312u
 #define WEFT_SIGNATURE_BYTES 2420u
+/* Size of the memory for a derived key. */
+#define WEFT_KEY_BYTES 4520u
 
 typedef struct weft_device weft_device;
+typedef struct weft_key weft_key;
 typedef struct weft_work weft_work;
 
 /* Functions of the firmware. They return 0 on success. */
@@ -71,8 +74,8 @@ typedef struct weft_platform {
 } weft_platform;
 
 /*
- * Signer: a secure element, a library that needs less stack, or weft_seed_public_key and
- * weft_seed_sign with a seed as the context. The functions return 0 on success.
+ * Signer: weft_key_public_key and weft_key_sign with a key as the context, weft_seed_public_key and
+ * weft_seed_sign with a seed, or functions for a secure element. They return 0 on success.
  */
 typedef struct weft_signer {
     void *context; /* passed to each function unchanged */
@@ -103,9 +106,18 @@ const char *weft_error_text(int error);
 int weft_seed_new(const weft_platform *platform, uint8_t seed[WEFT_SEED_BYTES]);
 /* Writes the public key of the seed. Use as public_key of a weft_signer. */
 int weft_seed_public_key(void *seed, uint8_t public_key[WEFT_PUBLIC_KEY_BYTES]);
-/* Signs with the seed. Use as sign of a weft_signer, or call it from one on a large stack. */
+/* Signs with the seed, and derives the key on the stack each time. Use as sign of a weft_signer. */
 int weft_seed_sign(void *seed, const uint8_t message[32],
                    uint8_t signature[WEFT_SIGNATURE_BYTES]);
+
+/* Derives the key of the seed into WEFT_KEY_BYTES of memory. The key is as secret as the seed. */
+int weft_key_init(weft_key *key, size_t size, const uint8_t seed[WEFT_SEED_BYTES]);
+/* Writes the public key. Use as public_key of a weft_signer. */
+int weft_key_public_key(void *key, uint8_t public_key[WEFT_PUBLIC_KEY_BYTES]);
+/* Signs with the key. Use as sign of a weft_signer. signature holds secrets during the call. */
+int weft_key_sign(void *key, const uint8_t message[32], uint8_t signature[WEFT_SIGNATURE_BYTES]);
+/* Overwrites the key with zeros. Signing then fails with WEFT_KEY. */
+int weft_key_wipe(weft_key *key);
 
 /* Size of the memory for a device. */
 size_t weft_device_size(void);

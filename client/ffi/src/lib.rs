@@ -17,6 +17,7 @@
 mod address;
 mod device;
 mod error;
+mod key;
 mod platform;
 mod signer;
 mod sizes;

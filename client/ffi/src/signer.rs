@@ -11,10 +11,11 @@ use core::ffi::{c_int, c_void};
 
 use weft_client::tiny::Random as _;
 use weft_core::{
-    codec::{Sink, SliceSink},
+    codec::Sink,
     digest::KeyId,
-    keys::{KeyError, Scheme, Signer, key_id, put_public_key, put_signature},
+    keys::{KeyError, Scheme, Signer, key_id},
 };
+use weft_signer::SigningKey;
 
 use crate::{
     error::{WEFT_NULL, WEFT_OK, WEFT_RANDOM, of_key},
@@ -49,19 +50,20 @@ pub struct WeftSigner {
 }
 
 impl WeftSigner {
-    fn public_key(&self) -> Result<[u8; WEFT_PUBLIC_KEY_BYTES], KeyError> {
+    /// Passes the public key to `read`. A returned key would be on the stack twice.
+    fn with_public_key<T>(&self, read: impl FnOnce(&[u8]) -> T) -> Result<T, KeyError> {
         let mut key = [0; WEFT_PUBLIC_KEY_BYTES];
         // SAFETY: the header requires a function with these arguments.
         let status = self.public_key.map(|write| unsafe { write(self.context, &raw mut key) });
-        if status == Some(0) { Ok(key) } else { Err(FAILED) }
+        if status == Some(0) { Ok(read(&key)) } else { Err(FAILED) }
     }
 
-    fn signature(&self, message: &[u8; 32]) -> Result<[u8; WEFT_SIGNATURE_BYTES], KeyError> {
+    fn put_signature(&self, message: &[u8; 32], out: &mut impl Sink) -> Result<(), KeyError> {
         let mut signature = [0; WEFT_SIGNATURE_BYTES];
         // SAFETY: the header requires a function with these arguments.
         let status =
             self.sign.map(|sign| unsafe { sign(self.context, message, &raw mut signature) });
-        if status == Some(0) { Ok(signature) } else { Err(FAILED) }
+        (status == Some(0)).then(|| out.put(&signature)).ok_or(FAILED)
     }
 }
 
@@ -76,7 +78,7 @@ pub(crate) struct Key {
 impl Key {
     /// Reads the public key of `signer`.
     pub(crate) fn new(signer: WeftSigner) -> Result<Self, KeyError> {
-        Ok(Self { id: key_id(SCHEME, &signer.public_key()?), signer })
+        Ok(Self { id: signer.with_public_key(|key| key_id(SCHEME, key))?, signer })
     }
 }
 
@@ -90,15 +92,13 @@ impl Signer for Key {
     }
 
     fn put_public_key(&self, out: &mut impl Sink) -> Result<(), KeyError> {
-        out.put(&self.signer.public_key()?);
-        Ok(())
+        self.signer.with_public_key(|key| out.put(key))
     }
 
     fn put_signature(&self, message: &[u8], out: &mut impl Sink) -> Result<(), KeyError> {
         // Only body ids are signed here, which have 32 bytes.
         let message = message.try_into().map_err(|_| FAILED)?;
-        out.put(&self.signer.signature(message)?);
-        Ok(())
+        self.signer.put_signature(message, out)
     }
 }
 
@@ -142,7 +142,9 @@ pub unsafe extern "C" fn weft_seed_public_key(
     let (Some(seed), Some(out)) = (unsafe { (seed_at(seed), public_key.as_mut()) }) else {
         return WEFT_NULL;
     };
-    status(put_public_key(SCHEME, seed, &mut SliceSink::new(out)))
+    let mut key = SigningKey::empty();
+    key.derive(seed);
+    status(key.public_key().map(|public_key| *out = *public_key))
 }
 
 /// Signs with a seed: the function `sign` of a signer whose context is a seed.
@@ -164,7 +166,9 @@ pub unsafe extern "C" fn weft_seed_sign(
     else {
         return WEFT_NULL;
     };
-    status(put_signature(SCHEME, seed, message, &mut SliceSink::new(out)))
+    let mut key = SigningKey::empty();
+    key.derive(seed);
+    status(key.sign(message, out))
 }
 
 /// # Safety
@@ -175,6 +179,6 @@ unsafe fn seed_at<'a>(seed: *const c_void) -> Option<&'a [u8; WEFT_SEED_BYTES]> 
     unsafe { seed.cast::<[u8; WEFT_SEED_BYTES]>().as_ref() }
 }
 
-fn status(made: Result<(), KeyError>) -> c_int {
+pub(crate) fn status(made: Result<(), KeyError>) -> c_int {
     made.map_or_else(|error| of_key(&error), |()| WEFT_OK)
 }

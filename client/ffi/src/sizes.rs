@@ -36,6 +36,8 @@ pub const WEFT_SEED_BYTES: usize = 32;
 pub const WEFT_PUBLIC_KEY_BYTES: usize = 1312;
 /// Length of a signature.
 pub const WEFT_SIGNATURE_BYTES: usize = 2420;
+/// Size of the memory for a derived key.
+pub const WEFT_KEY_BYTES: usize = 4520;
 
 /// Length of the stream name's length field and of the content type, which precede the reading.
 const FRAME_BYTES: usize = 3;
