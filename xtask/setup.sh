@@ -129,6 +129,11 @@ add_target thumbv7em-none-eabihf
 
 [ "$1" = release ] || exit 0
 
+# For the archive of the tiny client.
+add_target thumbv6m-none-eabi
+add_target thumbv7em-none-eabi
+add_target riscv32imc-unknown-none-elf
+
 # Debian installs some programs there.
 PATH=$PATH:/usr/sbin
 has valgrind || want "count instructions" valgrind

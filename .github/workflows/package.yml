@@ -29,7 +29,9 @@ jobs:
       - if: matrix.gcc
         run: sudo apt-get update && sudo apt-get install --yes gcc-${{ matrix.gcc }} qemu-user-static
       - if: matrix.name == 'linux-x86_64'
-        run: rustup target add wasm32-unknown-unknown
+        run: >-
+          rustup target add wasm32-unknown-unknown thumbv6m-none-eabi thumbv7em-none-eabi
+          thumbv7em-none-eabihf riscv32imc-unknown-none-elf
       - run: ./package ${{ matrix.target && format('--target {0}', matrix.target) || '' }}
       - name: Name the program after its platform
         run: |

@@ -12,7 +12,7 @@ trap 'rm -rf "$work"' EXIT
 export PYTHONPATH=testing/compat
 
 ./package
-ls target/package/weft-client-*.tgz
+ls target/package/weft-client-*.tgz target/package/weft-tiny-*.tar.gz
 dpkg-deb --extract target/package/weft_*.deb "$work/debian"
 [ -z "${WEFT_DATA:-}" ] || [ -x "$work/debian/usr/bin/weft-data" ]
 python3 -B testing/package/installed.py "$work/debian/usr"

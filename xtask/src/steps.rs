@@ -88,6 +88,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("wheel", "Python programs outlast kills, and pass mypy", suites::python),
     release("mdns", "devices find each other by multicast DNS", suites::mdns),
     release("hsm", "node, gateway and commands sign through PKCS #11", suites::hsm),
+    release("firmware", "the tiny client runs on emulated microcontrollers", suites::firmware),
     release("openapi", "a node answers as its OpenAPI document says", suites::openapi),
     release("fuzz", "no parser fails within a minute of fuzzing", suites::fuzz),
     release("browser", "the explorer works in Chromium", suites::browser),

@@ -24,6 +24,10 @@ pub(crate) fn engines(shell: &Shell) -> Result<Passed> {
     run(shell, "engines")
 }
 
+pub(crate) fn firmware(shell: &Shell) -> Result<Passed> {
+    run(shell, "firmware")
+}
+
 pub(crate) fn fuzz(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new("sh testing/fuzz/run.sh").env("FUZZ_SECONDS", "60"))?;
     shell.run(&Command::new(

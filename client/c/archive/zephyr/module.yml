@@ -1,0 +1,4 @@
+name: weft
+build:
+  cmake: zephyr
+  kconfig: zephyr/Kconfig
