@@ -5,15 +5,18 @@
 //! at the highest written limit. Reserved sequences that were not used remain unused, which the
 //! ledger allows (docs/spec/ledger.md).
 //!
+//! An interrupted write looks like a record that was damaged after its use. So the counter assumes
+//! that an unreadable record had the highest possible limit, [`RESERVED`] above that of the other.
+//!
 //! ```text
 //! record   limit 8, little-endian | first 8 bytes of H("weft.con", limit)
 //! ```
 //!
 //! Invariant: each sequence is returned at most once, and only below a limit that is stored in
-//! flash.
+//! flash. Each returned sequence is also less than [`RESERVED`] above the other limit.
 //!
-//! Left out on purpose: wear levelling. [`RESERVED`] bodies cost one write. At one body per minute,
-//! a page that endures 10,000 erasures lasts for nearly ten years.
+//! Left out on purpose: wear levelling. [`RESERVED`] bodies cost one write, and so does the first
+//! body after each start. A device that starts for each reading needs the journal instead.
 
 use weft_core::{
     digest::{Domain, digest},
@@ -58,6 +61,7 @@ pub enum FlashError {
 pub struct Sequences<F> {
     flash: F,
     next: u64,
+    /// Highest limit in flash.
     limit: u64,
     /// Slot of the next record: never the one that contains the current limit.
     slot: usize,
@@ -72,21 +76,22 @@ impl<F: Flash> Sequences<F> {
     /// Reads the next sequence from flash.
     pub fn open(mut flash: F) -> Result<Self, FlashError> {
         let found = [Found::of(flash.read(0)?), Found::of(flash.read(1)?)];
-        let (limit, slot) = match found {
-            [Found::Limit(first), Found::Limit(second)] if second > first => (second, 0),
-            [Found::Limit(first), _] => (first, 1),
-            [_, Found::Limit(second)] => (second, 0),
+        let (limit, slot, skipped) = match found {
+            [Found::Limit(first), Found::Limit(second)] if second > first => (second, 0, 0),
+            [Found::Limit(first), Found::Limit(_)] => (first, 1, 0),
+            [Found::Limit(first), _] => (first, 1, RESERVED),
+            [_, Found::Limit(second)] => (second, 0, RESERVED),
             // The first record is written to slot 0: no body was sent yet.
             [Found::Erased | Found::Begun, Found::Erased] => {
                 let record = record(FIRST);
                 flash.write(0, &record)?;
                 flash.write(1, &record)?;
-                (FIRST, 0)
+                (FIRST, 0, 0)
             }
             // Any other damaged record may have contained a limit.
             _ => return Err(FlashError::Damaged),
         };
-        Ok(Self { flash, next: limit, limit, slot })
+        Ok(Self { flash, next: limit.saturating_add(skipped), limit, slot })
     }
 
     /// Returns the next sequence. Reserves further ones in flash if none is left.
@@ -104,6 +109,14 @@ impl<F: Flash> Sequences<F> {
         if limit <= self.next {
             return Err(FlashError::Used);
         }
+        // After a skip, both records move, because either must be enough for the next start.
+        if self.next > self.limit {
+            self.write(self.next)?;
+        }
+        self.write(limit)
+    }
+
+    fn write(&mut self, limit: u64) -> Result<(), FlashError> {
         self.flash.write(self.slot, &record(limit))?;
         self.limit = limit;
         self.slot = 1 - self.slot;
@@ -207,6 +220,42 @@ mod tests {
                 assert!(all.is_sorted_by(|a, b| a < b), "cuts at {first} and {second}: {all:?}");
                 assert!(all[0] >= 1, "0 is the registration's");
             }
+        }
+    }
+
+    #[test]
+    fn no_flipped_bit_repeats_a_sequence() {
+        for skip in [0, 1_000_000] {
+            let pages = Pages::with_power(vec![[0xff; RECORD_BYTES]; SLOTS], usize::MAX);
+            let mut sequences = Sequences::open(pages.clone()).unwrap();
+            sequences.skip_to(Sequence(skip));
+            let mut last = sequences.take().unwrap().0;
+            let mut kept = pages.kept();
+            // Each start finds one flipped bit, twice in a row in each record.
+            for turn in 0..4 * 8 * RECORD_BYTES {
+                let (bit, slot) = (turn / 4, turn / 2 % SLOTS);
+                kept[slot][bit / 8] ^= 1 << (bit % 8);
+                let pages = Pages::with_power(kept, usize::MAX);
+                let taken = run(&pages, 2);
+                assert!(taken[0] > last, "bit {bit} of record {slot}: {taken:?} after {last}");
+                (last, kept) = (taken[1], pages.kept());
+            }
+        }
+    }
+
+    #[test]
+    fn no_power_cut_after_a_flipped_bit_repeats_a_sequence() {
+        let pages = Pages::with_power(vec![[0xff; RECORD_BYTES]; SLOTS], usize::MAX);
+        let before = run(&pages, 300);
+        for (slot, power) in (0..SLOTS).flat_map(|slot| (0..=2 * 17).map(move |it| (slot, it))) {
+            let mut kept = pages.kept();
+            kept[slot][0] ^= 2;
+            let cut = Pages::with_power(kept, power);
+            let between = run(&cut, 1);
+            let after = run(&Pages::with_power(cut.kept(), usize::MAX), 1);
+            assert_eq!(after.len(), 1, "record {slot}, cut at {power}");
+            let all = [before.clone(), between, after].concat();
+            assert!(all.is_sorted_by(|a, b| a < b), "record {slot}, cut at {power}");
         }
     }
 
