@@ -13,11 +13,14 @@
 //! Invariant: **a sequence never signs two bodies**, whenever the power fails. The registration,
 //! sequence 0, may be sealed repeatedly and has the same bytes each time.
 //!
-//! Left out on purpose: links, retries and a buffer of unsent bodies, because only the firmware
-//! knows its radio and its flash. Transfers and market payloads contain lists, which need an
+//! A device that sleeps or is offline uses the [`journal`], which keeps its readings in flash.
+//!
+//! Left out on purpose: links, because only the firmware knows its radio.
+//! Transfers and market payloads contain lists, which need an
 //! allocator; `Builder` creates them.
 
 mod flash;
+pub mod journal;
 mod seal;
 mod work;
 

@@ -1,0 +1,231 @@
+//! Delivery: signs the next message, and changes the state by the receipt of that message.
+//!
+//! ```text
+//! registration -> plan a round -> message of one stream -> applied -> next stream, or next round
+//!                                          ^------ new sequence <---- refused
+//! ```
+//!
+//! Invariants: the state of a message is in flash before the message is returned. Only a final
+//! receipt with the id of the present message changes that state.
+
+use weft_core::{
+    codec::{NoRoom, SliceSink},
+    digest::{BodyId, Domain, Hasher, digest},
+    keys::{Scheme, Signer},
+    tx::{Head, put_seal},
+};
+
+use super::{
+    super::{SealError, Sealed, seal, sealed_bytes},
+    Journal, JournalError, JournalFlash, MESSAGE_BYTES_MAX, READING_BYTES_MAX, Refusal, Sender,
+    batch::{self, BATCH_HEAD_BYTES_MAX, Batch, MEMBER_HEAD_BYTES},
+    dating::TIME_MIN_MS,
+    receipt::{Outcome, Receipt},
+    sender::REGISTRATION,
+    state::State,
+};
+
+/// Bytes that a replaced key adds to a body.
+const KEY_ID_BYTES: usize = 32;
+
+/// Effect of an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Progress {
+    /// The gateway has stored a message, whose receipt is at `/receipts/DEVICE/NUMBER` with this
+    /// number as 16 hexadecimal digits. Pass that receipt later, or send the message again.
+    Pending(u64),
+    /// The ledger has the message, and its readings are freed. Ask for the next message.
+    Applied,
+    /// The message took no effect. Ask for the next message after a pause.
+    Refused(Refusal),
+    /// The receipt belongs to another message, and has changed nothing.
+    Unrelated,
+}
+
+/// Returns the length of a buffer for messages with so many readings of `reading_bytes` each.
+///
+/// The result has room for each stream name and key, for the registration, and for one reading of
+/// [`READING_BYTES_MAX`].
+pub const fn buffer_bytes(scheme: Scheme, readings: usize, reading_bytes: usize) -> usize {
+    let members = readings.saturating_mul(reading_bytes.saturating_add(MEMBER_HEAD_BYTES));
+    let batch = members.saturating_add(overhead_bytes(scheme));
+    let registration = sealed_bytes(scheme, REGISTRATION.content_bytes(), true);
+    if batch > registration { batch } else { registration }
+}
+
+const fn overhead_bytes(scheme: Scheme) -> usize {
+    sealed_bytes(scheme, BATCH_HEAD_BYTES_MAX, false) + KEY_ID_BYTES
+}
+
+// The smallest buffer holds the longest reading, so no reading can block the journal.
+const _: () = assert!(
+    buffer_bytes(Scheme::MlDsa44, 1, READING_BYTES_MAX) == buffer_bytes(Scheme::MlDsa44, 0, 0)
+);
+
+impl<F: JournalFlash> Journal<F> {
+    /// Writes the next message into `out`, and describes it. Returns `None` if all is delivered.
+    ///
+    /// The first message registers the device. Each other one has the oldest readings of one
+    /// stream, as many as `out` holds ([`buffer_bytes`]). The same message is returned until
+    /// [`Self::handle_answer`] has its final receipt, so later buffers must not be shorter.
+    pub fn next_message(
+        &mut self,
+        sender: &Sender<impl Signer>,
+        out: &mut [u8],
+    ) -> Result<Option<Sealed>, JournalError> {
+        let (scheme, actual) = (sender.signer.scheme(), out.len());
+        let too_short = |expected| Err(SealError::Room(NoRoom { expected, actual }).into());
+        if actual < buffer_bytes(scheme, 0, 0) {
+            return too_short(buffer_bytes(scheme, 0, 0));
+        }
+        if let Some(head) = sender.registration().filter(|_| !self.state.is_registered) {
+            return Ok(Some(seal(&head, &REGISTRATION, &sender.signer, out)?));
+        }
+        let room = actual.min(MESSAGE_BYTES_MAX) - overhead_bytes(scheme);
+        let Some(batch) = self.open_batch(&sender.head(0), room)? else { return Ok(None) };
+        let (head, content_bytes) = (sender.head(self.state.sequence), batch.content_bytes());
+        head.check().map_err(SealError::Shape)?;
+        let bytes = sealed_bytes(scheme, content_bytes, false) + head.encoded_bytes() - Head::BYTES;
+        if actual < bytes {
+            return too_short(bytes);
+        }
+        let mut sink = SliceSink::new(out);
+        batch.put_body(&mut self.flash, &self.readings, &self.state, &head, &mut sink)?;
+        let body_bytes = sink.finish().map_err(SealError::Room)?;
+        let (written, rest) = out.split_at_mut(body_bytes);
+        let body = BodyId(digest(Domain::Body, written));
+        put_seal(&sender.signer, &body, false, &mut SliceSink::new(rest))
+            .map_err(SealError::Key)?;
+        self.tries = self.tries.map(|tries| tries.saturating_add(1));
+        Ok(Some(Sealed { bytes, body, sequence: head.sequence, content_bytes }))
+    }
+
+    /// Takes the JSON of a delivery receipt: the response to a message, that of
+    /// `GET /receipts/DEVICE/NUMBER`, or a publication on `dn/DEVICE/rcpt`.
+    ///
+    /// The device may have slept since it sent the message. Receipts are not signed, so the link
+    /// must authenticate the gateway.
+    pub fn handle_answer(
+        &mut self,
+        sender: &Sender<impl Signer>,
+        answer: &[u8],
+    ) -> Result<Progress, JournalError> {
+        match Receipt::parse(answer).ok_or(JournalError::Answer)? {
+            Receipt::Pending(number) => Ok(Progress::Pending(number)),
+            Receipt::Final(body, outcome) if sender.is_registration(body) => {
+                self.finish_registration(outcome)
+            }
+            Receipt::Final(body, outcome) => {
+                self.finish_batch(&sender.head(self.state.sequence), body, outcome)
+            }
+        }
+    }
+
+    /// Returns the present batch. Plans and stores a round if none is open.
+    fn open_batch(&mut self, head: &Head, room: usize) -> Result<Option<Batch>, JournalError> {
+        let mut state = self.state;
+        if let Some(batch) = Batch::find(&mut self.flash, &self.readings, &state)? {
+            return Ok(Some(batch));
+        }
+        // Damage has emptied the open round, whose message may have used the sequence.
+        if state.round_end > state.tail {
+            state.sequence = state.sequence.saturating_add(1);
+            state.advance(state.round_end);
+        }
+        state.round_end = batch::plan_round(&mut self.flash, &self.readings, state.tail, room)?;
+        let Some(batch) = Batch::find(&mut self.flash, &self.readings, &state)? else {
+            return Ok(None);
+        };
+        if state.sequence == 0 {
+            state.sequence = choose_sequence(0, &batch, self.body_id(&batch, &state, head)?);
+        }
+        self.save(&state)?;
+        self.tries = Some(0);
+        Ok(Some(batch))
+    }
+
+    /// Each final answer ends the registration. Its bytes are fixed, so a gateway would repeat a
+    /// refusal for ever, also after somebody else has opened the account.
+    fn finish_registration(&mut self, outcome: Outcome) -> Result<Progress, JournalError> {
+        if self.state.is_registered {
+            return Ok(Progress::Unrelated);
+        }
+        self.save(&State { is_registered: true, ..self.state })?;
+        Ok(match outcome {
+            Outcome::Applied | Outcome::Pruned | Outcome::Refused(Refusal::SequenceUsed) => {
+                Progress::Applied
+            }
+            Outcome::Refused(refusal) => Progress::Refused(refusal),
+        })
+    }
+
+    fn finish_batch(
+        &mut self,
+        head: &Head,
+        body: BodyId,
+        outcome: Outcome,
+    ) -> Result<Progress, JournalError> {
+        let mut state = self.state;
+        let batch = match Batch::find(&mut self.flash, &self.readings, &state)? {
+            Some(batch) if self.body_id(&batch, &state, head)? == body => batch,
+            _ => return Ok(Progress::Unrelated),
+        };
+        // A gateway repeats its last receipt for a known body, so each further try needs a new id.
+        state.sequence = state.sequence.saturating_add(1);
+        let progress = match outcome {
+            Outcome::Applied => Progress::Applied,
+            // The previous message has shown that no other program uses these sequences, and an
+            // earlier try of this one can have used its sequence.
+            Outcome::Pruned if state.is_confirmed && self.tries != Some(1) => Progress::Applied,
+            Outcome::Pruned => Progress::Refused(Refusal::SequenceUsed),
+            Outcome::Refused(refusal) => Progress::Refused(refusal),
+        };
+        match progress {
+            Progress::Applied => {
+                state.is_confirmed = outcome == Outcome::Applied;
+                state.delivered = Some(batch.first);
+                let next = Batch::find(&mut self.flash, &self.readings, &state)?;
+                if next.is_none() || batch.stream.is_unknown() {
+                    state.advance(state.round_end);
+                }
+            }
+            Progress::Refused(Refusal::SequenceUsed) => {
+                state.is_confirmed = false;
+                state.sequence = choose_sequence(state.sequence, &batch, body);
+            }
+            // The registration opens a missing account, and gives a node the key again.
+            Progress::Refused(Refusal::Rejected | Refusal::NotMember) => {
+                state.is_registered = false
+            }
+            _ => {}
+        }
+        self.save(&state)?;
+        self.tries = Some(0);
+        Ok(progress)
+    }
+
+    fn body_id(
+        &mut self,
+        batch: &Batch,
+        state: &State,
+        head: &Head,
+    ) -> Result<BodyId, JournalError> {
+        let mut hasher = Hasher::new(Domain::Body);
+        batch.put_body(&mut self.flash, &self.readings, state, head, &mut hasher)?;
+        Ok(BodyId(hasher.finish()))
+    }
+}
+
+/// Returns the start of a range of sequences above `used` that the account has probably not used.
+///
+/// That is the time in ms, as for other clients without a counter. Without a later time, the id of
+/// the body selects a step of 2^32 to 2^32 + 2^39. So a first sequence lies above those of a
+/// `Device`, and below 2^40, from which on a change of the key restarts sequences.
+fn choose_sequence(used: u64, batch: &Batch, body: BodyId) -> u64 {
+    if batch.newest_ms >= TIME_MIN_MS && batch.newest_ms > used {
+        return batch.newest_ms;
+    }
+    let [a, b, c, d, e, ..] = body.0;
+    used.saturating_add((1 << 32) + u64::from_le_bytes([a, b, c, d, e & 0x7f, 0, 0, 0]))
+}

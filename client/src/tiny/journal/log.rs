@@ -1,0 +1,326 @@
+//! Circular log: appends records to pages of flash, and reads them by their position.
+//!
+//! A position counts the cells since the first use of the log, so page number `n` is stored in
+//! page `n % pages`. A record is a series of cells within one page. Each page begins with two
+//! copies of a header.
+//!
+//! ```text
+//! header   version 1 | pages of the flash 2 | cells per page 2 | cells per write 1 | number 4
+//! ```
+//!
+//! Invariants: a record is read whole or not at all. A cell is written only while it is erased. No
+//! page is erased while it contains the position that the caller keeps, or a later one.
+
+use core::ops::Range;
+
+use weft_core::codec::Sink;
+
+use super::{
+    JournalError, JournalFlash,
+    cell::{CELL_BYTES, Cell, DATA_BYTES, Kind, is_blank},
+    flash::Layout,
+};
+
+const VERSION: u8 = 1;
+/// Position in the checksum of each header, whose own position is unknown before it is read.
+const HEADER_POSITION: u32 = u32::MAX;
+const ERASED: [u8; CELL_BYTES] = [0xff; CELL_BYTES];
+
+/// The driver, as a trait object, so that firmware contains the code of the journal once.
+pub(super) type Driver<'a> = &'a mut dyn JournalFlash;
+
+/// A complete record.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Record {
+    pub(super) start: u32,
+    pub(super) end: u32,
+    pub(super) bytes: usize,
+    pub(super) first: Cell,
+}
+
+/// Content of a position.
+pub(super) enum Slot {
+    Record(Record),
+    /// A blank cell or a header.
+    Empty,
+    /// A cell that begins no complete record.
+    Damaged,
+}
+
+/// Some pages of the flash, with the position of the next record.
+#[derive(Debug)]
+pub(super) struct Log {
+    layout: Layout,
+    first_page: u32,
+    pages: u32,
+    /// A multiple of the page length means that the page is not begun.
+    end: u32,
+}
+
+/// Buffer of a driver, aligned for DMA.
+#[repr(align(4))]
+struct Aligned<T>(T);
+
+impl Log {
+    /// Finds the end of the log in `pages`. Writes nothing.
+    pub(super) fn open(
+        flash: Driver<'_>,
+        layout: Layout,
+        pages: Range<u32>,
+    ) -> Result<Self, JournalError> {
+        let (first_page, pages) = (pages.start, pages.end - pages.start);
+        let mut log = Self { layout, first_page, pages, end: 0 };
+        let mut newest = None;
+        for index in 0..pages {
+            newest = newest.max(log.read_header(flash, index)?);
+        }
+        let Some(number) = newest else { return Ok(log) };
+        let start = number * log.page_cells();
+        let mut end = start + log.page_cells();
+        while end > start && is_blank(log.read(flash, end - 1)?) {
+            end -= 1;
+        }
+        // Without a second header, the write of the first may be incomplete: the page begins again.
+        let is_begun = end > start + log.unit_cells();
+        log.end = if is_begun { end.next_multiple_of(log.unit_cells()) } else { start };
+        Ok(log)
+    }
+
+    /// Position after the last record.
+    pub(super) const fn end(&self) -> u32 {
+        self.end
+    }
+
+    /// Position of the oldest page that can still exist.
+    pub(super) fn start(&self) -> u32 {
+        self.end.div_ceil(self.page_cells()).saturating_sub(self.pages) * self.page_cells()
+    }
+
+    /// Position of the page that contains `position`.
+    pub(super) fn page_start(&self, position: u32) -> u32 {
+        position - position % self.page_cells()
+    }
+
+    /// Cells of an empty page that records can use.
+    pub(super) fn page_room(&self) -> u32 {
+        self.page_cells() - 2 * self.unit_cells()
+    }
+
+    /// Cells that records can use before the page of `keep` would be erased.
+    pub(super) fn room(&self, keep: u32) -> u32 {
+        let begun = self.end.div_ceil(self.page_cells());
+        let unused = (keep / self.page_cells()).saturating_add(self.pages).saturating_sub(begun);
+        unused * self.page_room() + (begun * self.page_cells() - self.end)
+    }
+
+    /// Cells that a record of `bytes` takes.
+    pub(super) fn cells(&self, bytes: usize) -> u32 {
+        let cells = u16::try_from(bytes.div_ceil(DATA_BYTES)).unwrap_or(u16::MAX);
+        u32::from(cells).next_multiple_of(self.unit_cells())
+    }
+
+    /// Continues in a new page if the log has lost the cells before `position`.
+    pub(super) fn skip_to(&mut self, position: u32) -> Result<(), JournalError> {
+        if self.end < position {
+            let end = position.checked_next_multiple_of(self.page_cells());
+            self.end = end.ok_or(JournalError::Format)?;
+        }
+        Ok(())
+    }
+
+    /// Gives up the newest page, so that the next record begins that page again.
+    pub(super) fn drop_page(&mut self) {
+        self.end = self.page_start(self.end.saturating_sub(1));
+    }
+
+    /// Returns the first position of so many erased cells in the newest page.
+    pub(super) fn find_room(
+        &self,
+        flash: Driver<'_>,
+        cells: u32,
+    ) -> Result<Option<u32>, JournalError> {
+        let mut start = self.end;
+        for position in self.end..self.end.next_multiple_of(self.page_cells()) {
+            if self.read(flash, position)? != ERASED {
+                start = (position + 1).next_multiple_of(self.unit_cells());
+            } else if position + 1 == start + cells {
+                return Ok(Some(start));
+            }
+        }
+        Ok(None)
+    }
+
+    /// As [`Self::find_room`], but begins a new page if necessary.
+    pub(super) fn make_room(
+        &mut self,
+        flash: Driver<'_>,
+        cells: u32,
+        keep: u32,
+    ) -> Result<u32, JournalError> {
+        if let Some(start) = self.find_room(flash, cells)? {
+            return Ok(start);
+        }
+        let number = self.end.div_ceil(self.page_cells());
+        if number.saturating_sub(keep / self.page_cells()) >= self.pages || !self.fits(number) {
+            return Err(JournalError::Full);
+        }
+        let start = number * self.page_cells();
+        self.end = start;
+        flash.erase(self.offset(start))?;
+        for copy in [start, start + self.unit_cells()] {
+            self.write(flash, copy, &[Some(self.header(number)), None])?;
+        }
+        self.end = start + 2 * self.unit_cells();
+        self.find_room(flash, cells)?.ok_or(JournalError::Flash)
+    }
+
+    /// Writes the record `head | rest` into the room at `start`.
+    pub(super) fn append(
+        &mut self,
+        flash: Driver<'_>,
+        start: u32,
+        kind: Kind,
+        (head, rest): (&[u8], &[u8]),
+    ) -> Result<(), JournalError> {
+        let mut bytes = head.iter().chain(rest).peekable();
+        let (mut kind, mut position) = (kind, start);
+        while bytes.peek().is_some() {
+            let mut unit = [None; 2];
+            for cell in unit.iter_mut().take(self.layout.unit_cells.into()) {
+                let (mut data, mut length) = ([0xff; DATA_BYTES], 0);
+                for (to, from) in data.iter_mut().zip(&mut bytes) {
+                    *to = *from;
+                    length += 1;
+                }
+                let is_last = bytes.peek().is_none();
+                *cell = (length > 0).then_some(Cell { kind, is_last, length, data });
+                kind = Kind::Continuation;
+            }
+            // A write that fails has used its cells too.
+            self.end = position + self.unit_cells();
+            self.write(flash, position, &unit)?;
+            position = self.end;
+        }
+        Ok(())
+    }
+
+    /// Returns the content of a position.
+    pub(super) fn slot(&self, flash: Driver<'_>, start: u32) -> Result<Slot, JournalError> {
+        let raw = self.read(flash, start)?;
+        if is_blank(raw) || start % self.page_cells() < 2 * self.unit_cells() {
+            return Ok(Slot::Empty);
+        }
+        let first = Cell::decode(raw, start).filter(|cell| cell.kind != Kind::Continuation);
+        let Some(first) = first else { return Ok(Slot::Damaged) };
+        let mut record = Record { start, end: start + 1, bytes: first.length.into(), first };
+        let mut cell = first;
+        while !cell.is_last {
+            match Cell::decode(self.read(flash, record.end)?, record.end) {
+                Some(next) if next.kind == Kind::Continuation => cell = next,
+                _ => return Ok(Slot::Damaged),
+            }
+            record.end += 1;
+            record.bytes += usize::from(cell.length);
+        }
+        Ok(Slot::Record(record))
+    }
+
+    /// Returns the record of this kind that begins at `start`.
+    pub(super) fn record(
+        &self,
+        flash: Driver<'_>,
+        start: u32,
+        kind: Kind,
+    ) -> Result<Option<Record>, JournalError> {
+        Ok(match self.slot(flash, start)? {
+            Slot::Record(record) if record.first.kind == kind => Some(record),
+            _ => None,
+        })
+    }
+
+    /// Writes the bytes of a record to `out`, without the first `skip` bytes of its first cell.
+    pub(super) fn copy(
+        &self,
+        flash: Driver<'_>,
+        record: &Record,
+        skip: usize,
+        out: &mut dyn Sink,
+    ) -> Result<(), JournalError> {
+        out.put(record.first.bytes().get(skip..).unwrap_or_default());
+        for position in record.start + 1..record.end {
+            let cell = Cell::decode(self.read(flash, position)?, position);
+            out.put(cell.ok_or(JournalError::Flash)?.bytes());
+        }
+        Ok(())
+    }
+
+    /// Returns the number of the page at `index`, unless both of its headers are unreadable.
+    fn read_header(&self, flash: Driver<'_>, index: u32) -> Result<Option<u32>, JournalError> {
+        for copy in [0, self.unit_cells()] {
+            let raw = self.read(flash, index * self.page_cells() + copy)?;
+            let Some(found) = Cell::decode(raw, HEADER_POSITION) else { continue };
+            let [.., a, b, c, d, _] = found.data;
+            let number = u32::from_le_bytes([a, b, c, d]);
+            let is_ours = found == self.header(number) && number % self.pages == index;
+            return (is_ours && self.fits(number))
+                .then_some(Some(number))
+                .ok_or(JournalError::Format);
+        }
+        Ok(None)
+    }
+
+    const fn header(&self, number: u32) -> Cell {
+        let [a, b] = self.layout.pages.to_le_bytes();
+        let [c, d] = self.layout.page_cells.to_le_bytes();
+        let [e, f, g, h] = number.to_le_bytes();
+        let data = [VERSION, a, b, c, d, self.layout.unit_cells, e, f, g, h, 0xff];
+        Cell { kind: Kind::Header, is_last: true, length: 10, data }
+    }
+
+    /// Whether the positions of a page have 32 bits. The log is full after 64 GiB of writes.
+    fn fits(&self, number: u32) -> bool {
+        number < u32::MAX / self.page_cells() - 1
+    }
+
+    /// Writes the cells of one unit, and reads them back.
+    fn write(
+        &self,
+        flash: Driver<'_>,
+        start: u32,
+        unit: &[Option<Cell>; 2],
+    ) -> Result<(), JournalError> {
+        let checked =
+            |cell: &Cell, at| if cell.kind == Kind::Header { HEADER_POSITION } else { at };
+        let mut raw = Aligned([ERASED; 2]);
+        for ((position, cell), raw) in (start..).zip(unit.iter().flatten()).zip(&mut raw.0) {
+            *raw = cell.encode(checked(cell, position));
+        }
+        let written = raw.0.get(..self.layout.unit_cells.into()).unwrap_or_default();
+        flash.write(self.offset(start), written.as_flattened())?;
+        for (position, cell) in (start..).zip(unit.iter().flatten()) {
+            if Cell::decode(self.read(flash, position)?, checked(cell, position)) != Some(*cell) {
+                return Err(JournalError::Flash);
+            }
+        }
+        Ok(())
+    }
+
+    fn read(&self, flash: Driver<'_>, position: u32) -> Result<[u8; CELL_BYTES], JournalError> {
+        let mut raw = Aligned(ERASED);
+        flash.read(self.offset(position), &mut raw.0)?;
+        Ok(raw.0)
+    }
+
+    fn offset(&self, position: u32) -> u32 {
+        let cell = position % (self.pages * self.page_cells());
+        (self.first_page * self.page_cells() + cell) << CELL_BYTES.ilog2()
+    }
+
+    fn page_cells(&self) -> u32 {
+        self.layout.page_cells.into()
+    }
+
+    fn unit_cells(&self) -> u32 {
+        self.layout.unit_cells.into()
+    }
+}

@@ -1,0 +1,195 @@
+//! Delivery state: the undelivered readings, the open round and the next sequence, as one record.
+//!
+//! A *round* is a range of readings that is fixed before its first message is sent. Each of its
+//! streams makes one message, in the order of the names. A record is a list of LEB128 numbers, and
+//! omits the zeros at its end:
+//!
+//! ```text
+//! state    flags | sequence | tail | round end - tail | delivered - tail + 1, or 0 | 3 datings
+//! dating   end - tail | end - start | offset in ms
+//! ```
+//!
+//! Invariant: the newest readable record holds, and its page is never erased. An older record
+//! frees no more readings than a newer one.
+
+use weft_core::codec::{Sink as _, SliceSink};
+
+use super::{
+    JournalError,
+    cell::Kind,
+    log::{Driver, Log},
+};
+
+/// Number of datings that can wait for the delivery of their readings.
+pub(super) const DATINGS_MAX: usize = 3;
+
+const FIELDS: usize = 5 + 3 * DATINGS_MAX;
+/// Longest record, in bytes: 5 for a position, 7 for an offset, and 10 for the sequence.
+const RECORD_BYTES_MAX: usize = 1 + 10 + 3 * 5 + DATINGS_MAX * (2 * 5 + 7);
+const REGISTERED: u64 = 1;
+const CONFIRMED: u64 = 2;
+
+/// Converts the counter values of a range of readings to times. An unused one is all zero.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Dating {
+    pub(super) start: u32,
+    pub(super) end: u32,
+    pub(super) offset_ms: u64,
+}
+
+/// Delivery state. Positions are those of the log of readings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct State {
+    /// Whether the registration has had a final answer.
+    pub(super) is_registered: bool,
+    /// Whether the ledger has applied a message since the journal chose its range of sequences.
+    pub(super) is_confirmed: bool,
+    /// Sequence of the present or next message; 0 before the first round.
+    pub(super) sequence: u64,
+    /// All readings before this position are delivered.
+    pub(super) tail: u32,
+    /// End of the open round, which begins at `tail`. Equals `tail` without a round.
+    pub(super) round_end: u32,
+    /// A reading of the last stream that the open round has delivered.
+    pub(super) delivered: Option<u32>,
+    pub(super) datings: [Dating; DATINGS_MAX],
+}
+
+impl State {
+    /// End of the readings that the round or a dating covers.
+    pub(super) fn fixed_end(&self) -> u32 {
+        self.datings.iter().map(|dating| dating.end).fold(self.round_end, u32::max)
+    }
+
+    /// Frees the cells before `tail`. Closes the round if it ends there.
+    pub(super) fn advance(&mut self, tail: u32) {
+        self.tail = tail;
+        self.round_end = self.round_end.max(tail);
+        self.delivered = self.delivered.filter(|position| *position >= tail);
+        for dating in self.datings.iter_mut().filter(|dating| dating.end <= tail) {
+            *dating = Dating::default();
+        }
+    }
+
+    fn encode(&self) -> ([u8; RECORD_BYTES_MAX], usize) {
+        let flags =
+            u64::from(self.is_registered) * REGISTERED + u64::from(self.is_confirmed) * CONFIRMED;
+        let relative = |position: u32| u64::from(position.saturating_sub(self.tail));
+        let delivered = self.delivered.map_or(0, |position| relative(position) + 1);
+        let head = [flags, self.sequence, self.tail.into(), relative(self.round_end), delivered];
+        let datings = self.datings.iter().flat_map(|dating| {
+            [relative(dating.end), (dating.end - dating.start).into(), dating.offset_ms]
+        });
+        let mut bytes = [0; RECORD_BYTES_MAX];
+        let mut out = SliceSink::new(&mut bytes);
+        for mut number in head.into_iter().chain(datings) {
+            while number >= 0x80 {
+                out.put(&[number.to_le_bytes()[0] | 0x80]);
+                number >>= 7;
+            }
+            out.put(&[number.to_le_bytes()[0]]);
+        }
+        (bytes, bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0) + 1)
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut fields = [0_u64; FIELDS];
+        let (mut index, mut shift) = (0, 0);
+        for byte in bytes {
+            *fields.get_mut(index)? |= u64::from(byte & 0x7f).checked_shl(shift)?;
+            (index, shift) = if byte & 0x80 == 0 { (index + 1, 0) } else { (index, shift + 7) };
+        }
+        let [flags, sequence, tail, round, delivered, rest @ ..] = fields;
+        let absolute = |distance: u64| u32::try_from(tail.checked_add(distance)?).ok();
+        let mut datings = [Dating::default(); DATINGS_MAX];
+        for (dating, &[end, cells, offset_ms]) in datings.iter_mut().zip(rest.as_chunks().0) {
+            if end > 0 {
+                let end = absolute(end)?;
+                *dating =
+                    Dating { start: end.checked_sub(cells.try_into().ok()?)?, end, offset_ms };
+            }
+        }
+        Some(Self {
+            is_registered: flags & REGISTERED != 0,
+            is_confirmed: flags & CONFIRMED != 0,
+            sequence,
+            tail: absolute(0)?,
+            round_end: absolute(round)?,
+            delivered: if delivered > 0 { Some(absolute(delivered - 1)?) } else { None },
+            datings,
+        })
+    }
+}
+
+/// Log of states. Its pages are apart from the readings, so that a full journal can deliver.
+#[derive(Debug)]
+pub(super) struct StateLog {
+    log: Log,
+    /// Position of the newest record that is known to be complete.
+    newest: u32,
+}
+
+impl StateLog {
+    /// Returns the log and its newest readable state.
+    pub(super) fn open(flash: Driver<'_>, log: Log) -> Result<(Self, State), JournalError> {
+        for position in (log.start()..log.end()).rev() {
+            let Some(record) = log.record(flash, position, Kind::State)? else { continue };
+            let mut bytes = [0; RECORD_BYTES_MAX];
+            log.copy(flash, &record, 0, &mut SliceSink::new(&mut bytes))?;
+            let state = bytes.get(..record.bytes).and_then(State::decode);
+            return Ok((Self { log, newest: position }, state.ok_or(JournalError::Format)?));
+        }
+        Ok((Self { newest: log.end(), log }, State::default()))
+    }
+
+    pub(super) fn save(&mut self, flash: Driver<'_>, state: &State) -> Result<(), JournalError> {
+        let (bytes, length) = state.encode();
+        let cells = self.log.cells(length);
+        let start = match self.log.make_room(flash, cells, self.newest) {
+            // Interrupted writes have filled the page after that of the newest state.
+            Err(JournalError::Full) if self.newest < self.log.page_start(self.log.end() - 1) => {
+                self.log.drop_page();
+                self.log.make_room(flash, cells, self.newest)?
+            }
+            start => start?,
+        };
+        self.log.append(
+            flash,
+            start,
+            Kind::State,
+            (bytes.get(..length).unwrap_or_default(), &[]),
+        )?;
+        self.newest = start;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn longest_state_fits_its_record() {
+        let dating = Dating { start: 0, end: u32::MAX, offset_ms: (1 << 48) - 1 };
+        let state = State {
+            is_registered: true,
+            is_confirmed: true,
+            sequence: u64::MAX,
+            tail: 1 << 30,
+            round_end: u32::MAX,
+            delivered: Some(u32::MAX - 1),
+            datings: [dating; DATINGS_MAX],
+        };
+        let (bytes, length) = state.encode();
+        assert_eq!((length, State::decode(&bytes)), (RECORD_BYTES_MAX, Some(state)));
+    }
+
+    proptest! {
+        #[test]
+        fn decoded_state_has_its_round_after_its_tail(bytes: Vec<u8>) {
+            prop_assert!(State::decode(&bytes).is_none_or(|state| state.tail <= state.round_end));
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! Journal on a simulated flash, with a model of gateway and ledger.
+
+#![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "a test may panic")]
+
+mod chip;
+mod delivery;
+mod faults;
+mod storage;
+mod world;
