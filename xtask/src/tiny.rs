@@ -47,7 +47,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     // First, because later steps use the library without the feature at the same path.
     let verified = check_verify(shell, has_mcu)?;
     shell.run(&Command::new(BUILD))?;
-    for example in ["post", "attach", "stack"] {
+    for example in ["post", "attach", "journal", "stack"] {
         let source = format!("client/c/examples/{example}.c");
         let made = format!("target/tiny/{example}");
         shell.run(&Command::new(&format!("{COMPILE} {source} {LIBRARY} -o {made}")))?;

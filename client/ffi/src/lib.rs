@@ -5,7 +5,7 @@
 //! and constants with these sources.
 //!
 //! Invariant: no function panics. No function keeps a pointer after it returned, except for the
-//! contexts of signer and platform in `weft_device_init`, and the manifest in `weft_update_init`.
+//! contexts of signer, platform and flash, and the manifest in `weft_update_init`.
 //!
 //! Left out on purpose: links and sockets. The output is bytes.
 //!
@@ -18,6 +18,7 @@ mod address;
 mod device;
 mod error;
 mod key;
+mod journal;
 mod platform;
 mod signer;
 mod sizes;

@@ -7,6 +7,8 @@ use super::{Interface, Item, Named, Type, tokens::Tokens};
 /// Types with a single name; the structures of the header are added to them.
 const NAMES: &[&str] =
     &["void", "char", "int", "size_t", "uint8_t", "uint16_t", "uint32_t", "uint64_t"];
+/// Structures of `weft_client.h` that other headers use.
+const INCLUDED: &[&str] = &["weft_sealed", "weft_signer"];
 
 /// Reads the interface of a header.
 pub(super) fn interface(header: &str) -> Result<Interface> {
@@ -80,7 +82,7 @@ fn parameters(tokens: &mut Tokens, found: &Interface) -> Result<Vec<Named>> {
 fn declared(tokens: &mut Tokens, found: &Interface, is_parameter: bool) -> Result<Named> {
     let is_const = tokens.take(&["const"]);
     let base = tokens.next();
-    if !NAMES.contains(&base.as_str()) && !found.0.contains_key(&base) {
+    if !NAMES.iter().chain(INCLUDED).any(|name| *name == base) && !found.0.contains_key(&base) {
         bail!("{base} is no type that this check knows");
     }
     let mut of = Type::Name(base);

@@ -21,8 +21,9 @@ mod rust;
 mod tokens;
 
 /// Each header with the folder of its sources.
-const HEADERS: [(&str, &str); 2] = [
+const HEADERS: [(&str, &str); 3] = [
     ("client/c/include/weft_client.h", "client/ffi/src"),
+    ("client/c/include/weft_journal.h", "client/ffi/src/journal"),
     ("client/c/include/weft_verify.h", "client/ffi/src/verify"),
 ];
 /// Prefix of all names of the interface.

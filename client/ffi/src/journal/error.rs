@@ -1,0 +1,76 @@
+//! Result codes of the journal. Invariant: a code never changes its meaning.
+
+use core::ffi::{CStr, c_int};
+
+use weft_client::tiny::journal::{JournalError, Refusal};
+
+use crate::error::{WEFT_FLASH, of_seal};
+
+/// All readings are delivered.
+pub const WEFT_JOURNAL_EMPTY: c_int = 60;
+/// The gateway has the message, and no outcome yet.
+pub const WEFT_JOURNAL_PENDING: c_int = 61;
+/// The receipt belongs to another message.
+pub const WEFT_JOURNAL_UNRELATED: c_int = 62;
+/// The journal has no room.
+pub const WEFT_JOURNAL_FULL: c_int = -60;
+/// The sizes of the flash are not supported.
+pub const WEFT_JOURNAL_GEOMETRY: c_int = -61;
+/// The flash contains a journal with other sizes, or of a later version.
+pub const WEFT_JOURNAL_FORMAT: c_int = -62;
+/// The reading is too long, or has a content type of Weft.
+pub const WEFT_JOURNAL_READING: c_int = -63;
+/// A time is outside of its range.
+pub const WEFT_JOURNAL_TIME: c_int = -64;
+/// The answer is no delivery receipt.
+pub const WEFT_JOURNAL_ANSWER: c_int = -65;
+/// Another body has used the sequence of the message.
+pub const WEFT_JOURNAL_SEQUENCE_USED: c_int = -66;
+/// The key is not in force.
+pub const WEFT_JOURNAL_BAD_KEY: c_int = -67;
+/// The account is no member of the network.
+pub const WEFT_JOURNAL_NOT_MEMBER: c_int = -68;
+/// The message took no effect for another cause.
+pub const WEFT_JOURNAL_REJECTED: c_int = -69;
+
+pub(super) fn of_journal(error: &JournalError) -> c_int {
+    match error {
+        JournalError::Full => WEFT_JOURNAL_FULL,
+        JournalError::Geometry(_) => WEFT_JOURNAL_GEOMETRY,
+        JournalError::Format => WEFT_JOURNAL_FORMAT,
+        JournalError::TooLong { .. } | JournalError::ContentType(_) => WEFT_JOURNAL_READING,
+        JournalError::Time(_) => WEFT_JOURNAL_TIME,
+        JournalError::Answer => WEFT_JOURNAL_ANSWER,
+        JournalError::Seal(error) => of_seal(error),
+        _ => WEFT_FLASH,
+    }
+}
+
+pub(super) const fn of_refusal(refusal: Refusal) -> c_int {
+    match refusal {
+        Refusal::SequenceUsed => WEFT_JOURNAL_SEQUENCE_USED,
+        Refusal::BadKey => WEFT_JOURNAL_BAD_KEY,
+        Refusal::NotMember => WEFT_JOURNAL_NOT_MEMBER,
+        _ => WEFT_JOURNAL_REJECTED,
+    }
+}
+
+/// Meaning and next step of the codes of this module.
+pub(crate) const fn error_text(error: c_int) -> Option<&'static CStr> {
+    Some(match error {
+        WEFT_JOURNAL_EMPTY => c"all readings are delivered",
+        WEFT_JOURNAL_PENDING => c"the message has no outcome yet: fetch its receipt later",
+        WEFT_JOURNAL_UNRELATED => c"the receipt belongs to another message: send the next one",
+        WEFT_JOURNAL_FULL => c"the journal is full: deliver its messages, then repeat the call",
+        WEFT_JOURNAL_GEOMETRY => c"unsupported sizes of the flash: see weft_journal_flash",
+        WEFT_JOURNAL_FORMAT => c"the flash has another journal: use its firmware, or erase it",
+        WEFT_JOURNAL_READING => c"reading: at most 1 KiB and one page; content type: below 65000",
+        WEFT_JOURNAL_TIME => c"invalid time: pass ms since 1970, or since the start of a counter",
+        WEFT_JOURNAL_ANSWER => c"the answer is no delivery receipt: send the message again later",
+        WEFT_JOURNAL_SEQUENCE_USED => c"the sequence was used: send the next message",
+        WEFT_JOURNAL_BAD_KEY => c"the key is not in force: enable the device, or use its new key",
+        WEFT_JOURNAL_NOT_MEMBER => c"the account is no member of the network: ask the operator",
+        WEFT_JOURNAL_REJECTED => c"the node rejected the message: send the next message later",
+        _ => return None,
+    })
+}
