@@ -8,3 +8,4 @@ gateway, name, token, network, seed_file, stream, reading = sys.argv[1:]
 device = Device(seed_file, gateway, name, token, network)
 device.register()
 print(device.post(stream, reading))
+device.flush()

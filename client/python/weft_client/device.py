@@ -5,6 +5,7 @@
     device = Device("thermo-1.seed", "http://127.0.0.1:4880", "thermo-1", TOKEN, "01020304")
     device.register()
     print(device.post("hall/temp", "21.4"))
+    device.flush()
 
 The key is the seed file: 32 secret bytes, made when it does not exist. Beside it lies a file that
 says which sequences are used. Both must be kept; no two devices may share them, and a second
@@ -25,11 +26,13 @@ import urllib.parse
 import urllib.request
 
 from ._library import LIBRARY as _LIBRARY
+from ._receipts import Receipts
 from ._values import device_content
 from .errors import WeftError
 
 _RECORD_BYTES = 16
 _ROOM = 32 * 1024
+_FIRST_OUTCOME_SECONDS = 5
 _READ = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_int, ctypes.c_void_p)
 _NOW = ctypes.CFUNCTYPE(ctypes.c_uint64, ctypes.c_void_p)
 
@@ -81,6 +84,10 @@ class Device:
         self._seed_file = pathlib.Path(seed_file)
         self._flash_file = self._seed_file.with_suffix(".sequence")
         self._url = f"{gateway.rstrip('/')}/up/{name}/sealed"
+        self._receipts_url = f"{gateway.rstrip('/')}/receipts/{name}/"
+        self._receipts = Receipts(self._upload, self._fetch_receipt)
+        self._has_posted = False
+        self._clock, self._reading_ms = self._now, None
         self._token = token
         self._opener = _opener(self._url, ca_file)
         self._lock = self._locked()
@@ -91,7 +98,7 @@ class Device:
         size = _LIBRARY.weft_device_size()
         self._memory = (ctypes.c_uint64 * ((size + 7) // 8))()
         # Kept here: the library calls them as long as the device lives.
-        calls = _READ(self._flash_read), _READ(self._flash_write), _NOW(self._now)
+        calls = _READ(self._flash_read), _READ(self._flash_write), _NOW(self._time_ms)
         self._platform = _Platform(None, *calls, None)
         seed = _seed_in(self._seed_file.read_bytes())
         if len(seed) != 32:
@@ -142,11 +149,18 @@ class Device:
         """
         if self._is_replaced:
             return None
+        body, identifier = self._registration()
+        result = self.send(body, identifier)
+        # The receipt of the next reading shows whether the account exists.
+        self._receipts.open.pop(identifier, None)
+        return result
+
+    def _registration(self):
         out, sealed = (ctypes.c_ubyte * _ROOM)(), _Sealed()
         _check(
             _LIBRARY.weft_device_register(self._memory, out, _SIZE(_ROOM), ctypes.byref(sealed))
         )
-        return self.send(bytes(out[: sealed.bytes]), bytes(sealed.body))
+        return bytes(out[: sealed.bytes]), bytes(sealed.body)
 
     def seal(self, stream, reading, content_type=0):
         """Seals a reading (number, text, dict or bytes); returns bytes for any link, and the id."""
@@ -162,21 +176,81 @@ class Device:
         return bytes(out[: sealed.bytes]), bytes(sealed.body)
 
     def post(self, stream, reading, content_type=0):
-        """Seals a reading, posts it to the gateway and returns its id."""
-        return self.send(*self.seal(stream, reading, content_type))
+        """Seals a reading, posts it to the gateway and returns its id.
+
+        The first call waits up to 5 s for the outcome, and raises `RefusedError` if the ledger
+        refuses the reading. Later calls check the receipts of earlier ones without waiting. A
+        reading with a used sequence or without a registration is posted again, under a new id.
+        """
+        content, content_type = device_content(reading, content_type)
+        reading = stream, content, content_type, self._clock(None)
+        body, identifier = self._seal_at(*reading)
+        result = self.send(body, identifier)
+        delivery = self._receipts.open.get(identifier)
+        if delivery is None:
+            return result
+        delivery.reseal = lambda is_used: self._reseal(is_used, reading)
+        if self._has_posted:
+            self._receipts.check()
+        else:
+            self._has_posted = True
+            self._receipts.follow(_FIRST_OUTCOME_SECONDS)
+            self._receipts.raise_error(delivery)
+        return delivery.identifier.hex()
 
     def send(self, body, identifier):
         """Posts a sealed body. May be repeated: the gateway drops repeats."""
+        self._receipts.send(body, bytes(identifier))
+        return identifier.hex()
+
+    def flush(self, timeout=30):
+        """Waits until the ledger has applied all readings of `post` and `send`.
+
+        Raises `RefusedError` for the first reading since the last call that took no effect, and
+        `UnreachableError` if a reading has no outcome after `timeout` seconds.
+        """
+        self._receipts.flush(timeout)
+
+    def _seal_at(self, stream, content, content_type, time_ms):
+        self._reading_ms = time_ms
+        try:
+            return self.seal(stream, content, content_type)
+        finally:
+            self._reading_ms = None
+
+    def _reseal(self, is_sequence_used, reading):
+        if is_sequence_used:
+            # The file of the sequences was lost. The time in ms is above each earlier sequence.
+            account, after = ctypes.create_string_buffer(32), ctypes.c_uint64(self._clock(None))
+            _check(_LIBRARY.weft_device_address(self._memory, account))
+            _check(_LIBRARY.weft_device_sign_for(self._memory, account, after))
+        elif not self._is_replaced:
+            self._upload(self._registration()[0])
+        return self._seal_at(*reading)
+
+    def _upload(self, body):
+        """Posts a body, and returns the number of its receipt if the answer has one."""
+        location, _ = self._request(self._url, body)
+        found = re.search(r"/receipts/.*/([0-9a-f]{16})$", location)
+        return found and found[1]
+
+    def _fetch_receipt(self, number):
+        return self._request(self._receipts_url + number, None)[1]
+
+    def _request(self, url, body):
         headers = {
             "Authorization": f"Bearer {self._token}",
             "Content-Type": "application/vnd.weft.body",
         }
-        request = urllib.request.Request(self._url, body, headers)
+        request = urllib.request.Request(url, body, headers)
         try:
-            with self._opener.open(request, timeout=30):
-                return identifier.hex()
+            with self._opener.open(request, timeout=30) as answer:
+                return answer.headers.get("Location", ""), answer.read(_ROOM)
         except urllib.error.HTTPError as error:
             raise _explained(error) from None
+
+    def _time_ms(self, context):
+        return self._reading_ms or self._clock(context)
 
     def _flash_read(self, _context, slot, record):
         try:
