@@ -17,8 +17,8 @@
 mod address;
 mod device;
 mod error;
-mod key;
 mod journal;
+mod key;
 mod platform;
 mod signer;
 mod sizes;

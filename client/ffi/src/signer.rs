@@ -118,13 +118,15 @@ pub unsafe extern "C" fn weft_seed_new(
         return WEFT_NULL;
     };
     let mut source = *platform;
-    match source.seed() {
-        Some(drawn) => {
-            *seed = drawn;
-            WEFT_OK
-        }
-        None => WEFT_RANDOM,
+    // A failed source must not overwrite the seed of the caller.
+    let mut drawn = [0; WEFT_SEED_BYTES];
+    let is_drawn = source.fill_seed(&mut drawn);
+    if is_drawn {
+        *seed = drawn;
     }
+    // SAFETY: a local variable. The write is volatile, so that the compiler keeps it.
+    unsafe { (&raw mut drawn).write_volatile([0; WEFT_SEED_BYTES]) };
+    if is_drawn { WEFT_OK } else { WEFT_RANDOM }
 }
 
 /// Writes the public key of a seed: the function `public_key` of a signer whose context is a seed.

@@ -55,10 +55,14 @@ pub trait Random {
     /// stuck (NIST SP 800-90B section 4.4.1) or switched off.
     fn seed(&mut self) -> Option<[u8; Scheme::SEED_BYTES]> {
         let mut seed = [0; Scheme::SEED_BYTES];
-        let is_filled = self.fill(&mut seed);
-        let [first, rest @ ..] = &seed;
-        let is_stuck = rest.iter().all(|byte| byte == first);
-        (is_filled && !is_stuck).then_some(seed)
+        self.fill_seed(&mut seed).then_some(seed)
+    }
+
+    /// As [`Self::seed`], but leaves no copy of the seed on the stack. Returns false on failure.
+    fn fill_seed(&mut self, seed: &mut [u8; Scheme::SEED_BYTES]) -> bool {
+        let is_filled = self.fill(seed);
+        let [first, rest @ ..] = &*seed;
+        is_filled && rest.iter().any(|byte| byte != first)
     }
 }
 
