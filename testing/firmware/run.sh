@@ -5,6 +5,7 @@
 #     sh testing/firmware/run.sh figures leaks        some of: figures, leaks, gateway
 #     sh testing/firmware/run.sh gateway --port PORT  with the ports from PORT to PORT + 100
 #     sh testing/firmware/run.sh signer               only the 100,000 inputs of the signer
+#     sh testing/firmware/run.sh journal              only the long campaigns of the journal
 #
 # WEFT names the program for node and gateway. Only in ./check --release, because it takes minutes.
 set -eu
@@ -13,6 +14,10 @@ tools=$PWD/target/tools/firmware
 
 if [ "${1:-signer}" = signer ]; then
     SIGNER_KEYS=0..10000 cargo test --locked --package weft-signer --test libraries
+    [ $# -eq 0 ] || exit 0
+fi
+if [ "${1:-journal}" = journal ]; then
+    JOURNAL_CAMPAIGN=full cargo test --locked --package weft-client --lib tiny::journal
     [ $# -eq 0 ] || exit 0
 fi
 

@@ -113,10 +113,10 @@ int weft_journal_set_sender(weft_journal *journal, const uint8_t network[4],
 int weft_journal_next_message(weft_journal *journal, uint8_t *out, size_t room,
                               weft_sealed *sealed);
 /*
- * Takes the JSON of a delivery receipt. WEFT_OK: the message is applied, its readings are freed.
- * WEFT_JOURNAL_PENDING: number, unless it is NULL, names the receipt to fetch later, as 16
- * hexadecimal digits in GET /receipts/DEVICE/NUMBER. Receipts are not signed, so the link must
- * authenticate the gateway.
+ * Takes the JSON of a delivery receipt, which the response with the HTTP status 409 is too.
+ * WEFT_OK: the message is applied, and its readings are freed. WEFT_JOURNAL_PENDING: number, unless
+ * it is NULL, names the receipt to fetch later, as 16 hexadecimal digits in
+ * GET /receipts/DEVICE/NUMBER. Receipts are not signed, so the link must authenticate the gateway.
  */
 int weft_journal_handle_answer(weft_journal *journal, const void *answer, size_t answer_bytes,
                                uint64_t *number);

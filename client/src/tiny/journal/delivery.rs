@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! registration -> plan a round -> message of one stream -> applied -> next stream, or next round
-//!                                          ^------ new sequence <---- refused
+//!                                          ^------ new sequence <---- body refused
+//!                                          ^------ same bytes <------ try refused
 //! ```
 //!
 //! Invariants: the state of a message is in flash before the message is returned. Only a final
@@ -16,7 +17,7 @@ use weft_core::{
 };
 
 use super::{
-    super::{SealError, Sealed, seal, sealed_bytes},
+    super::{SealError, Sealed, sealed_bytes},
     Journal, JournalError, JournalFlash, MESSAGE_BYTES_MAX, READING_BYTES_MAX, Refusal, Sender,
     batch::{self, BATCH_HEAD_BYTES_MAX, Batch, MEMBER_HEAD_BYTES},
     dating::TIME_MIN_MS,
@@ -74,35 +75,22 @@ impl<F: JournalFlash> Journal<F> {
         sender: &Sender<impl Signer>,
         out: &mut [u8],
     ) -> Result<Option<Sealed>, JournalError> {
-        let (scheme, actual) = (sender.signer.scheme(), out.len());
-        let too_short = |expected| Err(SealError::Room(NoRoom { expected, actual }).into());
-        if actual < buffer_bytes(scheme, 0, 0) {
-            return too_short(buffer_bytes(scheme, 0, 0));
+        let (expected, actual) = (buffer_bytes(sender.signer.scheme(), 0, 0), out.len());
+        if actual < expected {
+            return Err(SealError::Room(NoRoom { expected, actual }).into());
         }
-        if let Some(head) = sender.registration().filter(|_| !self.state.is_registered) {
-            return Ok(Some(seal(&head, &REGISTRATION, &sender.signer, out)?));
-        }
-        let room = actual.min(MESSAGE_BYTES_MAX) - overhead_bytes(scheme);
-        let Some(batch) = self.open_batch(&sender.head(0), room)? else { return Ok(None) };
-        let (head, content_bytes) = (sender.head(self.state.sequence), batch.content_bytes());
-        head.check().map_err(SealError::Shape)?;
-        let bytes = sealed_bytes(scheme, content_bytes, false) + head.encoded_bytes() - Head::BYTES;
-        if actual < bytes {
-            return too_short(bytes);
-        }
-        let mut sink = SliceSink::new(out);
-        batch.put_body(&mut self.flash, &self.readings, &self.state, &head, &mut sink)?;
-        let body_bytes = sink.finish().map_err(SealError::Room)?;
-        let (written, rest) = out.split_at_mut(body_bytes);
-        let body = BodyId(digest(Domain::Body, written));
-        put_seal(&sender.signer, &body, false, &mut SliceSink::new(rest))
+        let Some((message, body_bytes)) = self.put_next_body(sender, out)? else { return Ok(None) };
+        let mut rest = SliceSink::new(out.get_mut(body_bytes..).unwrap_or_default());
+        put_seal(&sender.signer, &message.body, message.sequence.registers(), &mut rest)
             .map_err(SealError::Key)?;
-        self.tries = self.tries.map(|tries| tries.saturating_add(1));
-        Ok(Some(Sealed { bytes, body, sequence: head.sequence, content_bytes }))
+        if !message.sequence.registers() {
+            self.tries = self.tries.map(|tries| tries.saturating_add(1));
+        }
+        Ok(Some(message))
     }
 
-    /// Takes the JSON of a delivery receipt: the response to a message, that of
-    /// `GET /receipts/DEVICE/NUMBER`, or a publication on `dn/DEVICE/rcpt`.
+    /// Takes the JSON of a delivery receipt: the response to a message, also with the status 409,
+    /// that of `GET /receipts/DEVICE/NUMBER`, or a publication on `dn/DEVICE/rcpt`.
     ///
     /// The device may have slept since it sent the message. Receipts are not signed, so the link
     /// must authenticate the gateway.
@@ -120,6 +108,40 @@ impl<F: JournalFlash> Journal<F> {
                 self.finish_batch(&sender.head(self.state.sequence), body, outcome)
             }
         }
+    }
+
+    /// Writes the next message without its seal. Returns its description and the written length.
+    ///
+    /// Not inlined, so that its variables are not on the stack during the signature.
+    #[inline(never)]
+    fn put_next_body(
+        &mut self,
+        sender: &Sender<impl Signer>,
+        out: &mut [u8],
+    ) -> Result<Option<(Sealed, usize)>, JournalError> {
+        let (scheme, actual) = (sender.signer.scheme(), out.len());
+        let mut sink = SliceSink::new(out);
+        let registration = sender.registration().filter(|_| !self.state.is_registered);
+        let (head, content_bytes) = if let Some(head) = registration {
+            head.put(&mut sink);
+            REGISTRATION.put(&mut sink);
+            (head, REGISTRATION.content_bytes())
+        } else {
+            let room = actual.min(MESSAGE_BYTES_MAX) - overhead_bytes(scheme);
+            let Some(batch) = self.open_batch(&sender.head(0), room)? else { return Ok(None) };
+            let head = sender.head(self.state.sequence);
+            head.check().map_err(SealError::Shape)?;
+            batch.put_body(&mut self.flash, &self.readings, &self.state, &head, &mut sink)?;
+            (head, batch.content_bytes())
+        };
+        let plain_bytes = sealed_bytes(scheme, content_bytes, registration.is_some());
+        let bytes = plain_bytes + head.encoded_bytes() - Head::BYTES;
+        if actual < bytes {
+            return Err(SealError::Room(NoRoom { expected: bytes, actual }).into());
+        }
+        let body_bytes = sink.finish().map_err(SealError::Room)?;
+        let body = BodyId(digest(Domain::Body, out.get(..body_bytes).unwrap_or_default()));
+        Ok(Some((Sealed { bytes, body, sequence: head.sequence, content_bytes }, body_bytes)))
     }
 
     /// Returns the present batch. Plans and stores a round if none is open.
@@ -145,19 +167,18 @@ impl<F: JournalFlash> Journal<F> {
         Ok(Some(batch))
     }
 
-    /// Each final answer ends the registration. Its bytes are fixed, so a gateway would repeat a
-    /// refusal for ever, also after somebody else has opened the account.
+    /// Each answer to an intact registration ends it. Its bytes are fixed, so a gateway would
+    /// repeat a refusal for ever, also after somebody else has opened the account.
     fn finish_registration(&mut self, outcome: Outcome) -> Result<Progress, JournalError> {
         if self.state.is_registered {
             return Ok(Progress::Unrelated);
         }
-        self.save(&State { is_registered: true, ..self.state })?;
-        Ok(match outcome {
-            Outcome::Applied | Outcome::Pruned | Outcome::Refused(Refusal::SequenceUsed) => {
-                Progress::Applied
-            }
-            Outcome::Refused(refusal) => Progress::Refused(refusal),
-        })
+        let progress = match outcome {
+            Outcome::BadSignature => return Ok(Progress::Refused(Refusal::Rejected)),
+            Outcome::Applied | Outcome::Pruned | Outcome::SequenceUsed(_) => Progress::Applied,
+            Outcome::Refused(refusal) | Outcome::TryRefused(refusal) => Progress::Refused(refusal),
+        };
+        self.save(&State { is_registered: true, ..self.state }).map(|()| progress)
     }
 
     fn finish_batch(
@@ -171,16 +192,18 @@ impl<F: JournalFlash> Journal<F> {
             Some(batch) if self.body_id(&batch, &state, head)? == body => batch,
             _ => return Ok(Progress::Unrelated),
         };
-        // A gateway repeats its last receipt for a known body, so each further try needs a new id.
-        state.sequence = state.sequence.saturating_add(1);
         let progress = match outcome {
+            Outcome::BadSignature => return Ok(Progress::Refused(Refusal::Rejected)),
             Outcome::Applied => Progress::Applied,
             // The previous message has shown that no other program uses these sequences, and an
             // earlier try of this one can have used its sequence.
             Outcome::Pruned if state.is_confirmed && self.tries != Some(1) => Progress::Applied,
-            Outcome::Pruned => Progress::Refused(Refusal::SequenceUsed),
-            Outcome::Refused(refusal) => Progress::Refused(refusal),
+            Outcome::Pruned | Outcome::SequenceUsed(_) => Progress::Refused(Refusal::SequenceUsed),
+            Outcome::Refused(refusal) | Outcome::TryRefused(refusal) => Progress::Refused(refusal),
         };
+        // Under a new sequence, the readings of an earlier try without an answer could count twice.
+        let is_repeated = matches!(outcome, Outcome::TryRefused(_));
+        state.sequence = state.sequence.saturating_add((!is_repeated).into());
         match progress {
             Progress::Applied => {
                 state.is_confirmed = outcome == Outcome::Applied;
@@ -192,7 +215,10 @@ impl<F: JournalFlash> Journal<F> {
             }
             Progress::Refused(Refusal::SequenceUsed) => {
                 state.is_confirmed = false;
-                state.sequence = choose_sequence(state.sequence, &batch, body);
+                state.sequence = match outcome {
+                    Outcome::SequenceUsed(Some(next)) => state.sequence.max(next),
+                    _ => choose_sequence(state.sequence, &batch, body),
+                };
             }
             // The registration opens a missing account, and gives a node the key again.
             Progress::Refused(Refusal::Rejected | Refusal::NotMember) => {
@@ -200,8 +226,10 @@ impl<F: JournalFlash> Journal<F> {
             }
             _ => {}
         }
-        self.save(&state)?;
-        self.tries = Some(0);
+        if state != self.state {
+            self.save(&state)?;
+        }
+        self.tries = if is_repeated { self.tries } else { Some(0) };
         Ok(progress)
     }
 

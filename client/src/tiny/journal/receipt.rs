@@ -3,7 +3,11 @@
 //! Invariant: a truncated text, or one with an unknown state or outcome, is no receipt. A damaged
 //! `applied` therefore never counts as a refusal, after which readings would be signed again.
 
-use weft_core::digest::BodyId;
+use weft_core::{digest::BodyId, units::Sequence};
+
+/// First sequence that the journal does not take from a gateway. Close to [`Sequence::LIMIT`], the
+/// journal would run out of sequences, and stay there also after a restart of sequences.
+const NEXT_SEQUENCE_LIMIT: u64 = Sequence::LIMIT / 2;
 
 /// Cause for which a message took no effect. The journal keeps its readings in each case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +29,14 @@ pub(super) enum Outcome {
     Applied,
     /// A body has used the sequence so long ago that the node no longer knows which.
     Pruned,
+    /// Another body has used the sequence. The number is the next free sequence, if it is known.
+    SequenceUsed(Option<u64>),
+    /// The gateway answers each repeat of the body with this refusal.
     Refused(Refusal),
+    /// The gateway has checked one try, and checks a repeat anew. An earlier try may be applied.
+    TryRefused(Refusal),
+    /// As [`Self::TryRefused`], for a signature that was damaged on its way.
+    BadSignature,
 }
 
 /// Content of a receipt.
@@ -42,11 +53,19 @@ impl Receipt {
             b"accepted" | b"attached" => {
                 return Some(Self::Pending(u64::from_be_bytes(hex(member(json, b"messages")?)?)));
             }
-            b"refused" => Outcome::Refused(Refusal::Rejected),
+            b"refused" => match member(json, b"outcome") {
+                None => Outcome::Refused(Refusal::Rejected),
+                Some(b"pruned") => Outcome::Pruned,
+                Some(b"seq_used") => Outcome::SequenceUsed(next_sequence(json)),
+                Some(b"bad_signature") => Outcome::BadSignature,
+                Some(b"bad_key") => Outcome::TryRefused(Refusal::BadKey),
+                Some(b"not_member") => Outcome::TryRefused(Refusal::NotMember),
+                Some(_) => Outcome::TryRefused(Refusal::Rejected),
+            },
             b"final" => match member(json, b"outcome")? {
                 b"applied" => Outcome::Applied,
                 b"pruned" => Outcome::Pruned,
-                b"seq_used" => Outcome::Refused(Refusal::SequenceUsed),
+                b"seq_used" => Outcome::SequenceUsed(next_sequence(json)),
                 b"bad_key" => Outcome::Refused(Refusal::BadKey),
                 b"not_member" => Outcome::Refused(Refusal::NotMember),
                 b"no_account" | b"bad_anchor" | b"expired" => Outcome::Refused(Refusal::Rejected),
@@ -58,7 +77,16 @@ impl Receipt {
     }
 }
 
-/// Returns the first string in the value of a member of the outermost object, with its escapes.
+fn next_sequence(json: &[u8]) -> Option<u64> {
+    let append = |number: u64, digit: &u8| {
+        number.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)?.into())
+    };
+    let number = member(json, b"next_sequence")?.iter().try_fold(0, append);
+    number.filter(|number| *number < NEXT_SEQUENCE_LIMIT)
+}
+
+/// Returns the value of a member of the outermost object: a number without a sign, or else the
+/// first string in that value, with its escapes.
 fn member<'a>(json: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let mut rest = json.trim_ascii_start().strip_prefix(b"{")?;
     let (mut depth, mut key, mut found) = (1_usize, None, None);
@@ -69,6 +97,11 @@ fn member<'a>(json: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
             b'{' | b'[' => depth += 1,
             b'}' | b']' => depth -= 1,
             b',' if depth == 1 => key = None,
+            b':' if depth == 1 && key == Some(name) => {
+                let value = rest.trim_ascii_start();
+                let number = value.split(|byte| *byte <= b' ' || b",}".contains(byte)).next();
+                found = found.or(number.filter(|it| it.first().is_some_and(u8::is_ascii_digit)));
+            }
             b'"' => {
                 let mut is_escaped = false;
                 let end = rest.iter().position(|byte| {
@@ -121,6 +154,19 @@ mod tests {
         assert_eq!(Receipt::parse(json.as_bytes()), None);
         let refused = Receipt::Final(BodyId([0xab; 32]), Outcome::Refused(Refusal::Rejected));
         assert_eq!(Receipt::parse(json.replace("final", "refused").as_bytes()), Some(refused));
+    }
+
+    #[test]
+    fn next_sequence_counts_only_as_a_whole_number_far_from_the_limit() {
+        let limit = NEXT_SEQUENCE_LIMIT.to_string();
+        let unusable = ["-7", "7.5", "7e3", "null", "[7]", &limit, "18446744073709551623"];
+        let usable = [("7", Some(7)), (" 4611686018427387903\n", Some(NEXT_SEQUENCE_LIMIT - 1))];
+        for (number, expected) in unusable.map(|it| (it, None)).into_iter().chain(usable) {
+            let members = format!(r#""seq_used","next_sequence":{number},"status":409"#);
+            let json = applied().replace("final", "refused").replace(r#""applied""#, &members);
+            let used = Receipt::Final(BodyId([0xab; 32]), Outcome::SequenceUsed(expected));
+            assert_eq!(Receipt::parse(json.as_bytes()), Some(used), "{number}");
+        }
     }
 
     #[test]

@@ -100,6 +100,56 @@ fn refused_readings_arrive_when_the_cause_has_passed() {
     }
 }
 
+/// Answers the next message with the status 409, without posting it.
+fn refuse(world: &mut World<512, 4>, outcome: &str, next: u64) -> Progress {
+    let message = world.start().next_message(&sender(), &mut [0; 4_400]).unwrap().unwrap();
+    world.answer(&conflict(message.body, outcome, next)).unwrap()
+}
+
+#[test]
+fn refused_try_after_a_lost_answer_repeats_no_reading() {
+    for (outcome, refusal, messages) in [
+        ("bad_signature", Refusal::Rejected, 1),
+        ("bad_key", Refusal::BadKey, 1),
+        ("not_member", Refusal::NotMember, 2),
+        ("no_account", Refusal::Rejected, 2),
+        ("of_a_later_version", Refusal::Rejected, 2),
+    ] {
+        let mut world = running();
+        world.record("a", b"1").unwrap();
+        world.send().unwrap();
+        let flash = world.chip.bytes.clone();
+        assert_eq!(refuse(&mut world, outcome, 1 << 50), Progress::Refused(refusal));
+        assert_eq!(world.chip.bytes == flash, messages == 1, "{outcome}: only a change is written");
+        assert_eq!(world.drain(), vec![APPLIED; messages], "{outcome}");
+        world.assert_arrived(outcome);
+    }
+}
+
+#[test]
+fn damaged_registration_is_sent_again() {
+    for (outcome, progress, messages) in
+        [("bad_signature", Progress::Refused(Refusal::Rejected), 1), ("seq_used", APPLIED, 0)]
+    {
+        let mut world = World::new(8);
+        assert_eq!(refuse(&mut world, outcome, 1), progress);
+        assert_eq!(world.drain(), vec![APPLIED; messages], "{outcome}");
+    }
+}
+
+#[test]
+fn used_sequence_continues_at_the_next_one_of_the_gateway() {
+    let refused = START_MS + 60_001;
+    for (next, expected) in [(1 << 50, 1 << 50), (7, refused + 1)] {
+        let mut world = running();
+        world.record("a", b"1").unwrap();
+        assert_eq!(refuse(&mut world, "seq_used", next), USED);
+        assert_eq!(world.drain(), [APPLIED]);
+        assert_eq!(world.network.sequences.last(), Some(&expected));
+        world.assert_arrived("used sequence");
+    }
+}
+
 #[test]
 fn pruned_outcome_counts_only_after_an_applied_message() {
     let mut world = running();

@@ -53,14 +53,11 @@ fn cut_steps<const UNIT: usize>(steps: usize, second: usize) {
 #[test]
 fn no_power_cut_loses_or_repeats_a_reading() {
     cut_steps::<4>(5, 0);
-}
-
-#[test]
-#[ignore = "slow"]
-fn slow_no_power_cut_loses_or_repeats_a_reading() {
-    cut_steps::<1>(80, 0);
-    cut_steps::<32>(40, 0);
-    cut_steps::<4>(0, 48);
+    if is_full_campaign() {
+        cut_steps::<1>(80, 0);
+        cut_steps::<32>(40, 0);
+        cut_steps::<4>(0, 48);
+    }
 }
 
 /// Flips bits of a flash with a half delivered round, whose last answer was lost.
@@ -80,13 +77,7 @@ fn flip_bits(stride: usize) {
 
 #[test]
 fn no_flipped_bit_loses_or_repeats_a_reading() {
-    flip_bits(61);
-}
-
-#[test]
-#[ignore = "slow"]
-fn slow_no_flipped_bit_loses_or_repeats_a_reading() {
-    flip_bits(1);
+    flip_bits(if is_full_campaign() { 1 } else { 61 });
 }
 
 #[test]
@@ -160,12 +151,9 @@ proptest! {
     #[test]
     fn readings_arrive_once_under_random_faults(seed: [u8; 32]) {
         campaign::<512>(seed, 24, 300, 50);
-    }
-
-    /// At one reading in two minutes, a week has 5,040 readings.
-    #[test]
-    #[ignore = "slow"]
-    fn slow_ten_thousand_readings_arrive_once_with_a_week_offline(seed: [u8; 32]) {
-        campaign::<4096>(seed, 64, 10_000, 5_040);
+        if is_full_campaign() {
+            // At one reading in two minutes, a week has 5,040 readings.
+            campaign::<4096>(seed, 64, 10_000, 5_040);
+        }
     }
 }

@@ -23,13 +23,10 @@ fn batch_of_96_readings_meets_the_targets_of_wear_and_bytes() {
     let (erasures, bytes) = measure::<4>(960, 96);
     assert_eq!((erasures, bytes), (4, 10 * 4_262));
     assert!(bytes <= 960 * (4 + 45));
-}
-
-#[test]
-#[ignore = "slow"]
-fn slow_wear_of_ten_thousand_readings() {
-    let erasures = [measure::<4>(10_000, 96), measure::<4>(10_000, 1), measure::<32>(10_000, 96)];
-    assert_eq!(erasures.map(|measured| measured.0), [40, 118, 81]);
+    if is_full_campaign() {
+        let wear = [measure::<4>(10_000, 96), measure::<4>(10_000, 1), measure::<32>(10_000, 96)];
+        assert_eq!(wear.map(|measured| measured.0), [40, 118, 81]);
+    }
 }
 
 #[test]

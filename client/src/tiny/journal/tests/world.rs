@@ -15,6 +15,11 @@ use super::{super::*, chip::Chip};
 pub(super) const NETWORK: NetworkId = NetworkId([1, 2, 3, 4]);
 pub(super) const START_MS: u64 = 1_760_000_000_000;
 
+/// Whether `JOURNAL_CAMPAIGN=full` adds the long forms of the tests, as `testing/firmware` does.
+pub(super) fn is_full_campaign() -> bool {
+    std::env::var_os("JOURNAL_CAMPAIGN").is_some_and(|size| size == "full")
+}
+
 /// Signs with zeros, because real signatures would take most of the time of these tests.
 pub(super) struct ZeroKey;
 
@@ -48,6 +53,12 @@ pub(super) fn text<'a>(stream: &'a str, bytes: &'a [u8]) -> Reading<'a> {
 
 pub(super) fn receipt(body: BodyId, outcome: &str) -> Vec<u8> {
     format!(r#"{{"state":"final","messages":["0"],"body":"{body}","outcome":"{outcome}"}}"#).into()
+}
+
+/// The body of the status 409, from a gateway that checks each try.
+pub(super) fn conflict(body: BodyId, outcome: &str, next: u64) -> Vec<u8> {
+    let receipt = format!(r#""body":"{body}","outcome":"{outcome}","next_sequence":{next}"#);
+    format!(r#"{{"code":"refused","detail":"no","state":"refused",{receipt}}}"#).into()
 }
 
 /// Time and content of the readings of each stream.
