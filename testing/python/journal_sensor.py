@@ -19,15 +19,22 @@ _ERASE = CFUNCTYPE(c_int, c_void_p, c_uint32)
 
 class _Flash(ctypes.Structure):
     _fields_ = (
-        *[("context", c_void_p), ("read", _ACCESS), ("write", _ACCESS), ("erase", _ERASE)],
-        *[("pages", c_uint32), ("page_bytes", c_uint32), ("write_bytes", c_uint32)],
+        ("context", c_void_p),
+        ("read", _ACCESS),
+        ("write", _ACCESS),
+        ("erase", _ERASE),
+        ("pages", c_uint32),
+        ("page_bytes", c_uint32),
+        ("write_bytes", c_uint32),
     )
 
 
 class _Sealed(ctypes.Structure):
     _fields_ = (
-        *[("bytes", c_size_t), ("content_bytes", c_size_t)],
-        *[("sequence", c_uint64), ("body", ctypes.c_ubyte * 32)],
+        ("bytes", c_size_t),
+        ("content_bytes", c_size_t),
+        ("sequence", c_uint64),
+        ("body", ctypes.c_ubyte * 32),
     )
 
 

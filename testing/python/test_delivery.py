@@ -51,9 +51,10 @@ class DeliveryTest(unittest.TestCase):
     def post(self, sensor: Sensor, message: bytes) -> int:
         """Posts a message, and returns the result of its final receipt."""
         code, number = sensor.handle_answer(self.request("/up/s/sealed", message))
-        self.assertEqual(code, PENDING)
+        if code != PENDING:
+            return code
         path = f"/receipts/s/{number:016x}"
-        poll("the outcome", lambda: json.loads(self.request(path))["state"] != "accepted")
+        poll("the outcome", lambda: json.loads(self.request(path))["state"] in ("final", "refused"))
         return sensor.handle_answer(self.request(path))[0]
 
     def drain(self, sensor: Sensor) -> list[int]:
@@ -141,7 +142,7 @@ class DeliveryTest(unittest.TestCase):
         message = bytearray(sensor.next_message()[1])
         message[-500] ^= 1
         self.assertEqual(self.post(sensor, bytes(message)), REJECTED)
-        self.assertEqual(self.drain(sensor), [OK, OK])
+        self.assertEqual(set(self.drain(sensor)), {OK})
 
         # The time of this reading is the sequence of the previous message.
         sensor.flash[:] = b"\xff" * len(sensor.flash)
@@ -161,7 +162,7 @@ class DeliveryTest(unittest.TestCase):
             device = self.device()
             posted = [device.post("s/t", value) for value in range(first, first + 10)]
             device.flush()
-            self.net.client().proof(posted[0])
+            self.net.weft.run("proof", posted[0], "--out", f"{first}.proof").ok()
             device._lock.close()
             sequences = bytearray(Path("s.sequence").read_bytes())
             first_limit, second_limit = struct.unpack("<Q8xQ8x", sequences)
@@ -170,13 +171,13 @@ class DeliveryTest(unittest.TestCase):
         self.assertCountEqual(self.texts("s/t", 30), map(str, range(30)))
 
     def test_device_reports(self) -> None:
-        """`flush` reports a refused body, and waits over an outage of the node."""
+        """A refused body is reported, and `flush` waits over an outage of the node."""
         device = self.device()
         device.register()
         device.post("s/t", 1)
         body, identifier = device.seal("s/t", "damaged")
-        device.send(body[:-1] + bytes([body[-1] ^ 1]), identifier)
         with self.assertRaises(RefusedError) as refused:
+            device.send(body[:-1] + bytes([body[-1] ^ 1]), identifier)
             device.flush()
         self.assertEqual(
             (refused.exception.result, refused.exception.body), ("refused", identifier.hex())

@@ -26,7 +26,7 @@ import urllib.parse
 import urllib.request
 
 from ._library import LIBRARY as _LIBRARY
-from ._receipts import Receipts
+from ._receipts import Delivery, Link, Receipts
 from ._values import device_content
 from .errors import WeftError
 
@@ -85,8 +85,8 @@ class Device:
         self._flash_file = self._seed_file.with_suffix(".sequence")
         self._url = f"{gateway.rstrip('/')}/up/{name}/sealed"
         self._receipts_url = f"{gateway.rstrip('/')}/receipts/{name}/"
-        self._receipts = Receipts(self._upload, self._fetch_receipt)
-        self._has_posted = False
+        link = Link(self._upload, self._fetch_receipt, self._register_again, self._skip_to)
+        self._receipts, self._prepared, self._has_posted = Receipts(link), None, False
         self._clock, self._reading_ms = self._now, None
         self._token = token
         self._opener = _opener(self._url, ca_file)
@@ -149,11 +149,7 @@ class Device:
         """
         if self._is_replaced:
             return None
-        body, identifier = self._registration()
-        result = self.send(body, identifier)
-        # The receipt of the next reading shows whether the account exists.
-        self._receipts.open.pop(identifier, None)
-        return result
+        return self._deliver(Delivery(*self._registration(), is_registration=True))
 
     def _registration(self):
         out, sealed = (ctypes.c_ubyte * _ROOM)(), _Sealed()
@@ -178,18 +174,17 @@ class Device:
     def post(self, stream, reading, content_type=0):
         """Seals a reading, posts it to the gateway and returns its id.
 
-        The first call waits up to 5 s for the outcome, and raises `RefusedError` if the ledger
-        refuses the reading. Later calls check the receipts of earlier ones without waiting. A
-        reading with a used sequence or without a registration is posted again, under a new id.
+        A reading with a used sequence, without a registration or with a damaged signature is
+        posted again, and can get a new id. Other refusals of the gateway raise `RefusedError`.
+        The first call also waits up to 5 s for the outcome on the ledger. Later calls check the
+        receipts of earlier ones without waiting.
         """
         content, content_type = device_content(reading, content_type)
         reading = stream, content, content_type, self._clock(None)
-        body, identifier = self._seal_at(*reading)
-        result = self.send(body, identifier)
-        delivery = self._receipts.open.get(identifier)
-        if delivery is None:
+        delivery = Delivery(*self._seal_at(*reading), lambda: self._seal_at(*reading))
+        result = self._deliver(delivery)
+        if not delivery.answer:
             return result
-        delivery.reseal = lambda is_used: self._reseal(is_used, reading)
         if self._has_posted:
             self._receipts.check()
         else:
@@ -199,8 +194,15 @@ class Device:
         return delivery.identifier.hex()
 
     def send(self, body, identifier):
-        """Posts a sealed body. May be repeated: the gateway drops repeats."""
-        self._receipts.send(body, bytes(identifier))
+        """Posts a sealed body. May be repeated: the gateway drops repeats.
+
+        Raises `RefusedError` if the gateway knows that the body cannot take effect.
+        """
+        delivery = self._prepared
+        if delivery is None or delivery.body is not body:
+            delivery = Delivery(body, bytes(identifier))
+        self._prepared = None
+        self._receipts.send(delivery)
         return identifier.hex()
 
     def flush(self, timeout=30):
@@ -218,24 +220,41 @@ class Device:
         finally:
             self._reading_ms = None
 
-    def _reseal(self, is_sequence_used, reading):
-        if is_sequence_used:
-            # The file of the sequences was lost. The time in ms is above each earlier sequence.
-            account, after = ctypes.create_string_buffer(32), ctypes.c_uint64(self._clock(None))
-            _check(_LIBRARY.weft_device_address(self._memory, account))
-            _check(_LIBRARY.weft_device_sign_for(self._memory, account, after))
-        elif not self._is_replaced:
+    def _deliver(self, delivery):
+        """Passes a body to `send`, which a subclass may have replaced by another link."""
+        self._prepared = delivery
+        return self.send(delivery.body, delivery.identifier)
+
+    def _skip_to(self, sequence):
+        # The time in ms is above the sequences of a lost file. The limit is that of the journal.
+        if sequence is None or not 0 < sequence < 2**62:
+            sequence = self._clock(None)
+        account = ctypes.create_string_buffer(32)
+        _check(_LIBRARY.weft_device_address(self._memory, account))
+        _check(_LIBRARY.weft_device_sign_for(self._memory, account, ctypes.c_uint64(sequence)))
+
+    def _register_again(self):
+        if not self._is_replaced:
             self._upload(self._registration()[0])
-        return self._seal_at(*reading)
 
     def _upload(self, body):
-        """Posts a body, and returns the number of its receipt if the answer has one."""
-        location, _ = self._request(self._url, body)
+        try:
+            location, _ = self._request(self._url, body)
+        except urllib.error.HTTPError as error:
+            refusal = _receipt_in(error.fp.getvalue()) if error.code == 409 else {}
+            if refusal.get("state") != "refused":
+                raise
+            return refusal
         found = re.search(r"/receipts/.*/([0-9a-f]{16})$", location)
-        return found and found[1]
+        return {"number": found[1]} if found else {}
 
     def _fetch_receipt(self, number):
-        return self._request(self._receipts_url + number, None)[1]
+        try:
+            return _receipt_in(self._request(self._receipts_url + number, None)[1])
+        except urllib.error.HTTPError as error:
+            if error.code != 404:
+                raise
+            return None
 
     def _request(self, url, body):
         headers = {
@@ -347,6 +366,14 @@ def _explained(error):
     except (ValueError, KeyError, TypeError):
         reason = error.reason
     return urllib.error.HTTPError(error.url, error.code, reason, error.headers, io.BytesIO(body))
+
+
+def _receipt_in(body):
+    try:
+        receipt = json.loads(body)
+    except ValueError:
+        return {}
+    return receipt if isinstance(receipt, dict) else {}
 
 
 def _check(error):
