@@ -9,14 +9,12 @@
  */
 #define _POSIX_C_SOURCE 200809L
 #include <fcntl.h>
-#include <inttypes.h>
-#include <netdb.h>
-#include <sys/socket.h>
 
 #include "file_platform.h"
+#include "http_link.h"
 #include "weft_journal.h"
 
-enum { PAGES = 16, PAGE_BYTES = 4096, POLLS_MAX = 100, REFUSALS_MAX = 3 };
+enum { PAGES = 16, PAGE_BYTES = 4096, REFUSALS_MAX = 3 };
 enum { HOST = 3, PORT, DEVICE, TOKEN, NETWORK, SEED_FILE, SEND_ARGUMENTS };
 
 static int file_read(void *file, uint32_t offset, uint8_t *bytes, size_t count) {
@@ -34,46 +32,18 @@ static int file_erase(void *file, uint32_t offset) {
     return file_write(file, offset, page, sizeof page);
 }
 
-/* Sends a request to the gateway. Returns the body of the response, or NULL without a response. */
-static const char *request(char **argv, const char *target, const uint8_t *body, size_t bytes) {
-    static char response[2048];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
-    struct timeval limit = {.tv_sec = 10};
-    if (getaddrinfo(argv[HOST], argv[PORT], &hints, &found) != 0) return NULL;
-    int link = socket(found->ai_family, SOCK_STREAM, 0);
-    int failed = link < 0 || setsockopt(link, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) ||
-                 connect(link, found->ai_addr, found->ai_addrlen) != 0;
-    freeaddrinfo(found);
-    failed = failed || dprintf(link,
-                               "%s HTTP/1.0\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n"
-                               "Content-Type: application/vnd.weft.body\r\n\r\n",
-                               target, argv[TOKEN], bytes) < 0;
-    failed = failed || (bytes > 0 && write(link, body, bytes) != (ssize_t)bytes);
-    size_t length = 0;
-    for (ssize_t got; !failed && (got = read(link, response + length, 2047 - length)) > 0;) {
-        length += (size_t)got;
-    }
-    if (link >= 0) close(link);
-    response[length] = 0;
-    const char *end = strstr(response, "\r\n\r\n");
-    return end == NULL ? NULL : end + 4;
-}
-
 /* Posts a message, and follows its receipt. Returns the result of the last answer. */
-static int post(weft_journal *journal, char **argv, const uint8_t *message, size_t bytes) {
-    char target[256];
-    snprintf(target, sizeof target, "POST /up/%s/sealed", argv[DEVICE]);
-    const char *answer = request(argv, target, message, bytes);
+static int post(weft_journal *journal, struct gateway *gateway, const uint8_t *message,
+                size_t bytes) {
+    /* The response with the status 409 is a receipt too, so each response goes to the journal. */
+    const char *answer = post_body(gateway, message, bytes);
     for (int polls = 0; answer != NULL; polls++) {
         uint64_t number;
         int result = weft_journal_handle_answer(journal, answer, strlen(answer), &number);
         if (result == WEFT_JOURNAL_ANSWER) fprintf(stderr, "gateway: %s\n", answer);
         if (result != WEFT_JOURNAL_PENDING || polls == POLLS_MAX) return result;
-        nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
-        snprintf(target, sizeof target, "GET /receipts/%s/%016" PRIx64, argv[DEVICE], number);
-        answer = request(argv, target, NULL, 0);
+        answer = fetch_receipt(gateway, number);
     }
-    fprintf(stderr, "no response from the gateway: check that it runs, and its port\n");
     return WEFT_JOURNAL_ANSWER;
 }
 
@@ -82,6 +52,7 @@ static int deliver(weft_journal *journal, char **argv) {
     static uint8_t message[WEFT_JOURNAL_BUFFER_BYTES(96, 4)], seed[WEFT_SEED_BYTES];
     weft_platform platform = {NULL, flash_read, flash_write, clock_ms, fill};
     weft_signer signer = {seed, weft_seed_public_key, weft_seed_sign};
+    struct gateway gateway = {argv[HOST], argv[PORT], argv[DEVICE], argv[TOKEN], ""};
     uint8_t network[4];
     if (from_hex(argv[NETWORK], network, sizeof network)) {
         fprintf(stderr, "invalid network %s: pass 8 hexadecimal digits\n", argv[NETWORK]);
@@ -94,9 +65,11 @@ static int deliver(weft_journal *journal, char **argv) {
         int result = weft_journal_next_message(journal, message, sizeof message, &sealed);
         if (result == WEFT_JOURNAL_EMPTY) return 0;
         if (check(result, "message")) return 1;
-        result = check(post(journal, argv, message, sealed.bytes), "answer");
+        result = check(post(journal, &gateway, message, sealed.bytes), "answer");
         if (result == WEFT_JOURNAL_ANSWER || result == WEFT_JOURNAL_PENDING) return 1;
-        refusals += result != WEFT_OK;
+        if (result == WEFT_OK) continue;
+        refusals++;
+        pause_briefly();
     }
     return 1;
 }
