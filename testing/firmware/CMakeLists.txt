@@ -4,4 +4,5 @@ include(${ARCHIVE}/examples/sensor/firmware.cmake)
 project(probe C)
 
 find_package(Weft 0.2 CONFIG REQUIRED PATHS ${ARCHIVE} NO_DEFAULT_PATH)
-add_firmware(probe probe.c)
+add_firmware(probe probe.c ${ARCHIVE}/examples/sensor/ram_flash.c)
+add_firmware(seal seal.c)

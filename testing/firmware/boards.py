@@ -24,13 +24,13 @@ class Board:
     settings_address: int = 0xF000
 
     def build(self, source: Path, folder: Path, *options: str) -> Path:
-        """Builds a project with CMake, without warnings, and returns its firmware."""
+        """Builds a project with CMake, without warnings, and returns its first firmware."""
         folder = folder / self.name
         run("cmake", "-S", str(source), "-B", str(folder), f"-DBOARD={self.name}", *options)
         output = run("cmake", "--build", str(folder), "--verbose")
         require("warning" not in output, f"the build for {self.name} warns: {output}")
         require(f"/{self.target}/" in output, f"{self.name} does not link {self.target}: {output}")
-        return next(folder.glob("*.elf"))
+        return min(folder.glob("*.elf"))
 
     def sizes(self, firmware: Path) -> tuple[int, int]:
         """Returns the bytes of flash and of static RAM."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import math
 import re
 from dataclasses import astuple, dataclass
 from pathlib import Path
@@ -12,14 +13,19 @@ from probe import COUNT_INSTRUCTIONS, Call, Probe, Result, connect
 
 SEED = bytes(range(32))
 SEALS = 100
+BATCH_READINGS = 96
+READING_BYTES = 4
 # SHA-256 of the registration and the seals, as the library made them with libcrux.
 DIGEST = "4b90bf09d939813182335b0cf64204a05fd870da4a63459cb7e869b4b1d917b4"
 WEFT_AGAIN = 1
+WEFT_JOURNAL_EMPTY = 60
 # Calibration: the instructions of the loop in probe.c, and those of call and timer around it.
 LOOP_INSTRUCTIONS = range(2_000_000 - 200, 2_000_000 + 300)
-# The header promises both stacks for all processors. The other limits are for the Cortex-M4.
+# The header promises both stacks for all processors.
 STACK_BYTES_MAX = 10_000
 SEED_STACK_BYTES_MAX = 15_000
+OVERHEAD_BYTES_MAX = 45
+# Limits for the Cortex-M4.
 FLASH_BYTES_MAX = 24_000
 SEAL_INSTRUCTIONS_MAX = 12_000_000
 # Other versions of the compilers move the figures by this share at most.
@@ -31,7 +37,6 @@ class Figures:
     """A column of the table."""
 
     flash_bytes: int
-    static_bytes: int
     stack_bytes: int
     start_instructions: int
     seal_instructions: int
@@ -39,12 +44,16 @@ class Figures:
     seed_stack_bytes: int
     seed_seal_instructions: int
     try_instructions: int
+    sensor_flash_bytes: int
+    sensor_static_bytes: int
+    journal_stack_bytes: int
+    record_instructions: int
+    overhead_bytes: int
 
 
 # The label and the unit of each field.
 ROWS = (
-    ("Flash of the whole example, in bytes", 1),
-    ("Static RAM of the example, with key and buffer, in bytes", 1),
+    ("Flash of a firmware that starts, registers and seals, in bytes", 1),
     ("Stack to start, register and seal, in bytes", 1),
     ("Million instructions to derive the key and start", 1_000_000),
     (f"Million instructions per seal, mean of {SEALS}", 1_000_000),
@@ -52,11 +61,16 @@ ROWS = (
     ("Stack with `weft_seed_sign`, in bytes", 1),
     ("Million instructions per seal with `weft_seed_sign`", 1_000_000),
     ("Instructions per try of the proof of work", 1),
+    ("Flash of the example sensor, with journal and HTTP, in bytes", 1),
+    ("Static RAM of that sensor, with 4,608 bytes in place of flash, in bytes", 1),
+    ("Stack of the journal, in bytes", 1),
+    (f"Instructions to record a reading, mean of {BATCH_READINGS}", 1),
+    (f"Bytes sent per reading beyond its content, in a batch of {BATCH_READINGS}", 1),
 )
 
 
 def measure(board: Board, firmware: Path, sensor: Path) -> Figures:
-    """Seals the same readings with a derived key and with a seed."""
+    """Seals the same readings with a derived key and with a seed, and sends a batch."""
     with connect(board, firmware, *COUNT_INSTRUCTIONS) as probe:
         counted = probe.call(Call.CALIBRATE).instructions
         require(counted in LOOP_INSTRUCTIONS, f"{board.name}: the timer counts {counted}")
@@ -64,8 +78,15 @@ def measure(board: Board, firmware: Path, sensor: Path) -> Figures:
         registration, *seals = _register_and_seal(board, probe)
         by_seed = [probe.call(Call.START_BY_SEED), *_register_and_seal(board, probe)]
         work = probe.call(Call.WORK, expected=WEFT_AGAIN)
+        first = (Call.START_JOURNAL, Call.NEXT_MESSAGE, Call.HANDLE_ANSWER)
+        registered = [probe.call(call) for call in first]
+        records = [probe.call(Call.RECORD) for _ in range(BATCH_READINGS)]
+        batch = probe.call(Call.NEXT_MESSAGE)
+        journal = [*registered, *records, batch, probe.call(Call.HANDLE_ANSWER)]
+        probe.call(Call.NEXT_MESSAGE, expected=WEFT_JOURNAL_EMPTY)
+    sensor_flash_bytes, sensor_static_bytes = board.sizes(sensor)
     return Figures(
-        *board.sizes(sensor),
+        flash_bytes=board.sizes(firmware.with_name("seal.elf"))[0],
         stack_bytes=max(result.stack_bytes for result in [*start, registration, *seals]),
         start_instructions=sum(result.instructions for result in start),
         seal_instructions=sum(seal.instructions for seal in seals) // SEALS,
@@ -73,12 +94,18 @@ def measure(board: Board, firmware: Path, sensor: Path) -> Figures:
         seed_stack_bytes=max(result.stack_bytes for result in by_seed),
         seed_seal_instructions=sum(seal.instructions for seal in by_seed[-SEALS:]) // SEALS,
         try_instructions=work.instructions // 1_000,
+        sensor_flash_bytes=sensor_flash_bytes,
+        sensor_static_bytes=sensor_static_bytes,
+        journal_stack_bytes=max(result.stack_bytes for result in journal),
+        record_instructions=sum(record.instructions for record in records) // BATCH_READINGS,
+        overhead_bytes=math.ceil(len(batch.output) / BATCH_READINGS) - READING_BYTES,
     )
 
 
 def check_limits(board: Board, figures: Figures) -> None:
     """Each figure with a limit is within it."""
     limits = {"stack_bytes": STACK_BYTES_MAX, "seed_stack_bytes": SEED_STACK_BYTES_MAX}
+    limits.update(journal_stack_bytes=STACK_BYTES_MAX, overhead_bytes=OVERHEAD_BYTES_MAX)
     if board.target.startswith("thumbv7em"):
         limits.update(flash_bytes=FLASH_BYTES_MAX, seal_instructions=SEAL_INSTRUCTIONS_MAX)
     for name, limit in limits.items():

@@ -35,9 +35,10 @@ Paths = dict[str, set[int]]
 def check_erasure(board: Board, firmware: Path) -> None:
     """A call leaves the same stack for each key, and a wiped key is all zeros."""
     stacks = defaultdict(set)
+    calls = (Call.NEW_SEED, Call.DERIVE, Call.SIGN, Call.SIGN_BY_SEED, Call.START, Call.SEAL)
     with connect(board, firmware) as probe:
         for index in range(KEYS):
-            for call in (Call.DERIVE, Call.SIGN, Call.SIGN_BY_SEED, Call.START, Call.SEAL):
+            for call in calls:
                 probe.call(call, _argument(call, index))
                 stacks[call].add(probe.call(Call.READ_STACK).output)
         require(any(probe.call(Call.READ_KEY).output), "a derived key reads as zeros")

@@ -5,15 +5,16 @@
  * response: status | timer ticks | stack in bytes | length of the output (4 bytes each) | output
  */
 #include "board.h"
-#include "weft_client.h"
+#include "ram_flash.h"
 
 enum { PAINT = 0x5ac3e187, OWN_STACK_BYTES = 128, TURNS = 1000000 };
 
 extern uint32_t bss_end[], stack_top[];
 
 static uint8_t argument[32], seed[WEFT_SEED_BYTES], records[2][WEFT_RECORD_BYTES];
-static uint8_t out[WEFT_REGISTRATION_BYTES];
-static uint64_t key[WEFT_KEY_BYTES / 8], device[32], work[64];
+static uint8_t out[WEFT_JOURNAL_BUFFER_BYTES(96, 4)];
+static uint64_t key[WEFT_KEY_BYTES / 8], device[32], work[64], journal[40];
+static const uint8_t network[4] = {1, 2, 3, 4};
 static weft_sealed sealed;
 /* Not in registers, which a call would push onto the stack that is examined. */
 static volatile uint32_t ticks, out_bytes;
@@ -31,10 +32,21 @@ static int flash_write(void *context, int slot, const uint8_t record[WEFT_RECORD
 }
 
 static int start_device(weft_signer signer) {
-    static const uint8_t network[4] = {1, 2, 3, 4};
     weft_platform platform = {NULL, flash_read, flash_write, NULL, NULL};
     __builtin_memset(records, 0xff, sizeof records);
     return weft_device_init((weft_device *)device, sizeof device, network, &signer, &platform);
+}
+
+static int draw_argument(void *context, uint8_t *bytes, size_t count) {
+    (void)context;
+    __builtin_memcpy(bytes, argument, count);
+    return 0;
+}
+
+static int start_journal(void) {
+    weft_signer signer = {key, weft_key_public_key, weft_key_sign};
+    int status = weft_journal_init((weft_journal *)journal, sizeof journal, &ram_flash);
+    return status ? status : weft_journal_set_sender((void *)journal, network, &signer, NULL);
 }
 
 /* A loop of two instructions. */
@@ -46,6 +58,17 @@ static int calibrate(void) {
     __asm__ volatile(".syntax unified\n 1: subs %0, #1\n bne 1b" : "+l"(turns) : : "cc");
 #endif
     return turns;
+}
+
+/* Writes the receipt that says that the last message is applied, and returns its length. */
+static size_t write_receipt(void) {
+    static const char start[] = "{\"state\":\"final\",\"outcome\":\"applied\",\"body\":\"";
+    size_t length = sizeof start - 1;
+    __builtin_memcpy(out, start, length);
+    for (int i = 0; i < 64; i++)
+        out[length++] = (uint8_t)"0123456789abcdef"[sealed.body[i / 2] >> (i % 2 ? 0 : 4) & 15];
+    __builtin_memcpy(out + length, "\"}", 2);
+    return length + 2;
 }
 
 static int output(int status, size_t bytes) {
@@ -60,6 +83,7 @@ __attribute__((noinline)) static int probe_run(int command) {
     case 'k':
         __builtin_memcpy(seed, argument, sizeof seed);
         return weft_key_init((weft_key *)key, sizeof key, seed);
+    case 'n': return weft_seed_new(&(weft_platform){.random = draw_argument}, seed);
     case 'x': return weft_key_wipe((weft_key *)key);
     case 'm': return output(WEFT_OK, sizeof key);
     case 'g': return output(weft_key_sign(key, argument, out), WEFT_SIGNATURE_BYTES);
@@ -76,6 +100,15 @@ __attribute__((noinline)) static int probe_run(int command) {
     case 'w':
         status = weft_work_init((weft_work *)work, sizeof work, &sealed, out, argument, 24, 0);
         return status == WEFT_OK ? weft_work_step((weft_work *)work, 1000) : status;
+    case 'j': return start_journal();
+    case 'a':
+        return weft_journal_record((weft_journal *)journal, "hall/temp", 9, WEFT_TEXT, "21.4", 4,
+                                   UINT64_C(1760000000000));
+    case 'b':
+        status = weft_journal_next_message((weft_journal *)journal, out, sizeof out, &sealed);
+        return output(status, sealed.bytes);
+    case 'h':
+        return weft_journal_handle_answer((weft_journal *)journal, out, write_receipt(), NULL);
     default: return WEFT_NULL;
     }
 }

@@ -24,6 +24,7 @@ class Call(Enum):
 
     CALIBRATE = b"c"
     DERIVE = b"k"
+    NEW_SEED = b"n"
     WIPE = b"x"
     SIGN = b"g"
     SIGN_BY_SEED = b"G"
@@ -32,6 +33,10 @@ class Call(Enum):
     REGISTER = b"r"
     SEAL = b"s"
     WORK = b"w"
+    START_JOURNAL = b"j"
+    RECORD = b"a"
+    NEXT_MESSAGE = b"b"
+    HANDLE_ANSWER = b"h"
     READ_KEY = b"m"
     READ_STACK = b"d"
 

@@ -1,22 +1,27 @@
-"""The example sensor with a real gateway and node. QEMU connects the UART to the gateway's port."""
+"""The example sensor with a real gateway and node. QEMU connects the UART to a TCP port."""
 
 from __future__ import annotations
 
 import json
 import os
-from contextlib import ExitStack
 from pathlib import Path
 
 from boards import Board, require
 from program import Server, Weft, ask, poll
+from relay import Relay, now_ms
 
 STREAM = "sensor/temp"
 # Readings that must be final before the gateway is killed, and after its restart.
 READINGS = 2
+PERIOD_MS = 1_000
+# The header Date has whole seconds, and the gateway renews it once per second.
+CLOCK_ERROR_MS = 3_000
+# Distance of the ports that the gateway has while the relay is at its place.
+RELAYED = 10
 
 
 def check_sensors(weft: Weft, port: int, sensors: dict[Board, Path]) -> None:
-    """Each sensor's readings become final once and in order, also over a crash of the gateway."""
+    """Each sensor's readings become final once and with their times, over faults and a kill."""
     node = f"http://127.0.0.1:{port}"
     weft.run(*f"init --nodes 1 --work-bits 4 --out net --base-port {port}".split()).ok()
     weft.use(node)
@@ -41,22 +46,26 @@ def _check_sensor(weft: Weft, port: int, network: str, board: Board, firmware: P
     )
     read = ("--json", "read", STREAM, "--issuer", issuer, "--since", "1h")
 
-    def count() -> int:
-        return len(weft.run(*read).lines())
+    def count(since_ms: int) -> int:
+        return sum(line["time"] >= since_ms for line in weft.run(*read).lines())
 
-    with ExitStack() as running:
-        gateway = running.enter_context(_start_gateway(weft, port))
-        running.enter_context(board.start(firmware, *options))
-        poll(f"the first readings of {board.name}", lambda: count() >= READINGS)
+    relay, started_ms = Relay(f"http://127.0.0.1:{port + RELAYED + 1}"), now_ms()
+    with _start_gateway(weft, port + RELAYED) as gateway, board.start(firmware, *options):
+        with relay.listen(port + 1):
+            poll(f"the faults of {board.name}", lambda: not relay.faults and count(0) >= READINGS)
         gateway.kill()
-        # One reading can still be on its way to a commit.
-        wanted = count() + 1 + READINGS
-        running.enter_context(_start_gateway(weft, port))
-        poll(f"readings of {board.name} after the restart", lambda: count() >= wanted)
+        killed_ms = now_ms()
+        with _start_gateway(weft, port):
+            poll(f"readings of {board.name} after the kill", lambda: count(killed_ms) >= READINGS)
     proved = weft.run(*read, "--committee", "net/genesis.toml").ok().lines()
-    texts = [line["text"] for line in proved if "text" in line]
-    ramp = [f"{20 + index / 10:.1f}" for index in range(max(len(texts), wanted))]
+    readings = [line for line in proved if "text" in line]
+    texts, times = ([line[name] for line in readings] for name in ("text", "time"))
+    ramp = [f"{20 + index % 100 / 10:.1f}" for index in range(max(len(texts), 2 * READINGS))]
     require(texts == ramp, f"{board.name}: the ledger has {texts}, expected {ramp}")
+    # The sensor has recorded the first reading before it knew the time.
+    is_dated = started_ms - CLOCK_ERROR_MS <= times[0] <= relay.first_request_ms
+    is_spaced = all(later - earlier >= PERIOD_MS for earlier, later in zip(times, times[1:]))
+    require(is_dated and is_spaced, f"{board.name}: started at {started_ms}, has the times {times}")
     return len(texts)
 
 

@@ -3,7 +3,7 @@
 #include "board.h"
 
 /* Longest wait for a response, and the part of a line that is examined. */
-enum { RESPONSE_MS = 5000, LINE_BYTES = 32 };
+enum { RESPONSE_MS = 5000, LINE_BYTES = 40 };
 
 size_t format_number(uint32_t number, char *out) {
     size_t count = number < 10 ? 0 : format_number(number / 10, out);
@@ -38,39 +38,90 @@ static int get_line(uint32_t sent, char line[LINE_BYTES]) {
     return byte < 0;
 }
 
-/* Returns the number that follows the prefix, or 0 if the line has another start. */
-static uint32_t number_after(const char *prefix, const char *line) {
-    uint32_t number = 0;
+/* Returns the rest of a line that begins with the prefix, or NULL. */
+static const char *after(const char *prefix, const char *line) {
     while (*prefix)
-        if (*prefix++ != *line++) return 0;
-    while (*line >= '0' && *line <= '9') number = 10 * number + (uint32_t)(*line++ - '0');
+        if (*prefix++ != *line++) return NULL;
+    return line;
+}
+
+static uint32_t parse_number(const char *digits) {
+    uint32_t number = 0;
+    while (*digits >= '0' && *digits <= '9') number = 10 * number + (uint32_t)(*digits++ - '0');
     return number;
 }
 
-static int get_response(uint32_t sent) {
-    char line[LINE_BYTES];
-    uint32_t content_bytes = 0;
-    if (get_line(sent, line)) return 0;
-    int status = (int)number_after("http/1.1 ", line);
-    do {
-        if (get_line(sent, line)) return 0;
-        content_bytes += number_after("content-length: ", line);
-    } while (line[0]);
-    while (content_bytes--)
-        if (get_byte(sent) < 0) return 0;
-    return status;
+/* Returns the ms since 1970 of a date such as "sun, 06 nov 2044 08:49:37 gmt", or 0. */
+static uint64_t parse_date(const char *date) {
+    /* The year begins in March here, so that the leap day is its last one. */
+    static const char months[12][4] = {"mar", "apr", "may", "jun", "jul", "aug",
+                                       "sep", "oct", "nov", "dec", "jan", "feb"};
+    enum { DAY = 5, MONTH = 8, YEAR = 12, HOUR = 17, MINUTE = 20, SECOND = 23, ZONE = 26 };
+    enum { DAYS_BEFORE_1970 = 719469 };
+    uint32_t month = 0;
+    for (int i = 0; i < ZONE; i++)
+        if (!date[i]) return 0;
+    while (month < 12 && !after(months[month], date + MONTH)) month++;
+    if (month == 12 || !after("gmt", date + ZONE)) return 0;
+    uint32_t year = parse_number(date + YEAR) - (month >= 10);
+    uint32_t days = 365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5;
+    days += parse_number(date + DAY) - DAYS_BEFORE_1970;
+    uint32_t minutes = (days * 24 + parse_number(date + HOUR)) * 60 + parse_number(date + MINUTE);
+    return (uint64_t)minutes * 60000 + parse_number(date + SECOND) * 1000;
 }
 
-int modem_post(struct text device, struct text token, const uint8_t *body, size_t bytes) {
-    char digits[10];
+static int get_response(struct modem *modem) {
+    char line[LINE_BYTES];
+    const char *value;
+    uint32_t sent = board_ticks(), content_bytes = 0;
+    modem->date_ms = modem->body_bytes = 0;
+    if (get_line(sent, line) || !after("http/1.1 ", line)) return 1;
+    do {
+        if (get_line(sent, line)) return 1;
+        if ((value = after("content-length: ", line))) content_bytes = parse_number(value);
+        if ((value = after("date: ", line))) modem->date_ms = parse_date(value);
+    } while (line[0]);
+    while (content_bytes--) {
+        int byte = get_byte(sent);
+        if (byte < 0) return 1;
+        if (modem->body_bytes < sizeof modem->body) modem->body[modem->body_bytes++] = (char)byte;
+    }
+    return 0;
+}
+
+static void begin_request(const char *start) {
     while (board_get() >= 0) continue; /* a late response to an earlier request */
-    put_string("POST /up/");
-    put_bytes(device.start, device.length);
-    put_string("/sealed HTTP/1.1\r\nHost: gateway\r\nAuthorization: Bearer ");
-    put_bytes(token.start, token.length);
+    put_string(start);
+}
+
+/* Sends all that follows the path, and reads the response. */
+static int end_request(struct modem *modem, const uint8_t *body, size_t bytes) {
+    char digits[10];
+    put_string(" HTTP/1.1\r\nHost: gateway\r\nAuthorization: Bearer ");
+    put_bytes(modem->token.start, modem->token.length);
     put_string("\r\nContent-Type: application/vnd.weft.body\r\nContent-Length: ");
     put_bytes(digits, format_number(bytes, digits));
     put_string("\r\n\r\n");
     put_bytes(body, bytes);
-    return get_response(board_ticks());
+    return get_response(modem);
+}
+
+int modem_get_health(struct modem *modem) {
+    begin_request("GET /healthz");
+    return end_request(modem, NULL, 0);
+}
+
+int modem_post(struct modem *modem, const uint8_t *message, size_t bytes) {
+    begin_request("POST /up/");
+    put_bytes(modem->device.start, modem->device.length);
+    put_string("/sealed");
+    return end_request(modem, message, bytes);
+}
+
+int modem_get_receipt(struct modem *modem, uint64_t number) {
+    begin_request("GET /receipts/");
+    put_bytes(modem->device.start, modem->device.length);
+    board_put('/');
+    for (int i = 0; i < 16; i++, number <<= 4) board_put((uint8_t)"0123456789abcdef"[number >> 60]);
+    return end_request(modem, NULL, 0);
 }

@@ -11,8 +11,19 @@ struct text {
     size_t length;
 };
 
-/* Posts a sealed body. Returns the HTTP status, or 0 if no whole response arrives in time. */
-int modem_post(struct text device, struct text token, const uint8_t *body, size_t bytes);
+/* Login of a device, and the last response. */
+struct modem {
+    struct text device, token;
+    uint64_t date_ms;  /* the gateway's time, in whole seconds; 0 without the header Date */
+    size_t body_bytes; /* a longer body is cut */
+    char body[1024];
+};
+
+/* These requests return 0 if a whole response has arrived in time, whatever its status. */
+int modem_get_health(struct modem *modem);
+int modem_post(struct modem *modem, const uint8_t *message, size_t bytes);
+int modem_get_receipt(struct modem *modem, uint64_t number);
+
 /* Writes the decimal digits of a number, at most 10, and returns their count. */
 size_t format_number(uint32_t number, char *out);
 

@@ -1,16 +1,17 @@
 /*
- * A sensor without an operating system: registers, then seals and posts one temperature per second.
+ * A sensor without an operating system: records temperatures in its journal, and sends them to a
+ * gateway. A reading stays in the journal until the ledger has applied it. The sensor measures once
+ * per second, except while it waits for a response.
  *
- * The emulated boards have no thermometer, and keep no flash between runs. So the temperature is a
- * ramp, the two records are in RAM, and each run needs a new seed. A product replaces measure,
- * flash_read and flash_write.
+ * The emulated boards have no thermometer and no clock. So the temperature is a ramp, and the time
+ * comes from the gateway. A product replaces measure and ram_flash.c, and sends less often.
  */
 #include "board.h"
 #include "modem.h"
-#include "weft_client.h"
+#include "ram_flash.h"
 
 #define STREAM "sensor/temp"
-enum { PERIOD_MS = 1000, DEVICE_BYTES = 256 };
+enum { PERIOD_MS = 1000, POLL_MS = 200, POLLS_MAX = 50, JOURNAL_BYTES = 320 };
 
 /* The page of flash that the factory writes. */
 extern const struct {
@@ -19,18 +20,20 @@ extern const struct {
     char line[256];
 } settings;
 
-static uint8_t records[2][WEFT_RECORD_BYTES];
+static uint64_t journal_memory[JOURNAL_BYTES / 8];
+static weft_journal *const journal = (weft_journal *)journal_memory;
+static struct modem modem;
+/* The time at which the counter started, in ms since 1970; 0 until the gateway has answered. */
+static uint64_t start_ms;
 
-static int flash_read(void *context, int slot, uint8_t record[WEFT_RECORD_BYTES]) {
-    (void)context;
-    __builtin_memcpy(record, records[slot], WEFT_RECORD_BYTES);
-    return 0;
-}
-
-static int flash_write(void *context, int slot, const uint8_t record[WEFT_RECORD_BYTES]) {
-    (void)context;
-    __builtin_memcpy(records[slot], record, WEFT_RECORD_BYTES);
-    return 0;
+/* Returns the ms since the start, plus 1. Must be called before the timer has wrapped once. */
+static uint64_t counter_ms(void) {
+    static uint64_t counted_ms;
+    static uint32_t counted_ticks;
+    uint32_t passed_ms = (board_ticks() - counted_ticks) / board_ticks_per_ms;
+    counted_ticks += passed_ms * board_ticks_per_ms;
+    counted_ms += passed_ms;
+    return counted_ms + 1; /* the journal takes 0 for a reading without a time */
 }
 
 /* Writes the temperature as text, from 20.0 to 29.9, and returns its length. */
@@ -42,9 +45,18 @@ static size_t measure(char out[12]) {
     return length + format_number(tenths % 10, out + length);
 }
 
-static void wait_one_period(void) {
-    uint32_t start = board_ticks();
-    while (board_ticks() - start < PERIOD_MS * board_ticks_per_ms) continue;
+/* Waits, and records each reading that is due. A full journal refuses it, and keeps older ones. */
+static void record_for(uint32_t duration_ms) {
+    static uint64_t due_ms;
+    for (uint64_t now_ms = counter_ms(), end_ms = now_ms + duration_ms; now_ms < end_ms;) {
+        if (now_ms >= due_ms) {
+            char text[12];
+            due_ms = now_ms + PERIOD_MS;
+            weft_journal_record(journal, STREAM, sizeof STREAM - 1, WEFT_TEXT, text, measure(text),
+                                start_ms + now_ms);
+        }
+        now_ms = counter_ms();
+    }
 }
 
 /* Returns the word of the settings with this index. A missing word is empty. */
@@ -71,31 +83,50 @@ static int parse_network(struct text digits, uint8_t network[4]) {
     return 0;
 }
 
-/* Sends the same bytes until the gateway accepts them, because their sequence is used. */
-static void deliver(const uint8_t *body, size_t bytes) {
-    while (modem_post(setting(1), setting(2), body, bytes) / 100 != 2) wait_one_period();
+/* Asks the gateway for the time, and dates the readings so far. Returns 0 on success. */
+static int learn_time(void) {
+    if (modem_get_health(&modem) || modem.date_ms == 0) return 1;
+    uint64_t now_ms = counter_ms();
+    int result = weft_journal_set_time(journal, now_ms, modem.date_ms);
+    /* Only a delivery frees datings. The undated readings then get the time of that delivery. */
+    if (result != WEFT_OK && result != WEFT_JOURNAL_FULL) return 1;
+    start_ms = modem.date_ms - now_ms;
+    return 0;
+}
+
+/* Sends the next message and follows its receipt. Returns 0 if the ledger has applied it. */
+static int send_message(void) {
+    static uint8_t message[WEFT_JOURNAL_BUFFER_BYTES(96, 4)];
+    weft_sealed sealed;
+    if (weft_journal_next_message(journal, message, sizeof message, &sealed)) return 1;
+    if (modem_post(&modem, message, sealed.bytes)) return 1;
+    for (int polls = 0;; polls++) {
+        /* The response with the status 409 is a receipt too, so each one goes to the journal. */
+        uint64_t number;
+        int result = weft_journal_handle_answer(journal, modem.body, modem.body_bytes, &number);
+        if (result != WEFT_JOURNAL_PENDING || polls == POLLS_MAX) return result;
+        record_for(POLL_MS);
+        if (modem_get_receipt(&modem, number)) return 1;
+    }
 }
 
 int main(void) {
-    static uint64_t key_memory[WEFT_KEY_BYTES / 8], device_memory[DEVICE_BYTES / 8];
-    static uint8_t out[WEFT_REGISTRATION_BYTES];
+    static uint64_t key_memory[WEFT_KEY_BYTES / 8];
     weft_key *key = (weft_key *)key_memory;
-    weft_device *device = (weft_device *)device_memory;
     weft_signer signer = {key, weft_key_public_key, weft_key_sign};
-    weft_platform platform = {NULL, flash_read, flash_write, NULL, NULL};
-    weft_sealed sealed;
     uint8_t network[4] = {0};
+    modem.device = setting(1);
+    modem.token = setting(2);
 
     int error = parse_network(setting(0), network) ||
+                weft_journal_init(journal, sizeof journal_memory, &ram_flash) ||
                 weft_key_init(key, sizeof key_memory, settings.seed) ||
-                weft_device_init(device, sizeof device_memory, network, &signer, &platform) ||
-                weft_device_register(device, out, sizeof out, &sealed);
+                weft_journal_set_sender(journal, network, &signer, NULL);
     while (!error) {
-        char text[12];
-        deliver(out, sealed.bytes);
-        wait_one_period();
-        error = weft_device_seal(device, STREAM, sizeof STREAM - 1, WEFT_TEXT, text, measure(text),
-                                 out, sizeof out, &sealed);
+        record_for(PERIOD_MS);
+        if (start_ms == 0 && learn_time()) continue;
+        /* After a refusal or a lost answer, the journal has the right message for the next turn. */
+        while (send_message() == 0) record_for(POLL_MS);
     }
     weft_key_wipe(key);
     return error;
