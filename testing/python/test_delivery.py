@@ -146,14 +146,14 @@ class DeliveryTest(unittest.TestCase):
 
         # The time of this reading is the sequence of the previous message.
         sensor.flash[:] = b"\xff" * len(sensor.flash)
-        sensor.record("s/t", "erased", now_ms - 8_999)
+        sensor.record("s/t", "erased", now_ms - 9_000)
         self.assertEqual(self.drain(sensor), [OK, SEQUENCE_USED, OK])
 
         sensor.flash[:] = b"\xff" * len(sensor.flash)
         sensor.record("s/t", "counter", 1_000)
         self.assertEqual(sensor.set_time(6_000, now_ms), OK)
         self.assertEqual(self.drain(sensor), [OK, OK])
-        rows = [(9_000, "damaged"), (8_999, "erased"), (5_000, "counter")]
+        rows = [(9_000, "damaged"), (9_000, "erased"), (5_000, "counter")]
         self.assert_rows("s/t", [(now_ms - age_ms, text) for age_ms, text in rows])
 
     def test_device_repairs(self) -> None:

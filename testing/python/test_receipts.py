@@ -99,6 +99,8 @@ class ReceiptsTest(unittest.TestCase):
         self.assertEqual(self.bodies[0], self.bodies[1])
         self.assertEqual(self.post(conflict("no_account"), ACCEPTED, ACCEPTED, APPLIED), [2, 0, 2])
         self.assertEqual(self.bodies[0], self.bodies[2])
+        damaged = 409, {**conflict("seq_used")[1], "body": "00" * 32}
+        self.assertEqual(self.post(damaged, ACCEPTED, APPLIED), [3, 3])
 
     def test_refused_body(self) -> None:
         """A gateway that repeats a refusal gets a new body, also if the first upload fails."""

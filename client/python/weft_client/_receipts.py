@@ -151,6 +151,10 @@ class Receipts:
     def _finish(self, delivery: Delivery, receipt: Receipt) -> bool:
         """Ends the delivery, or repairs the cause of its refusal and returns false."""
         outcome, is_reading = str(_outcome(receipt)), delivery.reseal is not None
+        own = delivery.identifier.hex()
+        # The gateway has refused another body, so this one was damaged on its way.
+        if is_reading and receipt.get("body", own) != own:
+            outcome = "bad_signature"
         # Another body may have opened the account, and its key may be disabled at the moment.
         if delivery.is_registration and outcome != "bad_signature":
             return True
@@ -161,7 +165,7 @@ class Receipts:
             return True
         self._is_confirmed &= outcome not in _USED
         if delivery.tries < _TRIES_MAX and self._repair(delivery, outcome, receipt):
-            _LOG.warning("reading %s: %s; posting it again", delivery.identifier.hex(), outcome)
+            _LOG.warning("reading %s: %s; posting it again", own, outcome)
             # An upload that fails is repeated later.
             delivery.answer, delivery.tries = {}, delivery.tries + 1
             delivery.answer = self._link.upload(delivery.body)

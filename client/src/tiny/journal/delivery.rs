@@ -175,7 +175,7 @@ impl<F: JournalFlash> Journal<F> {
         }
         let progress = match outcome {
             Outcome::BadSignature => return Ok(Progress::Refused(Refusal::Rejected)),
-            Outcome::Applied | Outcome::Pruned | Outcome::SequenceUsed(_) => Progress::Applied,
+            Outcome::Applied | Outcome::Pruned(_) | Outcome::SequenceUsed(_) => Progress::Applied,
             Outcome::Refused(refusal) | Outcome::TryRefused(refusal) => Progress::Refused(refusal),
         };
         self.save(&State { is_registered: true, ..self.state }).map(|()| progress)
@@ -197,8 +197,10 @@ impl<F: JournalFlash> Journal<F> {
             Outcome::Applied => Progress::Applied,
             // The previous message has shown that no other program uses these sequences, and an
             // earlier try of this one can have used its sequence.
-            Outcome::Pruned if state.is_confirmed && self.tries != Some(1) => Progress::Applied,
-            Outcome::Pruned | Outcome::SequenceUsed(_) => Progress::Refused(Refusal::SequenceUsed),
+            Outcome::Pruned(_) if state.is_confirmed && self.tries != Some(1) => Progress::Applied,
+            Outcome::Pruned(_) | Outcome::SequenceUsed(_) => {
+                Progress::Refused(Refusal::SequenceUsed)
+            }
             Outcome::Refused(refusal) | Outcome::TryRefused(refusal) => Progress::Refused(refusal),
         };
         // Under a new sequence, the readings of an earlier try without an answer could count twice.
@@ -216,7 +218,9 @@ impl<F: JournalFlash> Journal<F> {
             Progress::Refused(Refusal::SequenceUsed) => {
                 state.is_confirmed = false;
                 state.sequence = match outcome {
-                    Outcome::SequenceUsed(Some(next)) => state.sequence.max(next),
+                    Outcome::Pruned(Some(next)) | Outcome::SequenceUsed(Some(next)) => {
+                        state.sequence.max(next)
+                    }
                     _ => choose_sequence(state.sequence, &batch, body),
                 };
             }

@@ -27,9 +27,10 @@ pub enum Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Applied,
-    /// A body has used the sequence so long ago that the node no longer knows which.
-    Pruned,
-    /// Another body has used the sequence. The number is the next free sequence, if it is known.
+    /// A body has used the sequence so long ago that the node no longer knows which. The number
+    /// is the next free sequence, if the gateway has named one.
+    Pruned(Option<u64>),
+    /// Another body has used the sequence. The number is that of [`Self::Pruned`].
     SequenceUsed(Option<u64>),
     /// The gateway answers each repeat of the body with this refusal.
     Refused(Refusal),
@@ -55,7 +56,7 @@ impl Receipt {
             }
             b"refused" => match member(json, b"outcome") {
                 None => Outcome::Refused(Refusal::Rejected),
-                Some(b"pruned") => Outcome::Pruned,
+                Some(b"pruned") => Outcome::Pruned(next_sequence(json)),
                 Some(b"seq_used") => Outcome::SequenceUsed(next_sequence(json)),
                 Some(b"bad_signature") => Outcome::BadSignature,
                 Some(b"bad_key") => Outcome::TryRefused(Refusal::BadKey),
@@ -64,7 +65,7 @@ impl Receipt {
             },
             b"final" => match member(json, b"outcome")? {
                 b"applied" => Outcome::Applied,
-                b"pruned" => Outcome::Pruned,
+                b"pruned" => Outcome::Pruned(next_sequence(json)),
                 b"seq_used" => Outcome::SequenceUsed(next_sequence(json)),
                 b"bad_key" => Outcome::Refused(Refusal::BadKey),
                 b"not_member" => Outcome::Refused(Refusal::NotMember),

@@ -151,6 +151,17 @@ fn used_sequence_continues_at_the_next_one_of_the_gateway() {
 }
 
 #[test]
+fn erased_flash_leaves_pruned_sequences_for_the_next_one_of_the_gateway() {
+    let mut world = running();
+    world.chip = Chip::new(8);
+    assert_eq!(world.drain(), [APPLIED]);
+    world.record("a", b"1").unwrap();
+    assert_eq!(refuse(&mut world, "pruned", 1 << 50), USED);
+    assert_eq!(world.drain(), [APPLIED]);
+    assert_eq!(world.network.sequences.last(), Some(&(1 << 50)));
+}
+
+#[test]
 fn pruned_outcome_counts_only_after_an_applied_message() {
     let mut world = running();
     world.record("a", b"1").unwrap();
