@@ -11,12 +11,12 @@ const ROUNDS: usize = 24;
 const LANES: usize = 25;
 
 /// The bits of a lane with even and with odd positions.
-type Lane = [u32; 2];
+type Halves = [u32; 2];
 /// Lane (x, y) has the index x + 5 y.
-type Lanes = [Lane; LANES];
+type Grid = [Halves; LANES];
 
 const ROTATIONS: [u32; LANES] = rotations();
-static ROUND_CONSTANTS: [Lane; ROUNDS] = round_constants();
+static ROUND_CONSTANTS: [Halves; ROUNDS] = round_constants();
 
 /// Evaluates `$body` with each constant index from 0 to 4, into an array. A build for size would
 /// keep a loop, and compute indices and rotations at run time.
@@ -33,7 +33,7 @@ macro_rules! five {
 }
 
 /// The state of a sponge.
-pub(crate) struct State(Lanes);
+pub(crate) struct State(Grid);
 
 impl State {
     pub(crate) const ZERO: Self = Self([[0; 2]; LANES]);
@@ -66,7 +66,7 @@ impl State {
 /// Without the calls of `black_box`, the compiler loads all lanes first, and copies most of them to
 /// the stack for lack of registers.
 #[inline(never)]
-fn round(from: &Lanes, to: &mut Lanes, constant: &Lane) {
+fn round(from: &Grid, to: &mut Grid, constant: &Halves) {
     let parities = five!(|X| {
         let [a, b, c, d, e] = five!(|Y| from[X + 5 * Y]);
         black_box(xor(xor(xor(xor(a, b), c), d), e))
@@ -82,7 +82,7 @@ fn round(from: &Lanes, to: &mut Lanes, constant: &Lane) {
 
 /// Computes the even or the odd words of row `Y`.
 #[inline(always)]
-fn write_row<const Y: usize, const HALF: usize>(from: &Lanes, theta: &[Lane; 5], to: &mut Lanes) {
+fn write_row<const Y: usize, const HALF: usize>(from: &Grid, theta: &[Halves; 5], to: &mut Grid) {
     // Rho and pi move lane (x + 3 y, x) to (x, y).
     let row = five!(|X| {
         let column = (X + 3 * Y) % 5;
@@ -93,12 +93,12 @@ fn write_row<const Y: usize, const HALF: usize>(from: &Lanes, theta: &[Lane; 5],
 }
 
 #[inline(always)]
-const fn xor(a: Lane, b: Lane) -> Lane {
+const fn xor(a: Halves, b: Halves) -> Halves {
     [a[0] ^ b[0], a[1] ^ b[1]]
 }
 
 #[inline(always)]
-const fn rotate([even, odd]: Lane, bits: u32) -> Lane {
+const fn rotate([even, odd]: Halves, bits: u32) -> Halves {
     if bits.is_multiple_of(2) {
         [even.rotate_left(bits / 2), odd.rotate_left(bits / 2)]
     } else {
@@ -124,7 +124,7 @@ const fn transpose([a, b]: [u32; 2]) -> [u32; 2] {
 
 #[inline(always)]
 #[expect(clippy::cast_possible_truncation, reason = "takes the halves of a lane")]
-const fn split(lane: u64) -> Lane {
+const fn split(lane: u64) -> Halves {
     #[inline(always)]
     const fn sort(word: u32) -> u32 {
         let [a, b, c, d] = EXCHANGES;
@@ -134,7 +134,7 @@ const fn split(lane: u64) -> Lane {
 }
 
 #[inline(always)]
-const fn join(lane: Lane) -> u64 {
+const fn join(lane: Halves) -> u64 {
     #[inline(always)]
     const fn shuffle(word: u32) -> u64 {
         let [a, b, c, d] = EXCHANGES;
@@ -158,7 +158,7 @@ const fn rotations() -> [u32; LANES] {
 }
 
 /// The constants of iota, from their shift register (FIPS 202 Algorithms 5 and 6).
-const fn round_constants() -> [Lane; ROUNDS] {
+const fn round_constants() -> [Halves; ROUNDS] {
     let mut constants = [[0; 2]; ROUNDS];
     let mut register = 1_u64;
     let mut step = 0;

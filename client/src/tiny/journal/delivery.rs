@@ -251,8 +251,8 @@ impl<F: JournalFlash> Journal<F> {
 
 /// Returns the start of a range of sequences above `used` that the account has probably not used.
 ///
-/// That is the time in ms, as for other clients without a counter. Without a later time, the id of
-/// the body selects a step of 2^32 to 2^32 + 2^39. So a first sequence lies above those of a
+/// The start is the time in ms, as for other clients without a counter. Without a later time, the
+/// body id selects a step of 2^32 to 2^32 + 2^39. So a first sequence lies above those of a
 /// `Device`, and below 2^40, from which on a change of the key restarts sequences.
 fn choose_sequence(used: u64, batch: &Batch, body: BodyId) -> u64 {
     if batch.newest_ms >= TIME_MIN_MS && batch.newest_ms > used {
