@@ -22,8 +22,10 @@
 //!
 //! Invariant: a call leaves no secret on the stack.
 //!
-//! Left out on purpose: verification, other parameter sets, context strings, hedged signatures,
-//! and protection against power analysis and injected faults.
+//! [`verify()`] checks signatures of all three schemes. It has no secrets.
+//!
+//! Left out on purpose: signing with other parameter sets, context strings, hedged signatures, and
+//! protection against power analysis and injected faults.
 
 #![no_std]
 
@@ -38,9 +40,11 @@ mod rounding;
 mod secret;
 mod shake;
 mod sign;
+mod verify;
 mod workspace;
 
 pub use key::SigningKey;
+pub use verify::verify;
 
 use weft_core::keys::Scheme;
 

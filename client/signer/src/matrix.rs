@@ -33,7 +33,7 @@ pub(crate) fn multiply(
 
 /// Adds the product of `poly` and the entry of A at `position` to `sum`.
 #[inline(never)]
-fn add_product(seed: &[u8], position: [u8; 2], poly: &Poly, sum: &mut Poly) {
+pub(crate) fn add_product(seed: &[u8], position: [u8; 2], poly: &Poly, sum: &mut Poly) {
     let mut shake = Shake::new(RATE_128);
     shake.absorb(seed);
     shake.absorb(&position);
