@@ -42,26 +42,15 @@ use weft_core::{
     device::BatchProof,
     digest::{DIGEST_BYTES, GenesisId, Hasher},
     keys::{KeyError, PublicKey, Sign, Signature, SignatureError, Verify},
-    time::{Span, Time},
+    time::Time,
     tx::{DeviceClaim, KeyRotate},
     units::Sequence,
 };
 
-/// Duration of the pairing mode.
-pub const PAIRING_TIME: Span = Span::from_secs(120);
+pub use crate::tiny::pairing::{PAIRING_TIME, PairingTopic};
 
 /// Random number of a presence check, which the verifier uses once.
 pub type Nonce = [u8; 32];
-
-/// Kind of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum PairingTopic {
-    /// A [`ClaimRequest`], answered by a [`DeviceClaim`].
-    Claim,
-    /// A [`Nonce`], answered by a [`PresenceProof`].
-    Presence,
-}
 
 /// Request for the consent of a device to its first owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,16 +103,6 @@ pub fn decode_answer<T: Decode>(bytes: &[u8]) -> Result<Option<T>, DecodeError> 
     let mut reader = Reader::new(bytes);
     let answer = reader.option("answer")?;
     reader.finish().map(|()| answer)
-}
-
-impl PairingTopic {
-    /// Returns the last level of the topic.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Claim => "claim",
-            Self::Presence => "presence",
-        }
-    }
 }
 
 impl PairingResponder {

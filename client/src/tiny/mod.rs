@@ -14,17 +14,23 @@
 //! sequence 0, may be sealed repeatedly and has the same bytes each time.
 //!
 //! A device that sleeps or is offline uses the [`journal`], which keeps its readings in flash.
+//! A device also makes and verifies a [`payment`], seals a [`Report`] for an agreement, and answers
+//! a claim ([`pairing`]).
 //!
-//! Left out on purpose: links, because only the firmware knows its radio.
-//! Transfers and market payloads contain lists, which need an
-//! allocator; `Builder` creates them.
+//! Left out on purpose: links, because only the firmware knows its radio, and all other payloads,
+//! which `Builder` creates.
 
 mod flash;
 pub mod journal;
+pub mod pairing;
+mod payload;
+pub mod payment;
+mod report;
 mod seal;
 mod work;
 
 pub use flash::{Flash, FlashError, RECORD_BYTES, RESERVED, SLOTS, Sequences};
+pub use report::{REPORT_BYTES, REPORT_FUEL_MAX, Report};
 pub use seal::{SealError, Sealed, seal, sealed_bytes};
 pub use work::Work;
 

@@ -4,9 +4,10 @@
 
 use weft_core::{
     codec::{Decode as _, Encode as _, NoRoom, Sink as _, SliceSink},
-    digest::{KeyId, TxId},
+    digest::{BodyId, KeyId, TxId},
     keys::{DeviceKey, SeedKey, Sign as _},
-    tx::{Attachment, SealedBody},
+    params::PAYLOAD_BYTES_MAX,
+    tx::{AgreementCall, Attachment, CallInput, Data, Payload, SealedBody, StreamName},
 };
 
 use super::*;
@@ -53,6 +54,28 @@ impl Random for FixedRandom {
 
 fn text(bytes: &[u8]) -> Reading<'_> {
     Reading { stream: "hall/temp", content_type: ContentType::TEXT, bytes }
+}
+
+#[test]
+fn report_has_the_bytes_of_the_builder_and_a_refused_one_uses_no_sequence() {
+    let key = DeviceKey::from_seed(Scheme::MlDsa44, &[7; 32]).unwrap();
+    let (mut device, mut out) = (device(Scheme::MlDsa44), vec![0; 30_000]);
+    let report = Report::new(BodyId([9; 32]), text(b"21.4"));
+    let length = sealed_bytes(Scheme::MlDsa44, text(b"21.4").content_bytes(), false) + REPORT_BYTES;
+    let longest_reading = vec![0; PAYLOAD_BYTES_MAX - text(b"").content_bytes()];
+    assert!(device.report(&report, &mut out[..length - 1]).is_err());
+    assert!(device.report(&Report { fuel: REPORT_FUEL_MAX + 1, ..report }, &mut out).is_err());
+    assert!(
+        device.report(&Report { reading: text(&longest_reading), ..report }, &mut out).is_err()
+    );
+
+    assert_eq!(device.report(&report, &mut out).unwrap().bytes, length);
+    let (stream, bytes) = (StreamName::parse("hall/temp").unwrap(), b"21.4".to_vec().into());
+    let input = CallInput::Reading(Data { stream, content_type: ContentType::TEXT, bytes });
+    let call = AgreementCall { agreement: report.agreement, fuel: 44_600, input };
+    let builder = Builder::new(NETWORK, device.address());
+    let draft = builder.payload(Sequence(1), Payload::AgreementCall(call.into())).unwrap();
+    assert!(out[..length] == draft.time(Time::from_millis(11)).seal(&key).unwrap().to_bytes());
 }
 
 #[test]

@@ -12,9 +12,10 @@ use weft_core::{
 };
 
 use super::{
+    super::report::{self, REPORT_BYTES, REPORT_FUEL_MAX, estimate_fuel},
     BATCH_READINGS_MAX, JournalError, UNKNOWN_STREAM,
     cell::checksum,
-    dating,
+    dating::{self, TIME_MIN_MS},
     log::{Driver, Log},
     readings::{Cursor, Stream},
     state::State,
@@ -40,25 +41,39 @@ struct Tally {
 pub(super) fn plan_round(
     flash: Driver<'_>,
     log: &Log,
-    tail: u32,
+    state: &State,
     room: usize,
 ) -> Result<u32, JournalError> {
     let mut tallies = [Tally::default(); TALLIES];
-    let mut cursor = Cursor::new(log, tail..log.end());
-    let mut end = tail;
+    let mut cursor = Cursor::new(log, state.tail..log.end());
+    let mut end = state.tail;
     while let Some(reading) = cursor.next(flash)? {
         let checksum = checksum(0, reading.stream.name());
         let [own @ .., shared] = &mut tallies;
         let found = own.iter_mut().find(|it| it.readings == 0 || it.checksum == checksum);
         let tally = found.unwrap_or(shared);
         let bytes = tally.bytes + MEMBER_HEAD_BYTES + reading.content_bytes();
-        if bytes > room || tally.readings == BATCH_READINGS_MAX {
+        let mut readings = tally.readings + 1;
+        if bytes > room || readings > BATCH_READINGS_MAX {
             break;
         }
-        *tally = Tally { checksum, readings: tally.readings + 1, bytes };
+        if reading.stream.split().1.is_some() {
+            let is_alone = dating::time_ms(state, &reading) < TIME_MIN_MS;
+            let fits = bytes + REPORT_BYTES <= room && fuel(readings, bytes) <= REPORT_FUEL_MAX;
+            if !fits || is_alone && readings > 1 {
+                break;
+            }
+            readings = if is_alone { BATCH_READINGS_MAX } else { readings };
+        }
+        *tally = Tally { checksum, readings, bytes };
         end = reading.record.end;
     }
     Ok(end)
+}
+
+/// Returns the fuel for a report whose encoded readings have `bytes`.
+fn fuel(readings: usize, bytes: usize) -> u32 {
+    estimate_fuel(readings, bytes.saturating_sub(readings * MEMBER_HEAD_BYTES))
 }
 
 /// Returns the last stream that the open round has delivered.
@@ -85,6 +100,8 @@ pub(super) struct Batch {
     bytes: usize,
     /// Latest time of a reading.
     pub(super) newest_ms: u64,
+    /// Declared fuel, if the readings are sent as a report.
+    fuel: Option<u32>,
 }
 
 impl Batch {
@@ -102,7 +119,7 @@ impl Batch {
             if delivered.is_some_and(|delivered| stream.name() <= delivered.name()) {
                 continue;
             }
-            let empty = Self { stream, first, readings: 0, bytes: 0, newest_ms: 0 };
+            let empty = Self { stream, first, readings: 0, bytes: 0, newest_ms: 0, fuel: None };
             let batch = found.get_or_insert(empty);
             match stream.name().cmp(batch.stream.name()) {
                 Ordering::Greater => continue,
@@ -113,15 +130,21 @@ impl Batch {
             batch.bytes += MEMBER_HEAD_BYTES + reading.content_bytes();
             batch.newest_ms = batch.newest_ms.max(dating::time_ms(state, &reading));
         }
+        if let Some(batch) = found.as_mut().filter(|batch| batch.stream.split().1.is_some()) {
+            let estimate = fuel(batch.readings.into(), batch.bytes).min(REPORT_FUEL_MAX);
+            batch.fuel =
+                [estimate, REPORT_FUEL_MAX].get(usize::from(state.failed_reports)).copied();
+        }
         Ok(found)
     }
 
     /// Length of the payload, in bytes, as the proof of work counts it.
     pub(super) fn content_bytes(&self) -> usize {
-        1 + self.name().len() + 2 + 2 + self.bytes
+        let readings = if self.is_bare() { self.bytes - MEMBER_HEAD_BYTES } else { 2 + self.bytes };
+        self.fuel.map_or(0, |_| REPORT_BYTES) + 1 + self.name().len() + 2 + readings
     }
 
-    /// Writes the body: `head`, and a data payload with the content type of a batch.
+    /// Writes the body: `head`, and a data payload or a report with the readings.
     pub(super) fn put_body(
         &self,
         flash: Driver<'_>,
@@ -132,12 +155,20 @@ impl Batch {
     ) -> Result<(), JournalError> {
         let length = |bytes: usize| u32::try_from(bytes).unwrap_or(u32::MAX).to_le_bytes();
         head.put(out);
-        out.put(&[Reading::KIND]);
+        out.put(&[self.fuel.map_or(Reading::KIND, |_| report::KIND)]);
         out.put(&length(self.content_bytes()));
+        if let Some((fuel, agreement)) = self.fuel.zip(self.stream.split().1) {
+            out.put(agreement);
+            out.put(&fuel.to_le_bytes());
+        }
         out.put(&length(self.name().len())[..1]);
         out.put(self.name());
-        out.put(&ContentType::BATCH.0.to_le_bytes());
-        out.put(&self.readings.to_le_bytes());
+        if self.is_bare() {
+            out.put(&self.stream.content_type().0.to_le_bytes());
+        } else {
+            out.put(&ContentType::BATCH.0.to_le_bytes());
+            out.put(&self.readings.to_le_bytes());
+        }
         self.put_readings(flash, log, state, out)
     }
 
@@ -153,9 +184,11 @@ impl Batch {
         while let Some(reading) = cursor.next(flash)? {
             if reading.stream.name() == self.stream.name() {
                 let length = u32::try_from(reading.content_bytes()).unwrap_or(u32::MAX);
-                out.put(&dating::time_ms(state, &reading).to_le_bytes());
-                out.put(&reading.stream.content_type().0.to_le_bytes());
-                out.put(&length.to_le_bytes());
+                if !self.is_bare() {
+                    out.put(&dating::time_ms(state, &reading).to_le_bytes());
+                    out.put(&reading.stream.content_type().0.to_le_bytes());
+                    out.put(&length.to_le_bytes());
+                }
                 reading.put_content(flash, log, out)?;
                 bytes += MEMBER_HEAD_BYTES + reading.content_bytes();
             }
@@ -164,7 +197,12 @@ impl Batch {
         if bytes == self.bytes { Ok(()) } else { Err(JournalError::Flash) }
     }
 
+    /// Whether the payload is one reading outside of a batch, which gets the time of its commit.
+    const fn is_bare(&self) -> bool {
+        self.fuel.is_some() && self.readings == 1 && self.newest_ms < TIME_MIN_MS
+    }
+
     fn name(&self) -> &[u8] {
-        if self.stream.is_unknown() { UNKNOWN_STREAM.as_bytes() } else { self.stream.name() }
+        if self.stream.is_unknown() { UNKNOWN_STREAM.as_bytes() } else { self.stream.split().0 }
     }
 }

@@ -23,7 +23,7 @@ use super::{
     dating::TIME_MIN_MS,
     receipt::{Outcome, Receipt},
     sender::REGISTRATION,
-    state::State,
+    state::{FAILED_REPORTS_MAX, State},
 };
 
 /// Bytes that a replaced key adds to a body.
@@ -151,11 +151,11 @@ impl<F: JournalFlash> Journal<F> {
             return Ok(Some(batch));
         }
         // Damage has emptied the open round, whose message may have used the sequence.
-        if state.round_end > state.tail {
-            state.sequence = state.sequence.saturating_add(1);
+        if state.has_round() {
+            (state.sequence, state.failed_reports) = (state.following_sequence(), 0);
             state.advance(state.round_end);
         }
-        state.round_end = batch::plan_round(&mut self.flash, &self.readings, state.tail, room)?;
+        state.round_end = batch::plan_round(&mut self.flash, &self.readings, &state, room)?;
         let Some(batch) = Batch::find(&mut self.flash, &self.readings, &state)? else {
             return Ok(None);
         };
@@ -205,11 +205,11 @@ impl<F: JournalFlash> Journal<F> {
         };
         // Under a new sequence, the readings of an earlier try without an answer could count twice.
         let is_repeated = matches!(outcome, Outcome::TryRefused(_));
-        state.sequence = state.sequence.saturating_add((!is_repeated).into());
+        state.sequence = if is_repeated { state.sequence } else { state.following_sequence() };
         match progress {
             Progress::Applied => {
                 state.is_confirmed = outcome == Outcome::Applied;
-                state.delivered = Some(batch.first);
+                (state.delivered, state.failed_reports) = (Some(batch.first), 0);
                 let next = Batch::find(&mut self.flash, &self.readings, &state)?;
                 if next.is_none() || batch.stream.is_unknown() {
                     state.advance(state.round_end);
@@ -223,6 +223,9 @@ impl<F: JournalFlash> Journal<F> {
                     }
                     _ => choose_sequence(state.sequence, &batch, body),
                 };
+            }
+            Progress::Refused(Refusal::Fuel) => {
+                state.failed_reports = (state.failed_reports + 1).min(FAILED_REPORTS_MAX)
             }
             // The registration opens a missing account, and gives a node the key again.
             Progress::Refused(Refusal::Rejected | Refusal::NotMember) => {
@@ -258,6 +261,11 @@ fn choose_sequence(used: u64, batch: &Batch, body: BodyId) -> u64 {
     if batch.newest_ms >= TIME_MIN_MS && batch.newest_ms > used {
         return batch.newest_ms;
     }
+    skip_sequences(used, body)
+}
+
+/// Returns the result of [`choose_sequence`] without a time.
+pub(super) fn skip_sequences(used: u64, body: BodyId) -> u64 {
     let [a, b, c, d, e, ..] = body.0;
     used.saturating_add((1 << 32) + u64::from_le_bytes([a, b, c, d, e & 0x7f, 0, 0, 0]))
 }

@@ -42,7 +42,18 @@ pub enum JournalError {
     /// The answer is incomplete, or is no delivery receipt.
     #[error("the answer is no known delivery receipt: send the message again later")]
     Answer,
-    /// The stream name is invalid, the buffer is too small, or the signer failed.
+    /// A payment order has a lower number than the last one, or the number 0.
+    #[error("payment order {actual} is too old: the last one is {last}; use a higher number")]
+    OrderNumber {
+        /// Number of the last sealed order, or 0.
+        last: u64,
+        /// Number of the refused order.
+        actual: u64,
+    },
+    /// A payment must wait for the registration.
+    #[error("the device is not registered: deliver the next message, then repeat the call")]
+    Unregistered,
+    /// The stream name or the order is invalid, the buffer is too small, or the signer failed.
     #[error(transparent)]
     Seal(#[from] SealError),
 }

@@ -3,7 +3,7 @@
 //! [`Journal::record`] stores a reading unsigned. [`Journal::next_message`] signs the oldest
 //! readings as one batch, and [`Journal::handle_answer`] frees them when a delivery receipt shows
 //! that the batch is applied. The journal needs no memory between two calls, so the device may
-//! sleep or lose power at each point.
+//! sleep or lose power at each point. The state also has the last payment in each direction.
 //!
 //! ```text
 //! pages 0 and 1   log of states      state.rs        both: log.rs, cell.rs
@@ -46,6 +46,7 @@ mod delivery;
 mod error;
 mod flash;
 mod log;
+mod payments;
 mod readings;
 mod receipt;
 mod sender;
@@ -56,10 +57,12 @@ pub use error::JournalError;
 pub use flash::{
     Geometry, JournalFlash, PAGE_BYTES_MAX, PAGE_BYTES_MIN, PAGES_MIN, WRITE_BYTES_MAX,
 };
+pub use payments::{PaymentFailure, PaymentProgress};
 pub use receipt::Refusal;
 pub use sender::Sender;
 
 use weft_core::{
+    digest::BodyId,
     time::{Span, Time},
     tx::{ContentType, Reading},
 };
@@ -69,7 +72,7 @@ use self::{
     dating::TIME_MIN_MS,
     flash::Layout,
     log::Log,
-    readings::{Cursor, TIME_LIMIT_MS},
+    readings::{Cursor, Stream, TIME_LIMIT_MS},
     state::{State, StateLog},
 };
 use super::SealError;
@@ -130,13 +133,37 @@ impl<F: JournalFlash> Journal<F> {
     /// A device without a clock passes the ms of a counter as `time`, and later calls
     /// [`Self::set_time`]. A reading with [`Time::ZERO`] gets the time of its delivery.
     pub fn record(&mut self, reading: &Reading<'_>, time: Time) -> Result<(), JournalError> {
+        self.store(reading, time, None)
+    }
+
+    /// As [`Self::record`], for a reading that is also an event of `agreement`.
+    ///
+    /// The journal estimates the fuel. After the outcome `module_failed` it declares the maximum,
+    /// and then sends a plain reading. A report without a time has a message of its own, because
+    /// the ledger gives no time to the readings of a batch.
+    pub fn report(
+        &mut self,
+        agreement: &BodyId,
+        reading: &Reading<'_>,
+        time: Time,
+    ) -> Result<(), JournalError> {
+        self.store(reading, time, Some(agreement))
+    }
+
+    fn store(
+        &mut self,
+        reading: &Reading<'_>,
+        time: Time,
+        agreement: Option<&BodyId>,
+    ) -> Result<(), JournalError> {
         Reading { bytes: &[], content_type: ContentType::RAW, ..*reading }
             .check()
             .map_err(SealError::Shape)?;
         if reading.content_type >= ContentType::SEALED_BATCH {
             return Err(JournalError::ContentType(reading.content_type.0));
         }
-        let limit = readings::content_limit(&self.readings, reading.stream);
+        let stream = Stream::new(reading, agreement);
+        let limit = readings::content_limit(&self.readings, &stream);
         if reading.bytes.len() > limit {
             return Err(JournalError::TooLong { limit, actual: reading.bytes.len() });
         }
@@ -145,7 +172,14 @@ impl<F: JournalFlash> Journal<F> {
         }
         loop {
             let (log, keep) = (&mut self.readings, self.state.tail);
-            match readings::append(&mut self.flash, log, keep, reading, time.as_millis()) {
+            match readings::append(
+                &mut self.flash,
+                log,
+                keep,
+                &stream,
+                reading.bytes,
+                time.as_millis(),
+            ) {
                 Err(JournalError::Full) if self.free_empty_pages()? => {}
                 result => return result,
             }

@@ -1,7 +1,7 @@
 //! Stored readings: appends readings to their log, and reads a range of them in order.
 //!
 //! ```text
-//! stream    content type 2 | name
+//! stream    content type 2 | name | for reports: 0 and the agreement 32
 //! reading   cells back to its stream record 1 | time in ms 6 | content
 //! ```
 //!
@@ -13,6 +13,7 @@ use core::ops::Range;
 
 use weft_core::{
     codec::{Sink, SliceSink},
+    digest::{BodyId, DIGEST_BYTES},
     params::STREAM_BYTES_MAX,
     tx::{ContentType, Reading},
 };
@@ -27,29 +28,54 @@ use super::{
 pub(super) const TIME_LIMIT_MS: u64 = 1 << 48;
 
 const TYPE_BYTES: usize = 2;
+const STREAM_RECORD_BYTES_MAX: usize = TYPE_BYTES + STREAM_BYTES_MAX + 1 + DIGEST_BYTES;
 const READING_HEAD_BYTES: usize = 7;
 
-/// Stream name and content type of readings.
+/// Stream name, content type and agreement of readings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stream {
-    record: [u8; TYPE_BYTES + STREAM_BYTES_MAX],
+    record: [u8; STREAM_RECORD_BYTES_MAX],
     bytes: usize,
 }
 
 impl Stream {
     /// Stream of readings whose stream record is damaged. Its name is no UTF-8, and sorts last.
     const UNKNOWN: Self = {
-        let mut record = [0xff; TYPE_BYTES + STREAM_BYTES_MAX];
+        let mut record = [0xff; STREAM_RECORD_BYTES_MAX];
         [record[0], record[1]] = ContentType::RAW.0.to_le_bytes();
         Self { record, bytes: TYPE_BYTES + 1 }
     };
+
+    /// Describes a checked reading, whose name has no zero byte.
+    pub(super) fn new(reading: &Reading<'_>, agreement: Option<&BodyId>) -> Self {
+        let mut record = [0; STREAM_RECORD_BYTES_MAX];
+        let mut out = SliceSink::new(&mut record);
+        out.put(&reading.content_type.0.to_le_bytes());
+        out.put(reading.stream.as_bytes());
+        if let Some(agreement) = agreement {
+            out.put(&[0]);
+            out.put(agreement.as_bytes());
+        }
+        Self { bytes: out.finish().unwrap_or(0), record }
+    }
 
     pub(super) fn is_unknown(&self) -> bool {
         self.name() == Self::UNKNOWN.name()
     }
 
+    /// The name with its agreement, so that reports and plain readings never share a batch.
     pub(super) fn name(&self) -> &[u8] {
         self.record.get(TYPE_BYTES..self.bytes).unwrap_or_default()
+    }
+
+    /// The name on the ledger, and the agreement of reports.
+    pub(super) fn split(&self) -> (&[u8], Option<&[u8]>) {
+        let mut parts = self.name().splitn(2, |byte| *byte == 0);
+        (parts.next().unwrap_or_default(), parts.next())
+    }
+
+    fn as_bytes(&self) -> &[u8] {
+        self.record.get(..self.bytes).unwrap_or_default()
     }
 
     pub(super) const fn content_type(&self) -> ContentType {
@@ -140,8 +166,8 @@ impl<'a> Cursor<'a> {
 }
 
 /// Returns the longest content that fits a page together with the record of `stream`, in bytes.
-pub(super) fn content_limit(log: &Log, stream: &str) -> usize {
-    let cells = log.page_room().saturating_sub(log.cells(TYPE_BYTES + stream.len()));
+pub(super) fn content_limit(log: &Log, stream: &Stream) -> usize {
+    let cells = log.page_room().saturating_sub(log.cells(stream.bytes));
     READING_BYTES_MAX.min((cells as usize * DATA_BYTES).saturating_sub(READING_HEAD_BYTES))
 }
 
@@ -150,36 +176,36 @@ pub(super) fn append(
     flash: Driver<'_>,
     log: &mut Log,
     keep: u32,
-    reading: &Reading<'_>,
+    stream: &Stream,
+    content: &[u8],
     time_ms: u64,
 ) -> Result<(), JournalError> {
-    let cells = log.cells(READING_HEAD_BYTES + reading.bytes.len());
+    let cells = log.cells(READING_HEAD_BYTES + content.len());
     let known = match log.find_room(flash, cells)? {
-        Some(start) => find_stream(flash, log, start, reading)?.map(|distance| (start, distance)),
+        Some(start) => find_stream(flash, log, start, stream)?.map(|distance| (start, distance)),
         None => None,
     };
     let (start, distance) = match known {
         Some(known) => known,
         None => {
-            let stream_cells = log.cells(TYPE_BYTES + reading.stream.len());
+            let stream_cells = log.cells(stream.bytes);
             let start = log.make_room(flash, stream_cells + cells, keep)?;
-            let content_type = reading.content_type.0.to_le_bytes();
-            log.append(flash, start, Kind::Stream, (&content_type, reading.stream.as_bytes()))?;
+            log.append(flash, start, Kind::Stream, (stream.as_bytes(), &[]))?;
             (start + stream_cells, stream_cells.to_le_bytes()[0])
         }
     };
     let [a, b, c, d, e, f, ..] = time_ms.to_le_bytes();
-    log.append(flash, start, Kind::Reading, (&[distance, a, b, c, d, e, f], reading.bytes))
+    log.append(flash, start, Kind::Reading, (&[distance, a, b, c, d, e, f], content))
 }
 
-/// Returns the distance from `start` back to a stream record for `reading` in the same page.
+/// Returns the distance from `start` back to a record of `stream` in the same page.
 ///
 /// Follows the references of earlier readings, so that the usual search ends after a few cells.
 fn find_stream(
     flash: Driver<'_>,
     log: &Log,
     start: u32,
-    reading: &Reading<'_>,
+    stream: &Stream,
 ) -> Result<Option<u8>, JournalError> {
     let first = log.page_start(start).max(start.saturating_sub(u8::MAX.into()));
     let mut rejected = None;
@@ -189,10 +215,7 @@ fn find_stream(
         if target < first || rejected == Some(target) {
             continue;
         }
-        let is_same = |stream: Stream| {
-            stream.name() == reading.stream.as_bytes()
-                && stream.content_type() == reading.content_type
-        };
+        let is_same = |other: Stream| other.as_bytes() == stream.as_bytes();
         if Stream::read(flash, log, target)?.is_some_and(is_same) {
             return Ok(u8::try_from(start - target).ok());
         }

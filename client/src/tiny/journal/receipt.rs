@@ -21,6 +21,10 @@ pub enum Refusal {
     NotMember,
     /// The node lacked the account or its key, or the message was damaged on its way.
     Rejected,
+    /// The module of an agreement needs more fuel than the report has declared.
+    Fuel,
+    /// The compute budget of the network is used up for the moment.
+    ComputeLimit,
 }
 
 /// End of the delivery of a body.
@@ -69,6 +73,8 @@ impl Receipt {
                 b"seq_used" => Outcome::SequenceUsed(next_sequence(json)),
                 b"bad_key" => Outcome::Refused(Refusal::BadKey),
                 b"not_member" => Outcome::Refused(Refusal::NotMember),
+                b"module_failed" => Outcome::Refused(Refusal::Fuel),
+                b"compute_limit" => Outcome::Refused(Refusal::ComputeLimit),
                 b"no_account" | b"bad_anchor" | b"expired" => Outcome::Refused(Refusal::Rejected),
                 _ => return None,
             },
@@ -88,7 +94,7 @@ fn next_sequence(json: &[u8]) -> Option<u64> {
 
 /// Returns the value of a member of the outermost object: a number without a sign, or else the
 /// first string in that value, with its escapes.
-fn member<'a>(json: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
+pub(super) fn member<'a>(json: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let mut rest = json.trim_ascii_start().strip_prefix(b"{")?;
     let (mut depth, mut key, mut found) = (1_usize, None, None);
     while depth > 0 {
@@ -124,7 +130,7 @@ fn member<'a>(json: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     found
 }
 
-fn hex<const BYTES: usize>(digits: &[u8]) -> Option<[u8; BYTES]> {
+pub(super) fn hex<const BYTES: usize>(digits: &[u8]) -> Option<[u8; BYTES]> {
     let digit = |digit: u8| char::from(digit).to_digit(16);
     let mut bytes = [0; BYTES];
     for (byte, &[high, low]) in bytes.iter_mut().zip(digits.as_chunks().0) {

@@ -6,6 +6,7 @@
 //!
 //! ```text
 //! state    flags | sequence | tail | round end - tail | delivered - tail + 1, or 0 | 3 datings
+//!          | number and sequence of the last order | commit and leaf of the last accepted payment
 //! dating   end - tail | end - start | offset in ms
 //! ```
 //!
@@ -23,11 +24,16 @@ use super::{
 /// Number of datings that can wait for the delivery of their readings.
 pub(super) const DATINGS_MAX: usize = 3;
 
-const FIELDS: usize = 5 + 3 * DATINGS_MAX;
-/// Longest record, in bytes: 5 for a position, 7 for an offset, and 10 for the sequence.
-const RECORD_BYTES_MAX: usize = 1 + 10 + 3 * 5 + DATINGS_MAX * (2 * 5 + 7);
+/// Failures of a report after which its readings are sent as plain ones.
+pub(super) const FAILED_REPORTS_MAX: u8 = 2;
+
+const FIELDS: usize = 5 + 3 * DATINGS_MAX + 4;
+/// Longest record, in bytes: 5 for a position or a leaf, 7 for an offset, and 10 for other numbers.
+const RECORD_BYTES_MAX: usize = 1 + 10 + 3 * 5 + DATINGS_MAX * (2 * 5 + 7) + 3 * 10 + 5;
 const REGISTERED: u64 = 1;
 const CONFIRMED: u64 = 2;
+/// Unit of the two bits of the flags that count failed reports.
+const FAILED_REPORT: u64 = 4;
 
 /// Converts the counter values of a range of readings to times. An unused one is all zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,9 +59,25 @@ pub(super) struct State {
     /// A reading of the last stream that the open round has delivered.
     pub(super) delivered: Option<u32>,
     pub(super) datings: [Dating; DATINGS_MAX],
+    /// Times that the present batch has had too little fuel.
+    pub(super) failed_reports: u8,
+    /// Number of the last payment order, and the only sequence that this number ever has.
+    pub(super) order_number: u64,
+    pub(super) order_sequence: u64,
+    /// Commit and leaf of the last accepted payment.
+    pub(super) accepted: (u64, u32),
 }
 
 impl State {
+    pub(super) const fn has_round(&self) -> bool {
+        self.round_end > self.tail
+    }
+
+    /// The first sequence above those of the present message and of the last order.
+    pub(super) fn following_sequence(&self) -> u64 {
+        self.sequence.max(self.order_sequence).saturating_add(1)
+    }
+
     /// End of the readings that the round or a dating covers.
     pub(super) fn fixed_end(&self) -> u32 {
         self.datings.iter().map(|dating| dating.end).fold(self.round_end, u32::max)
@@ -72,17 +94,20 @@ impl State {
     }
 
     fn encode(&self) -> ([u8; RECORD_BYTES_MAX], usize) {
-        let flags =
-            u64::from(self.is_registered) * REGISTERED + u64::from(self.is_confirmed) * CONFIRMED;
+        let flags = u64::from(self.is_registered) * REGISTERED
+            + u64::from(self.is_confirmed) * CONFIRMED
+            + u64::from(self.failed_reports) * FAILED_REPORT;
         let relative = |position: u32| u64::from(position.saturating_sub(self.tail));
         let delivered = self.delivered.map_or(0, |position| relative(position) + 1);
         let head = [flags, self.sequence, self.tail.into(), relative(self.round_end), delivered];
         let datings = self.datings.iter().flat_map(|dating| {
             [relative(dating.end), (dating.end - dating.start).into(), dating.offset_ms]
         });
+        let (commit, leaf) = self.accepted;
+        let payments = [self.order_number, self.order_sequence, commit, leaf.into()];
         let mut bytes = [0; RECORD_BYTES_MAX];
         let mut out = SliceSink::new(&mut bytes);
-        for mut number in head.into_iter().chain(datings) {
+        for mut number in head.into_iter().chain(datings).chain(payments) {
             while number >= 0x80 {
                 out.put(&[number.to_le_bytes()[0] | 0x80]);
                 number >>= 7;
@@ -100,6 +125,7 @@ impl State {
             (index, shift) = if byte & 0x80 == 0 { (index + 1, 0) } else { (index, shift + 7) };
         }
         let [flags, sequence, tail, round, delivered, rest @ ..] = fields;
+        let [rest @ .., order_number, order_sequence, commit, leaf] = rest;
         let absolute = |distance: u64| u32::try_from(tail.checked_add(distance)?).ok();
         let mut datings = [Dating::default(); DATINGS_MAX];
         for (dating, &[end, cells, offset_ms]) in datings.iter_mut().zip(rest.as_chunks().0) {
@@ -117,6 +143,10 @@ impl State {
             round_end: absolute(round)?,
             delivered: if delivered > 0 { Some(absolute(delivered - 1)?) } else { None },
             datings,
+            failed_reports: (flags / FAILED_REPORT % 4).to_le_bytes()[0],
+            order_number,
+            order_sequence,
+            accepted: (commit, leaf.try_into().ok()?),
         })
     }
 }
@@ -181,6 +211,10 @@ mod tests {
             round_end: u32::MAX,
             delivered: Some(u32::MAX - 1),
             datings: [dating; DATINGS_MAX],
+            failed_reports: FAILED_REPORTS_MAX,
+            order_number: u64::MAX,
+            order_sequence: u64::MAX - 1,
+            accepted: (u64::MAX - 2, u32::MAX),
         };
         let (bytes, length) = state.encode();
         assert_eq!((length, State::decode(&bytes)), (RECORD_BYTES_MAX, Some(state)));

@@ -5,5 +5,7 @@
 mod chip;
 mod delivery;
 mod faults;
+mod payments;
+mod reports;
 mod storage;
 mod world;

@@ -7,7 +7,7 @@ use weft_core::{
     digest::{BodyId, KeyId},
     keys::{KeyError, Scheme, Signer},
     time::Time,
-    tx::{ContentType, NetworkId, Payload, Reading, SealedBody},
+    tx::{Body, ContentType, NetworkId, Payload, Reading, SealedBody},
 };
 
 use super::{super::*, chip::Chip};
@@ -71,6 +71,8 @@ pub(super) struct Network {
     /// Outcome of each new reading, instead of that of the ledger.
     pub(super) refusal: Option<&'static str>,
     pub(super) sequences: BTreeSet<u64>,
+    /// Applied bodies that are no plain readings.
+    pub(super) others: Vec<Body>,
     pruned: BTreeSet<u64>,
     outcomes: BTreeMap<BodyId, &'static str>,
 }
@@ -99,7 +101,10 @@ impl Network {
         assert_eq!(body.id(), described);
         let refusal = self.refusal.or((!self.sequences.contains(&0)).then_some("no_account"));
         let outcome = refusal.unwrap_or_else(|| self.use_sequence(body.sequence.0));
-        let Payload::Data(data) = body.payload else { panic!("no reading") };
+        let Payload::Data(data) = body.payload else {
+            self.others.extend((outcome == "applied").then_some(body));
+            return outcome;
+        };
         if outcome == "applied" {
             let readings = data.batch().unwrap().into_readings().into_iter();
             let rows = self.rows.entry(data.stream.to_string()).or_default();
