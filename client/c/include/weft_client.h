@@ -45,6 +45,8 @@ extern "C" {
 #define WEFT_SEALED_BYTES(stream_bytes, reading_bytes) \
     (WEFT_SEALED_BASE_BYTES + (size_t)(stream_bytes) + (size_t)(reading_bytes))
 #define WEFT_REGISTRATION_BYTES 3841u
+/* Bytes that a report has more than a plain reading. */
+#define WEFT_REPORT_BYTES 36u
 /* Length of an attachment, which precedes the sealed body in a transaction. */
 #define WEFT_ATTACHMENT_BYTES 104u
 /* Length of a record in flash. */
@@ -143,6 +145,14 @@ int weft_device_register(const weft_device *device, uint8_t *out, size_t room, w
 int weft_device_seal(weft_device *device, const char *stream, size_t stream_bytes,
                      uint16_t content_type, const void *reading, size_t reading_bytes, uint8_t *out,
                      size_t room, weft_sealed *sealed);
+/*
+ * As weft_device_seal, for a reading that is also an event of the agreement with this id. The body
+ * is WEFT_REPORT_BYTES longer. fuel: at most 1,000,000, or 0 for the estimate of a gateway.
+ */
+int weft_device_report(weft_device *device, const uint8_t agreement[32], uint32_t fuel,
+                       const char *stream, size_t stream_bytes, uint16_t content_type,
+                       const void *reading, size_t reading_bytes, uint8_t *out, size_t room,
+                       weft_sealed *sealed);
 
 /* Size of the memory for a search. Only devices that talk to nodes directly need one. */
 size_t weft_work_size(void);

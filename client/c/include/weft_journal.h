@@ -30,6 +30,7 @@ extern "C" {
 #define WEFT_JOURNAL_BAD_KEY -67       /* the device is disabled, or its key was replaced */
 #define WEFT_JOURNAL_NOT_MEMBER -68    /* the account is no member of the network */
 #define WEFT_JOURNAL_REJECTED -69      /* the node lacked account or key, or got damaged bytes */
+#define WEFT_JOURNAL_FUEL -70          /* the module of an agreement needs more fuel */
 
 /* Longest content of a reading. Pages below 2 KiB allow less. */
 #define WEFT_JOURNAL_READING_BYTES_MAX 1024u
@@ -90,6 +91,13 @@ int weft_journal_record(weft_journal *journal, const char *stream, size_t stream
                         uint16_t content_type, const void *reading, size_t reading_bytes,
                         uint64_t time_ms);
 /*
+ * As weft_journal_record, for a reading that is also an event of the agreement with this id. The
+ * journal estimates the fuel. A report without a time has a message of its own.
+ */
+int weft_journal_report(weft_journal *journal, const uint8_t agreement[32], const char *stream,
+                        size_t stream_bytes, uint16_t content_type, const void *reading,
+                        size_t reading_bytes, uint64_t time_ms);
+/*
  * Dates the readings since the last start of a counter, which shows counter_ms at the time now_ms.
  * Call it before weft_journal_next_message, because a message never changes. Returns
  * WEFT_JOURNAL_FULL while the readings of three earlier calls are undelivered.
@@ -99,12 +107,14 @@ int weft_journal_set_time(weft_journal *journal, uint64_t counter_ms, uint64_t n
 int weft_journal_status(weft_journal *journal, weft_journal_usage *usage);
 
 /*
- * Sets the identity for the two functions below, which return WEFT_NULL without one. The context of
+ * Sets the identity for the functions below, which return WEFT_NULL without one. The context of
  * the signer must outlive the journal. address: NULL, or the account whose key was replaced by that
  * of the signer.
  */
 int weft_journal_set_sender(weft_journal *journal, const uint8_t network[4],
                             const weft_signer *signer, const uint8_t address[32]);
+/* Writes the address of the sender. */
+int weft_journal_address(const weft_journal *journal, uint8_t address[32]);
 /*
  * Writes the next message, or returns WEFT_JOURNAL_EMPTY. The first message registers the device.
  * Each other one has the oldest readings of one stream, as many as fit. The message stays the same

@@ -2,10 +2,10 @@
 
 use core::ffi::{c_char, c_int, c_void};
 
-use weft_client::tiny::{Device, SealError, Sealed};
+use weft_client::tiny::{Device, Report, SealError, Sealed};
 use weft_core::{
     address::Address,
-    digest::KeyId,
+    digest::{BodyId, KeyId},
     tx::{ContentType, NetworkId, Reading},
     units::Sequence,
 };
@@ -47,7 +47,7 @@ impl WeftSealed {
             bytes: self.bytes,
             content_bytes: self.content_bytes,
             sequence: Sequence(self.sequence),
-            body: weft_core::digest::BodyId(self.body),
+            body: BodyId(self.body),
         }
     }
 }
@@ -200,6 +200,48 @@ pub unsafe extern "C" fn weft_device_seal(
     };
     let reading = Reading { stream, content_type: ContentType(content_type), bytes };
     status(device.0.seal(&reading, out), sealed)
+}
+
+/// Seals one reading into `out`, as an event of `agreement`.
+///
+/// # Safety
+///
+/// As `weft_device_seal`; `agreement` is readable for 32 bytes, or null.
+// SAFETY: no other symbol of this name exists: the prefix is this library's.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn weft_device_report(
+    device: *mut WeftDevice,
+    agreement: *const [u8; 32],
+    fuel: u32,
+    stream: *const c_char,
+    stream_bytes: usize,
+    content_type: u16,
+    reading: *const c_void,
+    reading_bytes: usize,
+    out: *mut u8,
+    room: usize,
+    sealed: *mut WeftSealed,
+) -> c_int {
+    // SAFETY: null, or the caller promises.
+    let (Some(device), Some(agreement), Some(stream), Some(bytes), Some(out), Some(sealed)) = (unsafe {
+        (
+            device.as_mut(),
+            agreement.as_ref(),
+            slice(stream.cast(), stream_bytes),
+            slice(reading.cast(), reading_bytes),
+            slice_mut(out, room),
+            sealed.as_mut(),
+        )
+    }) else {
+        return WEFT_NULL;
+    };
+    let Ok(stream) = core::str::from_utf8(stream) else {
+        return WEFT_READING;
+    };
+    let reading = Reading { stream, content_type: ContentType(content_type), bytes };
+    let mut report = Report::new(BodyId(*agreement), reading);
+    report.fuel = if fuel == 0 { report.fuel } else { fuel };
+    status(device.0.report(&report, out), sealed)
 }
 
 fn status(result: Result<Sealed, SealError>, out: &mut WeftSealed) -> c_int {

@@ -77,7 +77,10 @@ pub extern "C" fn weft_error_text(error: c_int) -> *const c_char {
         }
         WEFT_ADDRESS => c"invalid address: copy it from `weft device show`",
         WEFT_USED => c"this account has used all its transaction numbers: use a new seed",
-        _ => crate::journal::error_text(error).unwrap_or(c"unknown error code"),
+        _ => crate::journal::error_text(error)
+            .or(crate::payment::error_text(error))
+            .or(crate::pairing::error_text(error))
+            .unwrap_or(c"unknown error code"),
     };
     text.as_ptr()
 }

@@ -5,7 +5,8 @@
 //! and constants with these sources.
 //!
 //! Invariant: no function panics. No function keeps a pointer after it returned, except for the
-//! contexts of signer, platform and flash, and the manifest in `weft_update_init`.
+//! contexts of signer, platform and flash, the batch proof of a pairing, and the manifest in
+//! `weft_update_init`.
 //!
 //! Left out on purpose: links and sockets. The output is bytes.
 //!
@@ -19,6 +20,8 @@ mod device;
 mod error;
 mod journal;
 mod key;
+mod pairing;
+mod payment;
 mod platform;
 mod signer;
 mod sizes;

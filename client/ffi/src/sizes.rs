@@ -1,7 +1,7 @@
 //! Constants that the header repeats. Invariant: they match the protocol, or this file does not
 //! compile. `cargo xtask tiny` compares them with the header.
 
-use weft_client::tiny::{RECORD_BYTES, REGISTRATION_STREAM, sealed_bytes};
+use weft_client::tiny::{RECORD_BYTES, REGISTRATION_STREAM, REPORT_BYTES, sealed_bytes};
 use weft_core::{
     keys::Scheme,
     tx::{Attachment, ContentType},
@@ -26,6 +26,8 @@ pub const WEFT_SENML_CBOR: u16 = 112;
 pub const WEFT_SEALED_BASE_BYTES: usize = 2523;
 /// Length of a registration.
 pub const WEFT_REGISTRATION_BYTES: usize = 3841;
+/// Bytes that a report has more than a plain reading.
+pub const WEFT_REPORT_BYTES: usize = 36;
 /// Length of an attachment, which precedes the sealed body in a transaction.
 pub const WEFT_ATTACHMENT_BYTES: usize = 104;
 /// Length of a record in flash.
@@ -54,6 +56,7 @@ const _: () = assert!(
     WEFT_SEALED_BASE_BYTES == sealed_bytes(SCHEME, FRAME_BYTES, false)
         && WEFT_REGISTRATION_BYTES
             == sealed_bytes(SCHEME, FRAME_BYTES + REGISTRATION_STREAM.len(), true)
+        && WEFT_REPORT_BYTES == REPORT_BYTES
         && WEFT_ATTACHMENT_BYTES == Attachment::BYTES
         && WEFT_RECORD_BYTES == RECORD_BYTES
         && WEFT_SEED_BYTES == Scheme::SEED_BYTES

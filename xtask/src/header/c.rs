@@ -7,8 +7,8 @@ use super::{Interface, Item, Named, Type, tokens::Tokens};
 /// Types with a single name; the structures of the header are added to them.
 const NAMES: &[&str] =
     &["void", "char", "int", "size_t", "uint8_t", "uint16_t", "uint32_t", "uint64_t"];
-/// Structures of `weft_client.h` that other headers use.
-const INCLUDED: &[&str] = &["weft_sealed", "weft_signer"];
+/// Structures that a header uses from an included one.
+const INCLUDED: &[&str] = &["weft_journal", "weft_sealed", "weft_signer"];
 
 /// Reads the interface of a header.
 pub(super) fn interface(header: &str) -> Result<Interface> {

@@ -21,9 +21,11 @@ mod rust;
 mod tokens;
 
 /// Each header with the folder of its sources.
-const HEADERS: [(&str, &str); 3] = [
+const HEADERS: [(&str, &str); 5] = [
     ("client/c/include/weft_client.h", "client/ffi/src"),
     ("client/c/include/weft_journal.h", "client/ffi/src/journal"),
+    ("client/c/include/weft_pairing.h", "client/ffi/src/pairing"),
+    ("client/c/include/weft_payment.h", "client/ffi/src/payment"),
     ("client/c/include/weft_verify.h", "client/ffi/src/verify"),
 ];
 /// Prefix of all names of the interface.

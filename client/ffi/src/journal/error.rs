@@ -32,8 +32,10 @@ pub const WEFT_JOURNAL_BAD_KEY: c_int = -67;
 pub const WEFT_JOURNAL_NOT_MEMBER: c_int = -68;
 /// The message took no effect for another cause.
 pub const WEFT_JOURNAL_REJECTED: c_int = -69;
+/// The module of an agreement needs more fuel.
+pub const WEFT_JOURNAL_FUEL: c_int = -70;
 
-pub(super) fn of_journal(error: &JournalError) -> c_int {
+pub(crate) fn of_journal(error: &JournalError) -> c_int {
     match error {
         JournalError::Full => WEFT_JOURNAL_FULL,
         JournalError::Geometry(_) => WEFT_JOURNAL_GEOMETRY,
@@ -46,11 +48,12 @@ pub(super) fn of_journal(error: &JournalError) -> c_int {
     }
 }
 
-pub(super) const fn of_refusal(refusal: Refusal) -> c_int {
+pub(crate) const fn of_refusal(refusal: Refusal) -> c_int {
     match refusal {
         Refusal::SequenceUsed => WEFT_JOURNAL_SEQUENCE_USED,
         Refusal::BadKey => WEFT_JOURNAL_BAD_KEY,
         Refusal::NotMember => WEFT_JOURNAL_NOT_MEMBER,
+        Refusal::Fuel => WEFT_JOURNAL_FUEL,
         _ => WEFT_JOURNAL_REJECTED,
     }
 }
@@ -71,6 +74,7 @@ pub(crate) const fn error_text(error: c_int) -> Option<&'static CStr> {
         WEFT_JOURNAL_BAD_KEY => c"the key is not in force: enable the device, or use its new key",
         WEFT_JOURNAL_NOT_MEMBER => c"the account is no member of the network: ask the operator",
         WEFT_JOURNAL_REJECTED => c"the node rejected the message: send the next message later",
+        WEFT_JOURNAL_FUEL => c"the report has had too little fuel: send the next message",
         _ => return None,
     })
 }

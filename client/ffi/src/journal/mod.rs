@@ -1,7 +1,8 @@
 //! Journal functions of the C interface. The journal lives in memory of the caller.
 
-mod error;
+pub(crate) mod error;
 mod flash;
+mod report;
 
 use core::ffi::{c_char, c_int, c_void};
 
@@ -43,8 +44,8 @@ const _: () = assert!(
 
 /// Journal; opaque to C.
 pub struct WeftJournal {
-    journal: Journal<WeftJournalFlash>,
-    sender: Option<Sender<Key>>,
+    pub(crate) journal: Journal<WeftJournalFlash>,
+    pub(crate) sender: Option<Sender<Key>>,
 }
 
 /// Fill level of a journal, with the layout of the header.
@@ -185,6 +186,27 @@ pub unsafe extern "C" fn weft_journal_set_sender(
     };
     let address = address.map_or(sender.address(), |address| Address::of(KeyId(*address)));
     journal.sender = Some(sender.for_account(address));
+    WEFT_OK
+}
+
+/// Writes the 32 bytes of the sender's address to `address`.
+///
+/// # Safety
+///
+/// `journal` was opened, and `address` is writable for 32 bytes. Either may be null.
+// SAFETY: no other symbol of this name exists: the prefix is this library's.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn weft_journal_address(
+    journal: *const WeftJournal,
+    address: *mut [u8; 32],
+) -> c_int {
+    // SAFETY: null, or the caller promises.
+    let (Some(WeftJournal { sender: Some(sender), .. }), Some(address)) =
+        (unsafe { (journal.as_ref(), address.as_mut()) })
+    else {
+        return WEFT_NULL;
+    };
+    *address = sender.address().first_key().0;
     WEFT_OK
 }
 
