@@ -4,6 +4,8 @@
  * Build the library with `--features verify`. The functions use the memory of a weft_verifier, and
  * no heap of the firmware. One check runs at a time in the whole program; a second one returns
  * WEFT_BUSY. A check needs a large stack: docs/guide/tiny-client.md has the figures.
+ *
+ * On Cortex-M0 and RV32IMC, call the functions on one core only, and in privileged or machine mode.
  */
 #ifndef WEFT_VERIFY_H
 #define WEFT_VERIFY_H

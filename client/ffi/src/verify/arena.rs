@@ -6,12 +6,17 @@
 //! Invariant: no allocation outlives [`with_memory`], and nothing allocates outside of it. A failed
 //! allocation cannot be reported, so callers require enough memory for the worst input beforehand.
 
+#[cfg(target_has_atomic = "ptr")]
+use core::sync::atomic::AtomicPtr;
 use core::{
     alloc::{GlobalAlloc, Layout},
     ffi::c_int,
     ptr,
-    sync::atomic::{AtomicPtr, AtomicUsize, Ordering},
+    sync::atomic::{AtomicUsize, Ordering},
 };
+
+#[cfg(not(target_has_atomic = "ptr"))]
+use portable_atomic::AtomicPtr;
 
 use super::error::WEFT_BUSY;
 
