@@ -52,6 +52,9 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let made = format!("target/tiny/{example}");
         shell.run(&Command::new(&format!("{COMPILE} {source} {LIBRARY} -o {made}")))?;
     }
+    let sources = "client/c/tests/payments.c client/c/examples/sensor/ram_flash.c";
+    shell.run(&Command::new(&format!("{COMPILE} {sources} {LIBRARY} -o target/tiny/payments")))?;
+    shell.run(&Command::new("target/tiny/payments"))?;
     let measure = Command::new("target/tiny/stack");
     let (measured, figures) = shell.output(&measure)?;
     if !measured {

@@ -75,7 +75,7 @@ typedef struct weft_payment {
     uint64_t time_ms;         /* ledger time of the transfer */
     uint8_t reference[WEFT_PAYMENT_REFERENCE_BYTES_MAX];
     size_t reference_bytes;
-    const uint8_t *committee; /* NULL, or a later committee in the memory: store a copy, and use it */
+    const uint8_t *committee; /* NULL, or a later committee in the memory: store and use a copy */
     size_t committee_bytes;
 } weft_payment;
 

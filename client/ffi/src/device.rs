@@ -223,10 +223,11 @@ pub unsafe extern "C" fn weft_device_report(
     sealed: *mut WeftSealed,
 ) -> c_int {
     // SAFETY: null, or the caller promises.
-    let (Some(device), Some(agreement), Some(stream), Some(bytes), Some(out), Some(sealed)) = (unsafe {
+    let Some(agreement) = (unsafe { agreement.as_ref() }) else { return WEFT_NULL };
+    // SAFETY: null, or the caller promises.
+    let (Some(device), Some(stream), Some(bytes), Some(out), Some(sealed)) = (unsafe {
         (
             device.as_mut(),
-            agreement.as_ref(),
             slice(stream.cast(), stream_bytes),
             slice(reading.cast(), reading_bytes),
             slice_mut(out, room),

@@ -133,7 +133,7 @@ mod tests {
         let signer = SeedKey::new(Scheme::MlDsa44, &SEED).unwrap();
         let proof = [&[5; 52][..], &[1], &[6; 32]].concat();
         let claim: [u8; 72] = core::array::from_fn(|index| index.to_le_bytes()[0]);
-        // Whether the button is pressed first, the time in s, the request, and whether it is signed.
+        // A press of the button, the time in s, the request, and whether it is signed.
         let steps: [(bool, u64, PairingTopic, &[u8], bool); 8] = [
             (false, 0, Claim, &claim, false),
             (true, 10, Claim, &claim, true),

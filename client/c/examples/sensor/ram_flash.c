@@ -1,8 +1,14 @@
 #include "ram_flash.h"
 
-enum { PAGES = 9, PAGE_BYTES = 512, WRITE_BYTES = 4 };
+#ifndef PAGES
+#define PAGES 9
+#endif
+enum { PAGE_BYTES = 512, WRITE_BYTES = 4 };
 
 /* Zeros are no journal, so the journal erases each page before its first use. */
+#if !__STDC_HOSTED__
+__attribute__((section(".noinit")))
+#endif
 static uint8_t pages[PAGES * PAGE_BYTES];
 
 static int read_bytes(void *context, uint32_t offset, uint8_t *bytes, size_t count) {

@@ -43,7 +43,7 @@ pub extern "C" fn weft_pairing_size() -> usize {
     size_of::<WeftPairing>()
 }
 
-/// Creates a pairing in the memory at `pairing`. `batch` and the context of `signer` must outlive it.
+/// Creates a pairing at `pairing`. `batch` and the context of `signer` must outlive it.
 ///
 /// # Safety
 ///

@@ -70,8 +70,10 @@ pub unsafe extern "C" fn weft_payment_seal(
     sealed: *mut WeftSealed,
 ) -> c_int {
     // SAFETY: null, or the caller promises.
-    let (Some(WeftJournal { journal, sender: Some(sender) }), Some(order), Some(out), Some(sealed)) =
-        (unsafe { (journal.as_mut(), order_at(order), slice_mut(out, room), sealed.as_mut()) })
+    let Some(order) = (unsafe { order_at(order) }) else { return WEFT_NULL };
+    // SAFETY: null, or the caller promises.
+    let (Some(WeftJournal { journal, sender: Some(sender) }), Some(out), Some(sealed)) =
+        (unsafe { (journal.as_mut(), slice_mut(out, room), sealed.as_mut()) })
     else {
         return WEFT_NULL;
     };

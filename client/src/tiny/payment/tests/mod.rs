@@ -118,6 +118,7 @@ fn each_refusal_has_its_error() {
         assert_eq!(case(|it| it.outcome = outcome).verdict(), Err(PaymentError::Refused(outcome)));
     }
     assert_eq!(case(|it| it.outputs = vec![([1; 32], 9)]).verdict(), Err(PaymentError::Receiver));
+    assert_eq!(case(|it| it.outputs.clear()).verdict(), Err(PaymentError::Invalid));
     assert_eq!(case(|it| it.change = Some(("body", 1, 1))).verdict(), Err(PaymentError::Network));
     assert_eq!(case(|it| it.signers = vec![0, 1]).verdict(), Err(PaymentError::Untrusted));
     let foreign = case(|it| it.trusted.1 = equal(4..8)).proof();
@@ -173,7 +174,8 @@ fn quorum_counts_the_weight_of_distinct_signers() {
 
 #[test]
 fn each_limit_is_that_of_a_host() {
-    let limits: [(u16, fn(&mut Case, u16)); 7] = [
+    type SetCount = fn(&mut Case, u16);
+    let limits: [(u16, SetCount); 7] = [
         (64, |it, count| it.outputs = vec![(ACCOUNT, 1); count.into()]),
         (64, |it, count| it.reference = vec![1; count.into()]),
         (4_096, |it, count| (it.leaves, it.leaf) = (count.into(), u32::from(count) - 1)),
@@ -229,8 +231,14 @@ fn handovers_lead_to_the_next_committee() {
     assert_eq!(Case::default().compare(&empty), Err(PaymentError::Invalid));
 }
 
-/// Changes bytes of a finished proof, and of each part before it is signed, at each `step`th offset.
-fn compare_changes(step: usize, masks: &[u8]) {
+/// Changes bytes of a finished proof, and of each part before it is signed. `testing/firmware` sets
+/// `PAYMENT_CHANGES`, which selects each byte.
+#[test]
+fn changed_proofs_have_the_verdict_of_a_host() {
+    let (step, masks): (usize, &[u8]) = match std::env::var_os("PAYMENT_CHANGES") {
+        None => (101, &[1]),
+        Some(_) => (1, &[1, 2, 3, 4, 6, 7, 16, 128]),
+    };
     let case = complete();
     let proof = case.proof();
     let strict = Case { handovers: vec![(3, equal(1..2))], ..complete() };
@@ -260,15 +268,4 @@ fn compare_changes(step: usize, masks: &[u8]) {
         }
     }
     assert!(verdicts.iter().all(|count| *count >= 40), "{verdicts:?}");
-}
-
-#[test]
-fn changed_proofs_have_the_verdict_of_a_host() {
-    compare_changes(101, &[1]);
-}
-
-#[test]
-#[ignore = "slow"]
-fn slow_each_changed_byte_has_the_verdict_of_a_host() {
-    compare_changes(1, &[1, 2, 3, 4, 6, 7, 16, 128]);
 }

@@ -220,7 +220,7 @@ impl Case {
         let head = [&[1][..], &NETWORK, &index.to_le_bytes(), &[0; 32]].concat();
         let leader = [&1_u64.to_le_bytes()[..], &[0; 34]].concat();
         let (time, leaves) = ((1_000 * index).to_le_bytes(), leaves.to_le_bytes());
-        // Of the optional roots, the record has the first, a handover's none, and others the second.
+        // Records differ in their optional roots.
         let optional = match part {
             "last" => vec![0, 0],
             "record" => [&[1][..], &[0; 32], &[0]].concat(),
