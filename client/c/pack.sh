@@ -30,7 +30,7 @@ for target in $targets; do
 done
 
 cp -R client/c/archive/. client/c/include LICENSE "$folder"
-cp -R client/c/examples/sensor "$folder/examples"
+cp -R client/c/examples/charging client/c/examples/sensor "$folder/examples"
 # The libraries lack the feature `verify`.
 rm "$folder/include/weft_verify.h"
 for file in cmake/WeftConfigVersion.cmake idf_component.yml library.json; do

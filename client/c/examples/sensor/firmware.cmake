@@ -30,7 +30,8 @@ function(add_firmware name)
   add_executable(${name} ${ARGN} ${here}/start.c ${here}/boards/${drivers}.c)
   set_target_properties(${name} PROPERTIES C_STANDARD 99 SUFFIX .elf)
   target_include_directories(${name} PRIVATE ${here})
-  target_compile_options(${name} PRIVATE -Os -ffreestanding -Wall -Wextra -pedantic)
+  target_compile_options(${name} PRIVATE
+    -Os -ffreestanding -ffunction-sections -Wall -Wextra -pedantic)
   list(TRANSFORM memory PREPEND LINKER:--defsym=)
   target_link_options(${name} PRIVATE
     -nostdlib ${memory} LINKER:-z,noexecstack LINKER:-T,${here}/firmware.ld)

@@ -2,8 +2,8 @@
 
 #include "board.h"
 
-/* Longest wait for a response, and the part of a line that is examined. */
-enum { RESPONSE_MS = 5000, LINE_BYTES = 40 };
+/* Longest wait for a response, the silence that ends one, and the part of a line that is examined. */
+enum { RESPONSE_MS = 5000, SILENCE_MS = 200, LINE_BYTES = 48 };
 
 size_t format_number(uint32_t number, char *out) {
     size_t count = number < 10 ? 0 : format_number(number / 10, out);
@@ -15,7 +15,7 @@ static void put_bytes(const void *bytes, size_t count) {
     for (size_t i = 0; i < count; i++) board_put(((const uint8_t *)bytes)[i]);
 }
 
-static void put_string(const char *string) {
+void modem_put(const char *string) {
     while (*string) board_put((uint8_t)*string++);
 }
 
@@ -26,22 +26,20 @@ static int get_byte(uint32_t sent) {
     return byte;
 }
 
-/* Reads the start of a line as a string in lower case. Returns 0 on success. */
+/* Reads the start of a line as a string. Returns 0 on success. */
 static int get_line(uint32_t sent, char line[LINE_BYTES]) {
     size_t length = 0;
     int byte;
-    while ((byte = get_byte(sent)) >= 0 && byte != '\n') {
-        if (byte >= 'A' && byte <= 'Z') byte += 'a' - 'A';
+    while ((byte = get_byte(sent)) >= 0 && byte != '\n')
         if (byte != '\r' && length < LINE_BYTES - 1) line[length++] = (char)byte;
-    }
     line[length] = 0;
     return byte < 0;
 }
 
-/* Returns the rest of a line that begins with the prefix, or NULL. */
+/* Returns the rest of a line that begins with the prefix in any case, or NULL. */
 static const char *after(const char *prefix, const char *line) {
-    while (*prefix)
-        if (*prefix++ != *line++) return NULL;
+    for (; *prefix; prefix++, line++)
+        if (*prefix != (*line >= 'A' && *line <= 'Z' ? *line + 'a' - 'A' : *line)) return NULL;
     return line;
 }
 
@@ -74,12 +72,19 @@ static int get_response(struct modem *modem) {
     char line[LINE_BYTES];
     const char *value;
     uint32_t sent = board_ticks(), content_bytes = 0;
-    modem->date_ms = modem->body_bytes = 0;
-    if (get_line(sent, line) || !after("http/1.1 ", line)) return 1;
+    modem->date_ms = modem->body_bytes = modem->whole_bytes = 0;
+    if (get_line(sent, line) || !(value = after("http/1.1 ", line))) return 1;
+    modem->status = parse_number(value);
     do {
         if (get_line(sent, line)) return 1;
         if ((value = after("content-length: ", line))) content_bytes = parse_number(value);
         if ((value = after("date: ", line))) modem->date_ms = parse_date(value);
+        if ((value = after("weft-cursor: ", line)))
+            __builtin_memcpy(modem->cursor, value, sizeof modem->cursor - 1);
+        if ((value = after("content-range: ", line))) {
+            while (*value && *value++ != '/') continue;
+            modem->whole_bytes = parse_number(value);
+        }
     } while (line[0]);
     while (content_bytes--) {
         int byte = get_byte(sent);
@@ -89,39 +94,60 @@ static int get_response(struct modem *modem) {
     return 0;
 }
 
-static void begin_request(const char *start) {
-    while (board_get() >= 0) continue; /* a late response to an earlier request */
-    put_string(start);
+void modem_put_hex(const uint8_t *bytes, size_t count) {
+    for (size_t i = 0; i < 2 * count; i++)
+        board_put((uint8_t)"0123456789abcdef"[bytes[i / 2] >> (i % 2 ? 0 : 4) & 15]);
 }
 
-/* Sends all that follows the path, and reads the response. */
-static int end_request(struct modem *modem, const uint8_t *body, size_t bytes) {
-    char digits[10];
-    put_string(" HTTP/1.1\r\nHost: gateway\r\nAuthorization: Bearer ");
+void modem_put_number(uint64_t number) {
+    if (number >= 10) modem_put_number(number / 10);
+    board_put((uint8_t)('0' + number % 10));
+}
+
+/* Otherwise each further request would get the response to the one before. */
+static void skip_late_response(void) {
+    for (uint32_t heard = board_ticks(); board_ticks() - heard < SILENCE_MS * board_ticks_per_ms;)
+        if (board_get() >= 0) heard = board_ticks();
+}
+
+void modem_begin(const struct modem *modem, const char *start) {
+    if (board_get() >= 0) skip_late_response();
+    modem_put(start);
+    if (modem) put_bytes(modem->device.start, modem->device.length);
+}
+
+void modem_put_login(const struct modem *modem) {
+    modem_put(" HTTP/1.1\r\nHost: gateway\r\nAuthorization: Bearer ");
     put_bytes(modem->token.start, modem->token.length);
-    put_string("\r\nContent-Type: application/vnd.weft.body\r\nContent-Length: ");
+}
+
+int modem_end(struct modem *modem, const void *body, size_t bytes) {
+    char digits[10];
+    modem_put("\r\nContent-Length: ");
     put_bytes(digits, format_number(bytes, digits));
-    put_string("\r\n\r\n");
+    modem_put("\r\n\r\n");
     put_bytes(body, bytes);
     return get_response(modem);
 }
 
 int modem_get_health(struct modem *modem) {
-    begin_request("GET /healthz");
-    return end_request(modem, NULL, 0);
+    modem_begin(NULL, "GET /healthz");
+    modem_put_login(modem);
+    return modem_end(modem, NULL, 0);
 }
 
 int modem_post(struct modem *modem, const uint8_t *message, size_t bytes) {
-    begin_request("POST /up/");
-    put_bytes(modem->device.start, modem->device.length);
-    put_string("/sealed");
-    return end_request(modem, message, bytes);
+    modem_begin(modem, "POST /up/");
+    modem_put("/sealed");
+    modem_put_login(modem);
+    modem_put("\r\nContent-Type: application/vnd.weft.body");
+    return modem_end(modem, message, bytes);
 }
 
 int modem_get_receipt(struct modem *modem, uint64_t number) {
-    begin_request("GET /receipts/");
-    put_bytes(modem->device.start, modem->device.length);
+    modem_begin(modem, "GET /receipts/");
     board_put('/');
-    for (int i = 0; i < 16; i++, number <<= 4) board_put((uint8_t)"0123456789abcdef"[number >> 60]);
-    return end_request(modem, NULL, 0);
+    for (int i = 0; i < 8; i++, number <<= 8) modem_put_hex(&(uint8_t){number >> 56}, 1);
+    modem_put_login(modem);
+    return modem_end(modem, NULL, 0);
 }

@@ -14,8 +14,11 @@ struct text {
 /* Login of a device, and the last response. */
 struct modem {
     struct text device, token;
-    uint64_t date_ms;  /* the gateway's time, in whole seconds; 0 without the header Date */
-    size_t body_bytes; /* a longer body is cut */
+    uint32_t status;
+    uint64_t date_ms;   /* the gateway's time, in whole seconds; 0 without the header Date */
+    char cursor[33];    /* the last header Weft-Cursor, as a string */
+    size_t whole_bytes; /* the whole length in the header Content-Range, or 0 */
+    size_t body_bytes;  /* a longer body is cut */
     char body[1024];
 };
 
@@ -23,6 +26,17 @@ struct modem {
 int modem_get_health(struct modem *modem);
 int modem_post(struct modem *modem, const uint8_t *message, size_t bytes);
 int modem_get_receipt(struct modem *modem, uint64_t number);
+
+/*
+ * Other requests have these steps: begin, the rest of the path, login, further headers, and end.
+ * modem_begin appends the name of the device unless modem is NULL. A header begins with its "\r\n".
+ */
+void modem_begin(const struct modem *modem, const char *start);
+void modem_put(const char *string);
+void modem_put_hex(const uint8_t *bytes, size_t count);
+void modem_put_number(uint64_t number);
+void modem_put_login(const struct modem *modem);
+int modem_end(struct modem *modem, const void *body, size_t bytes);
 
 /* Writes the decimal digits of a number, at most 10, and returns their count. */
 size_t format_number(uint32_t number, char *out);

@@ -3,38 +3,26 @@
  * gateway. A reading stays in the journal until the ledger has applied it. The sensor measures once
  * per second, except while it waits for a response.
  *
+ * If the settings have the id of an agreement as their fourth word, each reading is a report to it.
+ *
  * The emulated boards have no thermometer and no clock. So the temperature is a ramp, and the time
  * comes from the gateway. A product replaces measure and ram_flash.c, and sends less often.
  */
-#include "board.h"
+#include "counter.h"
 #include "modem.h"
 #include "ram_flash.h"
+#include "settings.h"
 
 #define STREAM "sensor/temp"
 enum { PERIOD_MS = 1000, POLL_MS = 200, POLLS_MAX = 50, JOURNAL_BYTES = 320 };
 
-/* The page of flash that the factory writes. */
-extern const struct {
-    uint8_t seed[WEFT_SEED_BYTES];
-    /* The network as 8 hexadecimal digits, the device's name and its token, between spaces. */
-    char line[256];
-} settings;
-
 static uint64_t journal_memory[JOURNAL_BYTES / 8];
 static weft_journal *const journal = (weft_journal *)journal_memory;
 static struct modem modem;
+static uint8_t agreement[32];
+static int has_agreement;
 /* The time at which the counter started, in ms since 1970; 0 until the gateway has answered. */
 static uint64_t start_ms;
-
-/* Returns the ms since the start, plus 1. Must be called before the timer has wrapped once. */
-static uint64_t counter_ms(void) {
-    static uint64_t counted_ms;
-    static uint32_t counted_ticks;
-    uint32_t passed_ms = (board_ticks() - counted_ticks) / board_ticks_per_ms;
-    counted_ticks += passed_ms * board_ticks_per_ms;
-    counted_ms += passed_ms;
-    return counted_ms + 1; /* the journal takes 0 for a reading without a time */
-}
 
 /* Writes the temperature as text, from 20.0 to 29.9, and returns its length. */
 static size_t measure(char out[12]) {
@@ -45,42 +33,26 @@ static size_t measure(char out[12]) {
     return length + format_number(tenths % 10, out + length);
 }
 
+static void record(uint64_t time_ms) {
+    char text[12];
+    size_t length = measure(text);
+    if (has_agreement)
+        weft_journal_report(journal, agreement, STREAM, sizeof STREAM - 1, WEFT_TEXT, text, length,
+                            time_ms);
+    else
+        weft_journal_record(journal, STREAM, sizeof STREAM - 1, WEFT_TEXT, text, length, time_ms);
+}
+
 /* Waits, and records each reading that is due. A full journal refuses it, and keeps older ones. */
 static void record_for(uint32_t duration_ms) {
     static uint64_t due_ms;
     for (uint64_t now_ms = counter_ms(), end_ms = now_ms + duration_ms; now_ms < end_ms;) {
         if (now_ms >= due_ms) {
-            char text[12];
             due_ms = now_ms + PERIOD_MS;
-            weft_journal_record(journal, STREAM, sizeof STREAM - 1, WEFT_TEXT, text, measure(text),
-                                start_ms + now_ms);
+            record(start_ms + now_ms);
         }
         now_ms = counter_ms();
     }
-}
-
-/* Returns the word of the settings with this index. A missing word is empty. */
-static struct text setting(int index) {
-    struct text word = {settings.line, 0};
-    for (size_t i = 0; i < sizeof settings.line; i++) {
-        char next = settings.line[i];
-        if (next > ' ' && next <= '~') word.length++;
-        else if (index-- > 0) word = (struct text){settings.line + i + 1, 0};
-        else return word;
-    }
-    return (struct text){settings.line, 0};
-}
-
-/* Returns 0 on success. */
-static int parse_network(struct text digits, uint8_t network[4]) {
-    if (digits.length != 8) return 1;
-    for (size_t i = 0; i < digits.length; i++) {
-        char digit = digits.start[i];
-        int is_letter = digit >= 'a' && digit <= 'f';
-        if (!is_letter && (digit < '0' || digit > '9')) return 1;
-        network[i / 2] = (uint8_t)(network[i / 2] << 4 | (digit - (is_letter ? 'a' - 10 : '0')));
-    }
-    return 0;
 }
 
 /* Asks the gateway for the time, and dates the readings so far. Returns 0 on success. */
@@ -117,8 +89,10 @@ int main(void) {
     uint8_t network[4] = {0};
     modem.device = setting(1);
     modem.token = setting(2);
+    has_agreement = setting(3).length > 0;
 
-    int error = parse_network(setting(0), network) ||
+    int error = parse_hex(setting(0), network, sizeof network) ||
+                (has_agreement && parse_hex(setting(3), agreement, sizeof agreement)) ||
                 weft_journal_init(journal, sizeof journal_memory, &ram_flash) ||
                 weft_key_init(key, sizeof key_memory, settings.seed) ||
                 weft_journal_set_sender(journal, network, &signer, NULL);
