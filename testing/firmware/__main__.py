@@ -10,12 +10,15 @@ from pathlib import Path
 import figures
 import leaks
 from boards import BOARDS, run
+from cold_chain import check_cold_chain
+from network import start_network
+from payments import check_payments
 from program import StepError, Weft
 from sensors import check_sensors
 
 HERE = Path(__file__).resolve().parent
 GUIDE = HERE.parents[1] / "docs/guide/microcontrollers.md"
-PARTS = ("figures", "leaks", "gateway")
+PARTS = ("figures", "leaks", "gateway", "agreement", "payments")
 
 
 def check(arguments: argparse.Namespace, folder: Path) -> None:
@@ -36,6 +39,17 @@ def check(arguments: argparse.Namespace, folder: Path) -> None:
             print(f"{board.processor}: no secret stays, and {count} functions branch on no data")
     if "gateway" in parts:
         check_sensors(Weft(arguments.weft, folder), arguments.port, sensors)
+    if "agreement" in parts:
+        with start_network(arguments.weft, folder / "agreement", arguments.port) as network:
+            for board, sensor in sensors.items():
+                check_cold_chain(network, board, sensor)
+    if "payments" in parts:
+        source = archive / "examples/charging"
+        builds = {board: board.build(source, folder / "charging").parent for board in BOARDS}
+        # Each run takes a minute, and the two float conventions differ only in their linking.
+        builds = {board: path for board, path in builds.items() if board.name != "mps2-soft"}
+        with start_network(arguments.weft, folder / "payments", arguments.port) as network:
+            check_payments(network, builds)
     if "figures" in parts:
         columns = {board: figures.measure(board, probes[board], sensors[board]) for board in BOARDS}
         print(figures.table(columns))

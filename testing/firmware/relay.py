@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from enum import Enum, auto
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -62,18 +62,26 @@ class Relay:
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
+            def handle(self) -> None:
+                # The end of an emulator resets its connection.
+                with suppress(ConnectionError):
+                    super().handle()
+
             def do_GET(self) -> None:
                 body = self.rfile.read(int(self.headers["Content-Length"]))
                 answer = relay.forward(self.command, self.path, dict(self.headers), body)
                 self.send_response_only(answer.status)
-                if "date" in answer.headers:
-                    self.send_header("Date", answer.headers["date"])
+                for name in answer.headers.keys() & {"date", "content-range", "weft-cursor"}:
+                    self.send_header(name, answer.headers[name])
                 self.send_header("Content-Length", str(len(answer.body)))
                 self.end_headers()
                 self.wfile.write(answer.body)
                 self.close_connection = has_ended.is_set()
 
             def do_POST(self) -> None:
+                self.do_GET()
+
+            def do_DELETE(self) -> None:
                 self.do_GET()
 
         with HTTPServer(("127.0.0.1", port), Handler) as server:
