@@ -10,7 +10,7 @@ from typing import Any
 
 from boards import Board, require
 from network import FAUCET, LINKS, Device, Network, start_nodes
-from program import Answer, Weft, ask, poll
+from program import Answer, StepError, Weft, ask, poll
 from relay import BAD_GATEWAY, Relay
 
 PRICE = 1_000
@@ -100,7 +100,10 @@ class ChargerLink(Link):
         def is_logged() -> bool:
             return sum(line.startswith(text) for line in self.log) >= count
 
-        poll(f"{count} times `{text}` from {self.device.name}", is_logged, PATIENCE)
+        try:
+            poll(f"{count} times `{text}` from {self.device.name}", is_logged, PATIENCE)
+        except StepError as error:
+            raise StepError(f"{error}; its log is {self.log}") from error
 
     def require_refusal(self, proof: bytes, text: str) -> None:
         """Offers a proof to the idle charger, whose next line must begin with the text."""

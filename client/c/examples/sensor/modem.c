@@ -2,8 +2,8 @@
 
 #include "board.h"
 
-/* Longest wait for a response, the silence that ends one, and the part of a line that is examined. */
-enum { RESPONSE_MS = 5000, SILENCE_MS = 200, LINE_BYTES = 48 };
+/* Longest wait for a byte, the silence after a response, and the examined part of a line. */
+enum { WAIT_MS = 5000, SILENCE_MS = 200, LINE_BYTES = 48 };
 
 size_t format_number(uint32_t number, char *out) {
     size_t count = number < 10 ? 0 : format_number(number / 10, out);
@@ -19,18 +19,19 @@ void modem_put(const char *string) {
     while (*string) board_put((uint8_t)*string++);
 }
 
-/* Returns the next byte of the response to a request that was sent at this tick, or -1. */
-static int get_byte(uint32_t sent) {
+/* Returns the next byte of a response, or -1 if none arrives in time. */
+static int get_byte(void) {
+    uint32_t start = board_ticks();
     int byte = -1;
-    while (byte < 0 && board_ticks() - sent < RESPONSE_MS * board_ticks_per_ms) byte = board_get();
+    while (byte < 0 && board_ticks() - start < WAIT_MS * board_ticks_per_ms) byte = board_get();
     return byte;
 }
 
 /* Reads the start of a line as a string. Returns 0 on success. */
-static int get_line(uint32_t sent, char line[LINE_BYTES]) {
+static int get_line(char line[LINE_BYTES]) {
     size_t length = 0;
     int byte;
-    while ((byte = get_byte(sent)) >= 0 && byte != '\n')
+    while ((byte = get_byte()) >= 0 && byte != '\n')
         if (byte != '\r' && length < LINE_BYTES - 1) line[length++] = (char)byte;
     line[length] = 0;
     return byte < 0;
@@ -71,12 +72,12 @@ static uint64_t parse_date(const char *date) {
 static int get_response(struct modem *modem) {
     char line[LINE_BYTES];
     const char *value;
-    uint32_t sent = board_ticks(), content_bytes = 0;
+    uint32_t content_bytes = 0;
     modem->date_ms = modem->body_bytes = modem->whole_bytes = 0;
-    if (get_line(sent, line) || !(value = after("http/1.1 ", line))) return 1;
+    if (get_line(line) || !(value = after("http/1.1 ", line))) return 1;
     modem->status = parse_number(value);
     do {
-        if (get_line(sent, line)) return 1;
+        if (get_line(line)) return 1;
         if ((value = after("content-length: ", line))) content_bytes = parse_number(value);
         if ((value = after("date: ", line))) modem->date_ms = parse_date(value);
         if ((value = after("weft-cursor: ", line)))
@@ -87,7 +88,7 @@ static int get_response(struct modem *modem) {
         }
     } while (line[0]);
     while (content_bytes--) {
-        int byte = get_byte(sent);
+        int byte = get_byte();
         if (byte < 0) return 1;
         if (modem->body_bytes < sizeof modem->body) modem->body[modem->body_bytes++] = (char)byte;
     }
