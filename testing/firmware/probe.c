@@ -9,7 +9,7 @@
 
 enum { PAINT = 0x5ac3e187, OWN_STACK_BYTES = 128, TURNS = 1000000 };
 
-extern uint32_t bss_end[], stack_top[];
+extern uint32_t static_end[], stack_top[];
 
 static uint8_t argument[32], seed[WEFT_SEED_BYTES], records[2][WEFT_RECORD_BYTES];
 static uint8_t out[WEFT_JOURNAL_BUFFER_BYTES(96, 4)];
@@ -132,13 +132,13 @@ int main(void) {
         uint32_t *word;
         for (size_t i = 0; i < sizeof argument; i++) argument[i] = probe_get();
         if (command != 'd') {
-            for (word = bss_end; word < end; word++) *(volatile uint32_t *)word = PAINT;
+            for (word = static_end; word < end; word++) *(volatile uint32_t *)word = PAINT;
             out_bytes = 0;
             ticks = board_ticks();
             status = probe_run(command);
             ticks = board_ticks() - ticks;
         }
-        for (word = bss_end; *word == PAINT; word++) continue;
+        for (word = static_end; *word == PAINT; word++) continue;
         const void *start = command == 'd' ? (void *)word : command == 'm' ? (void *)key : out;
         if (command == 'd') out_bytes = (uintptr_t)end - (uintptr_t)word;
         probe_put((uint32_t)status);

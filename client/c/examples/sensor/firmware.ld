@@ -11,7 +11,7 @@ SECTIONS {
     .data : { data_start = .; *(.data* .sdata*) . = ALIGN(4); data_end = .; }
         > ram AT > flash :data
     .bss (NOLOAD) : { *(.bss* .sbss* COMMON) . = ALIGN(8); bss_end = .; } > ram :NONE
-    .noinit (NOLOAD) : { *(.noinit) static_end = .; } > ram :NONE
+    .noinit (NOLOAD) : { *(.noinit) . = ALIGN(8); static_end = .; } > ram :NONE
     /DISCARD/ : { *(.ARM.exidx* .ARM.extab* .eh_frame) }
 }
 data_image = LOADADDR(.data);
