@@ -106,6 +106,8 @@ impl Lookup {
         let issuer = body.issuer.text(*kind.await?);
         // A second node may lack the body that has used the sequence at the first.
         let node = self.node.pin();
+        // Before the account, which then shows each body that was applied until the expiry.
+        let is_expired = has_expired(&node, body).await?;
         let AccountState { account: shown, is_admitted, restart, .. } =
             node.account_state(&issuer).await?;
         let Some(account) = sequences(&shown.ledger) else { return Ok(None) };
@@ -124,7 +126,7 @@ impl Lookup {
             Verdict::Doubtful(Doubt::Membership)
         } else if !is_admitted {
             Verdict::Invalid(Fault::Membership)
-        } else if has_expired(&node, body).await? {
+        } else if is_expired {
             Verdict::Invalid(Fault::Expired)
         } else {
             Verdict::Valid

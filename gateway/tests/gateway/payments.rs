@@ -5,15 +5,16 @@ use weft_client::Builder;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     proof::Proof,
-    tx::{Output, Payload},
-    units::Amount,
+    time::Span,
+    tx::{ContentType, Output, Payload},
+    units::{Amount, Sequence},
 };
 use weft_gateway::Gateway;
-use weft_node::config::Readers;
+use weft_node::{Clock, config::Readers};
 
 use crate::{
     fleet::{Fleet, OWNER, address, address_text, key, until},
-    support::{final_receipt, post},
+    support::{TestNetwork, final_receipt, post, post_final},
 };
 
 async fn ask(gateway: &Gateway, token: &str, query: &str, range: &str) -> Response {
@@ -73,6 +74,30 @@ async fn a_device_pays_once_and_the_receiver_reads_each_proof_in_order() {
     }
     gateway.shutdown().await;
     fleet.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_applied_body_is_applied_at_another_gateway_after_its_expiry() {
+    let network = TestNetwork::new();
+    let (token, start) = (network.device("a"), Clock::start());
+    let builder = Builder::new(network.genesis.network(), address(20));
+    let draft = builder.reading(Sequence(0), "a/t", ContentType::TEXT, "1").unwrap();
+    let expires = start.now() + Span::from_secs(600);
+    let body = draft.expires(expires).seal(&key(20)).unwrap().to_bytes();
+    for clock in [start, Clock::start_at(expires + Span::from_secs(1))] {
+        let (node, api) = network.node_at(clock).await;
+        let gateway = match clock.now() < expires {
+            true => network.gateway(api.url()).await,
+            false => network.other_gateway_at(api.url(), &weft_gateway::Clock::default()).await,
+        };
+        // Moves the ledger time.
+        post_final(&gateway, "a/now", &token, b"1").await;
+        let (_, answer) = post(&gateway, "/up/a/t", &token, &[], body.clone()).await;
+        let path = format!("/receipts/a/{}", answer["messages"][0].as_str().unwrap());
+        assert_eq!(final_receipt(&gateway, &path, &token).await["outcome"], "applied");
+        gateway.shutdown().await;
+        node.shutdown().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

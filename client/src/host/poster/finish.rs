@@ -68,7 +68,14 @@ impl Poster {
                 return Ok(FinalOutcome::Outcome(Box::new(known.fate)));
             }
             if known.expires > 0 && self.node.status().await?.finality.time >= known.expires {
-                return Ok(FinalOutcome::Expired);
+                // A commit between the two requests can have applied the body.
+                let fate = self.node.body(body).await?.fate;
+                let is_settled = fate.is_settled();
+                return Ok(if is_settled {
+                    FinalOutcome::Outcome(Box::new(fate))
+                } else {
+                    FinalOutcome::Expired
+                });
             }
             let is_needed = known.fate.needs_attachment() && !again;
             if is_needed || attached.elapsed() >= ORDER_PATIENCE {

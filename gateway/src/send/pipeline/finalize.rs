@@ -9,7 +9,10 @@ use std::{
 };
 
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::{Final, Obstacle, Posted, codes::BAD_KEY};
+use weft_client::host::{
+    Final, Obstacle, Posted,
+    codes::{BAD_KEY, NOT_MEMBER},
+};
 use weft_core::{digest::TxId, time::Span};
 
 use super::{
@@ -28,6 +31,11 @@ const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout of one poll for an outcome.
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// Outcomes that a further attachment of an applied body can have.
+const REPEAT_OUTCOMES: [&str; 4] = [SEQ_USED, EXPIRED, BAD_KEY, NOT_MEMBER];
+
+const EXPIRED: &str = "expired";
+
 impl DeliveryPipeline {
     pub(super) async fn refused(self: &Arc<Self>, body: &InFlightBody, reason: String) {
         if body.outgoing.sequence.is_some() {
@@ -44,17 +52,17 @@ impl DeliveryPipeline {
         mut posted: Posted,
         mut pending: Option<PendingOutcome>,
     ) {
-        let mut was_outrun = false;
+        let mut first = None;
         while let Some(outcome) = self.await_outcome(&body, &mut posted, pending.take()).await {
-            // An event is about one attachment. An earlier one of this body may have the sequence.
-            if outcome == SEQ_USED && !std::mem::replace(&mut was_outrun, true) {
+            // An event is about one attachment. An earlier one of this body may have taken effect.
+            if first.is_none() && REPEAT_OUTCOMES.contains(&&*outcome) {
+                first = Some(outcome);
                 continue;
             }
+            let tx = first.take().is_none_or(|first| first == outcome).then_some(posted.id);
             if outcome != MODULE_FAILED || !body.is_report() {
-                let tx = (!was_outrun || outcome == SEQ_USED).then_some(posted.id);
                 return self.finalize(&body, tx, outcome).await;
             }
-            was_outrun = false;
             let Some(next) = self.replace_report(&body).await else { return };
             pending = Some(self.outcomes.subscribe(next.id));
             let Ok(again) = self.submit(&next, Some(Instant::now())).await else { return };
@@ -81,7 +89,7 @@ impl DeliveryPipeline {
                 Ok(Final::Outcome(fate)) => {
                     return Some(fate.outcome.map(|told| told.code).unwrap_or_default());
                 }
-                Ok(Final::Expired) => return Some("expired".to_owned()),
+                Ok(Final::Expired) => return Some(EXPIRED.to_owned()),
                 Err(error) => error,
             };
             tracing::debug!(%error, body = %body.id, "no final outcome yet");
