@@ -157,7 +157,9 @@ impl PairingResponder {
     }
 
     fn may_sign(&self, topic: PairingTopic, request: &[u8], now: Time) -> bool {
-        now < self.until && self.signed().is_none_or(|signed| signed == (topic, request))
+        // A counter that restarts must not reopen the mode.
+        let is_open = now < self.until && self.until <= now + PAIRING_TIME;
+        is_open && self.signed().is_none_or(|signed| signed == (topic, request))
     }
 }
 

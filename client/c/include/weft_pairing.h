@@ -35,7 +35,7 @@ int weft_pairing_init(weft_pairing *pairing, size_t size, const weft_signer *sig
 /*
  * Starts the pairing mode, which lasts 2 minutes and signs one request. Only an action of a person
  * at the device, such as the press of a button, may call this function. now_ms may count from the
- * start of the device.
+ * start of the device, but must not wrap: extend a counter of 32 bits.
  */
 int weft_pairing_start(weft_pairing *pairing, uint64_t now_ms);
 /* Writes the answer to a request. An answer of one byte means "not in pairing mode". */

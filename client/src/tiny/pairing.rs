@@ -56,6 +56,7 @@ pub const fn answer_bytes(scheme: Scheme) -> usize {
 }
 
 /// The device's side of pairing. Time is an argument, and may count from the start of the device.
+/// The time must not wrap, because a return to the time of a press would repeat that press.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Pairing<'a> {
@@ -91,6 +92,10 @@ impl<'a> Pairing<'a> {
         out: &mut [u8],
     ) -> Result<usize, SealError> {
         let message = topic.message(request, self.device)?;
+        // A counter that wraps or restarts must not reopen the mode.
+        if now >= self.until || now + PAIRING_TIME < self.until {
+            self.until = Time::ZERO;
+        }
         let may_sign = now < self.until && self.signed.is_none_or(|signed| signed == message);
         let mut out = SliceSink::new(out);
         out.put(&[may_sign.into()]);
@@ -134,7 +139,7 @@ mod tests {
         let proof = [&[5; 52][..], &[1], &[6; 32]].concat();
         let claim: [u8; 72] = core::array::from_fn(|index| index.to_le_bytes()[0]);
         // A press of the button, the time in s, the request, and whether it is signed.
-        let steps: [(bool, u64, PairingTopic, &[u8], bool); 8] = [
+        let steps: [(bool, u64, PairingTopic, &[u8], bool); 10] = [
             (false, 0, Claim, &claim, false),
             (true, 10, Claim, &claim, true),
             (false, 11, Claim, &[2; 72], false),
@@ -143,6 +148,8 @@ mod tests {
             (false, 130, Claim, &claim, false),
             (true, 140, Presence, &[9; 32], true),
             (false, 141, Claim, &claim, false),
+            (false, 1, Presence, &[9; 32], false),
+            (true, 2, Claim, &claim, true),
         ];
         for batch in [None, Some(BatchProof::from_bytes(&proof).unwrap())] {
             let encoded = batch.as_ref().map(|batch| batch.to_bytes()).unwrap_or_default();
