@@ -76,9 +76,14 @@ static void handle_payment(const weft_payment *payment) {
 
 static void check_next_payment(void) {
     weft_payment payment;
-    if (fetch_piece(0)) return;
+    static unsigned empty_polls;
+    if (fetch_piece(0)) {
+        /* The cursor can be damaged. Without one, the gateway begins at the last commit. */
+        if (++empty_polls % 256 == 0) cursor[0] = 0;
+        return;
+    }
     int result = weft_payment_accept(journal, &verifier, modem.whole_bytes, &payment);
-    /* Only a valid proof moves the cursor, so damage on the link skips no payment. */
+    /* Only a valid proof moves the cursor, so a damaged proof is fetched again. */
     if (result == WEFT_OK || result == WEFT_PAYMENT_REPEATED || result == WEFT_PAYMENT_REFUSED ||
         result == WEFT_PAYMENT_FOREIGN)
         __builtin_memcpy(cursor, modem.cursor, sizeof cursor);

@@ -99,6 +99,8 @@ pub struct Journal<F> {
     state: State,
     /// Times that the present batch was returned; `None` if it is older than this start.
     tries: Option<u8>,
+    /// Whether two records have the sequence of the last order. Unknown after a start.
+    is_order_copied: bool,
 }
 
 /// Fill level of a journal.
@@ -125,7 +127,7 @@ impl<F: JournalFlash> Journal<F> {
         let (states, state) = StateLog::open(&mut flash, states)?;
         // A new reading at a position that the state refers to would count as sent, or as dated.
         readings.skip_to(state.fixed_end())?;
-        Ok(Self { flash, readings, states, state, tries: None })
+        Ok(Self { flash, readings, states, state, tries: None, is_order_copied: false })
     }
 
     /// Stores a reading, which survives a power cut once the call has returned.

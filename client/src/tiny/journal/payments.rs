@@ -86,7 +86,13 @@ impl<F: JournalFlash> Journal<F> {
                 state.order_sequence = state.sequence;
                 state.sequence = state.following_sequence();
             }
-            self.save_twice(&state)?;
+            self.is_order_copied = false;
+            self.save(&state)?;
+        }
+        // Damage to the newest record restores the one before, which must not free the number.
+        if !self.is_order_copied {
+            self.save(&state)?;
+            self.is_order_copied = true;
         }
         Ok(order.seal(&self.order_head(sender, order), &sender.signer, out)?)
     }
@@ -114,6 +120,8 @@ impl<F: JournalFlash> Journal<F> {
         let progress = match outcome {
             Outcome::Applied => PaymentProgress::Paid,
             Outcome::BadSignature => PaymentProgress::Delayed(Refusal::Rejected),
+            // The ledger can have used the sequence for this refusal.
+            Outcome::Refused(Refusal::NotMember) => PaymentProgress::Unknown,
             Outcome::Refused(refusal) | Outcome::TryRefused(refusal) => {
                 // The registration opens a missing account, and gives a node the key again.
                 state.is_registered &= !matches!(refusal, Refusal::Rejected | Refusal::NotMember);
