@@ -103,7 +103,7 @@ int weft_payment_epoch(const weft_payment_verifier *verifier, uint32_t *epoch);
 /*
  * Verifies a proof, and stores in the journal that its payment is accepted. WEFT_OK is returned at
  * most once per payment. The firmware then checks amount and reference, and acts. payment is also
- * written with WEFT_PAYMENT_REPEATED.
+ * written with WEFT_PAYMENT_REPEATED. The call needs up to 13 kB of stack.
  */
 int weft_payment_accept(weft_journal *journal, const weft_payment_verifier *verifier,
                         size_t proof_bytes, weft_payment *payment);

@@ -51,6 +51,8 @@ pub struct WeftSigner {
 
 impl WeftSigner {
     /// Passes the public key to `read`. A returned key would be on the stack twice.
+    /// Not inlined, so that the key is not on the stack during a signature.
+    #[inline(never)]
     fn with_public_key<T>(&self, read: impl FnOnce(&[u8]) -> T) -> Result<T, KeyError> {
         let mut key = [0; WEFT_PUBLIC_KEY_BYTES];
         // SAFETY: the header requires a function with these arguments.

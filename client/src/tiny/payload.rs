@@ -38,6 +38,8 @@ pub(super) trait Payload {
         self.put_content(out);
     }
 
+    /// Not inlined, so that the hasher is not on the stack during the signature.
+    #[inline(never)]
     fn body_id(&self, head: &Head) -> BodyId {
         let mut hasher = Hasher::new(Domain::Body);
         self.put_body(head, &mut hasher);

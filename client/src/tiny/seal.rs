@@ -62,17 +62,22 @@ pub fn seal(
     if head.signer.unwrap_or(head.issuer.first_key()) != signer.key_id() {
         return Err(SealError::OtherKey);
     }
-    let mut hasher = Hasher::new(Domain::Body);
-    head.put(&mut hasher);
-    reading.put(&mut hasher);
-    let body = BodyId(hasher.finish());
-
+    let body = body_id(head, reading);
     let mut out = SliceSink::new(out);
     head.put(&mut out);
     reading.put(&mut out);
     put_seal(signer, &body, head.sequence.registers(), &mut out)?;
     let content_bytes = reading.content_bytes();
     Ok(Sealed { bytes: out.finish()?, body, sequence: head.sequence, content_bytes })
+}
+
+/// Not inlined, so that the hasher is not on the stack during the signature.
+#[inline(never)]
+fn body_id(head: &Head, reading: &Reading<'_>) -> BodyId {
+    let mut hasher = Hasher::new(Domain::Body);
+    head.put(&mut hasher);
+    reading.put(&mut hasher);
+    BodyId(hasher.finish())
 }
 
 /// Error of a reading that was not sealed.
