@@ -11,7 +11,12 @@ use serde::Serialize;
 use weft_client::host::codes::PRUNED;
 use weft_core::digest::{BodyId, TxId};
 
-use crate::{device::DeviceName, queue::Entry, signed::Doubt, upload::MessageId};
+use crate::{
+    device::DeviceName,
+    queue::Entry,
+    signed::{Doubt, Remarks},
+    upload::MessageId,
+};
 
 /// Progress report for messages of one device.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,13 +27,11 @@ pub(crate) struct Receipt {
     pub(crate) stage: Stage,
 }
 
-/// Delivery stages. All but the first two contain the id of the body.
+/// Delivery stages. All but the first contain the id of the body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Stored durably by the gateway.
-    Accepted,
-    /// The same for a signed body that the gateway could not check.
-    Unchecked(Doubt),
+    Accepted(Remarks),
     /// Stored durably by a node.
     Attached { body: BodyId, tx: TxId },
     /// Ordered by the ledger, with its outcome.
@@ -40,14 +43,10 @@ pub(crate) enum Stage {
 }
 
 impl Stage {
-    pub(crate) fn accepted(doubt: Option<Doubt>) -> Self {
-        doubt.map_or(Self::Accepted, Self::Unchecked)
-    }
-
     /// Returns the outcome or the reason, if the body has ended without effect.
     pub(crate) fn failure(&self) -> Option<&str> {
         match self {
-            Self::Accepted | Self::Unchecked(_) | Self::Attached { .. } => None,
+            Self::Accepted(_) | Self::Attached { .. } => None,
             Self::Final { outcome, .. } => Some(outcome.as_str()).filter(|it| !took_effect(it)),
             Self::BadKey { reason, .. } => Some(reason),
             Self::Refused { reason, .. } => Some(reason),
@@ -63,9 +62,7 @@ impl Stage {
                 Self::Final { body: body.member(index), tx: tx.map(|tx| tx.member(index)), outcome }
             }
             // The gateway requeues the messages of a refused bundle.
-            Self::Accepted | Self::Unchecked(_) | Self::BadKey { .. } | Self::Refused { .. } => {
-                self
-            }
+            Self::Accepted(_) | Self::BadKey { .. } | Self::Refused { .. } => self,
         }
     }
 }
@@ -87,6 +84,8 @@ struct Shown<'a> {
     messages: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     checked: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_sequence: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     body: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -127,10 +126,12 @@ impl Receipt {
         let messages = self.messages.iter().map(MessageId::to_string).collect();
         let shown = |state| Shown { state, messages, ..Shown::default() };
         let shown = match &self.stage {
-            Stage::Accepted => shown("accepted"),
-            Stage::Unchecked(doubt) => {
-                Shown { checked: Some(false), reason: Some(doubt.text()), ..shown("accepted") }
-            }
+            Stage::Accepted(Remarks { doubt, next }) => Shown {
+                checked: doubt.map(|_| false),
+                reason: doubt.map(Doubt::text),
+                next_sequence: next.map(|next| next.0),
+                ..shown("accepted")
+            },
             Stage::Attached { body, tx } => Shown {
                 body: Some(body.to_string()),
                 tx: Some(tx.to_string()),
@@ -188,12 +189,15 @@ mod tests {
         };
         let json = |stage| String::from_utf8(receipt(stage).to_json()).unwrap();
         let messages = r#""messages":["0000000000000001","00000000000000ab"]"#;
-        assert_eq!(json(Stage::Accepted), format!(r#"{{"state":"accepted",{messages}}}"#));
+        assert_eq!(
+            json(Stage::Accepted(Remarks::default())),
+            format!(r#"{{"state":"accepted",{messages}}}"#)
+        );
         let (body, tx) = (BodyId([1; 32]), Some(TxId([2; 32])));
         let last = json(Stage::Final { body, tx, outcome: "applied".to_owned() });
         let value: serde_json::Value = serde_json::from_str(&last).unwrap();
         assert_eq!((&value["state"], &value["outcome"]), (&"final".into(), &"applied".into()));
         assert_eq!(value["body"], body.to_string());
-        assert_eq!(receipt(Stage::Accepted).topic(), "dn/a/rcpt");
+        assert_eq!(receipt(Stage::Accepted(Remarks::default())).topic(), "dn/a/rcpt");
     }
 }

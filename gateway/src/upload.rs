@@ -10,7 +10,7 @@ use weft_core::time::Time;
 use crate::{
     decode::{Declared, FormatError},
     device::DeviceName,
-    signed::{Doubt, Rejection},
+    signed::{Rejection, Remarks},
 };
 
 /// Maximum length of a control message, in bytes. A longer one is refused.
@@ -120,8 +120,8 @@ pub(crate) struct Accepted {
     /// Whether the message was already stored.
     pub(crate) is_repeat: bool,
     pub(crate) at: Time,
-    /// Set for a signed body that the gateway could not check.
-    pub(crate) doubt: Option<Doubt>,
+    /// Empty unless the device signed the message.
+    pub(crate) remarks: Remarks,
 }
 
 /// Refusal of a message.

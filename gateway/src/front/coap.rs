@@ -261,7 +261,7 @@ async fn handle_request(
     let accepted = server.ingest.store(upload).await?;
     let mut reply = reply_to_block(ResponseType::Changed, request);
     let chosen = server.ingest.devices.input(&device).and_then(|input| input.reply.clone());
-    let chosen = chosen.filter(|_| accepted.is_none_or(|it| it.doubt.is_none()));
+    let chosen = chosen.filter(|_| accepted.is_none_or(|it| it.remarks.doubt.is_none()));
     let (Some(accepted), None) = (accepted, &chosen) else {
         return Ok(Reply { payload: chosen.unwrap_or_default().into_bytes(), ..reply });
     };
@@ -325,7 +325,7 @@ fn show(device: DeviceName, accepted: Accepted, format: AnswerFormat) -> Vec<u8>
         AnswerFormat::Bytes => accepted.id.0.to_be_bytes().to_vec(),
         AnswerFormat::Text => accepted.id.to_string().into_bytes(),
         AnswerFormat::Json => {
-            let stage = Stage::accepted(accepted.doubt);
+            let stage = Stage::Accepted(accepted.remarks);
             Receipt { device, messages: vec![accepted.id], stage }.to_json()
         }
     }

@@ -17,6 +17,7 @@ use super::{
 use crate::{
     device::DeviceName,
     receipt::{Receipt, Stage},
+    signed::Remarks,
     upload::MessageId,
 };
 
@@ -43,7 +44,8 @@ impl Store {
         let in_fleet = self.entries(&FLEET, &[id])?.iter().any(|entry| entry.device == *device);
         if in_fleet || self.records.contains_key(waiting(device, id))? {
             let (device, messages) = (device.clone(), vec![id]);
-            return Ok(Some(Receipt { device, messages, stage: Stage::Accepted }.to_json()));
+            let stage = Stage::Accepted(Remarks::default());
+            return Ok(Some(Receipt { device, messages, stage }.to_json()));
         }
         let get = |id: MessageId| self.records.get(slot(id));
         let mut record = get(id)?;

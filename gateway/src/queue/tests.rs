@@ -140,7 +140,7 @@ impl Model {
             let (id, device) = (MessageId(id), device.parse().unwrap());
             let bodies = self.in_flight.values().flat_map(|body| &body.entries);
             let is_open = |entry: &Entry| entry.id == id && entry.device == device;
-            let stage = Stage::Accepted;
+            let stage = Stage::Accepted(crate::signed::Remarks::default());
             let expected = match self.receipts.get(&id.0) {
                 Some(receipt) => (receipt.device == device).then(|| receipt.to_json()),
                 None => bodies.chain(self.waiting.values()).any(is_open).then(|| {

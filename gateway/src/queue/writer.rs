@@ -29,7 +29,7 @@ use crate::{
     device::{Device, DeviceName},
     lock::lock,
     receipt::{Downlink, Receipt, Stage, shows_effect},
-    signed::{Doubt, Finding},
+    signed::{Finding, Remarks},
     upload::{Accepted, Delivery, MessageId, Refusal},
 };
 
@@ -99,7 +99,7 @@ pub(crate) struct Writer {
 struct Group {
     entries: Vec<(Entry, Packing)>,
     bytes: u64,
-    doubts: HashMap<MessageId, Doubt>,
+    remarks: HashMap<MessageId, Remarks>,
     devices: HashMap<DeviceName, DeviceUsage>,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
 }
@@ -222,20 +222,24 @@ impl Writer {
         }
     }
 
-    fn publish_accepted(&self, Group { entries, doubts, .. }: &Group) {
+    fn publish_accepted(&self, Group { entries, remarks, .. }: &Group) {
         for run in entries.chunk_by(|(one, _), (next, _)| one.device == next.device) {
             if !run.first().is_some_and(|(entry, _)| self.downlink.has_subscriber(&entry.device)) {
                 continue;
             }
             for (entry, _) in run {
-                self.publish(entry.device.clone(), entry.id, doubts.get(&entry.id).copied());
+                let remarks = remarks.get(&entry.id).copied().unwrap_or_default();
+                self.publish(entry.device.clone(), entry.id, remarks, None);
             }
         }
     }
 
-    fn publish(&self, device: DeviceName, id: MessageId, doubt: Option<Doubt>) {
-        let receipt = Receipt { device, messages: vec![id], stage: Stage::accepted(doubt) };
-        self.downlink.publish(&receipt.device, &receipt.topic(), receipt.to_json().into());
+    /// Publishes the acceptance of a message, and then its `last` receipt.
+    fn publish(&self, device: DeviceName, id: MessageId, remarks: Remarks, last: Option<Vec<u8>>) {
+        let receipt = Receipt { device, messages: vec![id], stage: Stage::Accepted(remarks) };
+        for json in [receipt.to_json()].into_iter().chain(last) {
+            self.downlink.publish(&receipt.device, &receipt.topic(), json.into());
+        }
     }
 
     /// Checks one message: repeats first, then quotas, then space in the queue.
@@ -253,18 +257,15 @@ impl Writer {
             return Err(FormatError::KeyReused.into());
         }
         let earlier = self.dedup.find(delivery, at).map_err(|_| Refusal::Storage)?;
-        let (earlier, doubt) = match finding {
+        let (earlier, remarks) = match finding {
             Some(finding) => {
                 let checked = self.check_signed(&entry, finding, earlier, group);
                 checked.inspect_err(|refusal| self.log(&entry.device, refusal))?
             }
-            None => (earlier, None),
+            None => (earlier, Remarks::default()),
         };
         if let Some(id) = earlier {
-            if doubt.is_some() {
-                self.publish(entry.device, id, doubt);
-            }
-            return Ok(Accepted { id, is_repeat: true, at, doubt });
+            return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
         let before = self.usage(&entry.device, at, group)?;
         let DeviceUsage { usage, work } =
@@ -281,8 +282,8 @@ impl Writer {
         group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
         group.bytes = bytes;
         group.entries.push((entry, packing));
-        group.doubts.extend(doubt.map(|doubt| (id, doubt)));
-        Ok(Accepted { id, is_repeat: false, at, doubt })
+        group.remarks.extend(finding.map(|_| (id, remarks)));
+        Ok(Accepted { id, is_repeat: false, at, remarks })
     }
 
     /// Decides about a signed body. Returns the `earlier` message with that body only if it took
@@ -293,20 +294,27 @@ impl Writer {
         finding: &Finding,
         earlier: Option<MessageId>,
         group: &Group,
-    ) -> Result<(Option<MessageId>, Option<Doubt>), Refusal> {
-        let verdict = lock(&self.store.signed).check(device, finding, Instant::now());
-        let verdict = verdict.map_err(Refusal::Signed);
-        let Some(id) = earlier else { return Ok((None, verdict?)) };
+    ) -> Result<(Option<MessageId>, Remarks), Refusal> {
+        let queued = lock(&self.store.signed);
+        let next = queued.after_registration(device, finding);
+        let verdict = queued.check(device, finding, Instant::now()).map_err(Refusal::Signed);
+        drop(queued);
+        let remarks = verdict.map(|doubt| Remarks { doubt, next });
+        let Some(id) = earlier else { return Ok((None, remarks?)) };
         let stored = self.store.entries(device, &[id]).map_err(|_| Refusal::Storage)?;
         let mut waiting = stored.iter().chain(group.entries.iter().map(|(entry, _)| entry));
-        if waiting.any(|it| (it.id, &it.device, &it.content) == (id, device, content)) {
-            return Ok((earlier, verdict?));
-        }
         let receipt = self.store.receipt(device, id).map_err(|_| Refusal::Storage)?;
-        match receipt.is_some_and(|json| shows_effect(&json)) {
-            true => Ok((earlier, None)),
-            false => Ok((None, verdict?)),
-        }
+        let last = receipt.filter(|json| shows_effect(json));
+        let remarks = if last.is_some() {
+            Remarks { doubt: None, next }
+        } else if waiting.any(|it| (it.id, &it.device, &it.content) == (id, device, content)) {
+            remarks?
+        } else {
+            return Ok((None, remarks?));
+        };
+        // A device repeats a body because it has missed these receipts.
+        self.publish(device.clone(), id, remarks, last);
+        Ok((earlier, remarks))
     }
 
     fn log(&mut self, device: &DeviceName, refusal: &Refusal) {

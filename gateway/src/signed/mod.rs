@@ -53,6 +53,14 @@ enum Verdict {
     Invalid(Fault),
 }
 
+/// Statements of the gateway about an accepted body.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Remarks {
+    pub(crate) doubt: Option<Doubt>,
+    /// For a registration: the next free sequence, which a device with an erased flash needs.
+    pub(crate) next: Option<Sequence>,
+}
+
 /// Reason why an accepted body can still be without effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Doubt {

@@ -76,6 +76,17 @@ impl QueuedBodies {
         }
     }
 
+    /// Returns the next free sequence of the account, if the body is its registration.
+    pub(crate) fn after_registration(
+        &self,
+        device: &DeviceName,
+        finding: &Finding,
+    ) -> Option<Sequence> {
+        let ledger = finding.ledger.as_ref().filter(|_| finding.sequence.registers())?;
+        let queued = self.senders.get(&(device.clone(), finding.issuer));
+        Some(next_free(queued.unwrap_or(&Bodies::new()), ledger).max(Sequence(1)))
+    }
+
     /// Decides about a body that `device` adds to the end of the queue.
     pub(crate) fn check(
         &self,
@@ -86,10 +97,7 @@ impl QueuedBodies {
         let none = Bodies::new();
         let queued = self.senders.get(&(device.clone(), finding.issuer)).unwrap_or(&none);
         let ledger = finding.ledger.as_ref().filter(|ledger| now <= ledger.asked + KEEP_TIME);
-        let next = ledger.map(|ledger| {
-            let last = counting(queued, ledger).next_back();
-            last.and_then(|((last, _), _)| last.checked_add(1)).unwrap_or_default().max(ledger.next)
-        });
+        let next = ledger.map(|ledger| next_free(queued, ledger));
         let same = (finding.sequence, MessageId(0))..=(finding.sequence, MessageId(u64::MAX));
         let is_open = |it: &Queued| it.left.is_none() || ledger.is_some_and(|view| it.counts(view));
         let is_queued = queued.range(same).any(|(_, it)| it.body == finding.body && is_open(it));
@@ -120,6 +128,11 @@ impl QueuedBodies {
             refuse(Fault::SequenceUsed)
         }
     }
+}
+
+fn next_free(queued: &Bodies, ledger: &LedgerView) -> Sequence {
+    let last = counting(queued, ledger).next_back();
+    last.and_then(|((last, _), _)| last.checked_add(1)).unwrap_or_default().max(ledger.next)
 }
 
 /// Returns the bodies whose effect `ledger` may lack, by sequence.

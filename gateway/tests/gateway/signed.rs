@@ -101,6 +101,7 @@ async fn a_refusal_names_its_cause_and_the_next_sequence_and_blocks_no_repeat() 
     assert_eq!(site.refuse(&site.body(7, "after a reset")).await, json!(["seq_used", 8]));
     site.apply(&site.body(8, "after a reset")).await;
     site.apply(&site.body(3, "in a gap")).await;
+    assert_eq!(site.post(&site.body(0, "registration")).await.1["next_sequence"], 9);
     assert!(site.has_metric(r#"weft_gateway_refused_total{reason="signed_body"} 3"#).await);
     assert!(site.has_metric("weft_gateway_lost_bodies_total 0").await);
     site.stop().await;
@@ -183,7 +184,11 @@ async fn bodies_in_one_mqtt_window_are_checked_against_each_other() {
         client.publish("up/a/t", QoS::AtLeastOnce, false, body).await.unwrap();
     }
     let mut ends = Vec::new();
-    while ends.len() < 4 {
+    while ends.len() < 5 {
+        if ends.len() == 4 {
+            let repeat = site.body(2, "third");
+            client.publish("up/a/t", QoS::AtLeastOnce, false, repeat).await.unwrap();
+        }
         let end = next(&mut events, |packet| {
             let Packet::Publish(receipt) = packet else { return None };
             let receipt: Value = serde_json::from_slice(&receipt.payload).unwrap();
@@ -192,6 +197,6 @@ async fn bodies_in_one_mqtt_window_are_checked_against_each_other() {
         ends.push(end.await);
     }
     ends.sort();
-    assert_eq!(ends, ["applied null", "applied null", "applied null", "seq_used 2"]);
+    assert_eq!(ends, [&["applied null"; 4][..], &["seq_used 2"]].concat());
     site.stop().await;
 }

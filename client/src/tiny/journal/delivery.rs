@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Invariants: the state of a message is in flash before the message is returned. Only a final
-//! receipt with the id of the present message changes that state.
+//! receipt with the id of the present message changes that state, once it has a sequence.
 
 use weft_core::{
     codec::{NoRoom, SliceSink},
@@ -21,7 +21,7 @@ use super::{
     Journal, JournalError, JournalFlash, MESSAGE_BYTES_MAX, READING_BYTES_MAX, Refusal, Sender,
     batch::{self, BATCH_HEAD_BYTES_MAX, Batch, MEMBER_HEAD_BYTES},
     dating::TIME_MIN_MS,
-    receipt::{Outcome, Receipt},
+    receipt::{Outcome, Receipt, next_sequence},
     sender::REGISTRATION,
     state::{FAILED_REPORTS_MAX, State},
 };
@@ -100,7 +100,15 @@ impl<F: JournalFlash> Journal<F> {
         answer: &[u8],
     ) -> Result<Progress, JournalError> {
         match Receipt::parse(answer).ok_or(JournalError::Answer)? {
-            Receipt::Pending(number) => Ok(Progress::Pending(number)),
+            Receipt::Pending(number) => {
+                // The acceptance of a registration shows an account whose journal was erased. The
+                // same content would get the same sequence again, and pass as a repeat.
+                let next = next_sequence(answer).filter(|next| *next > 1);
+                if let (Some(sequence), 0) = (next, self.state.sequence) {
+                    self.save(&State { sequence, ..self.state })?;
+                }
+                Ok(Progress::Pending(number))
+            }
             Receipt::Final(body, outcome) if sender.is_registration(body) => {
                 self.finish_registration(outcome)
             }

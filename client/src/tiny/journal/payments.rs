@@ -77,7 +77,8 @@ impl<F: JournalFlash> Journal<F> {
         }
         if order.number > state.order_number {
             if state.sequence == 0 {
-                state.sequence = skip_sequences(0, order.body_id(&sender.head(0)));
+                // With its number, an order differs from an equal one before an erasure.
+                state.sequence = skip_sequences(0, order.body_id(&sender.head(order.number)));
             }
             state.order_number = order.number;
             if state.has_round() {

@@ -84,7 +84,7 @@ impl Receipt {
     }
 }
 
-fn next_sequence(json: &[u8]) -> Option<u64> {
+pub(super) fn next_sequence(json: &[u8]) -> Option<u64> {
     let append = |number: u64, digit: &u8| {
         number.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)?.into())
     };

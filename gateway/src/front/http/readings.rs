@@ -85,7 +85,7 @@ async fn store(http: &Http, upload: Upload<'_>) -> Result<Response, Response> {
     let accepted = http.ingest.store(upload).await.map_err(|refusal| problem(&refusal))?;
     let location = accepted.map(|it| [(LOCATION, format!("/receipts/{device}/{}", it.id))]);
     let reply = http.ingest.devices.input(&device).and_then(|input| input.reply.clone());
-    let reply = reply.filter(|_| accepted.is_none_or(|it| it.doubt.is_none()));
+    let reply = reply.filter(|_| accepted.is_none_or(|it| it.remarks.doubt.is_none()));
     let response = match (reply, accepted) {
         (Some(reply), _) if detect_content_type(reply.as_bytes()) == ContentType::JSON => {
             json_answer(reply.into_bytes())
@@ -94,7 +94,7 @@ async fn store(http: &Http, upload: Upload<'_>) -> Result<Response, Response> {
         (None, None) => StatusCode::NO_CONTENT.into_response(),
         (None, Some(accepted)) => {
             let status = if accepted.is_repeat { StatusCode::OK } else { StatusCode::CREATED };
-            let stage = Stage::accepted(accepted.doubt);
+            let stage = Stage::Accepted(accepted.remarks);
             let receipt = Receipt { device, messages: vec![accepted.id], stage };
             (status, json_answer(receipt.to_json())).into_response()
         }

@@ -213,6 +213,20 @@ fn erased_flash_continues_the_account() {
 }
 
 #[test]
+fn equal_readings_without_a_time_arrive_after_each_erasure() {
+    let mut world = running();
+    for _ in 0..3 {
+        world.chip = Chip::new(8);
+        record_at(&mut world, &[0]);
+        let next = world.network.sequences.last().unwrap() + 1;
+        let accepted = r#"{"state":"accepted","messages":["0000000000000007"],"next_sequence":"#;
+        let answer = world.answer(format!("{accepted}{next}}}").as_bytes());
+        assert_eq!((answer, world.drain()), (Ok(Progress::Pending(7)), [APPLIED; 2].into()));
+    }
+    assert_eq!(times(&mut world), [0; 3]);
+}
+
+#[test]
 fn replaced_key_sends_no_registration_and_fits_the_same_buffer() {
     let account = Address::of(KeyId([9; 32]));
     let (sender, stream) = (sender().for_account(account), "s".repeat(64));
