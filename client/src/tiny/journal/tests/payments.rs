@@ -141,7 +141,8 @@ fn no_answer_gives_a_number_another_sequence() {
         ("bad_key", true, Delayed(Refusal::BadKey)),
         ("bad_signature", false, Delayed(Refusal::Rejected)),
         ("no_account", false, Delayed(Refusal::Rejected)),
-        ("not_member", true, Delayed(Refusal::NotMember)),
+        ("not_member", false, Delayed(Refusal::NotMember)),
+        ("not_member", true, Unknown),
         ("seq_used", false, Unknown),
         ("pruned", true, Unknown),
     ] {
@@ -236,6 +237,6 @@ fn flash_with_an_order_a_payment_and_a_failed_report_has_frozen_bytes() {
     world.exchange().unwrap();
     assert_eq!(
         BodyId(digest(Domain::Content, &world.chip.bytes)).to_string(),
-        "c61ff770f24d675c30b99736985ebefb49609fd3f834fb5c6e44ee53aeef3391"
+        "a132c808251ebbc73974b231cb7507c2def32cc6e19bb467123a04a0da28cdf8"
     );
 }
