@@ -58,7 +58,7 @@ pub(super) fn receipt(body: BodyId, outcome: &str) -> Vec<u8> {
 /// The body of the status 409, from a gateway that checks each try.
 pub(super) fn conflict(body: BodyId, outcome: &str, next: u64) -> Vec<u8> {
     let receipt = format!(r#""body":"{body}","outcome":"{outcome}","next_sequence":{next}"#);
-    format!(r#"{{"code":"refused","detail":"no","state":"refused",{receipt}}}"#).into()
+    format!(r#"{{"code":"signed_body","detail":"no","state":"refused",{receipt}}}"#).into()
 }
 
 /// Time and content of the readings of each stream.
