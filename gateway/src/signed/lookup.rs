@@ -106,8 +106,7 @@ impl Lookup {
         let issuer = body.issuer.text(*kind.await?);
         // A second node may lack the body that has used the sequence at the first.
         let node = self.node.pin();
-        // Before the account, which then shows each body that was applied until the expiry.
-        let is_expired = has_expired(&node, body).await?;
+        let expired_at = expired_at(&node, body).await?;
         let AccountState { account: shown, is_admitted, restart, .. } =
             node.account_state(&issuer).await?;
         let Some(account) = sequences(&shown.ledger) else { return Ok(None) };
@@ -126,7 +125,10 @@ impl Lookup {
             Verdict::Doubtful(Doubt::Membership)
         } else if !is_admitted {
             Verdict::Invalid(Fault::Membership)
-        } else if is_expired {
+        } else if expired_at.is_some_and(|commit| shown.ledger.commit < commit) {
+            // The body can have been applied in a commit that this account lacks.
+            Verdict::Doubtful(Doubt::NoNode)
+        } else if expired_at.is_some() {
             Verdict::Invalid(Fault::Expired)
         } else {
             Verdict::Valid
@@ -174,9 +176,14 @@ async fn check_key(node: &NodeClient, issuer: &str, key: KeyId) -> Result<Verdic
     })
 }
 
-async fn has_expired(node: &NodeClient, body: &Body) -> Result<bool, ClientError> {
+/// Returns the last commit of the node, if the body has expired by then.
+async fn expired_at(node: &NodeClient, body: &Body) -> Result<Option<u64>, ClientError> {
     let expires = body.expires.as_millis();
-    Ok(expires > 0 && node.status().await?.finality.time >= expires)
+    if expires == 0 {
+        return Ok(None);
+    }
+    let finality = node.status().await?.finality;
+    Ok((finality.time >= expires).then_some(finality.committed))
 }
 
 /// Whether a body with this outcome has used its sequence, or can have done so.

@@ -7,6 +7,7 @@ use weft_client::Builder;
 use weft_core::{
     codec::Encode as _,
     params::GAPS_MAX,
+    time::Time,
     tx::{ContentType, DeviceOperation, KeyRotate},
     units::Sequence,
 };
@@ -104,6 +105,12 @@ async fn a_refusal_names_its_cause_and_the_next_sequence_and_blocks_no_repeat() 
     assert_eq!(site.post(&site.body(0, "registration")).await.1["next_sequence"], 9);
     assert!(site.has_metric(r#"weft_gateway_refused_total{reason="signed_body"} 3"#).await);
     assert!(site.has_metric("weft_gateway_lost_bodies_total 0").await);
+    let builder = Builder::new(site.fleet.network.genesis.network(), address(20));
+    let draft = builder.reading(Sequence(9), "hall/t", ContentType::TEXT, "expired").unwrap();
+    let expired = draft.expires(Time::from_millis(1)).seal(&key(20)).unwrap().to_bytes();
+    let (status, answer) = site.post(&expired).await;
+    let is_refused = status == 409 && answer["outcome"] == "expired";
+    assert!(is_refused || answer["checked"] == false, "{answer}");
     site.stop().await;
 }
 
