@@ -229,7 +229,7 @@ impl Window {
 }
 
 /// Commits that the observed node reports.
-pub(super) struct CommitWatcher {
+struct CommitWatcher {
     /// Bodies without a commit, with their scheduled time if their latency counts.
     open: HashMap<BodyId, Option<Instant>>,
     start: Instant,
@@ -239,13 +239,8 @@ pub(super) struct CommitWatcher {
 }
 
 impl CommitWatcher {
-    pub(super) fn new(open: HashMap<BodyId, Option<Instant>>, start: Instant) -> Self {
+    fn new(open: HashMap<BodyId, Option<Instant>>, start: Instant) -> Self {
         Self { open, start, latencies: Latencies::default(), finals: Vec::new(), refused: 0 }
-    }
-
-    /// The latencies, unless a committed body had no effect.
-    pub(super) fn latencies_if_applied(&self) -> Option<Latencies> {
-        (self.refused == 0).then(|| self.latencies.clone())
     }
 
     /// Ignores later attachments of a committed body.
@@ -270,7 +265,7 @@ impl CommitWatcher {
 }
 
 /// Follows the events of `node` until all bodies are committed.
-pub(super) async fn follow(
+async fn follow(
     node: NodeClient,
     after: Cursor,
     watch: Arc<Mutex<CommitWatcher>>,

@@ -82,7 +82,7 @@ enum Bench {
     Pipeline(pipeline::Args),
     /// Measure throughput, latency and cost per transaction of a local network
     Network(network::Args),
-    /// Measure the time to final of validators whose links a relay delays
+    /// Measure validators whose links have delay, loss, jitter or a bottleneck
     WideArea(wide_area::Args),
     /// Simulate latency and saturation of committees in ten regions, with the costs of this machine
     Regions(regions::Args),

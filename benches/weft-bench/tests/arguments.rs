@@ -54,6 +54,21 @@ fn wrong_arguments_end_with_code_2() {
 }
 
 #[test]
+fn wide_area_refuses_options_without_effect_or_out_of_range() {
+    for (args, cause) in [
+        ("--queue-ms 100", "--queue-ms has no effect"),
+        ("--loss-burst 4", "--loss-burst has no effect"),
+        ("--seed 2", "--seed has no effect"),
+        ("--link-mbit 2 --uplink-mbit 2", "only one bottleneck"),
+        ("--loss 1", "from 0 to 0.5"),
+        ("--link-mbit NaN", "from 0.1 to 1000"),
+    ] {
+        let (code, text) = run(&Vec::from_iter(["wide-area"].into_iter().chain(args.split(' '))));
+        assert!(code == Some(2) && text.contains(cause), "{args}: {text}");
+    }
+}
+
+#[test]
 fn signatures_reports_each_backend_and_both_ratios() {
     let (code, text) = run(&["signatures", "--keys", "3", "--rounds", "1"]);
     assert_eq!(code, Some(0), "{text}");

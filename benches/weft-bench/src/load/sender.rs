@@ -34,13 +34,17 @@ pub(crate) struct Sender {
 impl Sender {
     /// Creates an account and waits until it is registered on all nodes.
     pub(crate) async fn register(node: NodeClient) -> Result<Self, Failure> {
+        // Errors under load are counted, not hidden by retries.
+        Self::register_with(node, Retry { tries: 1, ..Retry::default() }).await
+    }
+
+    /// Like [`Self::register`], for an account that repeats its readings by `retry`.
+    pub(crate) async fn register_with(node: NodeClient, retry: Retry) -> Result<Self, Failure> {
         let key = Arc::new(Seed::generate(Scheme::MlDsa44)?.key()?);
         let poster = Poster::open(node, key.clone(), Attach::Here).await?;
         let posted = poster.post(NewReading::text(STREAM, "registers")).await?;
         poster.finish(posted.body, REGISTER_TIME).await?;
-        // Errors under load are counted, not hidden by retries.
-        let once = Retry { tries: 1, ..Retry::default() };
-        Ok(Self { poster: Arc::new(poster.with_retry(once)), key })
+        Ok(Self { poster: Arc::new(poster.with_retry(retry)), key })
     }
 
     /// Signs `count` readings with `bytes` bytes of content.

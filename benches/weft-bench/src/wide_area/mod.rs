@@ -1,43 +1,38 @@
-//! `weft bench wide-area`: measures the time to final of validator processes with delayed links.
+//! `weft bench wide-area`: measures validator processes whose links have delay, loss and a
+//! bottleneck.
 //!
-//! As in the simulator, issuers post to all validators, and the latency of a body lasts from its
-//! scheduled creation until the validator that received the body reports its commit.
+//! Impairments other than delay and MTU begin with the load, after the network is set up.
 //!
-//! Invariant: a result is printed only if each connection has the round trip of its link.
+//! Invariant: a run counts as complete only if each connection has the round trip of its link.
 
+mod links;
+mod load;
 mod relay;
+mod report;
 
-use std::{
-    path::Path,
-    sync::{Arc, Mutex},
-};
+use std::path::Path;
 
 use clap::value_parser;
 use futures_util::future::try_join_all;
-use serde_json::{Value, json};
-use tokio::{
-    task::JoinSet,
-    time::{Duration, Instant, sleep_until, timeout_at},
-};
-use weft_benches::{cpu::process_time, lock};
+use sysinfo::System;
+use tokio::time::{Duration, Instant};
+use weft_benches::cpu::process_time;
 use weft_cli::{failure::Failure, output::Output};
-use weft_client::host::NodeClient;
-use weft_core::{epoch::PROTOCOL_NEWEST, tx::SealedBody};
 
-use self::relay::Relay;
+pub(crate) use self::{
+    links::Conditions,
+    load::{Issuing, Load},
+    report::{Measurement, text},
+};
+use self::{load::Tally, relay::Relay};
 use crate::{
-    cluster::WORK_BITS,
-    generator::{CommitWatcher, DRAIN_TIME, follow},
-    load::Sender,
+    cluster::{Metrics, WORK_BITS},
     process::FolderArgs,
     stats::{Latencies, hundredths, tenths},
     testnet::{Testnet, create_network},
     usage::cores,
     workload::ReadingSize,
 };
-
-/// Initial part of the load that is not measured, in seconds.
-const WARMUP_SECONDS: u32 = 5;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -49,58 +44,132 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 200)]
     #[arg(value_parser = value_parser!(u32).range(1..=2_000))]
     rate: u32,
-    /// Measured duration after 5 s of warm-up, in seconds
+    /// Accounts that post to each validator
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = value_parser!(u16).range(1..=64))]
+    issuers_per_node: u16,
+    /// Measured duration after the warm-up, in seconds
     #[arg(long, value_name = "S", default_value_t = 20)]
     #[arg(value_parser = value_parser!(u32).range(1..=300))]
     seconds: u32,
+    /// Initial load whose latency is not measured, in seconds
+    #[arg(long, value_name = "S", default_value_t = 5)]
+    #[arg(value_parser = value_parser!(u32).range(0..=60))]
+    warmup: u32,
+    /// Longest wait for commits after the load, in seconds
+    #[arg(long, value_name = "S", default_value_t = 120)]
+    #[arg(value_parser = value_parser!(u32).range(1..=300))]
+    drain: u32,
     /// Shortest and longest one-way delay of a link, in ms
     #[arg(long, value_name = "MS,MS", default_value = "50,100", value_parser = parse_delays)]
     delay_ms: [Duration; 2],
+    #[command(flatten)]
+    conditions: Conditions,
+    /// Seed of loss and jitter [default: 1]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
     #[command(flatten)]
     size: ReadingSize,
     #[command(flatten)]
     folder: FolderArgs,
 }
 
+/// Network and load of one run.
+pub(crate) struct Plan {
+    pub(crate) nodes: u16,
+    /// Shortest and longest one-way delay.
+    pub(crate) delays: [Duration; 2],
+    pub(crate) conditions: Conditions,
+    pub(crate) load: Load,
+    pub(crate) seed: u64,
+}
+
+impl Args {
+    fn plan(&self) -> Result<Plan, Failure> {
+        let Self { nodes, conditions, .. } = *self;
+        conditions.check()?;
+        if self.seed.is_some() && !conditions.is_random() {
+            return Err(Failure::usage("--seed has no effect without loss or jitter")
+                .next("add --loss or --jitter-ms"));
+        }
+        let load = Load {
+            rate: self.rate,
+            bytes: self.size.bytes(),
+            issuers: nodes * self.issuers_per_node,
+            issuing: Issuing::EvenWithRepeats,
+            warmup_seconds: self.warmup,
+            seconds: self.seconds,
+            drain_seconds: self.drain,
+        };
+        Ok(Plan { nodes, delays: self.delay_ms, conditions, load, seed: self.seed.unwrap_or(1) })
+    }
+}
+
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let plan = args.plan()?;
     let folder = args.folder.create("wide-area")?;
-    output.note(&format!("starting {} validators behind a relay", args.nodes));
-    let (net, relay) = start(folder.path(), &args).await?;
-    let senders = net.nodes.iter().map(|node| Sender::register(node.client.clone()));
-    let senders = try_join_all(senders).await?;
-    let each = (args.rate * (WARMUP_SECONDS + args.seconds)).div_ceil(args.nodes.into());
-    let bodies = senders.iter().map(|sender| sender.sign(each as usize, args.size.bytes()));
-    let bodies = try_join_all(bodies).await?;
-    check_links(&net, &relay).await?;
-
-    output.note(&format!("posting {} readings per second for {} s", args.rate, args.seconds));
-    relay.take_lateness();
-    let (cpu_before, round_before) = sample(&net).await?;
-    let (start, gap) = (Instant::now(), Duration::from_secs(1) / args.rate);
-    let loads = (0..).zip(&net.nodes).zip(senders.iter().zip(bodies));
-    let loads = loads.map(|((first, node), (sender, bodies))| {
-        let times = (first..).step_by(args.nodes.into()).map(|turn| start + gap * turn);
-        post(&node.client, sender, times.zip(bodies).collect(), start)
-    });
-    let latencies: Latencies = try_join_all(loads).await?.into_iter().sum();
-    let (time, lateness) = (start.elapsed(), relay.take_lateness());
-    let (cpu, round) = sample(&net).await?;
-    check_links(&net, &relay).await?;
-
-    let value = json!({
-        "event": "wide_area", "nodes": args.nodes, "protocol": PROTOCOL_NEWEST,
-        "delay_ms": args.delay_ms.map(|delay| delay.as_millis()),
-        "offered_per_second": args.rate, "final": latencies.count(),
-        "p50_ms": latencies.ms(0.5), "p99_ms": latencies.ms(0.99),
-        "rounds_per_second": tenths((round - round_before) / time.as_secs_f64()),
-        "cores": cores(),
-        "busy_cores": hundredths(cpu.saturating_sub(cpu_before).div_duration_f64(time)),
-        "relay_late_p50_ms": lateness.ms(0.5), "relay_late_p99_ms": lateness.ms(0.99),
-    });
+    let measurement = measure(folder.path(), &plan, output).await?;
+    let value = report::value(&plan, &measurement);
     output.show(&value, || text(&value))?;
-    drop(net);
+    if let count @ 1.. = measurement.unfinished {
+        let cause = format!("{count} readings were not applied {} s after the load", args.drain);
+        let dir = folder.path().display();
+        return Err(Failure::failed(cause)
+            .next(format!("lower --rate, raise --drain, or check the logs in {dir}")));
+    }
     folder.remove_if_temporary();
     Ok(())
+}
+
+/// Runs `plan` on a new network in `dir`.
+pub(crate) async fn measure(
+    dir: &Path,
+    plan: &Plan,
+    output: Output,
+) -> Result<Measurement, Failure> {
+    let load = plan.load;
+    output.note(&format!("starting {} validators behind a relay", plan.nodes));
+    let (net, relay) = start(dir, plan).await?;
+    let loads = load::prepare(&net, load, plan.seed).await?;
+    check_links(&net, &relay).await?;
+
+    let seconds = load.warmup_seconds + load.seconds;
+    output.note(&format!("posting {} readings per second for {seconds} s", load.rate));
+    let before = Counters::read(&net).await?;
+    let mut system = System::new().map_err(Failure::failed)?;
+    system.refresh_cpu_usage();
+    relay.impair(plan.conditions, plan.seed);
+    let start = Instant::now();
+    let tallies = try_join_all(loads.into_iter().map(|load| load.post(start))).await?;
+    let (time, counts) = (start.elapsed(), relay.counts());
+    system.refresh_cpu_usage();
+    let after = Counters::read(&net).await?;
+
+    let sum = |count: fn(&Tally) -> u64| tallies.iter().map(count).sum::<u64>();
+    let unfinished = sum(Tally::unfinished);
+    if unfinished == 0 {
+        check_links(&net, &relay).await?;
+    }
+    let latencies: Latencies = tallies.iter().map(|tally| tally.latencies.clone()).sum();
+    let gap = tallies.iter().map(|tally| tally.commit_gap_max).max().unwrap_or_default();
+    Ok(Measurement {
+        posted_per_second: tenths(sum(|tally| tally.posted) as f64 / f64::from(load.seconds)),
+        finals: sum(|tally| tally.finals),
+        unfinished,
+        refusals: after.refusals.saturating_sub(before.refusals),
+        p50_ms: latencies.ms(0.5),
+        p99_ms: latencies.ms(0.99),
+        commit_gap_max_ms: tenths(gap.as_secs_f64() * 1e3),
+        all_final_after_s: (unfinished == 0).then(|| tenths(time.as_secs_f64())),
+        rounds_per_second: tenths((after.round - before.round) / time.as_secs_f64()),
+        traffic: counts.traffic,
+        link_use_percent: counts.link_use.map(|share| tenths(100.0 * share)),
+        cores: cores(),
+        busy_cores: hundredths(after.cpu.saturating_sub(before.cpu).div_duration_f64(time)),
+        machine_busy_percent: tenths(system.global_cpu_usage().into()),
+        relay_late_p50_ms: counts.lateness.ms(0.5),
+        relay_late_p99_ms: counts.lateness.ms(0.99),
+    })
 }
 
 fn parse_delays(text: &str) -> Result<[Duration; 2], &'static str> {
@@ -112,10 +181,10 @@ fn parse_delays(text: &str) -> Result<[Duration; 2], &'static str> {
 }
 
 /// Starts validators of the newest protocol that know each other only by addresses of the relay.
-async fn start(dir: &Path, args: &Args) -> Result<(Testnet, Relay), Failure> {
-    let network = create_network(dir, args.nodes, 0, WORK_BITS)?;
+async fn start(dir: &Path, plan: &Plan) -> Result<(Testnet, Relay), Failure> {
+    let network = create_network(dir, plan.nodes, 0, WORK_BITS)?;
     let addresses = Vec::from_iter(network.members.iter().map(|node| node.ports.p2p_address()));
-    let relay = Relay::start(&addresses, args.delay_ms).await;
+    let relay = Relay::start(&addresses, plan.delays);
     let relay =
         relay.map_err(|error| Failure::failed(format!("cannot start the relay: {error}")))?;
     let peers_of = |from| {
@@ -148,58 +217,31 @@ async fn check_links(net: &Testnet, relay: &Relay) -> Result<(), Failure> {
     Ok(())
 }
 
-/// CPU time of all nodes and this process, and the round of node 0.
-async fn sample(net: &Testnet) -> Result<(Duration, f64), Failure> {
-    let samples = net.read().await?;
-    let cpu: Duration = samples.iter().map(|sample| sample.usage.cpu).sum();
-    let round = samples.first().map_or(0.0, |first| first.metrics.sum("weft_consensus_round"));
-    Ok((cpu + process_time(), round))
+/// Counters of a network at one moment.
+struct Counters {
+    /// CPU time of all nodes and this process.
+    cpu: Duration,
+    /// Round of node 0.
+    round: f64,
+    /// Responses of all nodes with the status 429 or 503.
+    refusals: u64,
 }
 
-/// Posts each body at its time, without a wait for earlier ones. Fails unless all are applied.
-async fn post(
-    node: &NodeClient,
-    sender: &Sender,
-    plan: Vec<(Instant, SealedBody)>,
-    start: Instant,
-) -> Result<Latencies, Failure> {
-    let warm = start + Duration::from_secs(WARMUP_SECONDS.into());
-    let open = plan.iter().map(|(due, sealed)| (sealed.body.id(), (*due >= warm).then_some(*due)));
-    let watcher = Arc::new(Mutex::new(CommitWatcher::new(open.collect(), start)));
-    let end = plan.last().map_or(start, |(due, _)| *due) + DRAIN_TIME;
-    let commits = follow(node.clone(), node.status().await?.position, watcher.clone());
-    let posts = async {
-        let mut posts = JoinSet::new();
-        for (due, sealed) in plan {
-            sleep_until(due).await;
-            let poster = sender.poster.clone();
-            posts.spawn(async move { poster.send(&sealed).await.map(drop) });
-        }
-        posts.join_all().await.into_iter().collect::<Result<(), _>>()
-    };
-    let ended = timeout_at(end, async { tokio::try_join!(commits, posts) }).await;
-    let latencies = ended.ok().transpose()?.and_then(|_| lock(&watcher).latencies_if_applied());
-    latencies.ok_or_else(|| {
-        Failure::failed(format!("{} did not apply all readings", node.url())).next("lower --rate")
-    })
+impl Counters {
+    async fn read(net: &Testnet) -> Result<Self, Failure> {
+        let samples = net.read().await?;
+        let cpu: Duration = samples.iter().map(|sample| sample.usage.cpu).sum();
+        Ok(Self {
+            cpu: cpu + process_time(),
+            round: samples.first().map_or(0.0, |first| first.metrics.sum("weft_consensus_round")),
+            refusals: samples.iter().map(|sample| refusals(&sample.metrics)).sum(),
+        })
+    }
 }
 
-pub(crate) fn text(value: &Value) -> String {
-    format!(
-        "{} validators of protocol {}, one-way delays {} ms, {} readings per second\n\
-         time to final  p50 {} ms, p99 {} ms, of {} readings; {} rounds per second\n\
-         this machine   {} of {} cores busy; the relay adds p50 {} ms, p99 {} ms to a delay\n",
-        value["nodes"],
-        value["protocol"],
-        value["delay_ms"],
-        value["offered_per_second"],
-        value["p50_ms"],
-        value["p99_ms"],
-        value["final"],
-        value["rounds_per_second"],
-        value["busy_cores"],
-        value["cores"],
-        value["relay_late_p50_ms"],
-        value["relay_late_p99_ms"],
-    )
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a counter")]
+fn refusals(metrics: &Metrics) -> u64 {
+    let is_refusal = |labels: &str| ["\"429\"", "\"503\""].iter().any(|it| labels.contains(it));
+    let lines = metrics.values("weft_http_requests_total").filter(|(labels, _)| is_refusal(labels));
+    lines.map(|(_, count)| count as u64).sum()
 }
