@@ -50,7 +50,8 @@ impl AlpnEndpoint {
     ) -> Result<(Self, AlpnListener), NetError> {
         config.check()?;
         let tls = Tls::new(identity)?;
-        let endpoint = endpoint::open(&config, identity, tls.server_for(&[alpn])?)?;
+        let server = endpoint::server_config(&config, tls.server_for(&[alpn])?);
+        let endpoint = endpoint::open(&config, identity, server)?;
         let (alpn_queue, guests) = AlpnQueue::new(alpn);
         let acceptor = tokio::spawn(accept_all(endpoint.clone(), config.clone(), alpn_queue));
         let own = identity.node_id();
@@ -79,7 +80,8 @@ impl AlpnEndpoint {
     ) -> Result<Connection, HandshakeError> {
         let limit = self.config.handshake_time;
         let protocols = [self.alpn];
-        let dialled = connect(&self.endpoint, &self.tls, &self.config, &protocols, target);
+        let transport = endpoint::transport(&self.config, None);
+        let dialled = connect(&self.endpoint, &self.tls, transport, &protocols, target);
         timeout(limit, dialled).await.map_err(|_| HandshakeError::Late { limit })?
     }
 

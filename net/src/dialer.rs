@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use quinn::{Connection, Endpoint};
+use quinn::{Connection, Endpoint, TransportConfig};
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout_at},
@@ -18,9 +18,9 @@ use tokio::{
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
 
 use crate::{
-    config::NetConfig,
     endpoint,
     events::FromNet,
+    gauge::Gauge,
     handshake::{self, HandshakeError},
     shared::Shared,
     tls::{PEER_ALPNS, SERVER_NAME, Tls},
@@ -160,11 +160,13 @@ async fn open(shared: &Arc<Shared>, target: PeerAddress) -> Result<(), Handshake
     let deadline = Instant::now() + limit;
     let late = |_| HandshakeError::Late { limit };
     let remote = (Some(target.id), target.address);
-    let dialled = connect(&shared.endpoint, &shared.tls, &shared.config, PEER_ALPNS, remote);
+    let gauge = Arc::<Gauge>::default();
+    let transport = endpoint::transport(&shared.config, Some(gauge.clone()));
+    let dialled = connect(&shared.endpoint, &shared.tls, transport, PEER_ALPNS, remote);
     let connection = timeout_at(deadline, dialled).await.map_err(late)??;
     let registered = async {
         let exchanged = timeout_at(deadline, handshake::dial(&connection, &shared.hello)).await;
-        shared.register(connection.clone(), exchanged.map_err(late)??, None)
+        shared.register(connection.clone(), gauge, exchanged.map_err(late)??, None)
     };
     registered.await.inspect_err(|error| error.close_frame().close(&connection))
 }
@@ -173,13 +175,13 @@ async fn open(shared: &Arc<Shared>, target: PeerAddress) -> Result<(), Handshake
 pub(crate) async fn connect(
     endpoint: &Endpoint,
     tls: &Tls,
-    settings: &NetConfig,
+    transport: TransportConfig,
     protocols: &[&[u8]],
     (expected, address): (Option<NodeId>, SocketAddr),
 ) -> Result<Connection, HandshakeError> {
     let (crypto, presented) = tls.client_offering(expected, protocols)?;
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
-    config.transport_config(Arc::new(endpoint::transport(settings)));
+    config.transport_config(Arc::new(transport));
     let connecting = endpoint.connect_with(config, address, SERVER_NAME);
     let connecting = connecting.map_err(|source| HandshakeError::Address { address, source })?;
     connecting.await.map_err(|error| match (presented.get(), expected) {

@@ -14,6 +14,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::{
     config::NetConfig,
+    congestion,
+    gauge::Gauge,
     handshake::{self, HandshakeError},
     identity::Identity,
     limits::{Admission, ConnectionPermit},
@@ -37,9 +39,8 @@ const UNACKNOWLEDGED_PACKETS_MAX: VarInt = VarInt::from_u32(10);
 pub(crate) fn open(
     config: &NetConfig,
     identity: &Identity,
-    tls: QuicServerConfig,
+    server: ServerConfig,
 ) -> Result<Endpoint, NetError> {
-    let server = server_config(config, tls);
     let address = config.listen;
     let refused = |source| NetError::Socket { address, source };
     let socket = socket(config).map_err(refused)?;
@@ -50,7 +51,7 @@ pub(crate) fn open(
 /// Settings for inbound connections.
 pub(crate) fn server_config(config: &NetConfig, tls: QuicServerConfig) -> ServerConfig {
     let mut server = ServerConfig::with_crypto(Arc::new(tls));
-    server.transport_config(Arc::new(transport(config))).max_incoming(INCOMING_MAX);
+    server.transport_config(Arc::new(transport(config, None))).max_incoming(INCOMING_MAX);
     server
 }
 
@@ -81,8 +82,8 @@ fn endpoint_config(identity: &Identity) -> EndpointConfig {
     config
 }
 
-/// Transport settings for both directions.
-pub(crate) fn transport(config: &NetConfig) -> TransportConfig {
+/// Transport settings for both directions. Settings with a `gauge` serve one connection only.
+pub(crate) fn transport(config: &NetConfig, gauge: Option<Arc<Gauge>>) -> TransportConfig {
     let streams = requests_accepted(config.requests_max).saturating_add(2);
     let streams = u32::try_from(streams).unwrap_or(u32::MAX);
     let idle = IdleTimeout::try_from(config.idle_time).unwrap_or(VarInt::MAX.into());
@@ -102,6 +103,7 @@ pub(crate) fn transport(config: &NetConfig) -> TransportConfig {
         .send_window(config.send_window_bytes.into())
         .datagram_receive_buffer_size(None)
         .ack_frequency_config(Some(acks))
+        .congestion_controller_factory(Arc::new(congestion::Factory { gauge }))
         .initial_rtt(FIRST_RTT);
     transport
 }
@@ -136,7 +138,11 @@ async fn accept_peer(
     let limit = shared.config.handshake_time;
     let deadline = Instant::now() + limit;
     let late = |_| HandshakeError::Late { limit };
-    let connection = timeout_at(deadline, incoming.accept()?).await.map_err(late)??;
+    let gauge = Arc::<Gauge>::default();
+    let mut server = shared.server().clone();
+    server.transport_config(Arc::new(transport(&shared.config, Some(gauge.clone()))));
+    let connection =
+        timeout_at(deadline, incoming.accept_with(Arc::new(server))?).await.map_err(late)??;
     if let Some(alpn_queue) =
         shared.alpn_queue.get().filter(|alpn_queue| alpn_queue.accepts(&connection))
     {
@@ -145,7 +151,7 @@ async fn accept_peer(
     }
     let registered = async {
         let exchanged = timeout_at(deadline, handshake::accept(&connection, &shared.hello)).await;
-        shared.register(connection.clone(), exchanged.map_err(late)??, Some(permit))
+        shared.register(connection.clone(), gauge, exchanged.map_err(late)??, Some(permit))
     };
     registered.await.inspect_err(|error| error.close_frame().close(&connection))
 }

@@ -7,10 +7,13 @@
 //!  identity, tls     node key, certificate, TLS settings          (no socket)
 //!  frame             encodes and decodes frames                  (no socket)
 //!  queue, limits     send queue, limits on inbound connections   (no socket)
+//!  congestion        congestion controller of every connection   (no socket)
+//!  gauge, pacer      load of one connection, timing of writes    (no socket)
 //!  handshake         exchange and check of Hello
 //!  endpoint, dialer  inbound connections, outbound connections
 //!  registry          one connection per peer
 //!  peer, requests    the streams of one connection
+//!  gate              priorities of streams, writes within the window
 //!  alpn, alpn_endpoint  connections of another protocol, on this socket or on its own
 //!  net, shared       the public handle and the state behind it
 //! ```
@@ -21,20 +24,24 @@
 //! queue is bounded in count and in bytes ([`NetConfig`]).
 //!
 //! Left out on purpose: the meaning of messages, scores, bans and peer selection (the machine);
-//! metrics (`weft-node` reads [`Net::peers`]).
+//! metrics (`weft-node` reads [`Net::peers`] and [`Net::link_usage`]).
 
 mod alpn;
 mod alpn_endpoint;
 mod close;
 mod config;
+mod congestion;
 mod dialer;
 mod endpoint;
 mod events;
 mod frame;
+mod gate;
+mod gauge;
 mod handshake;
 mod identity;
 mod limits;
 mod net;
+mod pacer;
 mod peer;
 mod queue;
 mod registry;
@@ -54,7 +61,7 @@ pub use frame::{FRAME_HEADER_BYTES, FrameDecoder, FrameTooLong, encode_frame, fr
 pub use handshake::HandshakeError;
 pub use identity::{Identity, IdentityError};
 pub use net::{Net, NetError};
-pub use status::{FixedPeer, PeerInfo};
+pub use status::{FixedPeer, LinkLimit, LinkLoad, LinkUsage, PeerInfo};
 
 /// Earlier name of [`AlpnEndpoint`].
 #[deprecated(note = "use `AlpnEndpoint`")]

@@ -30,7 +30,7 @@ use crate::{
     peer::Peer,
     registry::Registry,
     shared::Shared,
-    status::{FixedPeer, PeerInfo},
+    status::{FixedPeer, LinkLoad, LinkUsage, PeerInfo},
     tls::{PEER_ALPNS, Tls},
 };
 
@@ -59,7 +59,8 @@ impl Net {
         config.check()?;
         let own = identity.node_id();
         let tls = Tls::new(&identity)?;
-        let endpoint = endpoint::open(&config, &identity, tls.server()?)?;
+        let server = endpoint::server_config(&config, tls.server()?);
+        let endpoint = endpoint::open(&config, &identity, server.clone())?;
         let local = local_addr(&endpoint, config.listen)?;
         if let Some(listening) = hello.listening.as_mut().filter(|listening| listening.port() == 0)
         {
@@ -72,6 +73,7 @@ impl Net {
             hello,
             tls,
             endpoint,
+            server: Mutex::new(server),
             registry: Registry::new(own, config.peers_max),
             limiter: ConnectionLimiter::new(&config),
             pending_dials: PendingDials::default(),
@@ -123,9 +125,23 @@ impl Net {
 
     /// Connected peers, for the API and metrics. Unordered.
     pub fn peers(&self) -> Vec<PeerInfo> {
-        let up = |peer: &Arc<Peer>| peer.up.load(Ordering::Relaxed) && !peer.is_closing();
-        let peers = self.shared.registry.all().into_iter();
-        peers.filter(up).map(|peer| PeerInfo::of(&peer)).collect()
+        self.announced().filter(|peer| !peer.is_closing()).map(|peer| PeerInfo::of(&peer)).collect()
+    }
+
+    /// Current load of the link to each peer. Unordered. Takes the lock of no connection, so the
+    /// machine's thread may call it often; a peer that was just lost may still be listed.
+    pub fn link_loads(&self) -> Vec<LinkLoad> {
+        self.announced().map(|peer| LinkLoad::of(&peer)).collect()
+    }
+
+    /// Recent use of the link to each connected peer, for the API and metrics. Unordered.
+    pub fn link_usage(&self) -> Vec<LinkUsage> {
+        let connected = self.announced().filter(|peer| !peer.is_closing());
+        connected.map(|peer| LinkUsage::of(&peer)).collect()
+    }
+
+    fn announced(&self) -> impl Iterator<Item = Arc<Peer>> {
+        self.shared.registry.all().into_iter().filter(|peer| peer.up.load(Ordering::Relaxed))
     }
 
     /// Status of the fixed peers. Unordered.
@@ -147,6 +163,7 @@ impl Net {
         let (alpn_queue, guests) = AlpnQueue::new(alpn);
         shared.alpn_queue.set(alpn_queue).map_err(|_| NetError::AlpnInUse)?;
         let server = endpoint::server_config(&shared.config, server);
+        shared.server().clone_from(&server);
         shared.endpoint.set_server_config(Some(server));
         Ok(guests)
     }

@@ -11,7 +11,7 @@ use std::{
     net::SocketAddr,
     sync::{
         Arc, Mutex, OnceLock, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
 };
 
@@ -31,6 +31,7 @@ use weft_core::{
 use crate::{
     close::{CloseCode, CloseFrame},
     events::FromNet,
+    gate::{Gate, Priority},
     handshake::{self, Control, HandshakeError},
     limits::ConnectionPermit,
     queue::{OneWay, SendQueue},
@@ -54,6 +55,9 @@ pub(crate) struct Peer {
     pub(crate) address: Option<SocketAddr>,
     pub(crate) remote: SocketAddr,
     pub(crate) queue: SendQueue,
+    pub(crate) gate: Gate,
+    /// Bytes of requests and answers that are being written and that quinn has not accepted yet.
+    pub(crate) unwritten: AtomicUsize,
     /// Requests of the peer that are pending at the machine.
     pub(crate) answers: Mutex<HashMap<Ticket, oneshot::Sender<Vec<Message>>>>,
     /// Bytes of frames sent and received.
@@ -238,15 +242,21 @@ async fn read_gossip(shared: Arc<Shared>, peer: Arc<Peer>) -> Result<(), StreamE
 }
 
 async fn write(peer: Arc<Peer>, kind: OneWay, mut stream: SendStream) -> Result<(), StreamError> {
-    let mut batch = Vec::new();
+    let priority = match kind {
+        OneWay::Gossip => Priority::Bulk,
+        OneWay::Control => Priority::Control,
+    };
+    priority.apply(&stream);
     loop {
+        let mut batch = Vec::new();
         peer.queue.take(kind, &mut batch).await;
         let messages = batch.len();
-        let bytes = batch.iter().map(bytes::Bytes::len).sum();
-        stream.write_all_chunks(&mut batch).await?;
-        batch.clear();
-        peer.queue.sent(messages, bytes);
-        peer.count_sent(bytes);
+        let progress = |bytes| {
+            peer.queue.sent(0, bytes);
+            peer.count_sent(bytes);
+        };
+        peer.gate.write(&mut stream, priority, batch, progress).await?;
+        peer.queue.sent(messages, 0);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Send queue of one peer: gossip, control messages and requests under one limit.
 //!
 //! Pushing never blocks; one task per stream takes frames out. Bytes count until they are handed to
-//! QUIC, whose own buffer is bounded by the send window. Invariant: a push after [`close`] is
+//! QUIC, whose own buffer is bounded by the gate. Invariant: a push after [`close`] is
 //! rejected, and every request pushed before it is taken, so no request ends without an answer.
 //!
 //! [`close`]: SendQueue::close

@@ -8,9 +8,10 @@
 //!
 //! Invariant: an aborted stream is reset, never ended in the middle of a frame.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
-use quinn::{RecvStream, SendStream, VarInt};
+use bytes::Bytes;
+use quinn::{RecvStream, SendStream, VarInt, WriteError};
 use tokio::{
     sync::oneshot,
     task::JoinSet,
@@ -24,6 +25,7 @@ use weft_core::{
 use crate::{
     events::FromNet,
     frame::encode_frame,
+    gate::Priority,
     peer::{EVENT_OVERHEAD_BYTES, Peer, pending_answers},
     queue::QueuedRequest,
     shared::Shared,
@@ -35,9 +37,6 @@ const ANSWER_TIME_FACTOR: u32 = 6;
 
 /// Time limit for the machine to produce an answer, in the same multiples.
 const PROCESSING_TIME_FACTOR: u32 = 3;
-
-/// Bytes of an answer written to QUIC in one call.
-const BATCH_BYTES: usize = 64 * 1024;
 
 /// Error code of an aborted stream. Peers ignore the value.
 const ABORTED: VarInt = VarInt::from_u32(1);
@@ -83,8 +82,8 @@ async fn exchange(
     let silence = shared.config.answer_silence;
     let Ok(opened) = timeout(silence, peer.connection.open_bi()).await else { return Ok(None) };
     let (mut sender, receiver) = opened?;
-    let bytes = request.frame.len();
-    match timeout(silence, sender.write_chunk(request.frame)).await {
+    let write = write_frames(peer, &mut sender, Priority::Request, vec![request.frame]);
+    match timeout(silence, write).await {
         Ok(written) => written?,
         Err(_) => {
             abort(&mut sender);
@@ -92,7 +91,6 @@ async fn exchange(
         }
     }
     finish(&mut sender);
-    peer.count_sent(bytes);
 
     let mut reader = FrameReader::new(receiver).counted_by(peer.received.clone());
     let mut left = shared.config.answer_bytes_max;
@@ -184,23 +182,52 @@ async fn write_parts(
     parts: Vec<Message>,
 ) -> Result<bool, StreamError> {
     let whole = matches!(parts.last(), Some(Message::End(_)));
-    let (mut batch, mut bytes) = (Vec::new(), 0_usize);
-    let mut parts = parts.into_iter().peekable();
-    while let Some(part) = parts.next() {
+    let mut frames = Vec::with_capacity(parts.len());
+    for part in parts {
         let Ok(frame) = encode_frame(&part) else {
             tracing::error!(peer = %peer.id, part = part.name(), "own answer exceeds a limit");
             return Ok(false);
         };
-        bytes = bytes.saturating_add(frame.len());
-        batch.push(frame);
-        if bytes >= BATCH_BYTES || parts.peek().is_none() {
-            sender.write_all_chunks(&mut batch).await?;
-            peer.count_sent(bytes);
-            batch.clear();
-            bytes = 0;
-        }
+        frames.push(frame);
     }
+    write_frames(peer, sender, Priority::Bulk, frames).await?;
     Ok(whole)
+}
+
+/// Writes a request or an answer, which counts in the backlog of the peer meanwhile.
+async fn write_frames(
+    peer: &Peer,
+    sender: &mut SendStream,
+    priority: Priority,
+    frames: Vec<Bytes>,
+) -> Result<(), WriteError> {
+    priority.apply(sender);
+    let mut unwritten = Unwritten { peer, bytes: frames.iter().map(Bytes::len).sum() };
+    peer.unwritten.fetch_add(unwritten.bytes, Ordering::Relaxed);
+    let progress = |bytes| {
+        unwritten.release(bytes);
+        peer.count_sent(bytes);
+    };
+    peer.gate.write(sender, priority, frames, progress).await
+}
+
+/// A share of [`Peer::unwritten`], which an aborted write releases too.
+struct Unwritten<'a> {
+    peer: &'a Peer,
+    bytes: usize,
+}
+
+impl Unwritten<'_> {
+    fn release(&mut self, bytes: usize) {
+        self.bytes -= bytes;
+        self.peer.unwritten.fetch_sub(bytes, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Unwritten<'_> {
+    fn drop(&mut self) {
+        self.release(self.bytes);
+    }
 }
 
 /// A request that is pending at the machine. Dropping it removes the entry from the peer.

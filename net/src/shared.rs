@@ -5,12 +5,12 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Mutex, OnceLock,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
 };
 
-use quinn::{Connection, Endpoint};
+use quinn::{Connection, Endpoint, ServerConfig};
 use tokio::{runtime::Handle, sync::watch};
 use weft_core::{
     digest::NodeId,
@@ -26,6 +26,8 @@ use crate::{
     endpoint,
     events::{EventSender, FromNet},
     frame::encode_frame,
+    gate::Gate,
+    gauge::Gauge,
     handshake::{Control, HandshakeError, listen_address},
     identity::node_id_of,
     limits::{ConnectionLimiter, ConnectionPermit},
@@ -43,6 +45,8 @@ pub(crate) struct Shared {
     pub(crate) hello: Hello,
     pub(crate) tls: Tls,
     pub(crate) endpoint: Endpoint,
+    /// The settings of the endpoint, of which each inbound connection gets a copy.
+    pub(crate) server: Mutex<ServerConfig>,
     pub(crate) registry: Registry,
     pub(crate) limiter: Arc<ConnectionLimiter>,
     pub(crate) pending_dials: PendingDials,
@@ -55,6 +59,10 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    pub(crate) fn server(&self) -> MutexGuard<'_, ServerConfig> {
+        self.server.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn send(&self, to: &NodeId, message: &Message) {
         let kind = match message {
             Message::Hello(_) => return self.log_invalid(message),
@@ -126,6 +134,7 @@ impl Shared {
     pub(crate) fn register(
         self: &Arc<Self>,
         connection: Connection,
+        gauge: Arc<Gauge>,
         control: Control,
         mut permit: Option<ConnectionPermit>,
     ) -> Result<(), HandshakeError> {
@@ -145,6 +154,8 @@ impl Shared {
             address: if inbound { listen_address(&control.theirs, remote) } else { Some(remote) },
             remote,
             queue: SendQueue::new(self.config.send_queue_bytes, self.config.send_queue_messages),
+            gate: Gate::new(gauge),
+            unwritten: AtomicUsize::new(0),
             answers: Mutex::default(),
             sent: AtomicU64::new(0),
             received: Arc::default(),

@@ -4,6 +4,7 @@
 
 mod alpn;
 mod connect;
+mod load;
 mod reconnect;
 mod requests;
 mod streams;

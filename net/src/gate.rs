@@ -1,0 +1,183 @@
+//! Gate between the writers of a peer connection and quinn: priorities and backpressure.
+//!
+//! Gossip and answers enter quinn only while the congestion window has room. Unsent bytes in quinn
+//! would use up the flow-control credit that checkpoints need, and quinn sends no acknowledgement
+//! while data waits for its window. Control messages and requests pass at once.
+//!
+//! Invariants: bulk writers take turns, and a stream that the peer does not read blocks no other.
+//! No bulk writer takes credit while an urgent writer waits for credit.
+
+use std::{
+    collections::VecDeque,
+    future::poll_fn,
+    pin::pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+    time::Instant,
+};
+
+use bytes::{Buf as _, Bytes};
+use quinn::{SendStream, WriteError};
+use tokio::{
+    sync::{Mutex, watch},
+    time::timeout_at,
+};
+
+use crate::gauge::{Blocked, Gauge};
+
+/// Precedence of a stream. quinn sends the data of higher values first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Priority {
+    /// Gossip and answers.
+    Bulk = 0,
+    Request = 1,
+    Control = 2,
+}
+
+impl Priority {
+    /// Tells quinn the precedence of `stream`, before the first write.
+    pub(crate) fn apply(self, stream: &SendStream) {
+        // Fails only for an ended stream, and then the next write fails too.
+        let _ = stream.set_priority(self as i32);
+    }
+}
+
+/// The gate of one connection.
+#[derive(Debug)]
+pub(crate) struct Gate {
+    pub(crate) gauge: Arc<Gauge>,
+    /// Held by the bulk writer that gets the next room. The lock is fair.
+    turn: Mutex<()>,
+    /// Number of urgent writers that wait for flow-control credit.
+    urgent: watch::Sender<usize>,
+}
+
+impl Gate {
+    pub(crate) fn new(gauge: Arc<Gauge>) -> Self {
+        Self { gauge, turn: Mutex::new(()), urgent: watch::Sender::new(0) }
+    }
+
+    /// Writes all `frames`, and reports each number of bytes that quinn accepts to `progress`.
+    pub(crate) async fn write(
+        &self,
+        stream: &mut SendStream,
+        priority: Priority,
+        frames: Vec<Bytes>,
+        mut progress: impl FnMut(usize),
+    ) -> Result<(), WriteError> {
+        let mut frames = VecDeque::from(frames);
+        let mut urgent = None;
+        while !frames.is_empty() {
+            let written = if priority == Priority::Bulk {
+                self.write_bulk(stream, &mut frames).await?
+            } else {
+                poll_fn(|cx| {
+                    let poll = self.poll_write(cx, stream, &mut frames, usize::MAX);
+                    if !frames.is_empty() {
+                        urgent.get_or_insert_with(|| UrgentWait::begin(self));
+                    }
+                    poll
+                })
+                .await?
+            };
+            progress(written);
+        }
+        Ok(())
+    }
+
+    /// Takes one turn. A writer without credit gives up the turn and returns 0 when quinn wakes it.
+    async fn write_bulk(
+        &self,
+        stream: &mut SendStream,
+        frames: &mut VecDeque<Bytes>,
+    ) -> Result<usize, WriteError> {
+        let mut turn = Some(self.turn.lock().await);
+        let room = self.room().await;
+        poll_fn(|cx| match turn.take() {
+            Some(_turn) => self.poll_write(cx, stream, frames, room),
+            None => Poll::Ready(Ok(0)),
+        })
+        .await
+    }
+
+    /// Waits until a bulk writer may write, and returns the number of bytes.
+    async fn room(&self) -> usize {
+        let mut wait = None;
+        loop {
+            if *self.urgent.borrow() > 0 {
+                wait = None;
+                // Cannot fail: `self` holds the sender.
+                let _ = self.urgent.subscribe().wait_for(|count| *count == 0).await;
+            }
+            let blocked = match self.gauge.request_room(Instant::now()) {
+                Ok(room) => return usize::try_from(room).unwrap_or(usize::MAX),
+                Err(blocked) => blocked,
+            };
+            wait.get_or_insert_with(|| RoomWait(&self.gauge));
+            let opened = self.gauge.room_opened.notified();
+            match blocked {
+                Blocked::Window => opened.await,
+                // An acknowledgement may raise the rate before the time.
+                Blocked::Until(due) => timeout_at(due.into(), opened).await.unwrap_or_default(),
+            }
+        }
+    }
+
+    /// Offers at most `limit` bytes to quinn, and removes the accepted ones from `frames`.
+    fn poll_write(
+        &self,
+        cx: &mut Context<'_>,
+        stream: &mut SendStream,
+        frames: &mut VecDeque<Bytes>,
+        limit: usize,
+    ) -> Poll<Result<usize, WriteError>> {
+        let (mut offer, mut offered) = (Vec::new(), 0);
+        for frame in frames.iter() {
+            let bytes = frame.len().min(limit - offered);
+            offer.push(frame.slice(..bytes));
+            offered += bytes;
+            if offered == limit {
+                break;
+            }
+        }
+        self.gauge.record_offered(offered as u64);
+        let poll = pin!(stream.write_chunks(&mut offer)).poll(cx).map_ok(|written| written.bytes);
+        let accepted = if let Poll::Ready(Ok(bytes)) = poll { bytes } else { 0 };
+        if accepted < offered {
+            self.gauge.record_refused((offered - accepted) as u64);
+        }
+        let mut left = ready!(poll)?;
+        while let Some(frame) = frames.pop_front_if(|frame| frame.len() <= left) {
+            left -= frame.len();
+        }
+        if let Some(frame) = frames.front_mut() {
+            frame.advance(left);
+        }
+        Poll::Ready(Ok(accepted))
+    }
+}
+
+/// Holds the bulk writers back until it is dropped.
+struct UrgentWait<'a>(&'a Gate);
+
+impl<'a> UrgentWait<'a> {
+    fn begin(gate: &'a Gate) -> Self {
+        gate.urgent.send_modify(|count| *count += 1);
+        Self(gate)
+    }
+}
+
+impl Drop for UrgentWait<'_> {
+    fn drop(&mut self) {
+        self.0.urgent.send_modify(|count| *count -= 1);
+    }
+}
+
+/// Ends the gauge's record of a wait, also if the writer is cancelled.
+struct RoomWait<'a>(&'a Gauge);
+
+impl Drop for RoomWait<'_> {
+    fn drop(&mut self) {
+        self.0.end_wait(Instant::now());
+    }
+}
