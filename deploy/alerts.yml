@@ -77,6 +77,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses connections: raise its LimitNOFILE"
 
+      - alert: WeftLinkLimits
+        expr: weft_limiting_links > 0
+        for: 15m
+        annotations:
+          summary: >-
+            a link limits {{ $labels.instance }} by {{ $labels.kind }}: `weft doctor` names the peer
+
       - alert: WeftNothingFinal
         # The two series differ in `kind`, which `and` would compare as well.
         expr: >-

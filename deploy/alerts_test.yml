@@ -74,6 +74,17 @@ tests:
           - {labels: '{alertname="WeftGatewayDiskFilling", instance="a"}', value: 1}
           - {labels: '{alertname="WeftOpenFiles", instance="b"}', value: 1}
 
+  - name: a link that stays full, and one that a burst fills
+    interval: 1m
+    input_series:
+      - {series: 'weft_limiting_links{instance="a", kind="bandwidth"}', values: "1x20"}
+      - {series: 'weft_limiting_links{instance="b", kind="bandwidth"}', values: "0x14 1x5"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="WeftLinkLimits", instance="a"}', value: 1}
+
   - name: a lost signed body, and refusals that last or pass
     interval: 10m
     input_series:

@@ -131,6 +131,14 @@ impl LinkLimit {
     /// Rate of loss that a full link alone rarely causes.
     const LOSS_RATE_MIN: f64 = 0.06;
 
+    /// The cause as a word, for labels and JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Loss => "loss",
+            Self::Bandwidth => "bandwidth",
+        }
+    }
+
     pub(crate) fn of(usage: &Usage) -> Option<Self> {
         let cause =
             if usage.loss_rate >= Self::LOSS_RATE_MIN { Self::Loss } else { Self::Bandwidth };

@@ -8,6 +8,7 @@ mod disk;
 mod errors;
 mod expanded_keys;
 mod gauges;
+mod links;
 mod open_files;
 mod time;
 

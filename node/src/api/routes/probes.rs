@@ -109,6 +109,7 @@ impl Api {
         let (held_count, held_bytes) = self.checks.held_size();
         Gauges {
             peers: status.peers.len(),
+            links: self.net.link_usage(),
             known_addresses: status.known_addresses,
             tips: status.tip_count,
             position: status.next.0,

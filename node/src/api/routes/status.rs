@@ -7,7 +7,7 @@ use weft_core::{
     time::Time,
     units::Round,
 };
-use weft_net::PeerInfo;
+use weft_net::{LinkUsage, PeerInfo};
 
 use super::table::{Routes, routes};
 use crate::{
@@ -273,6 +273,40 @@ struct Peer {
     waiting_bytes: u64,
     /// Smoothed round-trip time, in ms.
     rtt_ms: f64,
+    /// Use of the link. Absent for a connection that is ending.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link: Option<PeerLink>,
+}
+
+/// Use of the link to a peer. Ratios are moving averages over about 10 s.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct PeerLink {
+    /// Congestion window, in bytes.
+    window_bytes: u64,
+    /// Bytes for the peer that are queued or unacknowledged.
+    backlog_bytes: u64,
+    /// Packets sent on this connection.
+    sent_packets: u64,
+    /// Sent packets that were lost.
+    lost_packets: u64,
+    /// Lost share of the sent bytes, from 0 to 1.
+    loss_ratio: f64,
+    /// Share of time in which data waited for the link, not for the peer to read, from 0 to 1.
+    waiting_ratio: f64,
+    /// Present if data waits for the link at least half of the time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limit: Option<LinkLimit>,
+}
+
+/// Limit that a link puts on the traffic to a peer.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct LinkLimit {
+    /// `loss` from 6 % of lost bytes, otherwise `bandwidth`.
+    cause: &'static str,
+    /// Rate at which the link delivers.
+    bytes_per_second: f64,
 }
 
 /// Connected peers.
@@ -291,12 +325,13 @@ async fn peers(State(api): State<SharedApi>) -> Json<Peers> {
     let status = api.status.borrow().clone();
     let mut infos = api.net.peers();
     infos.sort_by_key(|info| info.id);
-    Json(Peers { peers: infos.iter().map(|info| Peer::of(info, &status)).collect() })
+    let links = api.net.link_usage();
+    Json(Peers { peers: infos.iter().map(|info| Peer::of(info, &links, &status)).collect() })
 }
 
 impl Peer {
     /// Combines the state of the network and the machine, which may not know the peer yet.
-    fn of(info: &PeerInfo, status: &Status) -> Self {
+    fn of(info: &PeerInfo, links: &[LinkUsage], status: &Status) -> Self {
         /// Score without faults.
         const FULL: u64 = 1_000;
         let known = status.peers.iter().find(|peer| peer.id == info.id);
@@ -314,6 +349,22 @@ impl Peer {
             udp_received_bytes: info.udp_received,
             waiting_bytes: info.waiting as u64,
             rtt_ms: info.rtt.as_secs_f64() * 1_000.0,
+            link: links.iter().find(|link| link.load.id == info.id).map(PeerLink::of),
+        }
+    }
+}
+
+impl PeerLink {
+    fn of(link: &LinkUsage) -> Self {
+        let bytes_per_second = link.bytes_per_second.round();
+        Self {
+            window_bytes: link.load.window,
+            backlog_bytes: link.load.backlog,
+            sent_packets: link.sent_packets,
+            lost_packets: link.lost_packets,
+            loss_ratio: link.loss_rate,
+            waiting_ratio: link.waiting_share,
+            limit: link.limit.map(|limit| LinkLimit { cause: limit.name(), bytes_per_second }),
         }
     }
 }

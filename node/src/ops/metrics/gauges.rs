@@ -9,10 +9,11 @@ use prometheus_client::{
 };
 use weft_client::host::expiry::ExpiryKind;
 use weft_mldsa::CacheStats;
+use weft_net::LinkUsage;
 
 use super::{
-    Kind, disk::DiskGauges, expanded_keys::ExpandedKeyMetrics, open_files::OpenFileMetrics,
-    time::TimeGauges,
+    Kind, disk::DiskGauges, expanded_keys::ExpandedKeyMetrics, links::LinkGauges,
+    open_files::OpenFileMetrics, time::TimeGauges,
 };
 use crate::{clock::ClockState, ops::retention::DiskUsage};
 
@@ -20,6 +21,7 @@ use crate::{clock::ClockState, ops::retention::DiskUsage};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Gauges {
     pub(crate) peers: usize,
+    pub(crate) links: Vec<LinkUsage>,
     pub(crate) known_addresses: usize,
     pub(crate) tips: usize,
     pub(crate) position: u64,
@@ -218,6 +220,7 @@ pub(super) struct GaugeMetrics {
     counts: Group,
     sizes: Group,
     disk: DiskGauges,
+    links: LinkGauges,
     open_files: OpenFileMetrics,
     expanded_keys: ExpandedKeyMetrics,
     time: TimeGauges,
@@ -231,6 +234,7 @@ impl GaugeMetrics {
             counts: Group::register(registry, COUNTS, counts),
             sizes: Group::register(registry, SIZES, sizes),
             disk: DiskGauges::register(registry),
+            links: LinkGauges::register(registry),
             open_files: OpenFileMetrics::register(registry),
             expanded_keys: ExpandedKeyMetrics::register(registry),
             time: TimeGauges::register(registry),
@@ -241,6 +245,7 @@ impl GaugeMetrics {
         self.counts.set(values);
         self.sizes.set(values);
         self.disk.set(&values.disk);
+        self.links.set(&values.links);
         self.open_files.update();
         self.expanded_keys.set(&values.expanded_keys);
         self.time.set(values);

@@ -8,6 +8,7 @@
 
 mod expiry;
 mod gateway;
+mod links;
 mod machine;
 mod peers;
 mod ports;
@@ -92,7 +93,7 @@ fn text(findings: &[Finding]) -> String {
     for Finding { name, ok, detail, next, .. } in findings {
         let verdict = match (ok, next) {
             (false, _) => "FAIL",
-            (true, Some(_)) if *name == expiry::NAME => "WARN",
+            (true, Some(_)) if [expiry::NAME, links::NAME].contains(name) => "WARN",
             (true, _) => "ok",
         };
         text.push_str(&format!("{verdict:<5}  {name:<9}  {detail}\n"));

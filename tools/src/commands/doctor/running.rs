@@ -1,11 +1,11 @@
-//! Checks of a running node for `weft doctor`: version, readiness, disk and clocks.
+//! Checks of a running node for `weft doctor`: version, readiness, links, disk and clocks.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use weft_client::host::{Finality, NodeClient};
 use weft_sdk::ids::prefix::short;
 
-use super::{Finding, expiry};
+use super::{Finding, expiry, links};
 use crate::{
     failure::Failure,
     governance::{effect::tolerance, obstacles},
@@ -26,6 +26,7 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let detail = format!("{id} at {}, version {version}, {label:?}, up {seconds} s", node.url());
     let mut findings = vec![Finding::fine("node", detail), version_of(version)];
     findings.extend(readiness(node).await);
+    findings.extend(links::look(node).await);
     findings.extend(missing_keys(&status.more));
     findings.extend(epoch(node).await);
     let (lost, damage) = (lost(&status.more), damage(&status.more));

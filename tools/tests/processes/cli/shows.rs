@@ -48,6 +48,7 @@ async fn status_and_doctor_report_the_state_of_a_node() {
 
     let doctor = run(&dir, &["doctor", "--node", &url]).ok();
     assert!(!doctor.contains("FAIL"), "{doctor}");
+    assert!(doctor.contains("no link to a peer limits this node"), "{doctor}");
     let doctor = run(&dir, &["doctor", "--config", "net/node0.toml"]).ok();
     assert!(doctor.contains("in use by this node") && !doctor.contains("FAIL"), "{doctor}");
 

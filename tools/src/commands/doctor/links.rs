@@ -1,0 +1,101 @@
+//! Check of the links to peers for `weft doctor`: names each link that limits the node.
+
+use serde::Deserialize;
+use weft_client::host::{NodeClient, Peer};
+use weft_sdk::ids::prefix::short;
+
+use super::Finding;
+
+pub(super) const NAME: &str = "links";
+
+/// The part of the field `link` of a peer that this check reads.
+#[derive(Deserialize)]
+struct Link {
+    loss_ratio: f64,
+    waiting_ratio: f64,
+    limit: Option<Limit>,
+}
+
+#[derive(Deserialize)]
+struct Limit {
+    cause: String,
+    bytes_per_second: f64,
+}
+
+/// Checks the links of a running node. A node that hides its peers or is too old gets no finding.
+pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
+    findings(&node.peers().await.unwrap_or_default())
+}
+
+fn findings(peers: &[Peer]) -> Vec<Finding> {
+    let link = |peer: &Peer| Link::deserialize(peer.more.get("link")?).ok();
+    let links: Vec<_> = peers.iter().filter_map(|peer| Some((peer, link(peer)?))).collect();
+    let warnings: Vec<_> = links.iter().filter_map(|(peer, link)| warning(peer, link)).collect();
+    if warnings.is_empty() && !links.is_empty() {
+        return vec![Finding::fine(NAME, "no link to a peer limits this node")];
+    }
+    warnings
+}
+
+/// A limit is a warning and no failure, because a state sync or a burst fills any link.
+fn warning(peer: &Peer, link: &Link) -> Option<Finding> {
+    let limit = link.limit.as_ref()?;
+    let (loss, waiting) = (link.loss_ratio * 100.0, link.waiting_ratio * 100.0);
+    let mbit = limit.bytes_per_second / 125_000.0;
+    let (cause, next) = if limit.cause == "loss" {
+        (
+            format!("loses {loss:.0} % of the data and carries {mbit:.2} Mbit/s"),
+            "find the hop that drops UDP packets, for example with `mtr --udp`: a radio link, a \
+             rate limiter or a short queue",
+        )
+    } else {
+        (
+            format!("is full at {mbit:.2} Mbit/s, with {loss:.1} % loss"),
+            "wait if the peer is syncing; otherwise give the link more bandwidth, or lower the \
+             load, for example with larger batches at the gateways",
+        )
+    };
+    let remote = peer.more.get("remote").and_then(serde_json::Value::as_str);
+    let place = remote.map(|remote| format!(" at {remote}")).unwrap_or_default();
+    let id = short(&peer.id);
+    let detail = format!("the link to {id}{place} {cause}; data waits {waiting:.0} % of the time");
+    Some(Finding { next: Some(next.into()), ..Finding::fine(NAME, detail) })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::{super::text, *};
+
+    fn report(links: &[Value]) -> String {
+        let peer = |link| {
+            let id = "ab".repeat(32);
+            json!({ "id": id, "fixed": true, "remote": "192.0.2.1:4810", "link": link })
+        };
+        let peers = serde_json::from_value::<Vec<_>>(links.iter().map(peer).collect());
+        text(&findings(&peers.unwrap()))
+    }
+
+    #[test]
+    fn names_the_peer_the_cause_and_the_next_step() {
+        let free = json!({ "loss_ratio": 0.02, "waiting_ratio": 0.1 });
+        let limited = |cause, loss| {
+            let limit = json!({ "cause": cause, "bytes_per_second": 240_000 });
+            json!({ "loss_ratio": loss, "waiting_ratio": 0.9, "limit": limit })
+        };
+        let found = report(&[limited("bandwidth", 0.01), free.clone(), limited("loss", 0.2)]);
+        let link = "WARN   links      the link to abababab at 192.0.2.1:4810";
+        for part in [
+            &format!("{link} is full at 1.92 Mbit/s, with 1.0 % loss; data waits 90 % of the time"),
+            &format!("{link} loses 20 % of the data and carries 1.92 Mbit/s"),
+            "more bandwidth",
+            "drops UDP packets",
+        ] {
+            assert!(found.contains(part), "{found}");
+        }
+        assert_eq!(found.lines().count(), 4, "{found}");
+        assert!(report(&[free]).starts_with("ok     links      no link"));
+        assert_eq!(report(&[Value::Null]), "", "an older node");
+    }
+}
