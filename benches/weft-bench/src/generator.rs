@@ -134,6 +134,11 @@ impl LoadResult {
         self.finals.len()
     }
 
+    /// Rate at which the generator sent. A busy generator falls behind a fixed rate.
+    pub(super) fn sent_per_second(&self) -> f64 {
+        self.sent as f64 / self.time.as_secs_f64().max(0.001)
+    }
+
     /// Commits per second during the load, without its first quarter. Later commits do not count.
     pub(super) fn per_second(&self) -> f64 {
         let until = |time: Duration| self.finals.partition_point(|at| *at <= time);
@@ -174,7 +179,8 @@ pub(super) async fn send_load(
             bytes += injector.send(sealed) as u64;
         }
     }
-    let sending = start.elapsed();
+    // The last body has its share of the time too.
+    let sending = Instant::now().max(due(sent)).saturating_duration_since(start);
     match timeout(DRAIN_TIME, &mut watching).await {
         Ok(ended) => ended.map_err(Failure::failed)??,
         Err(_) => watching.abort(),

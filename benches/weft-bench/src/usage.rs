@@ -109,12 +109,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_add_up_to_the_total_time() {
-        let id = std::process::id();
-        let usage = Usage::of(id).unwrap();
+    #[cfg(target_os = "linux")]
+    fn the_time_of_a_thread_counts_for_its_group() {
+        let (id, spent) = (std::process::id(), Duration::from_millis(60));
+        let work = move || {
+            let start = weft_benches::cpu::ThreadTime::now();
+            while start.elapsed() < spent {}
+            Usage::of(id).unwrap()
+        };
+        let thread = std::thread::Builder::new().name("weft-writer".into()).spawn(work);
+        let usage = thread.unwrap().join().unwrap();
         assert!(usage.memory_bytes > 0 && memory_bytes(id).unwrap() > 0);
-        // The thread times are read later, so they may be higher.
-        assert!(usage.by_group.iter().sum::<Duration>() >= usage.cpu);
+        // The system counts user and system time in steps of 10 ms.
+        let [_, machine, writer, ..] = usage.by_group;
+        assert!(machine.is_zero() && writer >= spent / 2, "{usage:?}");
     }
 
     #[test]

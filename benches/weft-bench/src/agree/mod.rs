@@ -89,8 +89,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let steps = (START_STEPS + 1) * count as u64 + readings as u64;
     webhooks.wait_for(steps).await?;
     let (received, after) = (webhooks.finish(&due), balances(&net, &shipments).await?);
-    let refunded = count.div_ceil(WARM_EVERY) as u64;
-    let is_paid = after == [buyer + refunded * PRICE, seller + (count as u64 - refunded) * PRICE];
+    let warm = count.div_ceil(WARM_EVERY) as u64;
+    let is_paid = after == [buyer + warm * PRICE, seller + (count as u64 - warm) * PRICE];
+    let refunded = after[0].saturating_sub(buyer) / PRICE;
     let value = json!({
         "event": "agree", "nodes": args.nodes, "cores": cores(), "agreements": count,
         "rate": args.rate, "readings": readings, "kills": kills, "repeated": delivered.repeated,
@@ -163,7 +164,7 @@ pub(crate) fn text(value: &Value) -> String {
     format!(
         "{} nodes on {} cores, {} agreements, {} readings at {} per second, {} kills\n\n{}\n\
          steps      {} expected, {} missing, {} out of order, {} delivered twice\n\
-         balances   {}; {} shipments refunded, the others paid\n\
+         balances   {}; {} shipments refunded\n\
          chain      one on all nodes up to commit {}\n",
         value["nodes"],
         value["cores"],

@@ -43,7 +43,8 @@ pub(super) async fn run(
         "event": "fleet_search", "sensors": args.sensors, "steady_per_second": steady,
         "unsteady_per_second": unsteady,
     });
-    output.show(&value, || format!("highest steady rate: {steady} readings per second\n"))
+    let bound = if unsteady.is_none() { "at least " } else { "" };
+    output.show(&value, || format!("highest steady rate: {bound}{steady} readings per second\n"))
 }
 
 /// Runs one step, and prints its report. A failed audit is an error at each rate.

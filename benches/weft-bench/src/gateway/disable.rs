@@ -196,9 +196,11 @@ impl Args {
         }
         let mut flood = Value::Null;
         if let Some(Overload { knee, replay }) = overload {
-            let ReplayResult { sent, left_out } = replay.await.map_err(Failure::failed)??;
+            let ReplayResult { sent, left_out, planned } =
+                replay.await.map_err(Failure::failed)??;
             flood = json!({ "factor": self.overload, "saturation_per_second": knee.round(),
-                "sent_per_second": sent / u64::from(self.seconds), "left_out": left_out });
+                "sent_per_second": sent / u64::from(self.seconds), "left_out": left_out,
+                "planned_per_second": planned / u64::from(self.seconds) });
         }
         Ok(json!({ "nodes": self.cluster.nodes, "gateways": self.gateways,
             "sessions": self.sessions, "disables": samples.len(), "session": session.value(),
@@ -213,9 +215,12 @@ pub(crate) fn text(value: &Value) -> String {
     );
     if let flood @ Value::Object(_) = &value["overload"] {
         text += &format!(
-            "overload: saturation at {} per second, {} per second sent, {} left out at full send \
-             queues\n",
-            flood["saturation_per_second"], flood["sent_per_second"], flood["left_out"]
+            "overload: saturation at {} per second, {} of {} per second sent, {} left out at full \
+             send queues\n",
+            flood["saturation_per_second"],
+            flood["sent_per_second"],
+            flood["planned_per_second"],
+            flood["left_out"]
         );
     }
     text + &latency_table(["session", "bad_key"].map(|stage| (stage, &value[stage])))

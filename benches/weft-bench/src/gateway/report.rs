@@ -66,10 +66,11 @@ impl Report<'_> {
     pub(super) fn text(value: &Value) -> String {
         let stages = ["accepted", "final"].map(|stage| (stage, &value[stage]));
         let speed = &value["speed"];
+        let end = if value["complete"] == true { "all final" } else { "NOT all final" };
         format!(
             "{} devices, {} messages acknowledged, {} kills; {} bodies on the ledger\n\
              lost {}, duplicates {}, out of order {}, without effect {}\n\n{}\n\
-             downtime       {} ms\nall final      {} ms after the last acknowledgement\n\
+             downtime       {} ms\n{end:<15}{} ms after the last acknowledgement\n\
              written        {} bytes per message\n\
              throughput     {} messages/s in the first tenth, {} in the last\n",
             value["devices"],

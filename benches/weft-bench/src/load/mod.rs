@@ -163,8 +163,10 @@ async fn measure(
         }
     }
     post.abort();
-    let seconds = f64::from(args.seconds);
-    Ok(progress.report.value(total, seconds, progress.committed_after(start)))
+    let since_start =
+        |last: Option<Instant>| last.map_or(0.0, |last| last.duration_since(start).as_secs_f64());
+    let until = [progress.last_accepted, progress.last_committed].map(since_start);
+    Ok(progress.report.value([total, progress.open], args.seconds.into(), until))
 }
 
 /// The code of an error for the report.
@@ -184,6 +186,7 @@ struct Progress {
     report: Report,
     /// Number of bodies that can still get a certificate.
     open: usize,
+    last_accepted: Option<Instant>,
     last_committed: Option<Instant>,
 }
 
@@ -191,7 +194,8 @@ impl Progress {
     fn new(due: impl Iterator<Item = (BodyId, Instant)>) -> Self {
         let due: HashMap<_, _> = due.collect();
         let (open, report) = (due.len(), Report::default());
-        Self { due, uncertified: BTreeMap::new(), report, open, last_committed: None }
+        let uncertified = BTreeMap::new();
+        Self { due, uncertified, report, open, last_accepted: None, last_committed: None }
     }
 
     const fn is_complete(&self) -> bool {
@@ -200,7 +204,10 @@ impl Progress {
 
     fn answered(&mut self, (due, answer): PostResult) {
         match answer {
-            Ok(at) => self.report.reached(Stage::Accepted, at.saturating_duration_since(due)),
+            Ok(at) => {
+                self.report.reached(Stage::Accepted, at.saturating_duration_since(due));
+                self.last_accepted = self.last_accepted.max(Some(at));
+            }
             Err(kind) => {
                 self.open = self.open.saturating_sub(1);
                 self.report.failed(kind);
@@ -234,9 +241,5 @@ impl Progress {
             }
             NodeEvent::Cut { reason, .. } => self.report.failed(format!("watching: {reason}")),
         }
-    }
-
-    fn committed_after(&self, start: Instant) -> f64 {
-        self.last_committed.map_or(0.0, |last| last.duration_since(start).as_secs_f64())
     }
 }

@@ -59,17 +59,23 @@ impl Report {
         self.stages.get(stage as usize).map_or(0, Latencies::count)
     }
 
-    /// Result as JSON for `offered` bodies in `seconds`. `until_seconds`: time of the last commit.
-    pub(super) fn value(&self, offered: usize, seconds: f64, until_seconds: f64) -> Value {
+    /// Result as JSON for `offered` bodies in `seconds`, of which `unfinished` ones got neither an
+    /// error nor a certificate. A rate lasts until the last acceptance or commit, if that is later.
+    pub(super) fn value(
+        &self,
+        [offered, unfinished]: [usize; 2],
+        seconds: f64,
+        [accepted_until, committed_until]: [f64; 2],
+    ) -> Value {
         let stages = Stage::ALL.iter().zip(&self.stages);
         let stages = stages.map(|(stage, latencies)| (stage.name().to_owned(), latencies.value()));
-        let rate = |count: u64, seconds: f64| tenths(count as f64 / seconds.max(0.001));
+        let rate = |stage, until: f64| tenths(self.count(stage) as f64 / until.max(seconds));
         json!({
             "event": "load", "offered": offered, "seconds": tenths(seconds),
-            "accepted_per_second": rate(self.count(Stage::Accepted), seconds),
-            "committed_per_second": rate(self.count(Stage::Committed), until_seconds),
+            "accepted_per_second": rate(Stage::Accepted, accepted_until),
+            "committed_per_second": rate(Stage::Committed, committed_until),
             "stages": stages.collect::<Map<_, _>>(), "errors": self.errors,
-            "outcomes": self.outcomes,
+            "outcomes": self.outcomes, "unfinished": unfinished,
         })
     }
 
@@ -77,9 +83,15 @@ impl Report {
     pub(super) fn text(value: &Value) -> String {
         let stages = Stage::ALL
             .map(|stage| (stage.name(), value["stages"].get(stage.name()).unwrap_or(&Value::Null)));
+        let unfinished = match value["unfinished"].as_u64() {
+            Some(count @ 1..) => {
+                format!("stalled  {count} readings; the stages that they missed leave them out\n")
+            }
+            _ => String::new(),
+        };
         format!(
             "offered {} in {} s: {} accepted per second, {} committed per second\n\n{}\n\
-             outcomes {}\nerrors   {}\n",
+             outcomes {}\nerrors   {}\n{unfinished}",
             value["offered"],
             value["seconds"],
             value["accepted_per_second"],
@@ -101,10 +113,21 @@ mod tests {
         let ms = Duration::from_millis;
         (1..=100).for_each(|took| report.reached(Stage::Committed, ms(took)));
         report.failed("busy".to_owned());
-        let value = report.value(101, 10.0, 10.0);
+        let value = report.value([101, 0], 10.0, [10.0; 2]);
         let committed = &value["stages"]["committed"];
         assert_eq!((&committed["count"], &value["errors"]["busy"]), (&100.into(), &1.into()));
         assert!((49.9..50.2).contains(&committed["p50_ms"].as_f64().unwrap()), "{value}");
         assert!(Report::text(&value).contains("committed        100 "));
+    }
+
+    #[test]
+    fn late_answers_lower_the_rate_and_a_stall_is_named() {
+        let mut report = Report::default();
+        for stage in [[Stage::Accepted; 100].as_slice(), &[Stage::Committed; 10]].concat() {
+            report.reached(stage, Duration::from_millis(1));
+        }
+        let text = Report::text(&report.value([100, 90], 10.0, [25.0, 1.0]));
+        assert!(text.contains(": 4.0 accepted per second, 1.0 committed per second"), "{text}");
+        assert!(text.contains("stalled  90 readings"), "{text}");
     }
 }

@@ -11,7 +11,7 @@
 
 mod report;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::value_parser;
 use tokio::time::sleep;
@@ -158,8 +158,10 @@ impl Bench {
     ) -> Result<Step, Failure> {
         let bodies = self.issuers.sign(count, self.bytes)?;
         let (before, own) = (self.cluster.read().await?, process_time());
+        let start = Instant::now();
         let result = send_load(&self.cluster, &mut self.injectors, bodies, mode).await?;
+        let time = start.elapsed();
         let (after, own) = (self.cluster.read().await?, process_time().saturating_sub(own));
-        Ok(Step { part, mode, result, before, after, generator: own })
+        Ok(Step { part, mode, result, before, after, generator: own, time })
     }
 }

@@ -20,7 +20,8 @@ const WRITING: [&str; 2] = ["weft_commit_buffered_seconds_sum", "weft_commit_dur
 const SYNC_BUCKETS: &str = "weft_commit_durable_seconds_bucket";
 
 /// Columns of the table: heading, and field of a step.
-const COLUMNS: [(&str, &str); 11] = [
+const COLUMNS: [(&str, &str); 12] = [
+    ("sent/s", "sent_per_second"),
     ("final/s", "final_per_second"),
     ("p50 ms", "p50_ms"),
     ("p99 ms", "p99_ms"),
@@ -44,6 +45,8 @@ pub(super) struct Step {
     pub(super) after: Vec<NodeSample>,
     /// CPU time of the load generator.
     pub(super) generator: Duration,
+    /// Time from the first transaction to the last commit.
+    pub(super) time: Duration,
 }
 
 impl Step {
@@ -84,8 +87,8 @@ impl Step {
     }
 
     fn rounds_per_second(&self) -> f64 {
-        self.each(self.grown(|sample| sample.metrics.sum("weft_consensus_round")))
-            * self.per_second()
+        let rounds = self.grown(|sample| sample.metrics.sum("weft_consensus_round"));
+        rounds / self.after.len().max(1) as f64 / self.time.as_secs_f64()
     }
 
     /// Upper bound of the histogram bucket with the longest synced store commit, in ms.
@@ -117,6 +120,7 @@ impl Step {
         json!({
             "knee_percent": self.part, "offered_per_second": offered,
             "sent": self.result.sent, "final": self.result.finals(), "refused": self.result.refused,
+            "sent_per_second": self.result.sent_per_second().round(),
             "final_per_second": self.per_second().round(),
             "p50_ms": ms(0.5), "p99_ms": ms(0.99),
             "cpu_us": tenths(self.cpu_us()), "cpu_split_us": by_name(&GROUPS, group),

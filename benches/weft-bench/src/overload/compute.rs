@@ -94,6 +94,7 @@ pub(super) async fn run(
     let value = json!({
         "event": "overload_compute", "nodes": args.cluster.nodes, "cores": cores(),
         "set": args.set, "seconds": args.seconds,
+        "planned": replayed.planned,
         "sent": replayed.sent, "left_out": replayed.left_out, "fuel_per_body": FUEL_MAX,
         "agreement_readings": comparison(&idle, &attacked),
         "plain_readings": comparison(&plain_idle, &plain_attacked),
@@ -155,10 +156,11 @@ fn comparison(idle: &Delivered, attacked: &Delivered) -> Value {
 
 fn report(value: &Value) -> String {
     let mut text = format!(
-        "{} nodes on {} cores; one account sent {} bodies of {} fuel in {} s, {} dropped\n",
+        "{} nodes on {} cores; one account sent {} of {} bodies with {} fuel in {} s, {} dropped\n",
         value["nodes"],
         value["cores"],
         value["sent"],
+        value["planned"],
         value["fuel_per_body"],
         value["seconds"],
         value["left_out"],

@@ -20,7 +20,10 @@ use weft_core::{
     tx::SealedBody,
 };
 
-use crate::{generator::Injector, issuers::Issuers};
+use crate::{
+    generator::{Injector, scheduled_within},
+    issuers::Issuers,
+};
 use weft_cli::failure::Failure;
 
 /// Bodies that are signed at once.
@@ -38,6 +41,8 @@ pub(crate) struct ReplayResult {
     pub(crate) sent: u64,
     /// Bodies that were dropped because the send queue was full.
     pub(crate) left_out: u64,
+    /// Bodies that the rate asked for. A busy generator reaches fewer.
+    pub(crate) planned: u64,
 }
 
 impl Flood {
@@ -86,8 +91,9 @@ impl Flood {
     ) -> Result<ReplayResult, Failure> {
         let failed = |error| cannot("read", &self.0, &error);
         let mut file = BufReader::new(File::open(&self.0).map_err(failed)?);
-        let (start, mut replayed, turns) =
-            (Instant::now(), ReplayResult::default(), injectors.len());
+        let planned = scheduled_within(time, per_second) as u64;
+        let mut replayed = ReplayResult { planned, ..ReplayResult::default() };
+        let (start, turns) = (Instant::now(), injectors.len());
         let mut turn = 0_usize;
         while let Some(bytes) = next(&mut file).map_err(failed)? {
             let due = start + Duration::from_secs_f64(turn as f64 / per_second);

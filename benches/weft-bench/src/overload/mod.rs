@@ -214,8 +214,11 @@ impl Bench {
         let flood = Flood::sign(file, &mut spammers, count, self.bytes)?;
         let mut injectors = open_injectors(&self.cluster, FLOOD).await?;
         let time = Duration::from_secs(seconds.into());
+        // Signed before the flood starts, so that the flood covers the whole honest load.
+        let bodies = self.honest.sign(readings(honest, seconds), self.bytes)?;
+        self.output.note(&format!("funded accounts post in a flood of {rate:.0} per second"));
         let replay = spawn_blocking(move || flood.replay(&mut injectors, rate, time));
-        let loaded = self.honest(honest, seconds).await?;
+        let loaded = self.load(bodies, LoadMode::PerSecond(honest)).await?;
         Ok((loaded, replay.await.map_err(Failure::failed)??))
     }
 

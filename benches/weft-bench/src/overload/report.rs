@@ -63,6 +63,7 @@ impl SampledLoad {
         let each = (self.result.finals().max(1) * self.after.len().max(1)) as f64;
         json!({
             "sent": self.result.sent, "final": self.result.finals(), "refused": self.result.refused,
+            "sent_per_second": tenths(self.result.sent_per_second()),
             "final_per_second": tenths(self.result.per_second()),
             "p50_ms": self.result.latencies.ms(0.5), "p99_ms": self.p99_ms(),
             "final_in_all": self.finals_in_all(),
@@ -110,7 +111,7 @@ impl Summary {
             "cores": cores(),
             "knee_per_second": self.knee.round(),
             "flood": {
-                "seconds": self.seconds,
+                "seconds": self.seconds, "planned": self.replayed.planned,
                 "sent": self.replayed.sent, "left_out": self.replayed.left_out,
                 "honest_alone": self.before.value(), "honest": self.during.value(),
                 "p99_ratio": hundredths(self.during.p99_ms() / self.before.p99_ms().max(0.001)),
@@ -168,21 +169,44 @@ pub(crate) fn text(value: &Value) -> String {
         ));
     }
     let (flood, reattached, forged) = (&value["flood"], &value["reattached"], &value["forged"]);
+    let closed = match &forged["closed_after_ms"] {
+        Value::Null => "NOT closed after".to_owned(),
+        ms => format!("closed after {ms} ms and"),
+    };
+    let settled = match &flood["settled_after_s"] {
+        Value::Null => "the backlog was NOT ordered in time".to_owned(),
+        seconds => format!("all ordered after {seconds} s"),
+    };
     text.push_str(&format!(
-        "\nforged signatures  closed after {} ms and {} transactions; {} % lower throughput\n\
+        "\nforged signatures  {closed} {} transactions; {} % lower throughput\n\
          reattachments      {} attachments; {} % lower throughput\n\
-         flood              {} sent in {} s, {} dropped; p99 of funded accounts {} times as high; \
-         all ordered after {} s\n",
-        forged["closed_after_ms"],
+         flood              {} of {} sent in {} s, {} dropped; p99 of funded accounts {} times as \
+         high; {settled}\n",
         forged["sent"],
         forged["lost_percent"],
         reattached["attachments"],
         reattached["lost_percent"],
         flood["sent"],
+        flood["planned"],
         flood["seconds"],
         flood["left_out"],
         flood["p99_ratio"],
-        flood["settled_after_s"],
     ));
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_attack_that_never_ended_is_not_reported_as_ended() {
+        let with = |time: Value| {
+            let forged = json!({ "closed_after_ms": time });
+            text(&json!({ "forged": forged, "flood": { "settled_after_s": time } }))
+        };
+        let (ended, open) = (with(7.into()), with(Value::Null));
+        assert!(ended.contains(" closed after 7 ms") && ended.contains("all ordered after 7 s"));
+        assert!(open.contains("NOT closed") && !open.contains("all ordered"), "{open}");
+    }
 }
