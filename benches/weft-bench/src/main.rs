@@ -9,6 +9,7 @@ mod access;
 mod agree;
 mod attach;
 mod bound;
+mod calibrate;
 mod cluster;
 mod epochs;
 mod export;
@@ -29,6 +30,7 @@ mod process;
 mod regions;
 mod report;
 mod signatures;
+mod simulator;
 mod stats;
 mod sync;
 mod testnet;
@@ -84,6 +86,8 @@ enum Bench {
     Network(network::Args),
     /// Measure validators whose links have delay, loss, jitter or a bottleneck
     WideArea(wide_area::Args),
+    /// Run the same shapes of links and load on real validators and in the simulator, and compare
+    Calibrate(calibrate::Args),
     /// Simulate latency and saturation of committees in ten regions, with the costs of this machine
     Regions(regions::Args),
     /// Overload a local network and measure the latency that honest clients see
@@ -126,6 +130,7 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Bench::Pipeline(args) => pipeline::run(args, output).await,
         Bench::Network(args) => network::run(args, output).await,
         Bench::WideArea(args) => wide_area::run(args, output).await,
+        Bench::Calibrate(args) => calibrate::run(args, output).await,
         Bench::Regions(args) => regions::run(args, output).await,
         Bench::Overload(args) => overload::run(args, output).await,
         Bench::Report(args) => report::run(args, output).await,

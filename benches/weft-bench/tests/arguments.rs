@@ -18,27 +18,12 @@ fn run(args: &[&str]) -> (Option<i32>, String) {
 fn help_lists_all_benchmarks_and_exit_codes() {
     let (code, help) = run(&["--help"]);
     assert_eq!(code, Some(0), "{help}");
-    for word in [
-        "Usage: weft bench",
-        "load",
-        "fleet",
-        "gateway",
-        "devices",
-        "signatures",
-        "pipeline",
-        "network",
-        "overload",
-        "report",
-        "growth",
-        "sync",
-        "market",
-        "access",
-        "agree",
-        "committee",
-        "upgrade",
-        "Exit codes:",
-    ] {
-        assert!(help.contains(word), "{word} is missing: {help}");
+    assert!(help.contains("Usage: weft bench") && help.contains("Exit codes:"), "{help}");
+    let names = "load fleet gateway devices signatures handshake pipeline network wide-area \
+                 calibrate regions overload report growth export sync market access agree trace \
+                 committee upgrade";
+    for name in names.split(' ') {
+        assert!(help.contains(&format!("\n  {name} ")), "{name} is missing: {help}");
     }
     let (code, version) = run(&["load", "--version"]);
     assert_eq!(code, Some(0), "{version}");
@@ -65,6 +50,17 @@ fn wide_area_refuses_options_without_effect_or_out_of_range() {
     ] {
         let (code, text) = run(&Vec::from_iter(["wide-area"].into_iter().chain(args.split(' '))));
         assert!(code == Some(2) && text.contains(cause), "{args}: {text}");
+    }
+}
+
+#[test]
+fn calibrate_refuses_an_unknown_shape_and_a_file_without_results() {
+    for (args, cause) in [
+        (["calibrate", "--only", "near,chess"], "unknown shape \"chess\""),
+        (["calibrate", "--measured", "Cargo.toml"], "cannot use Cargo.toml"),
+    ] {
+        let (code, text) = run(&args);
+        assert!(code == Some(2) && text.contains(cause), "{args:?}: {text}");
     }
 }
 

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::{
     access, agree, epochs, export, gateway, growth, handshake, network, overload, pipeline,
-    regions, signatures, sync, wide_area,
+    regions, signatures, simulator::SIMULATOR, sync, wide_area,
 };
 
 /// A benchmark of the report.
@@ -39,7 +39,7 @@ pub(super) const BENCHES: &[Bench] = &[
         agree::text,
     ),
     extra("export", ["", "--readings 20000"], export::text).with("weft-data"),
-    extra("regions", ["", "--validators 4 --memory 256"], regions::text).with(regions::SIMULATOR),
+    extra("regions", ["", "--validators 4 --memory 256"], regions::text).with(SIMULATOR),
 ];
 
 impl Bench {

@@ -10,7 +10,7 @@
 //! Invariant: results are written after each benchmark, and a failed benchmark stops no other one.
 //!
 //! Left out on purpose: `load`, `market` and the kills of `gateway`, which need a running network,
-//! or hours.
+//! or hours, and `calibrate`, which checks the simulator and measures no performance.
 
 mod chart;
 mod list;

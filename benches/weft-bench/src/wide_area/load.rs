@@ -156,6 +156,10 @@ impl NodeLoad {
                 Some(ended) = posts.join_next() => match ended.map_err(Failure::failed)? {
                     (_, Ok(_)) => {}
                     (body, Err(error)) if is_overload(&error) => tally.handle_refusal(body),
+                    (body, Err(ClientError::Unreachable { .. })) => {
+                        tally.unanswered += 1;
+                        tally.handle_refusal(body);
+                    }
                     (_, Err(error)) => return Err(error.into()),
                 },
                 Some(event) = events.next() => {
@@ -177,6 +181,7 @@ fn is_overload(error: &ClientError) -> bool {
 }
 
 /// Results at one validator. Times count from the start of the load.
+#[derive(Default)]
 pub(super) struct Tally {
     window: Range<Duration>,
     /// Posted readings that are not applied yet, with their scheduled creation.
@@ -188,6 +193,8 @@ pub(super) struct Tally {
     pub(super) latencies: Latencies,
     /// Readings whose first post began within the measured time.
     pub(super) posted: u64,
+    /// Posts that ended without a response, and are not repeated.
+    pub(super) unanswered: u64,
     /// Measured readings that were applied.
     pub(super) finals: u64,
     /// Longest time in which the validator reported no commit of any transaction.
@@ -196,9 +203,7 @@ pub(super) struct Tally {
 
 impl Tally {
     fn new(window: Range<Duration>) -> Self {
-        let (open, abandoned, last_commit, latencies, posted, finals, commit_gap_max) =
-            Default::default();
-        Self { window, open, abandoned, last_commit, latencies, posted, finals, commit_gap_max }
+        Self { window, ..Self::default() }
     }
 
     /// Number of readings that the node accepted or still had to answer, and did not apply.
@@ -257,7 +262,7 @@ mod tests {
                     drain_seconds,
                 };
                 let times = load.schedule(1).concat();
-                let measured = times.iter().filter(|due| load.window().contains(due)).count();
+                let measured = times.iter().filter(|due| load.window().contains(*due)).count();
                 assert_eq!([measured, times.len()], [5, 7].map(|s| s * rate as usize), "{load:?}");
             }
         }
@@ -280,7 +285,7 @@ mod tests {
         tally.finish(seconds(22));
         assert_eq!([tally.posted, tally.finals, tally.unfinished()], [3, 2, 1]);
         assert_eq!(tally.commit_gap_max, seconds(16));
-        let found = [0.0, 0.5, 1.0].map(|quantile| tally.latencies.us(quantile) / 1_000_000);
+        let found = [0.1, 0.5, 1.0].map(|quantile| tally.latencies.us(quantile) / 1_000_000);
         assert_eq!((tally.latencies.count(), found), (3, [2, 5, 20]));
     }
 }

@@ -156,6 +156,7 @@ pub(crate) async fn measure(
         posted_per_second: tenths(sum(|tally| tally.posted) as f64 / f64::from(load.seconds)),
         finals: sum(|tally| tally.finals),
         unfinished,
+        unanswered: sum(|tally| tally.unanswered),
         refusals: after.refusals.saturating_sub(before.refusals),
         p50_ms: latencies.ms(0.5),
         p99_ms: latencies.ms(0.99),

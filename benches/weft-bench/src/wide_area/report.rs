@@ -19,6 +19,8 @@ pub(crate) struct Measurement {
     pub(crate) finals: u64,
     /// Readings that were neither refused for good nor applied within the drain time.
     pub(crate) unfinished: u64,
+    /// Readings whose last post got no response. Only issuers without repeats have such readings.
+    pub(crate) unanswered: u64,
     /// Responses with the status 429 or 503.
     pub(crate) refusals: u64,
     pub(crate) p50_ms: f64,

@@ -12,26 +12,34 @@ use weft_cli::{failure::Failure, output::Output};
 
 use crate::{node, pipeline, stats::median, usage::cores};
 
-/// Size of a reading, as in `scenario.toml`, in bytes.
+/// Size of a reading, in bytes.
 const READING_BYTES: usize = 32;
-const READINGS: usize = 20_000;
-const ROUNDS: u8 = 3;
 
 /// Number and size of the writes that measure a sync.
 const SYNCS: usize = 101;
 const SYNC_BYTES: usize = 16 << 10;
 
 /// Names of the costs in a scenario.
-pub(super) const NAMES: [&str; 6] =
+pub(crate) const NAMES: [&str; 6] =
     ["verify_us", "hash_us", "handle_us", "store_us", "sync_us", "cores"];
 
-/// Measures a node and the disk in `dir`.
-pub(super) async fn measure(dir: &Path, output: Output) -> Result<Value, Failure> {
+/// Measures the disk in `dir`, and a node with `rounds` times `readings`.
+pub(crate) async fn measure(
+    dir: &Path,
+    readings: usize,
+    rounds: u8,
+    output: Output,
+) -> Result<Value, Failure> {
     let network = node::network(&dir.join("net"), 0)?;
     let sync_us = measure_sync(&dir.join("syncs"))
         .map_err(|error| Failure::failed(format!("cannot write in {}: {error}", dir.display())))?;
-    let node = pipeline::measure(&network, dir, READINGS, READING_BYTES, ROUNDS, output).await?;
+    let node = pipeline::measure(&network, dir, readings, READING_BYTES, rounds, output).await?;
     Ok(assign(&node, sync_us))
+}
+
+/// The costs as settings of a scenario.
+pub(crate) fn settings(costs: &Value) -> [String; NAMES.len()] {
+    NAMES.map(|name| format!("costs.{name}={}", costs[name].as_f64().unwrap_or_default()))
 }
 
 /// Divides the whole CPU time of a transaction among the stages of the simulator. `hash_us` is

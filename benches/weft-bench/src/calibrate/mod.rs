@@ -1,0 +1,125 @@
+//! `weft bench calibrate`: runs the same shapes on real validators and in the simulator, and
+//! compares the median times to final.
+//!
+//! All real runs come first, each on a new network, so the simulator takes no CPU time from them.
+
+mod recording;
+mod shapes;
+mod verdict;
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use tokio::task::block_in_place;
+use weft_cli::{failure::Failure, output::Output};
+
+use self::{
+    recording::Recording,
+    shapes::{Setup, Shape, Table},
+    verdict::{Comparison, Row, Verdict, invalidity},
+};
+use crate::{
+    process::{FolderArgs, require},
+    simulator::{SIMULATOR, Simulation, costs},
+    wide_area,
+};
+
+/// Readings that measure the costs of a node. Few, because the links decide the medians.
+const COST_READINGS: usize = 5_000;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Compare only these shapes, or those with the role fit or check [default: all]
+    #[arg(long, value_name = "NAME,NAME..", value_delimiter = ',')]
+    only: Vec<String>,
+    /// Write the results of the real validators to this file
+    #[arg(long, value_name = "FILE")]
+    save: Option<PathBuf>,
+    /// Use the real results in this file; with --save, missing and invalid ones are measured again
+    #[arg(long, value_name = "FILE")]
+    measured: Option<PathBuf>,
+    /// Override a parameter of the simulator, such as net.window=false
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    #[command(flatten)]
+    folder: FolderArgs,
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let Table { setup, shapes } = Table::shipped();
+    let shapes = select(shapes, &args.only)?;
+    let known = args.measured.as_deref().map(|path| Recording::load(path, setup)).transpose()?;
+    require(SIMULATOR)?;
+    let folder = args.folder.create("calibrate")?;
+    let simulation = |shape: &Shape, costs: &Value| Simulation {
+        scenario: include_str!("scenario.toml"),
+        settings: [&costs::settings(costs)[..], &shape.settings(setup), &args.set].concat(),
+        dir: folder.path().join(&shape.name).join("simulated"),
+    };
+    // A wrong setting must not show only after the minutes of the real runs.
+    let checked = shapes.iter().try_for_each(|shape| simulation(shape, &Value::Null).check());
+    checked.inspect_err(|_| folder.remove_if_temporary())?;
+
+    let recording = record(&args, setup, &shapes, known, folder.path(), output).await?;
+    let mut rows = Vec::new();
+    for shape in &shapes {
+        let real = recording.get(shape).ok_or_else(|| {
+            Failure::usage(format!("the file of --measured has no run of the shape {}", shape.name))
+                .next("add --save FILE to measure the missing shapes, or select others with --only")
+        })?;
+        output.note(&format!("simulating the shape {}", shape.name));
+        let samples = block_in_place(|| simulation(shape, &recording.costs).run(u64::MAX))?;
+        rows.push(Row::new(shape, real, &samples.unwrap_or_default()));
+    }
+    let comparison = Comparison { rows, set: args.set };
+    output.show(&comparison.value(), || comparison.text())?;
+    let step = match comparison.verdict() {
+        Verdict::Agree => {
+            folder.remove_if_temporary();
+            return Ok(());
+        }
+        Verdict::Differ => format!("see the simulator's reports in {}", folder.path().display()),
+        Verdict::Invalid => "measure again with release programs on an idle machine".to_owned(),
+    };
+    Err(Failure::failed(comparison.caption()).next(step))
+}
+
+/// The shapes with one of these names or roles; all shapes without any.
+fn select(mut shapes: Vec<Shape>, only: &[String]) -> Result<Vec<Shape>, Failure> {
+    let matches = |shape: &Shape, name: &String| shape.name == *name || shape.role.name() == name;
+    if let Some(name) = only.iter().find(|name| !shapes.iter().any(|shape| matches(shape, name))) {
+        let names = Vec::from_iter(shapes.iter().map(|shape| shape.name.as_str())).join(", ");
+        return Err(Failure::usage(format!("unknown shape {name:?}"))
+            .next(format!("pass fit, check, or some of {names}")));
+    }
+    shapes.retain(|shape| only.is_empty() || only.iter().any(|name| matches(shape, name)));
+    Ok(shapes)
+}
+
+/// Completes the `known` results by real runs, and saves them after each run.
+async fn record(
+    args: &Args,
+    setup: Setup,
+    shapes: &[Shape],
+    known: Option<Recording>,
+    dir: &Path,
+    output: Output,
+) -> Result<Recording, Failure> {
+    let mut recording = match known {
+        Some(known) if args.save.is_none() => return Ok(known),
+        Some(known) => known,
+        None => Recording::new(setup, costs::measure(dir, COST_READINGS, 1, output).await?),
+    };
+    let save = |recording: &Recording| args.save.as_ref().map_or(Ok(()), |it| recording.save(it));
+    save(&recording)?;
+    for shape in shapes {
+        if recording.get(shape).is_some_and(|real| invalidity(shape, real).is_none()) {
+            continue;
+        }
+        output.note(&format!("measuring the shape {}: {}", shape.name, shape.describe()));
+        let dir = dir.join(&shape.name).join("real");
+        recording.insert(shape, wide_area::measure(&dir, &shape.plan(setup), output).await?);
+        save(&recording)?;
+    }
+    Ok(recording)
+}

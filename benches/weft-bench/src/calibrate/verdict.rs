@@ -1,0 +1,267 @@
+//! Comparison of real and simulated medians: the validity of a run, the verdict and its caption.
+//!
+//! Invariant: the verdict is `agree` only if each real run is valid and each ratio is in tolerance.
+
+use serde_json::{Value, json};
+
+use super::shapes::{Role, Shape};
+use crate::{
+    simulator::Sample,
+    stats::{hundredths, median, tenths},
+    wide_area::Measurement,
+};
+
+/// Largest deviation of the simulated median from the real one.
+const TOLERANCE_PERCENT: f64 = 30.0;
+
+/// Limits of a valid real run. Beyond, the run measures the machine and not the links.
+const BUSY_PERCENT_MAX: f64 = 80.0;
+const RELAY_LATE_P50_MS_MAX: f64 = 3.0;
+const RELAY_LATE_P99_MS_MAX: f64 = 20.0;
+const REAL_RATE_DEVIATION_MAX: f64 = 0.03;
+
+/// Largest deviation of the simulated rate, whose number of arrivals is random.
+const SIMULATED_RATE_DEVIATION_MAX: f64 = 0.15;
+
+/// The reason for which a real run allows no verdict.
+pub(super) fn invalidity(shape: &Shape, real: &Measurement) -> Option<String> {
+    let busy = real.machine_busy_percent.max(100.0 * real.busy_cores / real.cores.max(1) as f64);
+    let (late_p50, late_p99) = (real.relay_late_p50_ms, real.relay_late_p99_ms);
+    if busy > BUSY_PERCENT_MAX {
+        Some(format!("the cores were {busy:.0} % busy"))
+    } else if late_p50 > RELAY_LATE_P50_MS_MAX || late_p99 > RELAY_LATE_P99_MS_MAX {
+        Some(format!("the relay was late by p50 {late_p50} ms, p99 {late_p99} ms"))
+    } else if deviation(real.posted_per_second, shape.rate.into()) > REAL_RATE_DEVIATION_MAX {
+        Some(format!("the issuers posted {} readings per second", real.posted_per_second))
+    } else if real.unanswered > 0 {
+        Some(format!("{} posts got no response", real.unanswered))
+    } else if real.unfinished > 0 || real.finals == 0 {
+        Some(format!("{} readings became final, and {} did not", real.finals, real.unfinished))
+    } else {
+        None
+    }
+}
+
+fn deviation(found: f64, expected: f64) -> f64 {
+    (found / expected - 1.0).abs()
+}
+
+/// The median over all seeds of their median time to final, or the reason for its absence.
+fn simulated_p50_ms(shape: &Shape, samples: &[Sample]) -> Result<f64, String> {
+    let over_seeds = |name| {
+        let values =
+            samples.iter().map(|sample| sample.value(name).filter(|_| sample.has_passed()));
+        let values = values.collect::<Option<Vec<_>>>().filter(|values| !values.is_empty());
+        values.map(median).ok_or("simulated readings did not become final")
+    };
+    let posted = over_seeds("posted_tps")?;
+    if deviation(posted, shape.rate.into()) > SIMULATED_RATE_DEVIATION_MAX {
+        return Err(format!("the simulator posted {posted:.0} readings per second"));
+    }
+    Ok(over_seeds("finality_p50_ms")?)
+}
+
+/// Result of one shape or of all, in ascending order of precedence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Verdict {
+    Agree,
+    Differ,
+    /// A real run is invalid.
+    Invalid,
+}
+
+impl Verdict {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Agree => "agree",
+            Self::Differ => "differ",
+            Self::Invalid => "invalid",
+        }
+    }
+}
+
+/// Both sides of one shape.
+pub(super) struct Row {
+    shape: Shape,
+    real: Measurement,
+    simulated_p50_ms: Result<f64, String>,
+}
+
+impl Row {
+    pub(super) fn new(shape: &Shape, real: &Measurement, samples: &[Sample]) -> Self {
+        let simulated_p50_ms = simulated_p50_ms(shape, samples);
+        Self { shape: shape.clone(), real: real.clone(), simulated_p50_ms }
+    }
+
+    /// Simulated to real median.
+    fn ratio(&self) -> Option<f64> {
+        let simulated = self.simulated_p50_ms.as_ref().ok()?;
+        Some(simulated / self.real.p50_ms).filter(|ratio| ratio.is_finite())
+    }
+
+    fn verdict(&self) -> Verdict {
+        match self.ratio() {
+            _ if invalidity(&self.shape, &self.real).is_some() => Verdict::Invalid,
+            Some(ratio) if 100.0 * deviation(ratio, 1.0) <= TOLERANCE_PERCENT => Verdict::Agree,
+            _ => Verdict::Differ,
+        }
+    }
+
+    fn reason(&self) -> Option<String> {
+        invalidity(&self.shape, &self.real).or_else(|| self.simulated_p50_ms.clone().err())
+    }
+
+    fn value(&self) -> Value {
+        json!({
+            "shape": self.shape, "real": self.real, "real_p50_ms": self.real.p50_ms,
+            "simulated_p50_ms": self.simulated_p50_ms.as_ref().ok().copied().map(tenths),
+            "ratio": self.ratio().map(hundredths),
+            "verdict": self.verdict().name(), "reason": self.reason(),
+        })
+    }
+
+    fn line(&self) -> String {
+        let (shape, absent) = (&self.shape, || "-".to_owned());
+        let simulated = self.simulated_p50_ms.as_ref().ok();
+        format!(
+            "{:<10}{:<6}{:>8.0}{:>14}{:>7}  {:<9}{}\n",
+            shape.name,
+            shape.role.name(),
+            self.real.p50_ms,
+            simulated.map_or_else(absent, |ms| format!("{ms:.0}")),
+            self.ratio().map_or_else(absent, |ratio| format!("{ratio:.2}")),
+            self.verdict().name(),
+            shape.describe(),
+        )
+    }
+}
+
+/// Result of a calibration.
+pub(super) struct Comparison {
+    pub(super) rows: Vec<Row>,
+    /// Overrides of the simulator.
+    pub(super) set: Vec<String>,
+}
+
+impl Comparison {
+    pub(super) fn verdict(&self) -> Verdict {
+        self.rows.iter().map(Row::verdict).max().unwrap_or(Verdict::Invalid)
+    }
+
+    /// The verdict as a sentence without its full stop.
+    pub(super) fn caption(&self) -> String {
+        let (verdict, total) = (self.verdict(), self.rows.len());
+        let rows = self.rows.iter().filter(|row| row.verdict() == verdict);
+        let names = Vec::from_iter(rows.map(|row| row.shape.name.as_str()));
+        let shapes = format!("{} of {total} shapes", names.len());
+        let (names, limit) = (names.join(", "), TOLERANCE_PERCENT);
+        match verdict {
+            Verdict::Agree => {
+                format!("the simulated median is within {limit} % of the real one in {shapes}")
+            }
+            Verdict::Differ => {
+                format!("the simulated median is off by more than {limit} % in {shapes}: {names}")
+            }
+            Verdict::Invalid => {
+                format!("no verdict, because the real run is invalid in {shapes}: {names}")
+            }
+        }
+    }
+
+    /// The lowest and the highest ratio among the valid shapes with `role`.
+    fn ratios(&self, role: Role) -> Option<[f64; 2]> {
+        let counts = |row: &&Row| row.shape.role == role && row.verdict() != Verdict::Invalid;
+        let ratios = self.rows.iter().filter(counts).filter_map(Row::ratio).map(hundredths);
+        Some([ratios.clone().reduce(f64::min)?, ratios.reduce(f64::max)?])
+    }
+
+    pub(super) fn value(&self) -> Value {
+        json!({
+            "event": "calibrate", "verdict": self.verdict().name(), "caption": self.caption(),
+            "tolerance_percent": TOLERANCE_PERCENT, "set": self.set,
+            "fit_ratios": self.ratios(Role::Fit), "check_ratios": self.ratios(Role::Check),
+            "shapes": Vec::from_iter(self.rows.iter().map(Row::value)),
+        })
+    }
+
+    pub(super) fn text(&self) -> String {
+        let mut text = String::from(
+            "median time to final; the model may be fitted only to shapes with the role fit\n\n\
+             shape     role   real ms  simulated ms  ratio  verdict  load and links\n",
+        );
+        text.extend(self.rows.iter().map(Row::line));
+        text.push('\n');
+        let reason = |row: &Row| Some(format!("{}: {}\n", row.shape.name, row.reason()?));
+        text.extend(self.rows.iter().filter_map(reason));
+        text.extend(self.set.iter().map(|setting| format!("simulated with {setting}\n")));
+        text.extend(Role::ALL.into_iter().filter_map(|role| {
+            let [low, high] = self.ratios(role)?;
+            Some(format!("ratios of the role {}: {low:.2} to {high:.2}\n", role.name()))
+        }));
+        format!("{text}{}\n", self.caption())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::calibrate::shapes::Table;
+
+    /// The shape `near`, with a valid real run whose median is 100 ms.
+    fn row(change: impl Fn(&mut Measurement), outcome: &str, [posted, p50]: [f64; 2]) -> Row {
+        let (posted_per_second, p50_ms) = (100.0, 100.0);
+        let mut real = Measurement {
+            posted_per_second,
+            p50_ms,
+            finals: 1,
+            cores: 2,
+            ..Measurement::default()
+        };
+        change(&mut real);
+        let values = [("posted_tps".into(), posted), ("finality_p50_ms".into(), p50)].into();
+        let sample = Sample { outcome: outcome.into(), values, ..Sample::default() };
+        Row::new(&Table::shipped().shapes[0], &real, &[sample])
+    }
+
+    /// Compares `last` after a shape that agrees.
+    fn compare(last: Row) -> (Verdict, String) {
+        let rows = vec![row(|_| (), "pass", [100.0, 100.0]), last];
+        let comparison = Comparison { rows, set: Vec::new() };
+        (comparison.verdict(), comparison.text())
+    }
+
+    #[test]
+    fn one_shape_out_of_tolerance_changes_verdict_and_caption() {
+        let (within, off) =
+            ("within 30 % of the real one in 2 of 2", "30 % in 1 of 2 shapes: near");
+        for (outcome, values, expected, caption) in [
+            ("pass", [100.0, 71.0], Verdict::Agree, within),
+            ("pass", [100.0, 129.0], Verdict::Agree, "role fit: 1.00 to 1.29"),
+            ("pass", [100.0, 69.0], Verdict::Differ, off),
+            ("pass", [100.0, 131.0], Verdict::Differ, off),
+            ("pass", [225.0, 100.0], Verdict::Differ, "the simulator posted 225"),
+            ("no-progress", [100.0, 100.0], Verdict::Differ, "did not become final"),
+        ] {
+            let (verdict, text) = compare(row(|_| (), outcome, values));
+            assert!(verdict == expected && text.contains(caption), "{values:?}: {text}");
+        }
+    }
+
+    #[test]
+    fn an_invalid_real_run_allows_no_verdict() {
+        let refuses = |change: fn(&mut Measurement), reason| {
+            for p50 in [100.0, 10.0] {
+                let (verdict, text) = compare(row(change, "pass", [100.0, p50]));
+                assert_eq!(verdict, Verdict::Invalid, "{text}");
+                assert!(text.contains(reason) && text.contains("no verdict"), "{text}");
+            }
+        };
+        refuses(|real| real.machine_busy_percent = 95.0, "95 % busy");
+        refuses(|real| real.busy_cores = 1.8, "90 % busy");
+        refuses(|real| real.relay_late_p50_ms = 4.0, "late by p50 4 ms");
+        refuses(|real| real.relay_late_p99_ms = 25.0, "p99 25 ms");
+        refuses(|real| real.posted_per_second = 90.0, "posted 90");
+        refuses(|real| real.unanswered = 3, "3 posts got no response");
+        refuses(|real| real.unfinished = 7, "7 did not");
+    }
+}
