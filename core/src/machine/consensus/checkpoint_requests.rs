@@ -4,13 +4,18 @@
 //! rounds first, and continues from there. One request is open at a time. The peer whose checkpoint
 //! referenced the missing ones is asked first, because it must have them. Other peers follow.
 //!
+//! An equivocator can have signed a second chain, of which each checkpoint reveals only the one
+//! before. So each answer that brings a missing checkpoint doubles the lookback: the number of
+//! rounds that the next request covers below a missing version of a slot.
+//!
 //! Invariant: while a checkpoint is missing and a peer is connected, a request is open or due.
 //!
 //! Left out on purpose: the list of missing checkpoints (`engine`), and transactions (`network`).
 
-use alloc::collections::VecDeque;
+use alloc::{collections::VecDeque, vec::Vec};
 
 use crate::{
+    checkpoint::CheckpointRef,
     digest::NodeId,
     machine::interface::{Outbox, RequestId},
     message::{GetCheckpoints, Message},
@@ -26,6 +31,9 @@ const DELAY: Span = Span::from_millis(30);
 /// Pause after an answer without new checkpoints.
 const RETRY_DELAY: Span = Span::from_millis(300);
 
+/// Limit of the lookback, in rounds.
+const LOOKBACK_MAX: u64 = 64;
+
 /// Requests for missing checkpoints.
 #[derive(Debug, Default)]
 pub(crate) struct CheckpointRequests {
@@ -36,6 +44,9 @@ pub(crate) struct CheckpointRequests {
     count: u64,
     /// Whether the next request covers all rounds above the last leader.
     wants_undecided: bool,
+    /// Missing checkpoints of the last request whose slots have another version.
+    versions: Vec<CheckpointRef>,
+    lookback: u64,
 }
 
 impl CheckpointRequests {
@@ -60,12 +71,17 @@ impl CheckpointRequests {
         self.wants_undecided
     }
 
-    /// Sends a request if one is due and none is open. `request` returns the missing range,
-    /// `any` is a random peer. Returns when to call this again.
+    /// Number of rounds that the next request covers below a missing version of a slot.
+    pub(crate) const fn lookback(&self) -> u64 {
+        self.lookback
+    }
+
+    /// Sends a request if one is due and none is open. `request` returns the missing range and the
+    /// missing versions of slots, `any` is a random peer. Returns when to call this again.
     pub(crate) fn send_due(
         &mut self,
         now: Time,
-        request: impl FnOnce() -> Option<GetCheckpoints>,
+        request: impl FnOnce() -> Option<(GetCheckpoints, Vec<CheckpointRef>)>,
         connected: &dyn Fn(&NodeId) -> bool,
         any: Option<NodeId>,
         out: &mut Outbox,
@@ -74,8 +90,9 @@ impl CheckpointRequests {
         if self.open.is_some() || due > now {
             return self.due.filter(|due| *due > now);
         }
-        let Some(request) = request() else {
+        let Some((request, versions)) = request() else {
             self.due = None;
+            self.lookback = 0;
             return None;
         };
         self.sources.retain(connected);
@@ -87,15 +104,26 @@ impl CheckpointRequests {
         let ticket = RequestId::Checkpoints(self.count);
         self.count += 1;
         self.wants_undecided = false;
+        self.versions = versions;
         self.open = Some((ticket, to));
         out.ask(to, ticket, Message::GetCheckpoints(request));
         None
     }
 
-    /// Handles the end of a request. `moved` tells whether its answer had new checkpoints. Returns
-    /// when to send the next one, or `None` if `ticket` is not the open request.
-    pub(crate) fn handle_end(&mut self, now: Time, ticket: RequestId, moved: bool) -> Option<Time> {
+    /// Handles the end of a request. `has_advanced` tells whether a quorum has reached a higher
+    /// round. Returns when to send the next one, or `None` if `ticket` is not the open request.
+    pub(crate) fn handle_end(
+        &mut self,
+        now: Time,
+        ticket: RequestId,
+        has_advanced: bool,
+        is_here: impl FnMut(&CheckpointRef) -> bool,
+    ) -> Option<Time> {
         let (_, to) = self.open.take_if(|(open, _)| *open == ticket)?;
+        let has_version = self.versions.iter().any(is_here);
+        // An answer begins with its lowest round, so a lookback can leave no room for the version.
+        let moved = has_advanced || has_version || self.lookback > 0;
+        self.lookback = if has_version { (2 * self.lookback).clamp(1, LOOKBACK_MAX) } else { 0 };
         let at = if moved { now } else { now + RETRY_DELAY };
         if moved {
             self.sources.push_front(to);
@@ -114,10 +142,8 @@ impl CheckpointRequests {
 
 #[cfg(test)]
 mod tests {
-    use alloc::vec::Vec;
-
     use super::*;
-    use crate::{machine::interface::ToNet, units::Round};
+    use crate::{committee::Author, digest::CheckpointId, machine::interface::ToNet, units::Round};
 
     const ALICE: NodeId = NodeId([1; 32]);
     const BOB: NodeId = NodeId([2; 32]);
@@ -126,8 +152,9 @@ mod tests {
         Time::from_millis(ms)
     }
 
-    fn request() -> Option<GetCheckpoints> {
-        Some(GetCheckpoints { above: Vec::from([Round(1)]), to: Round(2) })
+    fn request() -> Option<(GetCheckpoints, Vec<CheckpointRef>)> {
+        let version = CheckpointRef { round: Round(2), author: Author(0), id: CheckpointId::ZERO };
+        Some((GetCheckpoints { above: Vec::from([Round(1)]), to: Round(2) }, Vec::from([version])))
     }
 
     fn next_request(requests: &mut CheckpointRequests, ms: u64) -> Option<(NodeId, RequestId)> {
@@ -147,7 +174,7 @@ mod tests {
         let (to, ticket) = next_request(&mut requests, 30).unwrap();
         assert_eq!(to, ALICE);
         assert_eq!(next_request(&mut requests, 40), None, "one at a time");
-        assert_eq!(requests.handle_end(at(50), ticket, false), Some(at(350)));
+        assert_eq!(requests.handle_end(at(50), ticket, false, |_| false), Some(at(350)));
         assert_eq!(next_request(&mut requests, 350).unwrap().0, BOB);
     }
 
@@ -156,9 +183,26 @@ mod tests {
         let mut requests = CheckpointRequests::default();
         requests.handle_missing(at(0), Some(ALICE));
         let (_, ticket) = next_request(&mut requests, 30).unwrap();
-        assert_eq!(requests.handle_end(at(50), ticket, true), Some(at(50)));
+        assert_eq!(requests.handle_end(at(50), ticket, true, |_| false), Some(at(50)));
         assert_eq!(next_request(&mut requests, 50).unwrap().0, ALICE);
         assert_eq!(requests.handle_disconnect(at(60), &ALICE), Some(at(60)));
-        assert_eq!(requests.handle_end(at(61), ticket, true), None, "the request was abandoned");
+        let late = requests.handle_end(at(61), ticket, true, |_| false);
+        assert_eq!(late, None, "the request was abandoned");
+    }
+
+    #[test]
+    fn second_chain_doubles_the_lookback_until_an_answer_lacks_the_version() {
+        let mut requests = CheckpointRequests::default();
+        requests.handle_missing(at(0), Some(ALICE));
+        let mut answer = |has_version: bool| {
+            let (to, ticket) = next_request(&mut requests, 30).unwrap();
+            let due = requests.handle_end(at(30), ticket, false, |_| has_version);
+            (to, due.unwrap(), requests.lookback())
+        };
+        for lookback in [1, 2, 4, 8, 16, 32, 64, 64] {
+            assert_eq!(answer(true), (ALICE, at(30), lookback));
+        }
+        assert_eq!(answer(false), (ALICE, at(30), 0));
+        assert_eq!(answer(false), (ALICE, at(330), 0));
     }
 }

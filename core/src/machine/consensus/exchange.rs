@@ -132,21 +132,18 @@ impl Consensus {
     ) -> Option<Time> {
         let Self { engine, requests, .. } = self;
         let wants_undecided = requests.wants_undecided();
+        let lookback = requests.lookback();
         let request = || {
             let missing = engine.missing();
             if missing.is_empty() && wants_undecided {
                 let last = engine.last_leader_round();
                 let above = cx.shared.committee.authors().map(|_| last).collect();
-                return Some(GetCheckpoints {
-                    above,
-                    to: Round::new(last.epoch(), Round::COUNT_MAX),
-                });
+                let to = Round::new(last.epoch(), Round::COUNT_MAX);
+                return Some((GetCheckpoints { above, to }, Vec::new()));
             }
             let to = missing.iter().map(|reference| reference.round).max()?;
-            Some(GetCheckpoints {
-                above: lowest_rounds(engine, &missing, &cx.shared.committee),
-                to,
-            })
+            let (above, versions) = lowest_rounds(engine, missing, lookback, &cx.shared.committee);
+            Some((GetCheckpoints { above, to }, versions))
         };
         requests.send_due(cx.now, request, is_connected, any, cx.out)
     }
@@ -157,30 +154,35 @@ impl Consensus {
         let reached = self.engine.quorum_round();
         let has_advanced = reached > self.requested_at;
         self.requested_at = reached;
-        if let Some(due) = self.requests.handle_end(cx.now, id, has_advanced) {
+        let is_here = |version: &CheckpointRef| self.engine.checkpoint(version).is_some();
+        if let Some(due) = self.requests.handle_end(cx.now, id, has_advanced, is_here) {
             cx.timers.set(Timer::Catchup, due);
         }
         has_advanced
     }
 }
 
-/// Per author, the highest accepted round, or the round below its lowest missing checkpoint: one of
-/// two versions of a slot may be missing.
+/// Per author, the highest accepted round. Also returns the `missing` checkpoints at or below it:
+/// they are other versions of their slots, and the round of their author is `lookback` rounds below
+/// the one before them.
 fn lowest_rounds(
     engine: &super::Engine,
-    missing: &[CheckpointRef],
+    mut missing: Vec<CheckpointRef>,
+    lookback: u64,
     committee: &Committee,
-) -> Vec<Round> {
+) -> (Vec<Round>, Vec<CheckpointRef>) {
     let mut above: Vec<Round> = committee.authors().map(|_| engine.gc_round()).collect();
     for reference in engine.accepted().map(|one| one.reference()) {
         if let Some(round) = above.get_mut(reference.author.index()) {
             *round = reference.round.max(*round);
         }
     }
-    for reference in missing {
-        if let Some(round) = above.get_mut(reference.author.index()) {
-            *round = (*round).min(Round(reference.round.0 - 1));
+    missing.retain(|one| above.get(one.author.index()).is_some_and(|round| one.round <= *round));
+    for version in &missing {
+        if let Some(round) = above.get_mut(version.author.index()) {
+            let below = Round(version.round.0.saturating_sub(1 + lookback));
+            *round = (*round).min(below.max(engine.gc_round()));
         }
     }
-    above
+    (above, missing)
 }
