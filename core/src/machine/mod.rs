@@ -37,7 +37,7 @@ mod step;
 mod sync;
 
 use alloc::vec::Vec;
-use core::fmt;
+use core::{cmp::Reverse, fmt};
 
 use rand_chacha::ChaCha8Rng;
 
@@ -45,6 +45,8 @@ use self::{
     components::Components,
     consensus::Validator,
     interface::{Context, Shared, Tables, Timer, Timers},
+    mempool::LinkRoom,
+    network::Links,
     restore::{Restored, stored_epoch},
 };
 use crate::{
@@ -60,7 +62,7 @@ pub use self::{
     execution::{Archive, NoProof, NoRange, Place, RangeRequest, Verdict, recount},
     interface::{
         Attached, Batch, By, DropReason, Epoch, EpochStatus, Event, Fault, History, Input, Limits,
-        LogEntry, Outbox, PeerStatus, Phase, Reads, Records, Recovery, RecoveryRefusal,
+        LinkLoad, LogEntry, Outbox, PeerStatus, Phase, Reads, Records, Recovery, RecoveryRefusal,
         RecoveryReport, Report, RoundLimits, ShareLimits, Signing, Source, SplitStatus, Status,
         SubmissionStatus, SubmitRefusal, SyncStatus, Table, Ticket, ToNet, ValidatorStatus,
         WaitsFor,
@@ -155,6 +157,18 @@ impl Machine {
     /// call, checkpoints state that time too.
     pub const fn set_wall_time(&mut self, time: Time) {
         self.shared.wall_time = Some(time);
+    }
+
+    /// Sets the loads of all connections; call it before each group of inputs. Admission then
+    /// stays within the capacity of the links, and requests wait for data that is in transit.
+    /// Without this call, links have no limit.
+    pub fn observe_links(&mut self, loads: &[LinkLoad]) {
+        let Components { network, mempool, .. } = &mut self.components;
+        let Shared { own, committee, .. } = &self.shared;
+        let links = Links::of(loads, own, committee, |peer| network.gossip.is_eager(peer));
+        let needed = links.needed(|load| Reverse(LinkRoom::of(load)));
+        mempool.scheduler.links.observe(needed, links.all().map(LinkRoom::of).min());
+        self.shared.transit = links.transit();
     }
 
     /// Guards the start with a store that can be an old copy; call it before the first input.

@@ -36,7 +36,7 @@ use crate::{
     genesis::Genesis,
     keys::{Sign, Verify},
     object::ObjectKey,
-    time::Time,
+    time::{Span, Time},
     tx::SealedBody,
     units::{CommitIndex, Position, Round},
 };
@@ -90,6 +90,7 @@ impl Restored {
             horizons: tables.horizons(),
             prune_below: CommitIndex::ZERO,
             wall_time: None,
+            transit: Span::default(),
         };
         let mut execution = read_execution(&shared, &mut tables);
         let engine = read_engine(&shared, &tables);

@@ -236,12 +236,12 @@ impl Components {
             let missing = self.admit_cited(tips, cx);
             if !missing.is_empty() {
                 // Requests without a peer or without room are sent when the timer fires.
-                cx.timers.set(Timer::Ask, cx.now + cx.shared.limits.ask_delay);
+                cx.timers.set(Timer::Ask, cx.now + cx.shared.ask_delay());
             }
             // With a configured rate, queued transactions arrive too late for rounds. In a queue
             // that waits for commits they arrive soon, and a request would bring them twice.
             let is_rated = self.mempool.scheduler.waits_for_rate();
-            let delay = if is_rated { Span::default() } else { cx.shared.limits.ask_delay };
+            let delay = if is_rated { Span::default() } else { cx.shared.ask_delay() };
             for (tip, peer) in missing.into_iter().zip(peer.into_iter().cycle()) {
                 self.network.request_after(delay, Item::Ancestors(tip), peer, cx);
             }

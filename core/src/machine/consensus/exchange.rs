@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::Consensus;
+use super::{Consensus, engine::Reason, known_checkpoints::is_forwarder};
 use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     committee::Committee,
@@ -23,6 +23,7 @@ impl Consensus {
     pub(crate) fn send_own(
         &mut self,
         own: &VerifiedCheckpoint,
+        reason: Reason,
         connected: impl Iterator<Item = NodeId>,
         cx: &mut Context<'_>,
     ) {
@@ -30,16 +31,24 @@ impl Consensus {
         let recent = self.engine.accepted_from(oldest).map(|one| one.reference());
         let recent: Vec<CheckpointRef> =
             recent.take_while(|reference| reference.round.0 + 1 < own.round().0).collect();
+        let count = cx.shared.committee.len();
         for peer in connected {
             let Some(author) = cx.shared.committee.author_of(&peer) else { continue };
             self.known.note(author, own.reference());
             cx.out.send(peer, Message::Checkpoint(own.bytes().clone()));
-            for reference in self.known.take_missing(author, &recent) {
-                if let Some(checkpoint) = self.engine.checkpoint(&reference) {
+            for reference in recent.iter().filter(|reference| reference.author != author) {
+                let is_duty = reason == Reason::Timeout
+                    || reference.author == own.author()
+                    || is_forwarder(own.author(), reference, author, count);
+                if is_duty
+                    && self.known.note(author, *reference)
+                    && let Some(checkpoint) = self.engine.checkpoint(reference)
+                {
                     cx.out.send(peer, Message::Checkpoint(checkpoint.bytes().clone()));
                 }
             }
         }
+        self.known.forget(oldest);
     }
 
     /// Sends the last own checkpoint again to all connected validators.

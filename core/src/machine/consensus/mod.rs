@@ -15,7 +15,7 @@ use alloc::{collections::BTreeSet, string::String, sync::Arc};
 
 pub(crate) use self::{
     checkpoint_requests::CheckpointRequests,
-    engine::{Added, CheckpointStatus, ConsensusState, Engine, Ordered},
+    engine::{Added, CheckpointStatus, ConsensusState, Create, Engine, Ordered},
     evidence::stored_evidence,
     known_checkpoints::KnownCheckpoints,
     reached_rounds::ReachedRounds,

@@ -44,6 +44,9 @@ pub(crate) struct Shared {
     pub(crate) prune_below: CommitIndex,
     /// The time for own checkpoints, if the clock of the timers is not the wall clock.
     pub(crate) wall_time: Option<Time>,
+    /// Time by which data in transit can arrive after a message that names it. Each request for
+    /// such data waits that much longer: its answer would load the same links a second time.
+    pub(crate) transit: Span,
 }
 
 impl Shared {
@@ -52,6 +55,13 @@ impl Shared {
         self.horizons = tables.horizons();
         self.committee = Arc::new(epoch.config.committee.clone());
         self.epoch = epoch;
+    }
+
+    /// Time for which a missing transaction may arrive by gossip before it is requested.
+    pub(crate) const fn ask_delay(&self) -> Span {
+        Span::from_millis(
+            self.limits.ask_delay.as_millis().saturating_add(self.transit.as_millis()),
+        )
     }
 
     /// The horizon of the current epoch.

@@ -70,8 +70,8 @@ pub struct Limits {
     /// Weight of a balance in fair queueing.
     pub shares: ShareLimits,
 
-    /// Time for which missing ancestors may arrive by gossip before they are requested. Default
-    /// 100 ms.
+    /// Time for which missing ancestors may arrive by gossip before they are requested, in addition
+    /// to one and a half round trips. Default 100 ms.
     pub ask_delay: Span,
     /// The same for transactions of a frontier: more than announcement, graft and round trip take.
     /// Default 500 ms.
@@ -90,9 +90,10 @@ pub struct Limits {
 
     /// Time for which announcements are collected before they are sent. Default 50 ms.
     pub announce_delay: Span,
-    /// Time for which an announced transaction may arrive before it is requested: more than the
-    /// broadcast tree needs, or the tree changes without end. A broken tree is repaired, and a
-    /// redundant link pruned, within eight times that. Default 250 ms.
+    /// Time for which an announced transaction may arrive before it is requested, in addition to
+    /// one and a half round trips: more than the broadcast tree needs, or the tree changes without
+    /// end. A broken tree is repaired, and a redundant link pruned, within eight times this
+    /// setting. Default 250 ms.
     pub graft_delay: Span,
     /// Announced transactions: from one peer, and in all. Further ones are ignored. Default 4,096
     /// and 16,384.

@@ -7,6 +7,7 @@ mod epoch;
 mod epoch_status;
 mod input;
 mod limits;
+mod link_load;
 mod outbox;
 mod reads;
 mod records;
@@ -30,6 +31,7 @@ pub use self::{
     epoch_status::{EpochStatus, Phase, Report, ValidatorStatus},
     input::{Fault, Input, Source, Ticket},
     limits::{History, Limits, RoundLimits, ShareLimits},
+    link_load::LinkLoad,
     outbox::{Attached, Batch, DropReason, Event, Outbox, SubmitRefusal, ToNet},
     reads::{LogEntry, Reads},
     records::{Records, Table},

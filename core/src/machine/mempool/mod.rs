@@ -6,7 +6,7 @@ mod solidify;
 use alloc::vec::Vec;
 
 pub(crate) use self::{
-    scheduler::{ReadyTx, Rejected, Scheduler},
+    scheduler::{LinkRoom, ReadyTx, Rejected, Scheduler},
     solidify::Solidifier,
 };
 

@@ -138,7 +138,7 @@ impl Gossip {
     }
 
     /// Broadcasts an attached transaction: whole to eager links if it is new, as an announcement to
-    /// all others. Returns the time at which announcements must be flushed.
+    /// the others, of which the mesh needs only some. Returns the time at which announcements must be flushed.
     pub(crate) fn broadcast(
         &mut self,
         now: Time,
@@ -150,6 +150,7 @@ impl Gossip {
     ) -> Time {
         let enters_mesh = !from.is_some_and(|from| mesh.contains(&from));
         let receivers = mesh.receivers(&tx.id(), from, |peer| self.links.contains_key(peer));
+        let listeners = mesh.listeners(&tx.id(), enters_mesh && !is_new);
         for (peer, link) in &mut self.links {
             if from == Some(*peer) {
                 let is_old = |(_, since)| now.since(since) > self.graft_delay;
@@ -158,9 +159,13 @@ impl Gossip {
                 }
                 continue;
             }
-            let is_eager = if mesh.contains(peer) { receivers.contains(peer) } else { link.eager };
+            let is_member = mesh.contains(peer);
+            let is_eager = if is_member { receivers.contains(peer) } else { link.eager };
             if is_eager && is_new {
                 out.send(*peer, gossip_message(tx, first_of_body));
+                continue;
+            }
+            if is_member && !is_eager && !listeners.contains(peer) {
                 continue;
             }
             link.announcements.push(tx.id());
@@ -241,11 +246,11 @@ impl Gossip {
         }
     }
 
-    /// Remembers that `from` announced a missing transaction. Returns the time by which it must
-    /// arrive.
+    /// Remembers that `from` announced a missing transaction, which the tree is `expected` to have
+    /// delivered at the given time. Returns the time by which it must arrive.
     pub(crate) fn handle_announcement(
         &mut self,
-        now: Time,
+        expected: Time,
         from: NodeId,
         id: TxId,
     ) -> Option<Time> {
@@ -262,7 +267,7 @@ impl Gossip {
             return None;
         }
         link.announced_count += 1;
-        let due = now + self.graft_delay;
+        let due = expected + self.graft_delay;
         self.announced.insert(id, AnnouncedTx { sources: [from].into(), owner: from, due });
         self.by_due.insert((due, id));
         Some(due)

@@ -1,6 +1,7 @@
 //! Network: broadcast of transactions, requests for missing ones, and connected peers.
 
 mod gossip;
+mod links;
 mod peers;
 mod requests;
 mod serve;
@@ -12,6 +13,7 @@ use rand_chacha::rand_core::Rng as _;
 
 pub(crate) use self::{
     gossip::{Gossip, Mesh},
+    links::Links,
     peers::Peers,
     requests::{Item, RequestContext, RequestManager},
     serve::Server,
@@ -57,7 +59,7 @@ impl Network {
 
     /// Requests an item from `source`, unless it arrives by gossip before.
     pub(crate) fn request(&mut self, item: Item, source: NodeId, cx: &mut Context<'_>) {
-        self.request_after(cx.shared.limits.ask_delay, item, source, cx);
+        self.request_after(cx.shared.ask_delay(), item, source, cx);
     }
 
     /// Requests an item from `source`, unless it arrives within `delay`.
@@ -118,7 +120,7 @@ impl Network {
         let is_new = match source {
             Source::Answer(peer) if self.requests.is_bulk(&peer) => return,
             Source::Answer(_) => false,
-            Source::Gossip(_) => cx.now.since(since) <= cx.shared.limits.graft_delay,
+            Source::Gossip(_) => cx.now <= since + cx.shared.limits.graft_delay + cx.shared.transit,
             Source::Local => true,
         };
         let (origin, mesh) = ((source.peer(), is_new), Mesh::of(cx.shared));

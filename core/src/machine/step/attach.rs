@@ -5,7 +5,7 @@ use alloc::{sync::Arc, vec::Vec};
 use super::super::{
     components::Components,
     execution::{Execution, UnusedKeys},
-    interface::{Context, Event, Source, SubmitRefusal, Timer},
+    interface::{Context, Event, Shared, Source, SubmitRefusal, Timer},
     mempool::ReadyTx,
     network::Item,
 };
@@ -41,6 +41,9 @@ impl Components {
                 }
             };
         self.mempool.scheduler.handle_attached(cx.now, id);
+        if is_entry(source, cx.shared) {
+            self.mempool.scheduler.links.spend(cx.now, tx.bytes().len() as u64);
+        }
         self.consensus.budget.note_attached(&tx.transaction().body.payload);
         self.add_keys_of(&tx, cx);
         self.network.end_requests(id);
@@ -245,4 +248,10 @@ impl Components {
         let peers = &self.network.peers;
         self.mempool.apply_backpressure(|peer: &NodeId| peers.is_connected(peer), cx);
     }
+}
+
+/// Whether a transaction travels from this node towards the other validators.
+fn is_entry(source: Source, shared: &Shared) -> bool {
+    let is_validator = |node: &NodeId| shared.committee.author_of(node).is_some();
+    source.peer().is_none_or(|peer| is_validator(&shared.own) && !is_validator(&peer))
 }

@@ -93,7 +93,8 @@ impl Components {
                 };
                 let ids: Vec<TxId> = ids.into_iter().filter(|id| !is_known(id)).collect();
                 for id in self.unknown(ids, cx) {
-                    if let Some(due) = self.network.gossip.handle_announcement(cx.now, from, id) {
+                    let expected = cx.now + cx.shared.transit;
+                    if let Some(due) = self.network.gossip.handle_announcement(expected, from, id) {
                         cx.timers.set(Timer::Graft, due);
                     }
                 }

@@ -8,7 +8,7 @@ use alloc::{string::ToString as _, sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
-    consensus::{CheckpointStatus, Signed, Validator},
+    consensus::{CheckpointStatus, Create, Signed, Validator},
     execution::{Execution, VoteFaults},
     interface::Context,
 };
@@ -64,7 +64,7 @@ impl Components {
             self.consensus.engine.set_slow(self.is_slowed(cx));
             let Some(create) = self.consensus.engine.create_due(cx.now, is_awake) else { break };
             self.consensus.budget.note_round(cx.now);
-            self.sign_checkpoint(create.round, &*key, cx);
+            self.sign_checkpoint(create, &*key, cx);
             self.commit_leaders(cx);
         }
         if self.signing_key(cx).is_some() {
@@ -127,8 +127,9 @@ impl Components {
         self.consensus.signing_key().filter(|_| !is_paused && self.epochs.may_sign())
     }
 
-    /// Signs the checkpoint of `round`, and sends it.
-    fn sign_checkpoint(&mut self, round: Round, key: &dyn Sign, cx: &mut Context<'_>) {
+    /// Signs the checkpoint that is due, and sends it.
+    fn sign_checkpoint(&mut self, create: Create, key: &dyn Sign, cx: &mut Context<'_>) {
+        let Create { round, reason } = create;
         let Some(author) = self.consensus.validator.as_ref().map(Validator::author) else { return };
         self.dag.citations.enter_round(round);
         let signals = self.signals(round, cx);
@@ -159,7 +160,7 @@ impl Components {
         let is_accepted = added.status == CheckpointStatus::Accepted;
         assert!(is_accepted, "an own checkpoint references accepted ones alone");
         self.accept_checkpoints(added.accepted, None, cx);
-        self.consensus.send_own(&own, self.network.peers.connected(), cx);
+        self.consensus.send_own(&own, reason, self.network.peers.connected(), cx);
     }
 
     /// Transactions that the checkpoint of `round` cites. The closing phase orders none.

@@ -48,12 +48,10 @@ use crate::{
     units::Round,
 };
 
-#[cfg(test)]
-pub(crate) use self::pacemaker::Reason;
 pub(crate) use self::{
     accept::{Added, CheckpointStatus},
     decide::Alarm,
-    pacemaker::Create,
+    pacemaker::{Create, Reason},
     state::ConsensusState,
 };
 

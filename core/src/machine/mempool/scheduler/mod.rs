@@ -1,5 +1,5 @@
-//! Scheduler: the admission queue. Transactions wait here while the admission `window` or
-//! [`Limits::take_bytes_per_s`] is exhausted.
+//! Scheduler: the admission queue. Transactions wait here while the admission `window`, the
+//! `link_room` or [`Limits::take_bytes_per_s`] is exhausted.
 //!
 //! ```text
 //! ready --queue is empty, and the window has room--------> attached
@@ -27,6 +27,7 @@
 
 mod flow_queues;
 mod fuel_rate;
+mod link_room;
 mod ready_tx;
 #[cfg(test)]
 mod tests;
@@ -39,11 +40,12 @@ use alloc::{
 };
 use core::mem;
 
-pub(crate) use self::ready_tx::ReadyTx;
+pub(crate) use self::{link_room::LinkRoom, ready_tx::ReadyTx};
 
 use self::{
     flow_queues::{FlowQueues, Queued, Stage},
     fuel_rate::FuelRate,
+    link_room::LinkLimit,
     token_bucket::TokenBucket,
     window::{Admission, AdmissionWindow},
 };
@@ -85,6 +87,7 @@ pub(crate) struct Scheduler {
     fuel: FuelRate,
     bucket: TokenBucket,
     window: AdmissionWindow,
+    pub(crate) links: LinkLimit,
     /// Arrival number of the last queued transaction.
     last_number: u64,
     count_max: usize,
@@ -111,6 +114,7 @@ impl Scheduler {
                 limits.take_bytes_burst,
             ),
             window: AdmissionWindow::default(),
+            links: LinkLimit::default(),
             last_number: 0,
             count_max: limits.queue_count_max,
             bytes_max: limits.queue_bytes_max,
@@ -176,12 +180,16 @@ impl Scheduler {
         self.window = AdmissionWindow::default();
     }
 
+    fn admission(&mut self, now: Time, in_flight: usize) -> Admission {
+        self.window.admission(now, in_flight).max(self.links.admission(now))
+    }
+
     /// Admits a transaction directly if it overtakes none in its stages and the window has room,
     /// with `in_flight` transactions attached and not ordered. Returns whether it was admitted, and
     /// charges for it.
     pub(crate) fn try_admit(&mut self, now: Time, in_flight: usize, ready: &ReadyTx) -> bool {
         let has_room =
-            self.window.admission(now, in_flight) == Admission::All && self.bucket.has_tokens(now);
+            self.admission(now, in_flight) == Admission::All && self.bucket.has_tokens(now);
         let has_fuel = match ready.fuel_cost() {
             0 => !self.has_deferred_parent(ready),
             _ => self.deferred.is_empty() && self.fuel.has_tokens(now),
@@ -316,7 +324,7 @@ impl Scheduler {
     /// Removes and returns the next transaction to admit at `now`, if there is room.
     pub(crate) fn next(&mut self, now: Time, in_flight: usize) -> Option<ReadyTx> {
         self.release(now);
-        let admission = self.window.admission(now, in_flight);
+        let admission = self.admission(now, in_flight);
         if self.admissible.is_empty() || admission == Admission::None {
             return None;
         }
@@ -347,7 +355,9 @@ impl Scheduler {
     /// The time at which to look for the next transaction, unless a commit comes first. `None` if
     /// the queue is empty.
     pub(crate) fn due(&mut self, now: Time, in_flight: usize) -> Option<Time> {
-        let admission = self.bucket.due().max(self.window.due(now, in_flight));
+        let has_room = self.links.admission(now) == Admission::All;
+        let links = if has_room { now } else { now + link_room::RECHECK_INTERVAL };
+        let admission = self.bucket.due().max(self.window.due(now, in_flight)).max(links);
         let admission = (!self.admissible.is_empty()).then_some(admission);
         let release = (!self.deferred.is_empty()).then(|| self.fuel.due());
         admission.into_iter().chain(release).min()

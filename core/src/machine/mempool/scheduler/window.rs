@@ -67,8 +67,8 @@ const RECHECK_INTERVAL: Span = Span::from_millis(50);
 /// Time without a commit after which the window widens, by one transaction per millisecond.
 const COMMIT_TIMEOUT: Span = Span::from_millis(2_000);
 
-/// The issuers whose transactions may be admitted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The issuers whose transactions may be admitted. A stricter value compares as greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Admission {
     All,
     /// Only issuers with a weight of their own.

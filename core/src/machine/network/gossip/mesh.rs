@@ -1,7 +1,7 @@
 //! Mesh: the validators of a committee act as one node of the broadcast tree.
 //!
 //! The validator at which a transaction enters the committee sends the transaction to every other
-//! validator. The other validators only announce the transaction to each other. A checkpoint counts
+//! validator. The other validators only announce the transaction, each to three others. A checkpoint counts
 //! after its transactions have arrived, so each further hop would lengthen each round.
 //!
 //! A large committee takes two hops. It has about √n groups, and the id of a transaction selects
@@ -25,6 +25,10 @@ const EARLY_MEMBERS_MAX: usize = 7;
 /// Size of the largest committee without relays. One validator can be the entry of all
 /// transactions. With or without relays, it then sends at most 20 copies of each.
 const DIRECT_MEMBERS_MAX: usize = 21;
+
+/// Number of members to which a member announces a transaction. Each member gets as many
+/// announcements.
+const LISTENERS: usize = 3;
 
 /// The validators of the mesh. Empty if this node is not part of a mesh.
 #[derive(Clone, Copy, Debug, Default)]
@@ -71,6 +75,19 @@ impl<'a> Mesh<'a> {
             }
         }
         receivers
+    }
+
+    /// The members to which this node announces the transaction `id`: all if it `is_only_source`.
+    pub(super) fn listeners(&self, id: &TxId, is_only_source: bool) -> Vec<NodeId> {
+        let Some(own) = self.members.iter().position(|member| *member == self.own) else {
+            return Vec::new();
+        };
+        let (before, from_own) = self.members.split_at(own);
+        let others = from_own.iter().skip(1).chain(before);
+        let count = self.members.len() - 1;
+        let [.., first, _, _] = *id.as_bytes();
+        let wanted = if is_only_source { count } else { count.min(LISTENERS) };
+        others.cycle().skip(usize::from(first) % count.max(1)).take(wanted).copied().collect()
     }
 }
 

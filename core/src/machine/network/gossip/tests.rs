@@ -118,3 +118,21 @@ fn mesh_of_any_size_delivers_once_within_two_hops() {
         }
     }
 }
+
+#[test]
+fn each_member_of_a_mesh_gets_three_announcements() {
+    for count in 1..=u8::try_from(crate::committee::VALIDATORS_MAX).unwrap() {
+        let members: Vec<NodeId> = (0..count).map(|number| NodeId([number; 32])).collect();
+        let id = TxId([count.wrapping_mul(37); 32]);
+        let mut announcers: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
+        for own in members.iter().copied() {
+            let mesh = Mesh { own, members: &members };
+            assert_eq!(BTreeSet::from_iter(mesh.listeners(&id, true)).len(), members.len() - 1);
+            for listener in mesh.listeners(&id, false) {
+                assert!(listener != own && announcers.entry(listener).or_default().insert(own));
+            }
+        }
+        let heard = |member| announcers.get(member).map_or(0, BTreeSet::len);
+        assert!(members.iter().map(heard).all(|heard| heard == (members.len() - 1).min(3)));
+    }
+}
