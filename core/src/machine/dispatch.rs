@@ -94,7 +94,7 @@ impl Components {
     /// Sends the requests for missing transactions and keys that are due.
     fn send_requests(&mut self, cx: &mut Context<'_>) -> Option<Time> {
         let random_peer = self.network.peers.random_peer(cx.random);
-        let Self { network, mempool, dag, consensus, .. } = self;
+        let Self { network, mempool, dag, consensus, sync, .. } = self;
         let (peers, frontier) = (&network.peers, network.frontier_number);
         let context = RequestContext {
             now: cx.now,
@@ -104,7 +104,8 @@ impl Components {
             have: &|| dag.tangle.known_ids(frontier),
         };
         let due = network.requests.send_due(&context, cx.out);
-        if let Some(peer) = random_peer {
+        // State sync discards the answers, so these requests would repeat and crowd out its own.
+        if let Some(peer) = random_peer.filter(|_| !sync.is_active()) {
             // Transactions that checkpoints depend on, and that no request is left for.
             let requests = &network.requests;
             let is_lost = |tip: &&_| !requests.is_missing(tip) && !mempool.solidifier.contains(tip);
