@@ -12,7 +12,7 @@ use crate::{
         config::{FigureSpec, Scenario, View},
         overrides,
         plan::{Plan, Shard},
-        protocol, read,
+        protocol, read, transport,
     },
 };
 
@@ -36,7 +36,8 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut scenario = args.change.apply(read::open(&args.scenario)?)?;
     if !args.grid.is_empty() {
-        scenario.sweep.retain(|path, values| protocol::is_path(path) && values.len() == 1);
+        let is_kept = |path: &str| protocol::is_path(path) || transport::is_path(path);
+        scenario.sweep.retain(|path, values| is_kept(path) && values.len() == 1);
     }
     for grid in &args.grid {
         let wrong = || Failure::usage(format!("--grid {grid}: write PATH=VALUE,VALUE"));

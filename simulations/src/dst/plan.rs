@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use weft_core::time::Span;
 
 use super::sale::Sale;
-use crate::world::{Links, Posting, Settings, World, faults::Fault};
+use crate::world::{Links, Posting, Settings, World, faults::Fault, transport::Transport};
 
 /// Type of a campaign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -222,7 +222,11 @@ impl Plan {
             CampaignKind::Epochs => super::epochs::adjust(&mut settings.limits),
             CampaignKind::Agreements => super::agreements::adjust(&mut settings),
         }
-        let mut world = World::new(settings);
+        // On perfect links a window only adds delays, which a plan draws by itself.
+        let Links { bytes_per_ms, uplink_bytes_per_ms, loss_ppm, .. } = settings.links;
+        let window = bytes_per_ms.or(uplink_bytes_per_ms).is_some() || loss_ppm > 0;
+        let mut world =
+            World::with_transport(settings, &Transport { window, ..Transport::default() });
         for _ in 0..self.nodes {
             world.add_node();
         }

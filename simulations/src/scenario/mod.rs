@@ -29,3 +29,4 @@ pub mod span;
 mod statistics;
 #[cfg(test)]
 mod tests;
+pub(crate) mod transport;

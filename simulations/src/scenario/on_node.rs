@@ -16,6 +16,7 @@ use crate::{
         protocol,
         sample::{Outcome, Sample},
         setting::{self, Costs, FaultKind, FaultPlan, Home, Load, Net, Nodes, Times, Topology},
+        transport,
     },
     world::{
         Links, Posting, Settings, World,
@@ -27,6 +28,7 @@ use crate::{
         load::Issuing,
         measure::Issuer,
         operators::Change,
+        transport::Transport,
     },
 };
 
@@ -41,6 +43,8 @@ pub(super) struct Parts<'a> {
     pub(super) load: &'a Load,
     costs: &'a Costs,
     faults: &'a [FaultPlan],
+    link_bytes_per_ms: Option<u64>,
+    transport: Transport,
 }
 
 /// Runs one seed. `moved` receives the progress in permille.
@@ -56,7 +60,9 @@ pub(super) fn run(
     else {
         return failed("the scenario lacks default tables".into());
     };
-    let parts = Parts { time, nodes, net, load, costs, faults: &scenario.faults };
+    let (link_bytes_per_ms, transport) = transport::of(scenario);
+    let faults = &scenario.faults;
+    let parts = Parts { time, nodes, net, load, costs, faults, link_bytes_per_ms, transport };
     let settings = match settings(&parts, seed) {
         Ok(settings) => settings,
         Err(what) => return failed(what),
@@ -110,6 +116,7 @@ fn settings(parts: &Parts<'_>, seed: u64) -> Result<Settings, String> {
     settings.links = Links {
         delay: net.delay_ms.map(ms),
         jitter: ms(net.jitter_ms),
+        bytes_per_ms: parts.link_bytes_per_ms,
         loss_ppm: per_million(net.loss),
         uplink_bytes_per_ms: (net.uplink_bytes_per_ms > 0).then_some(net.uplink_bytes_per_ms),
         regions: setting::regions(net)?,
@@ -162,7 +169,7 @@ fn populate(
     changes: Vec<Change>,
 ) -> Result<(World, IssuerGroups), Violation> {
     let Parts { nodes, load, .. } = parts;
-    let mut world = World::new(settings);
+    let mut world = World::with_transport(settings, &parts.transport);
     let validators = match nodes.topology {
         Topology::Mesh => world.mesh(count(nodes.validators)),
         Topology::Line => world.line(count(nodes.validators)),

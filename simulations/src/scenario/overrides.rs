@@ -12,6 +12,7 @@ use crate::scenario::{
     protocol,
     read::{BadScenario, check, meant, nearest},
     setting::Costs,
+    transport,
 };
 
 /// Main parameters of tables, and newer names of parameters.
@@ -37,6 +38,10 @@ pub fn set(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, B
     let path = resolve(scenario, path).map_err(bad)?;
     if path == protocol::PATH {
         return protocol::select(scenario, value).map_err(bad);
+    }
+    if transport::is_path(&path) {
+        let changed = transport::select(scenario, &path, value);
+        return check(&place, &changed).map(|()| changed);
     }
     let mut table = Table::try_from(scenario).map_err(|error| bad(error.to_string()))?;
     let slot = slot(&mut table, &path).ok_or_else(|| bad(format!("no parameter `{path}`")))?;
@@ -77,6 +82,7 @@ pub(crate) fn fix(scenario: &Scenario, path: &str, value: &Value) -> Result<Scen
 pub(crate) fn resolve(scenario: &Scenario, path: &str) -> Result<String, String> {
     let table = Table::try_from(scenario).map_err(|error| error.to_string())?;
     let mut paths = Vec::from_iter(scenario.nodes.as_ref().map(|_| protocol::PATH.to_owned()));
+    paths.extend(scenario.net.iter().flat_map(|_| transport::PATHS.map(str::to_owned)));
     for (name, value) in table.iter().filter(|(name, _)| !ABOUT.contains(&name.as_str())) {
         leaves(name, value, &mut paths);
     }

@@ -4,9 +4,12 @@
 
 use std::path::Path;
 
+use serde::Deserialize as _;
+use toml::de::{DeTable, Deserializer};
+
 use crate::scenario::{
     config::{Engine, Scenario, is_name},
-    expect, metrics, overrides, shipped,
+    expect, metrics, overrides, shipped, transport,
 };
 
 /// Error in a scenario.
@@ -50,7 +53,10 @@ pub fn open(name: &str) -> Result<Scenario, BadScenario> {
 /// # Errors
 /// The first mistake, with its line.
 pub fn parse(file: &str, text: &str) -> Result<Scenario, BadScenario> {
-    let parsed: Result<Scenario, _> = toml::from_str(text);
+    let parsed = DeTable::parse(text).and_then(|mut file| {
+        transport::move_to_sweep(file.get_mut());
+        Scenario::deserialize(Deserializer::from(file))
+    });
     let mut scenario = parsed.map_err(|error| {
         let line = error.span().map(|span| line_of(text, span.start));
         let place = line.map_or_else(|| file.to_owned(), |line| format!("{file}:{line}"));
@@ -116,7 +122,11 @@ pub(crate) fn meant(message: &str) -> String {
         return "select the protocol under [sweep], as \"nodes.protocol\" = [2]".to_owned();
     }
     let kind = if message.starts_with("unknown variant") { "value" } else { "key" };
-    match nearest(key, quoted) {
+    let mut known: Vec<&str> = quoted.collect();
+    if known.contains(&"uplink_bytes_per_ms") {
+        transport::keys().for_each(|key| known.push(key));
+    }
+    match nearest(key, known.into_iter()) {
         Some(near) => format!("unknown {kind} `{key}`; did you mean `{near}`?"),
         None => message.to_owned(),
     }

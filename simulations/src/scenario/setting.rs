@@ -91,7 +91,8 @@ impl Default for Nodes {
     }
 }
 
-/// Links between nodes.
+/// Links between nodes. A file can also set `link_bytes_per_ms`, `queue_ms`, `loss_burst` and
+/// `window` in this table; [`Scenario::sweep`] holds their values.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Net {
@@ -102,7 +103,7 @@ pub struct Net {
     pub delay_ms: [u64; 2],
     /// Maximum additional delay per frame, in ms. Default 5.
     pub jitter_ms: u64,
-    /// Share of lost packets, each resent one round trip later. Default 0.
+    /// Share of lost packets. Default 0.
     pub loss: f64,
     /// Upload bandwidth of a node, in bytes per ms; 1,250 are 10 Mbit/s. Default 0: unlimited.
     pub uplink_bytes_per_ms: u64,
@@ -297,6 +298,7 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
     let parties = nodes.validators + nodes.followers + nodes.byzantine;
     within("nodes in all", parties as f64, 1.0, PARTIES_MAX as f64)?;
     regions(net)?;
+    super::transport::check(scenario, net)?;
     within("net.loss", net.loss, 0.0, 0.5)?;
     within("net.delay_ms", net.delay_ms.first().copied().unwrap_or(0) as f64, 0.0, 10_000.0)?;
     within("load.tps", load.tps, 0.001, 1e6)?;

@@ -44,6 +44,28 @@ fn node(text: &str) -> String {
 }
 
 #[test]
+fn transport_keys_are_read_from_files_and_overrides() {
+    let text = "[net]\nloss = 0.01\nloss_burst = 2.5\nlink_bytes_per_ms = 250\nqueue_ms = 40\n";
+    let scenario = read::parse("my.toml", &node(text)).unwrap();
+    let scenario = overrides::fix(&scenario, "net.window", &overrides::value("false")).unwrap();
+    let written = read::parse("again.toml", &scenario.text().unwrap()).unwrap();
+    let plan = Plan::new(written).unwrap();
+    let (rate, transport) = super::transport::of(&plan.points[0].scenario);
+    assert_eq!((rate, transport.queue.map(|queue| queue.as_millis())), (Some(250), Some(40)));
+    assert_eq!((transport.loss_burst_permille, transport.window), (2_500, false));
+    for (text, cause) in [
+        ("queue_ms = 40", "net.queue_ms has no effect without a bottleneck"),
+        ("loss_burst = 3", "net.loss_burst has no effect without loss"),
+        ("window = 1", "net.window is 1: write true or false"),
+        ("link_bytes_per_ms = 0", "a whole number from 1 to"),
+        ("queue_m = 1", "my.toml:4: unknown key `queue_m`; did you mean `queue_ms`?"),
+    ] {
+        let error = error(&node(&format!("[net]\n{text}\n")));
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
 fn unknown_key_error_names_file_line_and_suggestion() {
     assert_eq!(
         error(&node("[net]\njitter_ms = 5\nlos = 0.02\n")),

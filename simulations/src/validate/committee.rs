@@ -19,7 +19,7 @@
 use weft_core::time::{Span, Time};
 use weft_research::validate::{Bench, Row, Target, head, statistics::mean};
 
-use crate::world::{Links, Posting, Settings, World, faults::Fault};
+use crate::world::{Links, Posting, Settings, World, faults::Fault, transport::Transport};
 
 /// Delay of every message.
 pub(super) const DELTA: Span = Span::from_millis(100);
@@ -131,7 +131,8 @@ pub(super) fn committee(seed: u64, validators: u32, sooner: Span, patience: Span
     settings.limits.rounds.min = Span::from_millis(1);
     settings.limits.rounds.idle = Span::from_millis(1);
     settings.limits.rounds.leader_timeout = patience;
-    let mut world = World::new(settings);
+    let transport = Transport { window: false, ..Transport::default() };
+    let mut world = World::with_transport(settings, &transport);
     world.mesh(usize::try_from(validators).ok()?);
     Some(world)
 }

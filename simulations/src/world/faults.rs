@@ -138,6 +138,7 @@ impl World {
                     for frame in self.network.take_stalled(conn, to) {
                         self.route(from, frame);
                     }
+                    self.transmit(conn, to);
                 }
             }
             Fault::Join(at) => {

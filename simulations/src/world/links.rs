@@ -1,33 +1,25 @@
-//! Link model: distance, jitter, loss and bandwidth.
+//! Link model: distance, jitter, loss and bandwidth. `transport` sends packets over these links.
 //!
-//! **Loss.** QUIC retransmits lost packets and does not order streams, so a lost packet delays the
-//! rest of *its own stream* by one more round trip, and nothing else (RFC 9002 section 6; the time
-//! to detect the loss is part of that round trip). A frame of several packets waits for the last of
-//! them. Retransmissions do not use bandwidth.
+//! **Loss** hits single packets or bursts. The transport repeats them, so no frame is lost.
 //!
 //! **Duplication and reordering** of packets never reach a node, because QUIC hides both. Streams
 //! can still overtake each other by jitter and loss, and peers can send a message twice.
 //!
-//! **Bandwidth** is a queue. Bytes pass first through the connection, if it is limited, and then
-//! through the uplink that all connections of a node share.
-//!
-//! Left out on purpose: congestion control, packet headers, and queues inside the network.
+//! **Bandwidth** is a queue. Packets pass first through the uplink that all connections of a node
+//! share, and then through the line of their connection, if these are limited.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use weft_core::time::{Span, Time};
+use weft_core::time::Span;
 
 use crate::{
-    kernel::random::Dice,
-    world::costs::{Micros, micros},
+    kernel::random::{Dice, Seed},
+    world::{
+        costs::{Micros, micros},
+        transport::{Bottleneck, Line, Medium, Path, Sender, Transport},
+    },
 };
-
-/// Payload per packet: QUIC's minimum datagram size (RFC 9000 section 14), rounded.
-const PACKET_BYTES: usize = 1_200;
-
-/// Maximum number of retransmissions of a frame.
-const REPEATS_MAX: u64 = 20;
 
 /// Parameters of all links.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,18 +171,27 @@ pub(crate) struct LinkModel {
     links: Links,
     /// One-way delays in microseconds, by pair.
     delays: BTreeMap<[usize; 2], u64>,
-    /// Time at which the last byte of a node leaves its uplink.
-    uplinks: BTreeMap<usize, Micros>,
+    /// Uplinks, by node.
+    uplinks: BTreeMap<usize, Bottleneck>,
+    medium: Medium,
+    has_window: bool,
     dice: Dice,
-    losses: Dice,
     tails: Dice,
 }
 
 impl LinkModel {
-    /// A model with random streams for the network, for losses and for tails.
-    pub(crate) fn new(links: Links, [dice, losses, tails]: [Dice; 3]) -> Self {
-        let (delays, uplinks) = (BTreeMap::new(), BTreeMap::new());
-        Self { links, delays, uplinks, dice, losses, tails }
+    pub(crate) fn new(links: Links, transport: &Transport, seed: Seed) -> Self {
+        let rates = [links.uplink_bytes_per_ms, links.bytes_per_ms];
+        let streams = ["loss", "acknowledgements"].map(|label| seed.dice(label, 0));
+        Self {
+            medium: Medium::new(rates, links.loss_ppm, links.jitter, transport, streams),
+            links,
+            delays: BTreeMap::new(),
+            uplinks: BTreeMap::new(),
+            has_window: transport.window,
+            dice: seed.dice("network", 0),
+            tails: seed.dice("tail", 0),
+        }
     }
 
     pub(crate) const fn backlog_bytes_max(&self) -> usize {
@@ -213,58 +214,43 @@ impl LinkModel {
         Span::from_millis((2 * self.delay_us(a, b)).div_ceil(1_000))
     }
 
-    /// Time at which the last byte of a frame leaves the sender. The connection is busy until
-    /// `line`.
-    pub(crate) fn leaves(&mut self, now: Time, from: usize, line: Micros, bytes: usize) -> Micros {
-        let takes = |rate: Option<u64>| rate.map_or(0, |rate| bytes as u64 * 1_000 / rate.max(1));
-        let left = line.max(Micros::of(now)).plus(takes(self.links.bytes_per_ms));
-        if self.links.uplink_bytes_per_ms.is_none() {
-            return left;
-        }
-        // The uplink sends frames in order of arrival.
-        let uplink = self.uplinks.entry(from).or_default();
-        *uplink = (*uplink).max(left).plus(takes(self.links.uplink_bytes_per_ms));
-        *uplink
+    /// A sender for a new connection between two nodes.
+    pub(crate) fn sender<T>(&mut self, now: Micros, a: usize, b: usize) -> Sender<T> {
+        Sender::new(now, 2 * self.delay_us(a, b), self.has_window)
     }
 
-    /// Travel time of a frame after it left, in microseconds.
-    pub(crate) fn travels_us(&mut self, from: usize, to: usize, bytes: usize) -> u64 {
+    /// The path over `line` at `now`; `reverse` is the line of the other direction.
+    pub(crate) fn path<'a>(
+        &'a mut self,
+        now: Micros,
+        [from, to]: [usize; 2],
+        line: &'a mut Line,
+        reverse: Line,
+    ) -> Path<'a> {
+        let delay_us = self.delay_us(from, to);
+        let uplink_us = self.uplinks.get(&to).map_or(0, |uplink| uplink.wait_us(now));
+        let reverse_wait_us = uplink_us.max(reverse.bottleneck.wait_us(now));
+        self.medium.path(self.uplinks.entry(from).or_default(), line, delay_us, reverse_wait_us)
+    }
+
+    /// Travel time of a frame after it has passed all queues, in microseconds.
+    pub(crate) fn travels_us(&mut self, from: usize, to: usize) -> u64 {
         let jitter = micros(self.dice.span(Span::default(), self.links.jitter));
         let delay = self.delay_us(from, to);
         let tail = match micros(self.links.tail) {
             0 => 0,
             mean => self.tails.exponential(mean),
         };
-        delay + jitter + tail + self.repeats(bytes) * 2 * delay
-    }
-
-    /// Number of retransmissions until no packet of a frame is missing.
-    fn repeats(&mut self, bytes: usize) -> u64 {
-        let ppm = self.links.loss_ppm;
-        if ppm == 0 {
-            return 0;
-        }
-        let mut missing = bytes.div_ceil(PACKET_BYTES).max(1);
-        let mut rounds = 0;
-        while rounds < REPEATS_MAX {
-            missing = (0..missing).filter(|_| self.losses.rarely(ppm)).count();
-            if missing == 0 {
-                break;
-            }
-            rounds += 1;
-        }
-        rounds
+        delay + jitter + tail
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::random::Seed;
 
     fn model(links: Links) -> LinkModel {
-        let seed = Seed::new(1);
-        LinkModel::new(links, ["network", "loss", "tail"].map(|label| seed.dice(label, 0)))
+        LinkModel::new(links, &Transport::default(), Seed::new(1))
     }
 
     fn quiet() -> Links {
@@ -280,39 +266,12 @@ mod tests {
         let mut model = model(Links { regions: Some(regions), ..quiet() });
         assert_eq!(model.round_trip(0, 1), Span::from_millis(144));
         assert_eq!(model.round_trip(1, 0), Span::from_millis(144));
-        assert_eq!(model.travels_us(0, 1, 100), 72_000);
+        assert_eq!(model.travels_us(0, 1), 72_000);
         for wrong in ["", "a,b\na,1\nb,1,2", "a\nb,1", "a\na,x"] {
             assert!(Regions::parse(wrong).is_err(), "{wrong:?}");
         }
         let ten = Regions::ten();
         let symmetric = |a: usize, b: usize| ten.between(a, b) == ten.between(b, a);
         assert!((0..100).all(|pair| symmetric(pair / 10, pair % 10)));
-    }
-
-    /// 10 % loss: of frames with one packet, a tenth takes one more round trip, a hundredth two.
-    #[test]
-    fn lost_packet_costs_one_round_trip() {
-        let mut model = model(Links { loss_ppm: 100_000, ..quiet() });
-        let mut by_repeats = BTreeMap::new();
-        for _ in 0..10_000 {
-            *by_repeats.entry((model.travels_us(0, 1, 300) - 10_000) / 20_000).or_insert(0) += 1;
-        }
-        assert!((8_900..9_100).contains(&by_repeats[&0]), "{by_repeats:?}");
-        assert!((820..980).contains(&by_repeats[&1]), "{by_repeats:?}");
-        assert!((60..130).contains(&by_repeats[&2]), "{by_repeats:?}");
-        let whole = (0..1_000).filter(|_| model.travels_us(0, 1, 12_000) == 10_000).count();
-        assert!((300..400).contains(&whole), "0.9^10 is 0.35, not {whole} of 1,000");
-    }
-
-    #[test]
-    fn bandwidth_limits_queue_frames() {
-        let now = Time::from_millis(1_000);
-        let mut model =
-            model(Links { bytes_per_ms: Some(1_000), uplink_bytes_per_ms: Some(500), ..quiet() });
-        let first = model.leaves(now, 0, Micros::default(), 2_000);
-        assert_eq!(first, Micros(1_006_000), "2 ms of its line, 4 of the uplink");
-        let other = model.leaves(now, 0, Micros::default(), 500);
-        assert_eq!(other, Micros(1_007_000), "another line, behind the first on the uplink");
-        assert_eq!(model.leaves(now, 1, Micros::default(), 500), Micros(1_001_500));
     }
 }

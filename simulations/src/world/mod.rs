@@ -27,6 +27,7 @@ mod network;
 mod node;
 pub mod operators;
 pub(crate) mod outgoing;
+mod parties;
 mod posters;
 pub mod reading;
 pub mod settings;
@@ -36,12 +37,13 @@ mod topology;
 pub mod toy;
 pub mod traffic;
 pub mod transition;
+pub mod transport;
 mod twins;
 mod wire;
 mod writer;
 
-pub(crate) use self::posters::Poster;
 pub use self::{links::Links, node::Node, posters::Posting, settings::Settings};
+pub(crate) use self::{parties::Party, posters::Poster};
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -59,7 +61,6 @@ use weft_core::{
 };
 
 use self::{
-    byzantine_peer::ByzantinePeer,
     clients::{Client, Finals},
     faults::Fault,
     links::LinkModel,
@@ -68,9 +69,9 @@ use self::{
     measure::{Issuer, Submission},
     meter::{Meter, SimulationSpeed},
     network::{ConnId, Frame, Network},
-    node::address_of,
     settings::{START, genesis},
     traffic::Traffic,
+    transport::Transport,
 };
 use crate::{
     checkers::Violation,
@@ -81,27 +82,13 @@ use crate::{
     },
 };
 
-/// A party with a network address.
-#[derive(Debug)]
-pub(crate) enum Party {
-    Node(Box<Node>),
-    Byzantine(Box<ByzantinePeer>),
-}
-
-impl Party {
-    pub(crate) const fn id(&self) -> NodeId {
-        match self {
-            Self::Node(node) => node.id(),
-            Self::Byzantine(byzantine) => byzantine.id(),
-        }
-    }
-}
-
 /// A scheduled event.
 #[derive(Clone, Debug)]
 pub(crate) enum WorldEvent {
     /// A frame arrives.
     Arrives(Frame),
+    /// The transport of a connection sends waiting or lost data to `to`.
+    Transmit { conn: ConnId, to: usize },
     /// A party runs a step.
     Step { party: usize },
     /// A dial ends. `asked`: the machine requested it.
@@ -176,6 +163,11 @@ pub struct World {
 impl World {
     /// A world without parties.
     pub fn new(settings: Settings) -> Self {
+        Self::with_transport(settings, &Transport::default())
+    }
+
+    /// A world without parties, whose connections use `transport`.
+    pub fn with_transport(settings: Settings, transport: &Transport) -> Self {
         let seed = Seed::new(settings.seed);
         let genesis = genesis(&settings, seed);
         Self {
@@ -187,10 +179,7 @@ impl World {
             trace: Trace::new(),
             parties: Vec::new(),
             by_id: BTreeMap::new(),
-            network: Network::new(LinkModel::new(
-                settings.links.clone(),
-                ["network", "loss", "tail"].map(|label| seed.dice(label, 0)),
-            )),
+            network: Network::new(LinkModel::new(settings.links.clone(), transport, seed)),
             fixed: BTreeSet::new(),
             posters: Vec::new(),
             clients: Vec::new(),
@@ -236,67 +225,6 @@ impl World {
     /// Digest over all deliveries so far, and their number.
     pub fn trace(&self) -> ([u8; 32], u64) {
         (self.trace.digest(), self.trace.deliveries())
-    }
-
-    /// Numbers of the parties with this id; twins share one id.
-    pub(crate) fn numbers_of(&self, id: &NodeId) -> &[usize] {
-        self.by_id.get(id).map_or(&[], Vec::as_slice)
-    }
-
-    /// Number of the party that listens at this address with this id.
-    pub(crate) fn number_of(&self, to: &PeerAddress) -> Option<usize> {
-        let listens = |number: &usize| to.address == address_of(*number as u64);
-        self.numbers_of(&to.id).iter().copied().find(listens)
-    }
-
-    pub(crate) fn party(&self, number: usize) -> &Party {
-        self.parties.get(number).expect("numbers come from this world")
-    }
-
-    pub(crate) fn party_mut(&mut self, number: usize) -> &mut Party {
-        self.parties.get_mut(number).expect("numbers come from this world")
-    }
-
-    /// Id of a party.
-    pub fn id(&self, number: usize) -> NodeId {
-        self.party(number).id()
-    }
-
-    /// A node.
-    ///
-    /// # Panics
-    /// `number` is not a node.
-    pub fn node(&self, number: usize) -> &Node {
-        match self.party(number) {
-            Party::Node(node) => node,
-            Party::Byzantine(_) => panic!("{number} is not a node"),
-        }
-    }
-
-    pub(crate) fn node_mut(&mut self, number: usize) -> Option<&mut Node> {
-        match self.party_mut(number) {
-            Party::Node(node) => Some(node),
-            Party::Byzantine(_) => None,
-        }
-    }
-
-    /// Numbers of all honest nodes.
-    pub fn honest_numbers(&self) -> Vec<usize> {
-        let is_honest = |party: &Party| matches!(party, Party::Node(n) if n.behaviour().is_none());
-        (0..self.parties.len()).filter(|number| is_honest(self.party(*number))).collect()
-    }
-
-    /// All honest nodes.
-    pub fn nodes(&self) -> impl Iterator<Item = &Node> + Clone {
-        self.parties.iter().filter_map(|party| match party {
-            Party::Node(node) if node.behaviour().is_none() => Some(&**node),
-            _ => None,
-        })
-    }
-
-    /// Honest nodes that run.
-    pub fn live(&self) -> impl Iterator<Item = &Node> + Clone {
-        self.nodes().filter(|node| node.is_live())
     }
 
     /// Received traffic of a party.
@@ -376,6 +304,7 @@ impl World {
                     self.arrives(frame);
                 }
             }
+            WorldEvent::Transmit { conn, to } => self.transmit(conn, to),
             WorldEvent::Step { party } => return self.step(party),
             WorldEvent::Dialled { by, to, asked } => self.dialled(by, to, asked),
             WorldEvent::Redial { by, to } => self.redial(by, to),

@@ -1,4 +1,4 @@
-//! Network of connections with ordered streams, over links (`links`) with delays and faults.
+//! Network of connections with ordered streams, over a `transport` and `links` with faults.
 //!
 //! QUIC retransmits lost packets, so single frames are never lost. A stream delivers all frames in
 //! order, or the connection breaks and all frames in flight are lost. While a direction is blocked,
@@ -8,6 +8,8 @@
 //! Invariant: frames of a stream arrive in order. The number of bytes in flight to a peer is
 //! limited, except for answers, which are limited by their requests.
 
+mod sending;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
@@ -16,20 +18,16 @@ use weft_core::{
     time::{Span, Time},
 };
 
-use crate::world::{costs::Micros, links::LinkModel};
+use self::sending::Direction;
+pub(crate) use self::sending::TooSlow;
+use crate::world::{costs::Micros, links::LinkModel, transport::Stream};
+
+/// Length prefix of each frame, in bytes.
+pub(crate) const LENGTH_BYTES: usize = 4;
 
 /// Id of a connection, never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ConnId(u64);
-
-/// A stream of a connection. Tickets are those of the requesting side.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Stream {
-    Control,
-    Gossip,
-    Request(Ticket),
-    Answer(Ticket),
-}
 
 /// A frame in flight.
 #[derive(Clone, Debug)]
@@ -40,15 +38,11 @@ pub(crate) struct Frame {
     pub(crate) bytes: Bytes,
 }
 
-/// Result of sending a frame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sent {
-    /// The frame arrives at this time.
-    Arrives(Time),
-    /// The direction is blocked, or the connection is broken.
-    Waits,
-    /// Too many bytes are in flight.
-    TooSlow,
+impl Frame {
+    /// Size on its stream.
+    fn stream_bytes(&self) -> u64 {
+        (self.bytes.len() + LENGTH_BYTES) as u64
+    }
 }
 
 #[derive(Debug)]
@@ -56,39 +50,15 @@ struct Conn {
     ends: [usize; 2],
     /// Ends that have not noticed that the connection is broken.
     up: BTreeSet<usize>,
-    broken: bool,
     /// Arrival time of the last frame of each stream.
     latest: BTreeMap<(usize, Stream), Micros>,
-    /// State of each direction, by receiver.
-    directions: BTreeMap<usize, Direction>,
+    /// The directions towards each of `ends`; none once the connection is broken.
+    directions: Option<Box<[Direction; 2]>>,
     stalled: Vec<Frame>,
     /// Open requests of each end, with the time of the last activity.
     asks: BTreeMap<(usize, Ticket), Time>,
     /// Received requests of each end: its own ticket, and the ticket of the requesting side.
     serving: BTreeMap<(usize, Ticket), Ticket>,
-}
-
-/// One direction of a connection.
-#[derive(Debug, Default)]
-struct Direction {
-    /// Time at which the last byte has left the sender.
-    sent_by: Micros,
-    /// Frames that have not left the sender: departure time and size.
-    leaving: VecDeque<(Micros, usize)>,
-    leaving_bytes: usize,
-    /// Frames that arrived and are not read yet.
-    unread: VecDeque<Frame>,
-    unread_bytes: usize,
-    /// Gossip frames that arrived while reading of gossip is paused; `None` if it is not.
-    paused: Option<VecDeque<Frame>>,
-}
-
-impl Direction {
-    fn left(&mut self, now: Time) {
-        while let Some((_, bytes)) = self.leaving.pop_front_if(|(at, _)| *at <= Micros::of(now)) {
-            self.leaving_bytes -= bytes;
-        }
-    }
 }
 
 /// All connections.
@@ -121,15 +91,15 @@ impl Network {
         self.links.round_trip(a, b)
     }
 
-    pub(crate) fn open(&mut self, a: usize, b: usize) -> ConnId {
+    pub(crate) fn open(&mut self, now: Time, a: usize, b: usize) -> ConnId {
         let id = ConnId(self.next);
         self.next += 1;
+        let direction = |()| Direction::new(self.links.sender(Micros::of(now), a, b));
         let conn = Conn {
             ends: [a, b],
             up: [a, b].into(),
-            broken: false,
             latest: BTreeMap::new(),
-            directions: BTreeMap::new(),
+            directions: Some(Box::new([(); 2].map(direction))),
             stalled: Vec::new(),
             asks: BTreeMap::new(),
             serving: BTreeMap::new(),
@@ -147,7 +117,7 @@ impl Network {
 
     /// Unbroken connections of a party.
     pub(crate) fn of(&self, party: usize) -> Vec<ConnId> {
-        let whole = |conn: &Conn| !conn.broken && conn.ends.contains(&party);
+        let whole = |conn: &Conn| conn.directions.is_some() && conn.ends.contains(&party);
         self.conns.iter().filter(|(_, conn)| whole(conn)).map(|(id, _)| *id).collect()
     }
 
@@ -156,7 +126,7 @@ impl Network {
     }
 
     pub(crate) fn is_whole(&self, conn: ConnId) -> bool {
-        self.conns.get(&conn).is_some_and(|conn| !conn.broken)
+        self.conns.get(&conn).is_some_and(|conn| conn.directions.is_some())
     }
 
     pub(crate) fn pair(&self, conn: ConnId) -> Option<[usize; 2]> {
@@ -166,9 +136,8 @@ impl Network {
     /// Breaks a connection: nothing more arrives on it. Returns the ends that have to notice.
     pub(crate) fn break_off(&mut self, conn: ConnId) -> Vec<usize> {
         let Some(conn) = self.conns.get_mut(&conn) else { return Vec::new() };
-        conn.broken = true;
         conn.stalled.clear();
-        conn.directions.clear();
+        conn.directions = None;
         conn.up.iter().copied().collect()
     }
 
@@ -191,43 +160,16 @@ impl Network {
         Some(tickets)
     }
 
-    /// Sends a frame from `from`, unless its direction is blocked.
-    pub(crate) fn send(&mut self, now: Time, from: usize, frame: &Frame) -> Sent {
-        let bytes = frame.bytes.len();
-        let travels = self.links.travels_us(from, frame.to, bytes);
-        let Some(conn) = self.conns.get_mut(&frame.conn).filter(|conn| !conn.broken) else {
-            return Sent::Waits;
-        };
-        let direction = conn.directions.entry(frame.to).or_default();
-        direction.left(now);
-        let stalled = conn.stalled.iter().filter(|other| other.to == frame.to);
-        let stalled: usize = stalled.map(|other| other.bytes.len()).sum();
-        let is_answer = matches!(frame.stream, Stream::Answer(_));
-        let waiting = direction.leaving_bytes + direction.unread_bytes + stalled;
-        if !is_answer && waiting + bytes > self.links.backlog_bytes_max() {
-            return Sent::TooSlow;
-        }
-        if self.blocked.contains(&[from, frame.to]) {
-            conn.stalled.push(frame.clone());
-            return Sent::Waits;
-        }
-        let left = self.links.leaves(now, from, direction.sent_by, bytes);
-        direction.sent_by = left;
-        if left > Micros::of(now) && !is_answer {
-            direction.leaving.push_back((left, bytes));
-            direction.leaving_bytes += bytes;
-        }
-        let latest = conn.latest.entry((frame.to, frame.stream)).or_default();
-        *latest = left.plus(travels).max(*latest);
-        Sent::Arrives(latest.rounded().max(now))
+    fn direction(&self, conn: ConnId, to: usize) -> Option<&Direction> {
+        let Conn { ends: [first, _], directions, .. } = self.conns.get(&conn)?;
+        directions.as_ref()?.get(usize::from(to != *first))
     }
 
     /// Stores a frame that arrived at a party that does not read now.
     pub(crate) fn leave_unread(&mut self, frame: Frame) {
         let Frame { conn: id, to, .. } = frame;
-        let Some(conn) = self.conns.get_mut(&id) else { return };
-        let direction = conn.directions.entry(to).or_default();
-        direction.unread_bytes += frame.bytes.len();
+        let Some(direction) = direction_mut(&mut self.conns, id, to) else { return };
+        direction.sender.set_unread(frame.stream, frame.stream_bytes(), true);
         if frame.stream == Stream::Gossip
             && let Some(paused) = &mut direction.paused
         {
@@ -242,11 +184,7 @@ impl Network {
 
     /// Pauses or resumes reading of gossip that `to` receives over a connection.
     pub(crate) fn pause_gossip(&mut self, conn: ConnId, to: usize, waits: bool) {
-        let Some(direction) =
-            self.conns.get_mut(&conn).map(|conn| conn.directions.entry(to).or_default())
-        else {
-            return;
-        };
+        let Some(direction) = direction_mut(&mut self.conns, conn, to) else { return };
         if waits && direction.paused.is_none() {
             let is_relayed = |frame: &Frame| frame.stream == Stream::Gossip;
             let (kept, unread) = direction.unread.drain(..).partition(is_relayed);
@@ -262,14 +200,14 @@ impl Network {
 
     /// Whether the frame must wait because reading of gossip is paused.
     pub(crate) fn is_gossip_paused(&self, frame: &Frame) -> bool {
-        let direction = self.conns.get(&frame.conn).and_then(|conn| conn.directions.get(&frame.to));
+        let direction = self.direction(frame.conn, frame.to);
         frame.stream == Stream::Gossip
             && direction.is_some_and(|direction| direction.paused.is_some())
     }
 
     /// Whether `to` has unread frames on a connection.
     pub(crate) fn has_unread(&self, conn: ConnId, to: usize) -> bool {
-        let direction = self.conns.get(&conn).and_then(|conn| conn.directions.get(&to));
+        let direction = self.direction(conn, to);
         direction.is_some_and(|direction| !direction.unread.is_empty())
     }
 
@@ -277,10 +215,9 @@ impl Network {
     pub(crate) fn read(&mut self, to: usize) -> Option<Frame> {
         let queue = self.unread.get_mut(&to)?;
         while let Some(id) = queue.pop_front() {
-            let direction = self.conns.get_mut(&id).and_then(|conn| conn.directions.get_mut(&to));
-            let Some(direction) = direction else { continue };
+            let Some(direction) = direction_mut(&mut self.conns, id, to) else { continue };
             let Some(frame) = direction.unread.pop_front() else { continue };
-            direction.unread_bytes -= frame.bytes.len();
+            direction.sender.set_unread(frame.stream, frame.stream_bytes(), false);
             if !direction.unread.is_empty() {
                 queue.push_back(id);
             }
@@ -350,6 +287,16 @@ impl Network {
     pub(crate) fn served(&mut self, conn: ConnId, server: usize, own: Ticket) -> Option<Ticket> {
         self.conns.get_mut(&conn)?.serving.remove(&(server, own))
     }
+}
+
+/// The direction of an unbroken connection towards `to`.
+fn direction_mut(
+    conns: &mut BTreeMap<ConnId, Conn>,
+    conn: ConnId,
+    to: usize,
+) -> Option<&mut Direction> {
+    let Conn { ends: [first, _], directions, .. } = conns.get_mut(&conn)?;
+    directions.as_mut()?.get_mut(usize::from(to != *first))
 }
 
 const fn pair(a: usize, b: usize) -> [usize; 2] {

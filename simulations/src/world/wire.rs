@@ -11,8 +11,9 @@ use weft_core::{
 };
 
 use crate::world::{
-    network::{ConnId, Frame, Sent, Stream},
+    network::{ConnId, Frame, LENGTH_BYTES, TooSlow},
     node::address_of,
+    transport::{LinkLoad, Stream},
     {Party, World, WorldEvent},
 };
 
@@ -22,9 +23,6 @@ const DIAL_TIME: Span = Span::from_secs(2);
 /// Maximum number of open requests per peer; a peer that exceeds it violates the protocol. Default
 /// of `weft-net`.
 const REQUESTS_MAX: usize = 16;
-
-/// Length prefix of each frame, in bytes.
-const LENGTH_BYTES: usize = 4;
 
 impl Stream {
     const fn message_lane(self) -> Lane {
@@ -44,7 +42,7 @@ impl World {
             ToNet::Send { to, message } => {
                 let Some(conn) = self.conn(from, &to) else { return };
                 let control = message.belongs_on(Lane::Control);
-                self.transmit(
+                self.send_message(
                     from,
                     conn,
                     if control { Stream::Control } else { Stream::Gossip },
@@ -59,13 +57,13 @@ impl World {
                 self.network.asked(self.now, conn, from, ticket);
                 let silence = WorldEvent::Silence { conn, asker: from, ticket };
                 self.put(self.now + self.settings.answer_silence, silence);
-                self.transmit(from, conn, Stream::Request(ticket), &message);
+                self.send_message(from, conn, Stream::Request(ticket), &message);
             }
             ToNet::Answer { to, ticket, parts } => {
                 let Some(conn) = self.conn(from, &to) else { return };
                 let Some(theirs) = self.network.served(conn, from, ticket) else { return };
                 for part in parts {
-                    self.transmit(from, conn, Stream::Answer(theirs), &part);
+                    self.send_message(from, conn, Stream::Answer(theirs), &part);
                 }
             }
             ToNet::Hold { peer, waits } => {
@@ -87,7 +85,7 @@ impl World {
         self.numbers_of(to).iter().find_map(|to| self.network.seen_by(from, *to))
     }
 
-    fn transmit(&mut self, from: usize, conn: ConnId, stream: Stream, message: &Message) {
+    fn send_message(&mut self, from: usize, conn: ConnId, stream: Stream, message: &Message) {
         let Some(to) = self.network.peer(conn, from) else { return };
         let bytes = message.to_bytes();
         assert!(bytes.len() <= FRAME_BYTES_MAX, "{} of {} bytes", message.name(), bytes.len());
@@ -98,12 +96,25 @@ impl World {
     }
 
     pub(crate) fn route(&mut self, from: usize, frame: Frame) {
-        match self.network.send(self.now, from, &frame) {
-            Sent::Arrives(at) => self.put(at, WorldEvent::Arrives(frame)),
-            Sent::Waits => {}
+        let Frame { conn, to, .. } = frame;
+        match self.network.write(self.now, from, frame) {
+            Ok(()) => self.transmit(conn, to),
             // As in a real node when the send queue of a peer is full.
-            Sent::TooSlow => self.break_off(frame.conn, Some(from)),
+            Err(TooSlow) => self.break_off(conn, Some(from)),
         }
+    }
+
+    /// Sends the packets to `to` that the transport allows now.
+    pub(crate) fn transmit(&mut self, conn: ConnId, to: usize) {
+        let queue = &mut self.queue;
+        self.network.transmit(self.now, conn, to, |at, event| queue.put(at.as_millis(), event));
+    }
+
+    /// The load of the link from `from` to `to`, as `from` sees it now; `None` without a
+    /// connection. Asking does not change the run.
+    pub fn link_load(&mut self, from: usize, to: usize) -> Option<LinkLoad> {
+        let conn = self.network.seen_by(from, to)?;
+        self.network.load(self.now, conn, to)
     }
 
     /// Passes an input that needs no check to the machine. Byzantine peers ignore it.
@@ -276,7 +287,7 @@ impl World {
             self.network.break_off(old);
             self.noticed(old, number);
         }
-        self.network.open(by, number);
+        self.network.open(self.now, by, number);
         for (end, peer) in [(by, number), (number, by)] {
             let id = self.party(peer).id();
             let fixed = self.fixed.contains(&[end, peer]);
