@@ -8,8 +8,8 @@
 //!
 //! - [`checkers`]: the invariants that every run must keep.
 //! - [`world::faults`]: the faults. [`dst`] combines all of them, seed by seed.
-//! - [`world::costs`], [`world::links`], [`world::disk`]: models of processing time, links and
-//!   disks. Latencies and rates are results of these models.
+//! - [`world::costs`], [`world::links`], [`world::transport`], [`world::disk`]: models of
+//!   processing time, links, QUIC and disks. Latencies and rates are results of these models.
 //! - [`scenario`]: runs described in TOML, on these nodes or on the abstract Tangle of
 //!   `weft-research`. [`report`] draws their results, and [`cli`] is the program.
 //! - [`market`]: a buyer and a seller of a paid stream on these nodes.

@@ -216,7 +216,8 @@ impl LinkModel {
 
     /// A sender for a new connection between two nodes.
     pub(crate) fn sender<T>(&mut self, now: Micros, a: usize, b: usize) -> Sender<T> {
-        Sender::new(now, 2 * self.delay_us(a, b), self.has_window)
+        let round_trip_us = 2 * self.delay_us(a, b) + micros(self.links.jitter);
+        Sender::new(now, round_trip_us, self.has_window)
     }
 
     /// The path over `line` at `now`; `reverse` is the line of the other direction.

@@ -8,11 +8,12 @@
 //! Invariant: a frame leaves the sender with its last packet, and after all earlier frames of its
 //! stream. All arithmetic is in integers, so a run is the same on each platform.
 //!
-//! Left out on purpose: the loss and the bytes of acknowledgements, reordered packets, needless
-//! retransmissions, and the discovery of the packet size.
+//! Left out on purpose: the loss and the bytes of acknowledgements, their bundling with data,
+//! reordered packets, needless retransmissions, and the discovery of the packet size.
 
 mod congestion;
 mod delay;
+mod pacer;
 mod path;
 mod recovery;
 mod sender;

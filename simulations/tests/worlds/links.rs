@@ -2,7 +2,7 @@
 
 use weft_simulations::{
     Links, Posting, Settings, World,
-    world::{links::Regions, load::Issuing},
+    world::{faults::Fault, links::Regions, load::Issuing, transport::Transport},
 };
 
 use crate::{ms, secs};
@@ -68,6 +68,48 @@ fn limited_uplink_delays_transactions() {
     let ((fast, sent), (slow, _)) = (run(None), run(Some(100)));
     assert!(sent > 500_000, "{sent} bytes");
     assert!(slow > fast, "{slow:?} after {fast:?}");
+}
+
+/// Two nodes, 50 ms apart on a link of 2 Mbit/s. The first gets 400 kB/s of readings for 3 s.
+fn overloaded_pair(transport: &Transport) -> World {
+    let mut settings = Settings::new(4);
+    settings.links = Links { delay: [ms(50); 2], bytes_per_ms: Some(250), ..Links::default() };
+    settings.limits.peers_target = 0;
+    let mut world = World::with_transport(settings, transport);
+    let line = world.line(2);
+    world.add_streams(1, Issuing { every: ms(20), bytes: 5_500, home: Some(line[0]) }, secs(3));
+    world
+}
+
+#[test]
+fn the_window_keeps_the_queue_of_an_overloaded_link_short() {
+    let round_trip_ms = |window| {
+        let mut transport = Transport::default();
+        transport.window = window;
+        let mut world = overloaded_pair(&transport);
+        world.run(secs(3)).unwrap();
+        let load = world.link_load(0, 1).unwrap();
+        world.run_until_settled(secs(30)).unwrap();
+        world.check_convergence().unwrap();
+        load.round_trip_us / 1_000
+    };
+    let [with, without] = [true, false].map(round_trip_ms);
+    assert!((120..250).contains(&with) && without > 500, "{with} and {without} ms");
+}
+
+#[test]
+fn a_blocked_link_keeps_its_backlog_until_it_is_open_again() {
+    let mut world = overloaded_pair(&Transport::default());
+    world.run(secs(3)).unwrap();
+    world.fault(&Fault::Block(0, 1));
+    world.run(ms(500)).unwrap();
+    let before = (world.traffic(1).total(), world.link_load(0, 1).unwrap().backlog_bytes);
+    world.run(secs(1)).unwrap();
+    assert!(before.1 > 100_000, "{before:?}");
+    assert_eq!((world.traffic(1).total(), world.link_load(0, 1).unwrap().backlog_bytes), before);
+    world.fault(&Fault::Unblock(0, 1));
+    world.run(ms(300)).unwrap();
+    assert!(world.link_load(0, 1).unwrap().backlog_bytes < before.1);
 }
 
 /// The number of bytes in flight to a slow peer is limited: the connection breaks first.

@@ -1,11 +1,14 @@
-//! Congestion control of `weft-net`: Cubic (RFC 9438) that ignores random loss, and quinn's pacer.
+//! Congestion control of `weft-net`: Cubic (RFC 9438) that ignores random loss, behind a gate.
 //!
-//! A loss shrinks the window only if a queue stands on the path or the rate of loss is high. The
-//! window never exceeds the limit of `delay`, and grows only while it holds data back.
+//! A loss shrinks the window only if the round trip has grown or the rate of loss is high. The
+//! window never exceeds the limit of `delay`, and grows only while it holds data back. The gate
+//! applies the window to gossip and answers, and paces them after a sign of a full link. Urgent
+//! and lost data has some headroom above the window.
 
 use super::{
     PACKET_BYTES,
-    delay::DelayLimit,
+    delay::{DelayLimit, Growth},
+    pacer::{GatePacer, Pacer},
     recovery::{Ack, Loss},
 };
 use crate::world::costs::Micros;
@@ -22,51 +25,109 @@ const PERSISTENT_TIMEOUTS: u32 = 3;
 const LOSS_PPM_MAX: u64 = 80_000;
 
 /// Bytes over which that share is averaged.
-const LOSS_HORIZON_BYTES: u64 = 360_000;
+const LOSS_HORIZON_BYTES: u64 = 720_000;
+
+/// Time for which the gate paces after the last sign of a full link.
+const PACING_US: u64 = 30_000_000;
+
+/// Part of the headroom that does not grow with the window.
+const HEADROOM_BYTES: u64 = 6_000;
+
+/// Smallest room that the gate hands out.
+const ROOM_MIN_BYTES: u64 = 1_200;
+
+/// Reason why no packet may be sent.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Blocked {
+    Window,
+    /// A pacer has no tokens until this time.
+    Until(Micros),
+}
 
 /// The window of one sender.
 #[derive(Debug)]
 pub(super) struct Controller {
     cubic: Cubic,
     delay: DelayLimit,
-    /// Moving average of the lost share of the bytes sent since the last reduction, per million.
+    growth: Growth,
+    /// Moving average of the lost share of bytes, per million.
     loss_ppm: u64,
+    pacer: Pacer,
+    gate_pacer: GatePacer,
 }
 
 impl Controller {
-    pub(super) const fn new(now: Micros, round_trip_us: u64) -> Self {
-        Self { cubic: Cubic::new(), delay: DelayLimit::new(now, round_trip_us), loss_ppm: 0 }
+    pub(super) fn new(now: Micros, round_trip_us: u64) -> Self {
+        Self {
+            cubic: Cubic::new(),
+            delay: DelayLimit::new(now, round_trip_us),
+            growth: Growth::new(round_trip_us),
+            loss_ppm: 0,
+            pacer: Pacer::new(),
+            gate_pacer: GatePacer::default(),
+        }
     }
 
     pub(super) fn window(&self) -> u64 {
-        self.cubic.window.min(self.delay.limit())
+        self.cubic.window.min(self.delay.limit)
     }
 
-    /// `is_limited`: the window or the pacer holds data back.
-    pub(super) fn handle_ack(&mut self, ack: &Ack, is_limited: bool, round_trip_us: u64) {
-        if self.cubic.is_current(ack.newest_sent) {
-            self.loss_ppm -= self.loss_ppm * ack.bytes.min(LOSS_HORIZON_BYTES) / LOSS_HORIZON_BYTES;
-            if is_limited && self.cubic.window < self.delay.limit() {
-                self.cubic.grow(ack, round_trip_us);
-            }
+    /// Whether a packet may be sent now. `is_bulk`: with new data of gossip or of an answer.
+    pub(super) fn permit(
+        &mut self,
+        now: Micros,
+        in_flight: u64,
+        is_bulk: bool,
+    ) -> Result<(), Blocked> {
+        let (window, round_trip_us) = (self.window(), self.growth.smoothed);
+        let is_paced = self.is_paced(now);
+        let gate = if is_paced { window + window / 4 } else { window };
+        let outer = window + window / 2 + HEADROOM_BYTES;
+        if in_flight + PACKET_BYTES > outer || (is_bulk && in_flight + ROOM_MIN_BYTES > gate) {
+            return Err(Blocked::Window);
+        }
+        let gated = is_paced.then(|| self.gate_pacer.delay(now, window, round_trip_us)).flatten();
+        let due = gated.filter(|_| is_bulk).or_else(|| self.pacer.delay(now, outer, round_trip_us));
+        due.map_or(Ok(()), |due| Err(Blocked::Until(due)))
+    }
+
+    pub(super) fn handle_sent(&mut self, now: Micros, bytes: u64) {
+        self.pacer.spend(bytes);
+        if self.is_paced(now) {
+            self.gate_pacer.spend(bytes, self.window(), self.growth.smoothed);
+        }
+    }
+
+    /// `has_data`: the window or a pacer holds data back.
+    pub(super) fn handle_ack(&mut self, ack: &Ack, has_data: bool, round_trip_us: u64) {
+        self.growth.record(round_trip_us);
+        self.loss_ppm -= self.loss_ppm * ack.bytes.min(LOSS_HORIZON_BYTES) / LOSS_HORIZON_BYTES;
+        let grows = has_data && self.cubic.window < self.delay.limit;
+        if grows && self.cubic.is_current(ack.newest_sent) {
+            self.cubic.grow(ack, round_trip_us);
         }
         if ack.timeouts >= PERSISTENT_TIMEOUTS {
-            self.cubic.shrink(ack.arrives);
+            self.reduce(ack.arrives);
             self.cubic.window = WINDOW_MIN;
-            self.loss_ppm = 0;
         }
-        self.delay.handle_ack(ack);
+        self.delay.handle_ack(ack, has_data);
     }
 
     pub(super) fn handle_loss(&mut self, now: Micros, loss: &Loss) {
-        if !self.cubic.is_current(loss.sent) {
-            return;
-        }
         self.loss_ppm += (1_000_000 - self.loss_ppm) * loss.bytes / LOSS_HORIZON_BYTES;
-        if self.delay.has_queue() || self.loss_ppm > LOSS_PPM_MAX {
-            self.cubic.shrink(now);
-            self.loss_ppm = 0;
+        let counts = self.growth.has_grown() || self.loss_ppm > LOSS_PPM_MAX;
+        if counts && self.cubic.is_current(loss.sent) {
+            self.reduce(now);
         }
+    }
+
+    fn reduce(&mut self, now: Micros) {
+        self.cubic.shrink(now);
+        self.growth.reset();
+    }
+
+    fn is_paced(&self, now: Micros) -> bool {
+        self.cubic.reduced.max(self.delay.exceeded_at).is_some_and(|at| now < at.plus(PACING_US))
     }
 }
 
@@ -153,34 +214,4 @@ fn cube_root(value: u64) -> u64 {
         let larger = root | 1 << bit;
         if larger.pow(3) <= value { larger } else { root }
     })
-}
-
-/// A token bucket that spreads a window over four fifths of a round trip.
-#[derive(Debug)]
-pub(super) struct Pacer {
-    tokens: u64,
-    filled: Micros,
-}
-
-impl Pacer {
-    pub(super) const fn new() -> Self {
-        Self { tokens: 10 * PACKET_BYTES, filled: Micros(0) }
-    }
-
-    /// The time to continue, if no packet may be sent now.
-    pub(super) fn delay(&mut self, now: Micros, window: u64, round_trip_us: u64) -> Option<Micros> {
-        if self.tokens >= PACKET_BYTES || round_trip_us == 0 {
-            return None;
-        }
-        let burst = (window * 2_000 / round_trip_us).clamp(10 * PACKET_BYTES, 256 * PACKET_BYTES);
-        let earned = window.saturating_mul(now.0 - self.filled.0) / round_trip_us / 4 * 5;
-        self.tokens = (self.tokens + earned).min(burst);
-        self.filled = now;
-        let wait_us = (burst - self.tokens) * round_trip_us / window * 4 / 5;
-        (self.tokens < PACKET_BYTES).then_some(now.plus(wait_us.max(1)))
-    }
-
-    pub(super) const fn spend(&mut self, bytes: u64) {
-        self.tokens = self.tokens.saturating_sub(bytes);
-    }
 }

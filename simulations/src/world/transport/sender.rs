@@ -2,7 +2,7 @@
 
 use super::{
     LinkLoad, PACKET_BYTES,
-    congestion::{Controller, Pacer},
+    congestion::{Blocked, Controller},
     path::Path,
     recovery::{Feedback, Recovery},
     streams::{Piece, Stream, Streams},
@@ -36,9 +36,8 @@ pub(crate) struct Sender<T> {
     recovery: Recovery,
     /// None, if the model has no window.
     controller: Option<Controller>,
-    pacer: Pacer,
     open: OpenPacket,
-    /// Whether the window or the pacer holds data back.
+    /// Whether the window or a pacer holds data back.
     is_limited: bool,
     sent_bytes: u64,
     lost_bytes: u64,
@@ -50,7 +49,6 @@ impl<T> Sender<T> {
             streams: Streams::new(has_window),
             recovery: Recovery::new(round_trip_us),
             controller: has_window.then(|| Controller::new(now, round_trip_us)),
-            pacer: Pacer::new(),
             open: OpenPacket::default(),
             is_limited: false,
             sent_bytes: 0,
@@ -112,7 +110,7 @@ impl<T> Sender<T> {
             let left = if room >= if piece.is_repeat { piece.bytes } else { 1 } {
                 piece.bytes = piece.bytes.min(room);
                 self.extend_packet(now, piece, path)
-            } else if let Err(resumes) = self.permit_packet(now) {
+            } else if let Err(resumes) = self.permit_packet(now, piece) {
                 self.is_limited = true;
                 break resumes;
             } else {
@@ -149,14 +147,15 @@ impl<T> Sender<T> {
     }
 
     /// Fails if no packet may be sent now, with the time at which that can change.
-    fn permit_packet(&mut self, now: Micros) -> Result<(), Option<Micros>> {
-        let Some(window) = self.controller.as_ref().map(Controller::window) else { return Ok(()) };
-        if self.recovery.in_flight + PACKET_BYTES > window {
-            return Err(self.recovery.next_ack());
+    fn permit_packet(&mut self, now: Micros, piece: Piece) -> Result<(), Option<Micros>> {
+        let Some(controller) = &mut self.controller else { return Ok(()) };
+        let next_ack = self.recovery.next_ack();
+        match controller.permit(now, self.recovery.in_flight, piece.is_bulk()) {
+            Ok(()) => Ok(()),
+            Err(Blocked::Window) => Err(next_ack),
+            // An acknowledgement can widen the window, and with it the rate of a pacer.
+            Err(Blocked::Until(due)) => Err(Some(next_ack.unwrap_or(due).min(due))),
         }
-        let delay = self.pacer.delay(now, window, self.recovery.round_trip.smoothed);
-        // An acknowledgement can widen the window, and with it the rate of the pacer.
-        delay.map_or(Ok(()), |at| Err(Some(self.recovery.next_ack().unwrap_or(at).min(at))))
     }
 
     /// Sends a packet with `piece`, or a probe. Returns its departure, unless it is lost.
@@ -170,20 +169,22 @@ impl<T> Sender<T> {
         let left = path.send(now, DATAGRAM_HEADER_BYTES + bytes);
         self.open = OpenPacket { sent: now, room: PACKET_BYTES - bytes, is_lost: left.is_none() };
         self.recovery.begin_packet(now, left, piece.is_none(), path);
-        self.count(bytes, piece);
+        self.count(now, bytes, piece);
         left
     }
 
     /// Adds `piece` to the open packet. Returns its departure, unless the packet is lost.
     fn extend_packet(&mut self, now: Micros, piece: Piece, path: &mut Path<'_>) -> Option<Micros> {
         self.open.room -= piece.bytes;
-        self.count(piece.bytes, Some(piece));
+        self.count(now, piece.bytes, Some(piece));
         (!self.open.is_lost).then(|| path.extend(now, piece.bytes))
     }
 
-    fn count(&mut self, bytes: u64, piece: Option<Piece>) {
+    fn count(&mut self, now: Micros, bytes: u64, piece: Option<Piece>) {
         self.recovery.add(bytes, piece);
-        self.pacer.spend(bytes);
+        if let Some(controller) = &mut self.controller {
+            controller.handle_sent(now, bytes);
+        }
         self.sent_bytes += bytes;
     }
 }

@@ -22,6 +22,12 @@ pub(crate) enum Stream {
     Answer(Ticket),
 }
 
+impl Stream {
+    const fn is_bulk(self) -> bool {
+        matches!(self, Self::Gossip | Self::Answer(_))
+    }
+}
+
 /// A range of a stream within one packet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Piece {
@@ -29,6 +35,13 @@ pub(super) struct Piece {
     offset: u64,
     pub(super) bytes: u64,
     pub(super) is_repeat: bool,
+}
+
+impl Piece {
+    /// Whether the piece is new data of gossip or of an answer.
+    pub(super) const fn is_bulk(self) -> bool {
+        self.stream.is_bulk() && !self.is_repeat
+    }
 }
 
 /// State of one stream; positions are byte offsets.
@@ -111,10 +124,9 @@ impl<T> Streams<T> {
         }
         let waiting = self.streams.iter().filter(|stream| stream.sent < stream.written);
         let ready = waiting.map(|stream| (stream, self.stream_credit(stream)));
-        let (stream, credit) =
-            ready.filter(|(_, credit)| *credit > 0).min_by_key(|(stream, _)| {
-                (matches!(stream.id, Stream::Gossip | Stream::Answer(_)), stream.turn)
-            })?;
+        let (stream, credit) = ready
+            .filter(|(_, credit)| *credit > 0)
+            .min_by_key(|(stream, _)| (stream.id.is_bulk(), stream.turn))?;
         let bytes = (stream.written - stream.sent).min(credit).min(self.connection_credit());
         let piece = Piece { stream: stream.id, offset: stream.sent, bytes, is_repeat: false };
         (bytes > 0).then_some(piece)

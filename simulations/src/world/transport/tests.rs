@@ -38,7 +38,6 @@ struct Host {
     medium: Medium,
     uplink: Bottleneck,
     flows: Vec<Flow>,
-    reverse_wait_ms: u64,
     now: u64,
     events: u64,
 }
@@ -53,7 +52,7 @@ impl Host {
         };
         let flows = std::iter::repeat_with(flow).take(count).collect();
         let medium = medium(rates, loss_ppm, transport);
-        Self { medium, uplink: Bottleneck::default(), flows, reverse_wait_ms: 0, now: 0, events: 0 }
+        Self { medium, uplink: Bottleneck::default(), flows, now: 0, events: 0 }
     }
 
     fn perfect() -> Self {
@@ -62,8 +61,7 @@ impl Host {
 
     fn transmit(&mut self, index: usize) {
         let Flow { sender, line, next, arrivals } = &mut self.flows[index];
-        let wait_us = 1_000 * self.reverse_wait_ms;
-        let mut path = self.medium.path(&mut self.uplink, line, 1_000 * DELAY_MS, wait_us);
+        let mut path = self.medium.path(&mut self.uplink, line, 1_000 * DELAY_MS, 0);
         let due = sender.transmit(Micros(self.now * 1_000), &mut path, |left, (stream, bytes)| {
             arrivals.entry(stream).or_default().push((left.0 / 1_000 + DELAY_MS, bytes));
         });
@@ -221,40 +219,50 @@ fn control_goes_first_and_gossip_shares_with_answers() {
     assert!(gossip > 100 && gossip.abs_diff(answers) <= 2, "{gossip} and {answers} bytes per ms");
 }
 
-/// Mathis et al. 1997: where losses count, the window is 1.22 / sqrt(p) packets. They count behind a
-/// standing queue, here one of 30 ms in the other direction, until the drain after 10 s.
+/// Mean rate of saturated flows on an unlimited link, in bytes per ms.
+fn bulk_rate(loss_ppm: u64) -> u64 {
+    let mut host = Host::new(4, [None; 2], loss_ppm, &Transport::default());
+    host.send(Stream::Gossip, 20_000, 10_000);
+    host.run_until(40_000);
+    (0..4).map(|index| host.rate(index, Stream::Gossip, 20_000)).sum::<u64>() / 4
+}
+
+/// Mathis et al. 1997: where losses count, the window is 1.22 / sqrt(p) packets.
 #[test]
-fn random_loss_gives_the_rate_of_mathis_only_behind_a_queue() {
-    let share_of_mathis = |loss_ppm: u64, queue_ms: u64| {
-        let mut host = Host::new(20, [None; 2], loss_ppm, &Transport::default());
-        host.reverse_wait_ms = queue_ms;
-        host.send(Stream::Gossip, 3_000, 10_000);
-        host.run_until(10_000);
-        let rate: u64 = (0..20).map(|index| host.rate(index, Stream::Gossip, 5_000)).sum();
+fn only_a_high_rate_of_loss_gives_the_rate_of_mathis() {
+    let share_of_mathis = |loss_ppm: u64| {
         let packets = 1.22 / (loss_ppm as f64 / 1e6).sqrt();
-        rate as f64 / 20.0 / (packets * PAYLOAD_BYTES as f64 / (100 + queue_ms) as f64)
+        bulk_rate(loss_ppm) as f64 / (packets * PAYLOAD_BYTES as f64 / 100.0)
     };
-    for loss_ppm in [10_000, 40_000] {
-        let [counted, ignored] = [30, 0].map(|queue_ms| share_of_mathis(loss_ppm, queue_ms));
-        assert!((0.7..1.3).contains(&counted) && ignored > 5.0, "{counted} and {ignored}");
+    let [ignored, counted] = [30_000, 150_000].map(share_of_mathis);
+    assert!(ignored > 10.0 && (0.6..1.4).contains(&counted), "{ignored} and {counted} times");
+}
+
+/// The expected values are those of quinn with the controller of `weft-net`, in virtual time.
+#[test]
+fn rate_and_delay_under_loss_are_near_those_of_quinn() {
+    for (loss_ppm, rate, p99_ms) in
+        [(0, 2_735, 50), (10_000, 1_719, 174), (20_000, 1_523, 192), (50_000, 1_241, 278)]
+    {
+        let mut host = Host::new(1, [None; 2], loss_ppm, &Transport::default());
+        for step in 1..=4_000 {
+            host.send(Stream::Gossip, 1, 2_700);
+            host.run_until(step * 27);
+        }
+        let times = host.times(Stream::Gossip).into_iter().zip(0..).skip(100);
+        let mut delays: Vec<u64> = times.map(|(at, step)| at - step * 27).collect();
+        delays.sort_unstable();
+        for (model, real) in
+            [(bulk_rate(loss_ppm), rate), (delays[delays.len() * 99 / 100], p99_ms)]
+        {
+            assert!(model.abs_diff(real) * 4 <= real, "{loss_ppm} ppm: {model}, not {real}");
+        }
     }
 }
 
 #[test]
-fn a_high_rate_of_loss_counts_without_a_queue() {
-    let window = |loss_ppm| {
-        let mut host = Host::new(1, [None; 2], loss_ppm, &Transport::default());
-        host.send(Stream::Gossip, 10_000, 10_000);
-        host.run_until(30_000);
-        host.load().window_bytes
-    };
-    let [low, high] = [30_000, 200_000].map(window);
-    assert!(low > 100_000 && high < 40_000, "{low} and {high} bytes");
-}
-
-#[test]
 fn a_bottleneck_is_used_with_few_drops_and_a_short_queue() {
-    for (rate, queue_ms) in [(250, 50), (250, 1_000), (1_250, 20), (1_250, 1_000)] {
+    for (rate, queue_ms) in [(250, 20), (250, 1_000), (1_250, 20), (1_250, 1_000)] {
         let mut host = Host::new(1, [None, Some(rate)], 0, &with_queue(queue_ms));
         host.send(Stream::Gossip, 10_000, 10_000);
         host.run_until(30_000);
