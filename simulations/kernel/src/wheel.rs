@@ -16,6 +16,9 @@ const BUCKETS: usize = 4_096;
 /// Buckets per word of the occupancy bitmap.
 const WORD: usize = 64;
 
+/// Largest buffer that an empty bucket keeps. Otherwise each bucket would grow to the busiest tick.
+const KEPT_BYTES_MAX: usize = 4_096;
+
 #[derive(Clone, Debug)]
 struct Item<T> {
     at: u64,
@@ -161,6 +164,9 @@ impl<T> Wheel<T> {
             (self.ring.get_mut(place), self.filled.get_mut(place / WORD))
         {
             self.open.extend(shelf.drain(..));
+            if shelf.capacity() * size_of::<Item<T>>() > KEPT_BYTES_MAX {
+                *shelf = Vec::new();
+            }
             *word &= !(1 << (place % WORD));
         }
         self.open.make_contiguous().sort_by_key(Item::key);

@@ -10,11 +10,12 @@ use weft_core::{
     committee::Committee,
     digest::{KeyId, NodeId, TxId},
     ingest::{Applied, Arrival, Checks, HeldLimits, Memory, NodeState},
+    keys::Verify,
     machine::{Reads, Source, SubmitRefusal},
     message::Message,
 };
 
-use crate::world::{costs::Costs, signer::Verifier};
+use crate::world::{costs::Costs, shared::SharedValues, signer::Verifier};
 
 /// The checks of one node, and the state that they keep.
 #[derive(Debug)]
@@ -22,6 +23,7 @@ pub(crate) struct Ingest {
     checks: Checks,
     memory: RefCell<Memory>,
     verifier: Verifier,
+    shared: SharedValues,
 }
 
 /// State of the node at the time of a check.
@@ -48,10 +50,11 @@ impl Ingest {
         verifier: Verifier,
         seen_max: usize,
         secret: [u8; 32],
+        shared: SharedValues,
     ) -> Self {
         let checks = Checks::new(rules, committee, secret);
         let memory = RefCell::new(checks.memory(seen_max, HeldLimits::default()));
-        Self { checks, memory, verifier }
+        Self { checks, memory, verifier, shared }
     }
 
     /// A message of a peer, to be checked.
@@ -84,7 +87,18 @@ impl Ingest {
     /// Checks an arrival and records the result.
     pub(crate) fn check(&self, arrival: Arrival, reads: &dyn Reads) -> Applied {
         let state = State { memory: &self.memory, reads };
-        let checked = self.checks.check(arrival, &state, &self.verifier);
+        let bytes = match &arrival {
+            Arrival::Plain(_) | Arrival::Attachment { .. } => None,
+            Arrival::Transaction { bytes, .. }
+            | Arrival::Released { bytes, .. }
+            | Arrival::Checkpoint { bytes, .. } => Some(bytes.clone()),
+            Arrival::Submission(candidate) => Some(candidate.bytes().clone()),
+        };
+        let checks = |verifier: &dyn Verify| self.checks.check(arrival, &state, verifier);
+        let checked = match bytes {
+            Some(bytes) => self.shared.check(&bytes, &self.verifier, checks),
+            None => checks(&self.verifier),
+        };
         self.memory.borrow_mut().apply(checked)
     }
 
@@ -138,10 +152,14 @@ mod tests {
 
     impl Fixture {
         fn new() -> Self {
+            Self::sharing(SharedValues::default())
+        }
+
+        fn sharing(shared: SharedValues) -> Self {
             let genesis =
                 Genesis::without_finality("ingest", Params { work_bits: 0, ..Params::dev() });
             let (rules, committee) = (Rules::new(&genesis), genesis.committee.clone());
-            let ingest = Ingest::new(rules, committee, Scheme::Toy.verifier(), 10, [7; 32]);
+            let ingest = Ingest::new(rules, committee, Scheme::Toy.verifier(), 10, [7; 32], shared);
             let (store, key) = (MemoryStore::new(), Scheme::Toy.key(&[1; 32]));
             Self { ingest, genesis, store, key }
         }
@@ -194,6 +212,26 @@ mod tests {
         assert!(matches!(answer, Some(Input::Admitted { .. })), "not attached yet: {answer:?}");
         fixture.ingest.attached(&tx.id());
         assert!(fixture.receive(Source::Answer(PEER), &bytes).input.is_none());
+    }
+
+    #[test]
+    fn nodes_share_a_verified_transaction_and_still_check_for_themselves() {
+        let shared = SharedValues::default();
+        let [first, second] = [(); 2].map(|()| Fixture::sharing(shared.clone()));
+        let bytes = first.reading(1, &first.key).unwrap();
+        let receive = |fixture: &Fixture, bytes: &[u8]| {
+            fixture.receive(Source::Answer(PEER), &Bytes::copy_from_slice(bytes)).input
+        };
+        first.learn_key();
+        let Some(Input::Admitted { tx, .. }) = receive(&first, &bytes) else { panic!("refused") };
+        assert!(matches!(receive(&second, &bytes), Some(Input::KeyMissing { .. })));
+        second.learn_key();
+        let again = receive(&second, &bytes);
+        let is_shared = |other| std::sync::Arc::ptr_eq(&tx, other);
+        assert!(matches!(&again, Some(Input::Admitted { tx, .. }) if is_shared(tx)), "{again:?}");
+        let mut forged = bytes.to_vec();
+        *forged.last_mut().unwrap() ^= 1;
+        assert!(matches!(receive(&second, &forged), Some(Input::Misbehaved { .. })));
     }
 
     #[test]

@@ -209,14 +209,18 @@ mod tests {
     use weft_storage::MemoryStore;
 
     use super::*;
-    use crate::{kernel::random::Seed, world::signer::Scheme};
+    use crate::{
+        kernel::random::Seed,
+        world::{shared::SharedValues, signer::Scheme},
+    };
 
     const PEER: NodeId = NodeId([1; 32]);
 
     fn ingest() -> Ingest {
         let genesis = Genesis::without_finality("queues", Params::dev());
         let committee = genesis.committee.clone();
-        Ingest::new(Rules::new(&genesis), committee, Scheme::Toy.verifier(), 10, [7; 32])
+        let (rules, shared) = (Rules::new(&genesis), SharedValues::default());
+        Ingest::new(rules, committee, Scheme::Toy.verifier(), 10, [7; 32], shared)
     }
 
     /// An attachment of an unknown body, identified by a number.

@@ -103,7 +103,8 @@ impl Node {
         let rules = Rules::new(&self.genesis);
         let committee = self.genesis.committee.clone();
         let secret = self.seed.bytes("filter", self.life());
-        let ingest = Ingest::new(rules, committee, self.verifier(), self.seen_max, secret);
+        let shared = self.shared.clone();
+        let ingest = Ingest::new(rules, committee, self.verifier(), self.seen_max, secret, shared);
         let dice = self.seed.dice("checks", self.life());
         let queues = IngestQueues::new(self.queues.clone(), self.costs, dice);
         let status = machine.status();
@@ -290,8 +291,8 @@ impl Node {
         let shares_sync = live.writer.is_writing();
         live.status = status;
         // Messages may name transactions that this batch drops.
-        let dropped =
-            out.writes.drop_below.map(|_| outgoing::stored(&out.messages, self.disk.store()));
+        let stored = |_| outgoing::stored(&out.messages, self.disk.store(), &self.shared);
+        let dropped = out.writes.drop_below.map(stored);
         let dropped = dropped.unwrap_or_default();
         let effects = Effects::default();
         let mut handler = Handler { node: self, now, shares_sync, trap, dropped, effects };
@@ -319,8 +320,8 @@ impl Node {
 
     /// Messages that leave the node. `dropped` may have left the store in the meantime.
     fn send(&mut self, messages: Vec<ToNet>, dropped: &BTreeSet<TxId>) -> Vec<(Span, ToNet)> {
+        outgoing::assert_written(&messages, self.disk.store(), dropped, &self.shared);
         for message in &messages {
-            outgoing::assert_written(message, self.disk.store(), dropped);
             if let ToNet::Drop { peer, reason } = message {
                 self.events.dropped.push((*peer, reason.clone()));
             }

@@ -31,6 +31,7 @@ mod parties;
 mod posters;
 pub mod reading;
 pub mod settings;
+mod shared;
 pub mod signer;
 mod steps;
 mod topology;
@@ -70,6 +71,7 @@ use self::{
     meter::{Meter, SimulationSpeed},
     network::{ConnId, Frame, Network},
     settings::{START, genesis},
+    shared::SharedValues,
     traffic::Traffic,
     transport::Transport,
 };
@@ -108,7 +110,7 @@ pub(crate) enum WorldEvent {
     /// The operators run a step.
     Operate,
     /// A delayed message leaves a party.
-    Says { party: usize, message: ToNet },
+    Says { party: usize, message: Box<ToNet> },
     /// A client runs a step.
     Client { client: usize },
     /// An open-loop issuer submits a body.
@@ -134,6 +136,7 @@ pub struct World {
     pub(crate) parties: Vec<Party>,
     pub(crate) by_id: BTreeMap<NodeId, Vec<usize>>,
     pub(crate) network: Network,
+    shared: SharedValues,
     /// Configured connections: `[by, to]`.
     pub(crate) fixed: BTreeSet<[usize; 2]>,
     pub(crate) posters: Vec<Poster>,
@@ -180,6 +183,7 @@ impl World {
             parties: Vec::new(),
             by_id: BTreeMap::new(),
             network: Network::new(LinkModel::new(settings.links.clone(), transport, seed)),
+            shared: SharedValues::default(),
             fixed: BTreeSet::new(),
             posters: Vec::new(),
             clients: Vec::new(),
@@ -300,7 +304,7 @@ impl World {
         match event {
             WorldEvent::Arrives(frame) => {
                 if self.network.is_whole(frame.conn) {
-                    self.trace.add(self.now, frame.to, &frame.bytes);
+                    self.trace.add(self.now, frame.to, &frame.message.digest);
                     self.arrives(frame);
                 }
             }
@@ -314,7 +318,7 @@ impl World {
             WorldEvent::Post { poster } => self.post(poster),
             WorldEvent::Fault(fault) => self.fault(&fault),
             WorldEvent::Operate => self.operate(),
-            WorldEvent::Says { party, message } => self.say(party, message),
+            WorldEvent::Says { party, message } => self.say(party, *message),
             WorldEvent::Client { client } => self.client(client),
             WorldEvent::Issue { stream } => self.issue(stream),
             WorldEvent::Submission { issuer, at, id, bytes } => {

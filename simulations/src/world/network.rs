@@ -10,9 +10,11 @@
 
 mod sending;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
 
-use bytes::Bytes;
 use weft_core::{
     machine::Ticket,
     time::{Span, Time},
@@ -20,7 +22,7 @@ use weft_core::{
 
 use self::sending::Direction;
 pub(crate) use self::sending::TooSlow;
-use crate::world::{costs::Micros, links::LinkModel, transport::Stream};
+use crate::world::{costs::Micros, links::LinkModel, shared::Encoded, transport::Stream};
 
 /// Length prefix of each frame, in bytes.
 pub(crate) const LENGTH_BYTES: usize = 4;
@@ -35,13 +37,13 @@ pub(crate) struct Frame {
     pub(crate) conn: ConnId,
     pub(crate) to: usize,
     pub(crate) stream: Stream,
-    pub(crate) bytes: Bytes,
+    pub(crate) message: Arc<Encoded>,
 }
 
 impl Frame {
     /// Size on its stream.
     fn stream_bytes(&self) -> u64 {
-        (self.bytes.len() + LENGTH_BYTES) as u64
+        (self.message.length + LENGTH_BYTES) as u64
     }
 }
 

@@ -31,6 +31,7 @@ use crate::{
         ingest_queues::{IngestQueues, QueueLengths},
         meter::Meter,
         outgoing::SignedCheckpoints,
+        shared::SharedValues,
         signer::{Key, Scheme, Verifier},
         transition::Transition,
         writer::Writer,
@@ -52,6 +53,7 @@ pub struct Node {
     pub(super) queues: QueueLimits,
     pub(super) seen_max: usize,
     pub(super) disk: Disk,
+    pub(super) shared: SharedValues,
     pub(super) clock: Clock,
     pub(super) live: Option<Live>,
     /// Number of starts.
@@ -111,7 +113,12 @@ pub(crate) fn address_of(number: u64) -> SocketAddr {
 }
 
 impl Node {
-    pub(crate) fn new(number: u64, genesis: &Genesis, settings: &Settings) -> Self {
+    pub(crate) fn new(
+        number: u64,
+        genesis: &Genesis,
+        settings: &Settings,
+        shared: &SharedValues,
+    ) -> Self {
         let seed = Seed::new(settings.seed);
         let key = key_of(settings.scheme, seed, number);
         let (costs, disks) = (settings.costs, settings.disks.clone());
@@ -127,6 +134,7 @@ impl Node {
             queues: settings.queues.clone(),
             seen_max: settings.seen_max,
             disk: Disk::new(disks, costs.store_us, settings.copies),
+            shared: shared.clone(),
             clock: Clock::new(&settings.clocks, &mut seed.dice("clock", number)),
             live: None,
             lives: 0,

@@ -4,17 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weft_core::{
-    checkpoint::Checkpoint,
-    codec::Decode as _,
+    checkpoint::CheckpointCore,
+    codec::{Decode as _, Reader},
     digest::{CheckpointId, NodeId, TxId},
     machine::{Reads as _, ToNet},
     message::Message,
-    tx::Transaction,
     units::Round,
 };
 use weft_storage::MemoryStore;
 
-use super::epochs::KnownEpochs;
+use super::{epochs::KnownEpochs, shared::SharedValues};
 
 /// Own checkpoints that left a validator.
 #[derive(Clone, Debug, Default)]
@@ -38,8 +37,8 @@ impl SignedCheckpoints {
     pub(crate) fn record(&mut self, own: NodeId, epochs: &KnownEpochs, messages: &[ToNet]) {
         for message in messages.iter().flat_map(parts) {
             let Message::Checkpoint(bytes) = message else { continue };
-            let made =
-                Checkpoint::from_bytes(bytes).expect("a node sends valid messages only").core;
+            let made = CheckpointCore::decode(&mut Reader::new(bytes));
+            let made = made.expect("a node sends valid messages only");
             if epochs.validator(made.round.epoch(), made.author) == Some(own)
                 && *self.rounds.entry(made.round).or_insert(made.id()) != made.id()
             {
@@ -58,32 +57,44 @@ pub(crate) fn parts(said: &ToNet) -> &[Message] {
     }
 }
 
-/// Transactions that a message presents as the node's own.
-fn named(said: &ToNet) -> impl Iterator<Item = (TxId, &'static str)> {
-    parts(said).iter().flat_map(|message| {
-        let ids: Vec<TxId> = match message {
+/// Transactions that messages present as the node's own. A message to several peers counts once.
+fn named(messages: &[ToNet], shared: &SharedValues) -> Vec<(TxId, &'static str)> {
+    let mut messages: Vec<&Message> = messages.iter().flat_map(parts).collect();
+    messages.dedup();
+    let mut named = Vec::new();
+    for message in messages {
+        let mut add = |id: TxId| named.push((id, message.name()));
+        match message {
             Message::Transaction(bytes) => {
-                let tx = Transaction::from_bytes(bytes).expect("a node sends valid messages only");
-                vec![tx.id()]
+                add(shared.transaction_id(bytes).expect("a node sends valid messages only"));
             }
-            Message::Attachment { attachment, body } => vec![attachment.id(body)],
-            Message::Have(ids) | Message::Frontier(ids) => ids.clone(),
-            _ => Vec::new(),
-        };
-        ids.into_iter().map(|id| (id, message.name()))
-    })
+            Message::Attachment { attachment, body } => add(attachment.id(body)),
+            Message::Have(ids) | Message::Frontier(ids) => ids.iter().copied().for_each(add),
+            _ => {}
+        }
+    }
+    named
 }
 
 /// The presented transactions that the store holds.
-pub(crate) fn stored(messages: &[ToNet], store: &MemoryStore) -> BTreeSet<TxId> {
-    let ids = messages.iter().flat_map(named).map(|(id, _)| id);
+pub(crate) fn stored(
+    messages: &[ToNet],
+    store: &MemoryStore,
+    shared: &SharedValues,
+) -> BTreeSet<TxId> {
+    let ids = named(messages, shared).into_iter().map(|(id, _)| id);
     ids.filter(|id| store.entry(id).is_some()).collect()
 }
 
 /// Asserts that all presented transactions are stored, or were stored before the batch that dropped
 /// them.
-pub(crate) fn assert_written(said: &ToNet, store: &MemoryStore, dropped: &BTreeSet<TxId>) {
-    for (id, name) in named(said) {
+pub(crate) fn assert_written(
+    messages: &[ToNet],
+    store: &MemoryStore,
+    dropped: &BTreeSet<TxId>,
+    shared: &SharedValues,
+) {
+    for (id, name) in named(messages, shared) {
         let written = store.entry(&id).is_some() || dropped.contains(&id);
         assert!(written, "{name} of {id} before it is written");
     }

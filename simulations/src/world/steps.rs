@@ -140,7 +140,10 @@ impl World {
             if late == Span::default() {
                 self.say(number, message);
             } else {
-                self.put(now + late, WorldEvent::Says { party: number, message });
+                self.put(
+                    now + late,
+                    WorldEvent::Says { party: number, message: Box::new(message) },
+                );
             }
         }
         match effects.down {

@@ -13,7 +13,7 @@ impl World {
     /// Adds an honest node and starts it.
     pub fn add_node(&mut self) -> usize {
         let number = self.parties.len();
-        let mut node = Node::new(number as u64, &self.genesis, &self.settings);
+        let mut node = Node::new(number as u64, &self.genesis, &self.settings, &self.shared);
         node.start(self.now);
         self.add(Party::Node(Box::new(node)))
     }
@@ -22,7 +22,7 @@ impl World {
     pub fn add_archive(&mut self) -> usize {
         let mut settings = self.settings.clone();
         settings.limits.history = History::All;
-        let mut node = Node::new(self.parties.len() as u64, &self.genesis, &settings);
+        let mut node = Node::new(self.parties.len() as u64, &self.genesis, &settings, &self.shared);
         node.start(self.now);
         self.add(Party::Node(Box::new(node)))
     }

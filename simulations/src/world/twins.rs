@@ -20,7 +20,7 @@ impl World {
     /// and `node` talks to all others. Returns the number of the new machine.
     pub fn twin(&mut self, node: usize, side: &[usize]) -> usize {
         let number = self.parties.len();
-        let mut twin = Node::new(node as u64, &self.genesis, &self.settings);
+        let mut twin = Node::new(node as u64, &self.genesis, &self.settings, &self.shared);
         twin.move_to(number as u64);
         twin.take_copy(self.node(node));
         twin.corrupt(Behaviour::Twin);

@@ -3,7 +3,6 @@
 //! Models `weft-net`.
 
 use weft_core::{
-    codec::{Decode as _, Encode as _},
     machine::{Fault, Input, Source, Ticket, ToNet},
     message::{Lane, Message, PeerAddress},
     params::FRAME_BYTES_MAX,
@@ -87,12 +86,13 @@ impl World {
 
     fn send_message(&mut self, from: usize, conn: ConnId, stream: Stream, message: &Message) {
         let Some(to) = self.network.peer(conn, from) else { return };
-        let bytes = message.to_bytes();
-        assert!(bytes.len() <= FRAME_BYTES_MAX, "{} of {} bytes", message.name(), bytes.len());
+        let encoded = self.shared.encode(message);
+        let length = encoded.length;
+        assert!(length <= FRAME_BYTES_MAX, "{} of {length} bytes", message.name());
         if let Some(sent) = self.sent.get_mut(from) {
-            sent.add(message.name(), bytes.len() + LENGTH_BYTES);
+            sent.add(message.name(), length + LENGTH_BYTES);
         }
-        self.route(from, Frame { conn, to, stream, bytes: bytes.into() });
+        self.route(from, Frame { conn, to, stream, message: encoded });
     }
 
     pub(crate) fn route(&mut self, from: usize, frame: Frame) {
@@ -146,12 +146,12 @@ impl World {
     }
 
     fn read(&mut self, frame: Frame) {
-        let Frame { conn, to, stream, bytes } = frame;
+        let Frame { conn, to, stream, message: encoded } = frame;
         let Some(from) = self.network.peer(conn, to) else { return };
         let id = self.party(from).id();
-        let fault = match Message::from_bytes(&bytes) {
+        let fault = match encoded.decoded.clone() {
             Ok(message) if message.belongs_on(stream.message_lane()) => {
-                self.count(to, message.name(), bytes.len() + LENGTH_BYTES);
+                self.count(to, message.name(), encoded.length + LENGTH_BYTES);
                 return self.heard(to, from, conn, stream, message);
             }
             Ok(message) => Fault::Misplaced { name: message.name() },
