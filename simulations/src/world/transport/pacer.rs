@@ -6,7 +6,7 @@ use crate::world::costs::Micros;
 /// Unit in which the pacer of the gate hands out bytes.
 const UNIT_BYTES: u64 = 1_380;
 
-/// That pacer holds two units, or the bytes of this time.
+/// The bucket of the gate holds two units, or the bytes of this time.
 const BURST_NS: u64 = 4_000_000;
 
 /// quinn's token bucket, which spreads a window over four fifths of a round trip.
