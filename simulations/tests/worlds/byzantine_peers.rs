@@ -167,16 +167,35 @@ fn slow_floods_have_a_limited_cost() {
     }
 }
 
-/// Each node keeps four attachments of a body that is attached 200 times.
+/// A body is attached 200 times at each attacked node. If that is one node, all keep its first four
+/// attachments. Otherwise each attacked node can choose other ones, which later transactions need.
 #[test]
 fn repeated_attachments_of_a_body_are_limited() {
-    let (world, honest, byzantine) = against(&[Attack::ManyAttachments], Answers::Empty);
-    let posts = world.acknowledged();
-    for node in &honest {
-        let held = world.node(*node).status().unwrap().next.0;
-        assert_eq!(held, posts + ATTACHMENTS_MAX as u64);
+    for (seed, attacked) in [(7, 1), (12, 1), (7, 4), (12, 4)] {
+        let mut settings = Settings::new(seed);
+        settings.limits.peers_target = 0;
+        let mut world = World::new(settings);
+        let honest = world.mesh(4);
+        let every = Span::from_millis(100);
+        let byzantine = world.add_byzantine_peer(|number, world| {
+            ByzantinePeer::new(number, world, &[Attack::ManyAttachments], Answers::Empty, every)
+        });
+        honest[..attacked].iter().for_each(|node| world.connect(byzantine, *node));
+        honest.iter().for_each(|node| world.add_poster(*node, Posting::default(), secs(20)));
+        world.run(secs(23)).unwrap();
+        world.check_convergence().unwrap();
+        let posts = world.acknowledged();
+        assert!(posts > 350, "{posts} posts");
+        for node in &honest {
+            let kept = usize::try_from(world.node(*node).status().unwrap().next.0 - posts).unwrap();
+            let allowed = ATTACHMENTS_MAX..=attacked * ATTACHMENTS_MAX;
+            assert!(allowed.contains(&kept), "seed {seed}, {attacked} attacked: {kept} kept");
+            // A node that lacks a parent asks the attacker, which answers nothing.
+            let is_answer = |fault: &Fault| attacked > 1 && matches!(fault, Fault::EmptyAnswer);
+            let mut faults = world.node(*node).events().blamed.values().flatten();
+            assert!(faults.all(is_answer), "anyone may attach a body");
+        }
     }
-    assert_eq!(blamed(&world, &honest, byzantine), [0; 4], "anyone may attach a body");
 }
 
 /// ```text
