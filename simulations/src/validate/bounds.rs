@@ -120,6 +120,8 @@ fn worst_of(
 ) -> Vec<Row> {
     let rows = bench.rows(1, heads, |_| {
         let each: Option<Vec<Vec<f64>>> = (0..u64::from(seeds)).map(&values).collect();
+        // `max` would skip a seed without a value.
+        let each = each.filter(|each| each.iter().flatten().all(|value| !value.is_nan()));
         each?.into_iter().reduce(|one, other| {
             one.into_iter().zip(other).map(|(one, other)| one.max(other)).collect()
         })

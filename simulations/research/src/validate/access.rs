@@ -70,13 +70,13 @@ pub(super) fn access_control(bench: &Bench) -> Vec<Row> {
         (head("D9", "content, served / wanted (target 1)", TARGETS), Target::Between(0.98, 1.02)),
         (
             head("D9", quantity("best-effort, served / guaranteed", target), TARGETS),
-            Target::Between(1.40, 1.63),
+            Target::about(target, 0.02),
         ),
         (head("D9", "best-effort, largest / smallest rate", TARGETS), Target::Between(1.0, 1.15)),
         (head("D10", "content, served / wanted (target 1)", TARGETS), Target::Between(0.98, 1.02)),
         (
             head("D10", quantity("attackers, served / guaranteed", attacked_target), TARGETS),
-            Target::Between(1.0, 1.45),
+            Target::about(attacked_target, 0.02),
         ),
         (
             head("D10", "latency of content / with greedy honest for attackers", ISOLATED),

@@ -14,13 +14,13 @@ use crate::substrate::{
     work,
 };
 
-/// D5: simulated links lose as many packets as configured, and the random streams are uniform.
+/// D5: the random streams draw rare events as often as configured, and are uniform.
 /// Duplicated and reordered packets are not modelled, because QUIC hides both from a node. The
 /// statistics of all seeds add up to one statistic with the sum of their degrees of freedom.
 pub(super) fn injectors(bench: &Bench) -> Vec<Row> {
     let target = Target::Between(1e-4, 1.0);
     let heads = vec![
-        (head("D5", "p of losses of links as set", "chi-square, 3 degrees a seed"), target),
+        (head("D5", "p of rare events as often as set", "chi-square, 3 degrees a seed"), target),
         (head("D5", "p of dice of 60 sides as even", "chi-square, 59 degrees a seed"), target),
     ];
     let seeds = bench.either(8, 32);
@@ -43,7 +43,7 @@ const SIDES: u32 = 60;
 /// Loss rates, in packets per million.
 const LOSSES_PPM: [u32; 3] = [1_000, 20_000, 100_000];
 
-/// Pearson's statistic of the packets that simulated links lose.
+/// Pearson's statistic of the draws that decide the loss of a packet.
 fn losses(seed: u64) -> f64 {
     let mut dice = Seed::new(seed).dice("validate.losses", 0);
     let of_rate = |ppm: u32| {

@@ -3,7 +3,8 @@
 //! A row runs an engine over a few seeds and compares the mean with a reference. The reference is
 //! computed from a formula of its own (`theory`), never from the engine. A row fails if the two
 //! differ by more than the tolerance and by more than four standard errors: the tolerance covers
-//! what the model omits, the standard errors cover chance.
+//! what the model omits, the standard errors cover chance. Beyond twice the tolerance, a row always
+//! fails.
 //!
 //! Invariant: rows depend on seeds alone, not on the number of threads.
 //!

@@ -7,6 +7,9 @@ use serde::Serialize;
 /// Number of standard errors that chance may account for.
 const ERRORS_MAX: f64 = 4.0;
 
+/// Most tolerances that chance may account for, so that a noisy engine can fail.
+const TOLERANCES_MAX: f64 = 2.0;
+
 /// Expected value of a quantity.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -59,13 +62,17 @@ pub struct Row {
 }
 
 impl Row {
+    /// The deviation that passes: four standard errors, but from one to two tolerances.
+    fn slack(&self, tolerance: f64) -> f64 {
+        tolerance.max((ERRORS_MAX * self.error).min(TOLERANCES_MAX * tolerance))
+    }
+
     /// The status: failed if the mean is NaN, or misses the reference by more than the tolerance
-    /// and by more than four standard errors.
+    /// and by more than four standard errors, or by more than twice the tolerance.
     pub fn status(&self) -> RowStatus {
         let holds = match self.target {
             Target::Near { reference, tolerance } => {
-                let slack = tolerance.max(ERRORS_MAX * self.error);
-                (self.simulated - reference).abs() <= slack
+                (self.simulated - reference).abs() <= self.slack(tolerance)
             }
             Target::Between(low, high) => (low..=high).contains(&self.simulated),
         };
@@ -106,7 +113,7 @@ pub fn table(rows: &[Row]) -> String {
 fn cells(row: &Row) -> [String; 8] {
     let (reference, tolerance) = match row.target {
         Target::Near { reference, tolerance } => {
-            (short(reference), format!("±{}", short(tolerance)))
+            (short(reference), format!("±{}", short(row.slack(tolerance))))
         }
         Target::Between(low, high) if high == f64::INFINITY => {
             (format!(">= {}", short(low)), "-".into())
@@ -160,6 +167,7 @@ mod tests {
         assert_eq!(row(near, 2.09, 0.0).status(), RowStatus::Passed);
         assert_eq!(row(near, 2.11, 0.0).status(), RowStatus::Failed);
         assert_eq!(row(near, 2.11, 0.03).status(), RowStatus::Passed);
+        assert_eq!(row(near, 2.21, 9.0).status(), RowStatus::Failed, "noise excuses no more");
         assert_eq!(row(near, f64::NAN, 1.0).status(), RowStatus::Failed);
         assert_eq!(row(Target::Between(1.0, 2.0), 2.01, 1.0).status(), RowStatus::Failed);
     }
