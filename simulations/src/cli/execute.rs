@@ -121,7 +121,7 @@ pub(super) fn kept(path: &Path) -> Result<Kept, Failure> {
 
 /// The plan of these samples.
 pub(super) fn plan_of(kept: &Kept) -> Result<Plan, Failure> {
-    Ok(Plan::new(read::parse("config.toml", &kept.config)?)?)
+    Ok(Plan::of_stored(read::parse("config.toml", &kept.config)?)?)
 }
 
 /// Writes the report of samples and checks the expectations.
@@ -182,9 +182,6 @@ fn reproduce_command(scenario: &Scenario) -> String {
 /// Prints the values of each point.
 fn print(figures: &Figures, samples: &[Sample]) {
     say(format!("{}: {}", figures.title, figures.purpose));
-    for note in &figures.notes {
-        say(format!("  {note}"));
-    }
     let mut point = None;
     for value in &figures.values {
         if point != Some(&value.point) && !value.point.is_empty() {
@@ -195,6 +192,9 @@ fn print(figures: &Figures, samples: &[Sample]) {
             format!("  ({} .. {})", shown(low), shown(high))
         });
         say(format!("    {:<20} {:>12} {:<8}{spread}", value.name, shown(value.mean), value.unit));
+    }
+    for note in &figures.notes {
+        say(format!("  {note}"));
     }
     for sample in samples.iter().filter(|sample| !sample.detail.is_empty()) {
         say(format!("  seed {}: {}: {}", sample.seed, sample.outcome.name(), sample.detail));
@@ -209,12 +209,9 @@ fn evaluate(plan: &Plan, figures: &Figures, samples: &[Sample]) -> Result<(), Fa
     }
     let missed = figures.expectations.iter().filter(|expectation| !expectation.is_met).count();
     let held = figures.expectations.len() - missed;
-    let is_wrong = |sample: &&Sample| sample.outcome.name() != expected;
-    let is_expected = plan.scenario.expect.contains_key("outcome");
-    let wrong = if is_expected { 0 } else { samples.iter().filter(is_wrong).count() };
     let is_unsafe = |sample: &Sample| {
         sample.outcome == Outcome::CheckerFailed && expected != Outcome::CheckerFailed.name()
     };
     let code = if samples.iter().any(is_unsafe) { Code::Unsafe } else { Code::Missed };
-    end(held, missed + wrong, code)
+    end(held, missed, code)
 }

@@ -50,12 +50,18 @@ pub(super) struct Change {
 }
 
 impl Change {
-    pub(super) fn apply(&self, mut scenario: Scenario) -> Result<Scenario, Failure> {
-        for set in &self.set {
+    /// The paths and values of `--set`.
+    pub(super) fn sets(&self) -> Result<Vec<(String, toml::Value)>, Failure> {
+        let parse = |set: &String| {
             let wrong = || Failure::usage(format!("--set {set}: write PATH=VALUE"));
             let (path, value) = set.split_once('=').ok_or_else(wrong)?;
-            scenario = overrides::fix(&scenario, path, &overrides::value(value))?;
-        }
+            Ok((path.to_owned(), overrides::value(value)))
+        };
+        self.set.iter().map(parse).collect()
+    }
+
+    pub(super) fn apply(&self, scenario: &Scenario) -> Result<Scenario, Failure> {
+        let mut scenario = overrides::fix(scenario, &self.sets()?)?;
         scenario.run.first_seed = self.seed.unwrap_or(scenario.run.first_seed);
         scenario.run.seeds = self.seeds.unwrap_or(scenario.run.seeds);
         Ok(scenario)
@@ -68,7 +74,7 @@ pub(super) fn folder(out: Option<&PathBuf>, scenario: &Scenario) -> PathBuf {
 }
 
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let scenario = args.change.apply(read::open(&args.scenario)?)?;
+    let scenario = args.change.apply(&read::open(&args.scenario)?)?;
     if args.dump_config {
         say(scenario.text().map_err(Failure::usage)?);
         return Ok(());

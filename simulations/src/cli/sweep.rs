@@ -9,7 +9,7 @@ use crate::{
         run::{Change, folder},
     },
     scenario::{
-        config::{FigureSpec, Scenario, View},
+        config::{Engine, FigureSpec, Scenario, View},
         overrides,
         plan::{Plan, Shard},
         protocol, read, transport,
@@ -34,20 +34,29 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let mut scenario = args.change.apply(read::open(&args.scenario)?)?;
+    let before = args.change.apply(&read::open(&args.scenario)?)?;
+    let mut scenario = before.clone();
     if !args.grid.is_empty() {
         let is_kept = |path: &str| protocol::is_path(path) || transport::is_path(path);
-        scenario.sweep.retain(|path, values| is_kept(path) && values.len() == 1);
+        scenario.retain_swept(|path, values| is_kept(path) && values.len() == 1);
     }
+    let full = |path: &str| overrides::resolve(&before, path).map_err(Failure::usage);
+    let sets = args.change.sets()?;
+    let mut given = sets.iter().map(|(path, _)| full(path)).collect::<Result<Vec<_>, _>>()?;
     for grid in &args.grid {
         let wrong = || Failure::usage(format!("--grid {grid}: write PATH=VALUE,VALUE"));
         let (path, values) = grid.split_once('=').ok_or_else(wrong)?;
-        let path = overrides::resolve(&scenario, path).map_err(Failure::usage)?;
-        let values = values.split(',').map(overrides::value).collect();
-        scenario.sweep.insert(path, values);
+        let path = full(path)?;
+        if given.contains(&path) {
+            let text = format!("--grid {grid} replaces another value of {path}; give it once");
+            return Err(Failure::usage(text));
+        }
+        given.push(path.clone());
+        scenario.sweep.insert(path, values.split(',').map(overrides::value).collect());
     }
     if !args.grid.is_empty() {
         redraw(&mut scenario);
+        overrides::narrow(&before, &mut scenario);
     }
     let out = folder(args.out.as_ref(), &scenario);
     let plan = Plan::new(scenario)?;
@@ -56,18 +65,24 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
 /// Replaces plots over parameters that are no longer swept.
 fn redraw(scenario: &mut Scenario) {
-    let swept: Vec<String> = scenario.sweep.keys().cloned().collect();
-    let is_swept = |x: &String| swept.iter().any(|path| path == x);
-    scenario.figures.retain(|spec| spec.view != View::Sweep || is_swept(&spec.x));
-    let Some(x) = swept.first() else { return };
+    let swept: Vec<String> = scenario.swept().map(|(path, _)| path.clone()).collect();
+    let is_number = |value: &toml::Value| value.is_integer() || value.is_float();
+    let is_axis = |values: &[toml::Value]| values.iter().all(is_number);
+    let axes = scenario.swept().filter(|(_, values)| is_axis(values));
+    let x = axes.min_by_key(|(_, values)| values.len() == 1).map(|(path, _)| path.clone());
+    let is_kept = |spec: &FigureSpec| spec.view != View::Sweep || swept.contains(&spec.x);
+    scenario.figures.retain(|spec| is_kept(spec) && !spec.id.starts_with("grid-"));
+    let Some(x) = x else { return };
     let drawn: &[(&str, &[&str])] = match scenario.scenario.engine {
-        crate::scenario::config::Engine::Node => &[
+        Engine::Node if scenario.fleet().is_some() => &[
+            ("use", &["cpu_use", "link_use", "disk_use", "gateway_use"]),
+            ("latency", &["reading_p50_ms", "reading_p99_ms"]),
+        ],
+        Engine::Node => &[
             ("rate", &["offered_tps", "final_tps"]),
             ("latency", &["finality_p50_ms", "finality_p99_ms"]),
         ],
-        crate::scenario::config::Engine::Tangle => {
-            &[("tips", &["tips"]), ("orphan-rate", &["orphans"])]
-        }
+        Engine::Tangle => &[("tips", &["tips"]), ("orphan-rate", &["orphans"])],
     };
     for (name, y) in drawn {
         scenario.figures.push(FigureSpec {

@@ -12,7 +12,7 @@ pub struct Figures {
     pub title: String,
     /// Purpose of the scenario, in one sentence.
     pub purpose: String,
-    /// Notes under every figure: modelled costs, and effects that are not simulated.
+    /// The modelled costs, shown under every figure, and then verdicts for the head of the page.
     pub notes: Vec<String>,
     /// Named values, in order of display.
     pub values: Vec<Value>,

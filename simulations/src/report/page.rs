@@ -33,7 +33,7 @@ pub(crate) fn page(figures: &Figures, plots: &[String]) -> String {
     );
     head(&mut page, figures);
     for (figure, svg) in figures.figures.iter().zip(plots) {
-        plot(&mut page, figure, svg, &figures.notes);
+        plot(&mut page, figure, svg, figures.notes.first());
     }
     if let Some(dag) = &figures.dag {
         player(&mut page, dag);
@@ -58,14 +58,17 @@ fn head(page: &mut String, figures: &Figures) {
         "<header>\n<h1>{}</h1>\n<p>{}</p>\n<p class=\"chips\">\
          <span class=\"chip {class}\">{passed} passed, {failed} failed</span> \
          <a href=\"metrics.csv\">metrics.csv</a> <a href=\"config.toml\">config.toml</a> \
-         <a href=\"meta.json\">meta.json</a> <a href=\"#read\">how to read this page</a></p>\n\
-         </header>\n<main>\n",
+         <a href=\"meta.json\">meta.json</a> <a href=\"#read\">how to read this page</a></p>\n",
         escaped(&figures.title),
         escaped(&figures.purpose),
     );
+    for note in figures.notes.iter().skip(1) {
+        let _ = writeln!(page, "<p><strong>{}</strong></p>", escaped(note));
+    }
+    page.push_str("</header>\n<main>\n");
 }
 
-fn plot(page: &mut String, figure: &Figure, svg: &str, notes: &[String]) {
+fn plot(page: &mut String, figure: &Figure, svg: &str, model: Option<&String>) {
     let (id, title) = (escaped(&figure.id), escaped(&figure.title));
     let caption = &figure.caption;
     let _ = write!(
@@ -78,7 +81,7 @@ fn plot(page: &mut String, figure: &Figure, svg: &str, notes: &[String]) {
     }
     page.push_str("<dl>\n");
     term(page, "parameters", &escaped(&caption.parameters));
-    for note in notes {
+    if let Some(note) = model {
         term(page, "model", &escaped(note));
     }
     term(page, "seeds", &escaped(&caption.seeds));
@@ -101,7 +104,7 @@ fn player(page: &mut String, dag: &Dag) {
     let json = serde_json::to_string(dag).unwrap_or_default().replace('<', "\\u003c");
     let _ = write!(
         page,
-        "<figure id=\"fig-dag\" class=\"wide\">\n<h2Growth of the DAG</h2>\n\
+        "<figure id=\"fig-dag\" class=\"wide\">\n<h2>Growth of the DAG</h2>\n\
          <canvas id=\"dag\" tabindex=\"0\" aria-label=\"player of the DAG\"></canvas>\n\
          <div class=\"controls\"><button id=\"dag-play\" type=\"button\">play</button>\
          <button id=\"dag-back\" type=\"button\" aria-label=\"one step back\">&#x2190;</button>\
@@ -126,7 +129,7 @@ fn values(page: &mut String, values: &[Value]) {
     let _ = write!(
         page,
         "<section class=\"wide\">\n<h2>All values</h2>\n<div class=\"scroll\"><table>\n<tr>\
-         <thpoint</th><th>value</th><th class=\"number\">mean</th><th>unit</th>\
+         <th>point</th><th>value</th><th class=\"number\">mean</th><th>unit</th>\
          <th class=\"number\">95 % interval</th><th class=\"number\">runs</th></tr>\n"
     );
     for value in values {
@@ -151,7 +154,7 @@ fn expectations(page: &mut String, figures: &Figures) {
     if figures.expectations.is_empty() {
         return;
     }
-    page.push_str("<section class=\"wide\">\n<h2Expectations</h2>\n<ul>\n");
+    page.push_str("<section class=\"wide\">\n<h2>Expectations</h2>\n<ul>\n");
     for expectation in &figures.expectations {
         let (class, word) = if expectation.is_met { ("good", "met") } else { ("bad", "missed") };
         let _ = writeln!(

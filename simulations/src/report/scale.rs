@@ -8,13 +8,22 @@ const DIGITS: i32 = 6;
 
 /// `value` with six significant digits; empty if it is not finite.
 pub(crate) fn shown(value: f64) -> String {
+    with_digits(value, DIGITS)
+}
+
+/// `value` for a sentence: with three significant digits, and all digits before the point.
+pub(crate) fn brief(value: f64) -> String {
+    with_digits(value, 3)
+}
+
+fn with_digits(value: f64, digits: i32) -> String {
     if !value.is_finite() {
         return String::new();
     }
     if value == 0.0 {
         return "0".into();
     }
-    let places = (DIGITS - 1 - magnitude(value)).clamp(0, 12);
+    let places = (digits - 1 - magnitude(value)).clamp(0, 12);
     let text = format!("{value:.*}", usize::try_from(places).unwrap_or(0));
     let text = match text.contains('.') {
         true => text.trim_end_matches('0').trim_end_matches('.'),

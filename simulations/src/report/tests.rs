@@ -132,6 +132,10 @@ fn page_has_no_external_resources_and_escapes_its_text() {
     assert!(!without_namespace.contains("://"), "the page names no external address");
     assert_eq!(page.matches("<script").count(), 2);
     assert!(page.contains("1 passed, 0 failed") && page.contains("<code>tips</code>"));
+    for tag in ["h2", "th"] {
+        let opened = [">", " "].map(|next| page.matches(&format!("<{tag}{next}")).count());
+        assert_eq!(opened[0] + opened[1], page.matches(&format!("</{tag}>")).count(), "{tag}");
+    }
 }
 
 #[test]

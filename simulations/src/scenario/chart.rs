@@ -8,10 +8,12 @@ use std::collections::BTreeSet;
 use crate::{
     report::figures::{Axis, Bar, Caption, Curve, Figure, Figures, Point, Shape, Style, Value},
     scenario::{
+        claims,
         config::{FigureSpec, View},
         metrics::{self, METRICS, Metric},
         plan::{Plan, plain},
         sample::Sample,
+        selector,
         statistics::{Mean, mean},
     },
 };
@@ -25,11 +27,10 @@ pub fn figures(plan: &Plan, samples: &[Sample], reproduce: &str) -> Figures {
     samples.sort_by_key(|sample| (sample.point, sample.seed));
     let found = PlanSamples { plan, samples };
     let head = &plan.scenario.scenario;
-    let notes = plan.scenario.costs.iter().map(|costs| costs.line()).collect();
     Figures {
         title: head.name.clone(),
         purpose: head.purpose.clone(),
-        notes,
+        notes: found.notes(),
         values: found.values(),
         figures: plan.scenario.figures.iter().map(|spec| found.figure(spec, reproduce)).collect(),
         expectations: found.expectations(),
@@ -90,7 +91,7 @@ impl PlanSamples<'_> {
             crate::scenario::config::Engine::Node => "s",
             crate::scenario::config::Engine::Tangle => "h",
         };
-        let (shape, x, y) = match spec.view {
+        let (mut shape, x, y) = match spec.view {
             View::Sweep => (Shape::Curves(self.swept(spec)), spec.x.clone(), up),
             View::Time => (Shape::Curves(self.over_time(spec)), time.into(), up),
             View::Tail => {
@@ -98,6 +99,7 @@ impl PlanSamples<'_> {
             }
             View::Bars => (Shape::Bars(self.bars(spec)), String::new(), up),
         };
+        let meaning = self.meaning(spec, &mut shape);
         let log = |axis: &str| spec.log.iter().any(|log| log == axis);
         Figure {
             id: spec.id.clone(),
@@ -106,7 +108,7 @@ impl PlanSamples<'_> {
             y: Axis { label: y, log: log("y") || spec.view == View::Tail },
             shape,
             caption: Caption {
-                meaning: spec.meaning.clone(),
+                meaning,
                 parameters: self.parameters(),
                 seeds: self.seeds(),
                 reproduce: reproduce.to_owned(),
@@ -114,20 +116,61 @@ impl PlanSamples<'_> {
         }
     }
 
+    /// The meaning with the verdicts of its claims. Also limits the lines of `shape`, and says what
+    /// the plot leaves out.
+    fn meaning(&self, spec: &FigureSpec, shape: &mut Shape) -> String {
+        let mut parts = vec![claims::render(&spec.meaning, |key| self.verdict(key))];
+        parts.extend(self.measured_verdict(&spec.id));
+        let is_empty = match shape {
+            Shape::Curves(curves) => curves.is_empty(),
+            Shape::Bars(bars) => bars.is_empty(),
+        };
+        match (shape, self.plan.points.as_slice()) {
+            _ if is_empty => parts.push("No run has data for this figure.".into()),
+            (Shape::Bars(_), [first, _, ..]) => {
+                parts.push(format!("The bars show only {}.", first.name()));
+            }
+            (Shape::Curves(curves), _) if spec.view != View::Sweep => {
+                if curves.len() > LINES_MAX {
+                    parts.push(format!("The plot shows {LINES_MAX} of {} lines.", curves.len()));
+                    curves.truncate(LINES_MAX);
+                }
+                if spec.view == View::Time {
+                    self.level(spec, curves);
+                }
+            }
+            _ => {}
+        }
+        parts.retain(|part| !part.is_empty());
+        parts.join(" ")
+    }
+
     /// The most important parameters, on one line.
     fn parameters(&self) -> String {
         let scenario = &self.plan.scenario;
         // Swept parameters follow at the end, with all their values.
-        let fixed = |path: &str, value: &dyn std::fmt::Display| match scenario.sweep.get(path) {
-            Some(_) => format!("{} (swept)", last(path)),
-            None => value.to_string(),
-        };
+        let fixed =
+            |path: &str, value: &dyn std::fmt::Display| match selector::swept(scenario, path) {
+                Ok(_) => format!("{} (swept)", last(path)),
+                Err(_) => value.to_string(),
+            };
         let mut parts = Vec::new();
         if let (Some(nodes), Some(load)) = (&scenario.nodes, &scenario.load) {
             let validators = fixed("nodes.validators", &nodes.validators);
             parts.push(format!("{validators} validators, {} followers", nodes.followers));
             let (tps, bytes) = (fixed("load.tps", &load.tps), fixed("load.bytes", &load.bytes));
-            parts.push(format!("{tps} tx/s of {bytes} B by {}", load.posters));
+            parts.push(match scenario.fleet() {
+                Some(fleet) => format!(
+                    "{} sensors with {} B every {} at {} gateways",
+                    fixed("fleet.sensors", &fleet.sensors),
+                    fixed("fleet.bytes", &fleet.bytes),
+                    fixed("fleet.interval", &fleet.interval),
+                    fixed("fleet.gateways", &fleet.gateways),
+                ),
+                None => {
+                    format!("{tps} tx/s of {bytes} B by {}", fixed("load.posters", &load.posters))
+                }
+            });
         }
         if let Some(net) = &scenario.net {
             let [low, high] = net.delay_ms;
@@ -136,7 +179,9 @@ impl PlanSamples<'_> {
             } else {
                 format!("round trips of {}", net.rtt)
             };
-            parts.push(format!("{delay}, jitter {} ms, loss {}", net.jitter_ms, net.loss));
+            let (jitter, loss) =
+                (fixed("net.jitter_ms", &net.jitter_ms), fixed("net.loss", &net.loss));
+            parts.push(format!("{delay}, jitter {jitter} ms, loss {loss}"));
         }
         if let Some(time) = &scenario.time {
             parts.push(format!("{} with {} warm-up", time.duration, time.warmup));
@@ -149,7 +194,7 @@ impl PlanSamples<'_> {
                 model.transactions
             ));
         }
-        for (path, values) in &scenario.sweep {
+        for (path, values) in scenario.swept() {
             let values: Vec<String> = values.iter().map(plain).collect();
             parts.push(format!("{path} = {}", values.join(", ")));
         }
@@ -175,13 +220,16 @@ impl PlanSamples<'_> {
     /// Values over one parameter; each combination of the other parameters gets a line of its own.
     fn swept(&self, spec: &FigureSpec) -> Vec<Curve> {
         let mut curves: Vec<Curve> = Vec::new();
+        let Ok((horizontal, _)) = selector::swept(&self.plan.scenario, &spec.x) else {
+            return curves;
+        };
         let named = spec.y.iter().map(|name| (name, Style::Simulated));
         for (name, style) in named.chain(spec.theory.iter().map(|name| (name, Style::Theory))) {
             for (point, place) in self.plan.points.iter().enumerate() {
                 let (mut x, mut rest) = (None, Vec::new());
                 for (path, value) in &place.set {
-                    if *path == spec.x || path.ends_with(&format!(".{}", spec.x)) {
-                        x = value.as_float().or_else(|| value.as_integer().map(|x| x as f64));
+                    if path == horizontal {
+                        x = selector::number(value);
                     } else {
                         rest.push(format!("{}={}", last(path), plain(value)));
                     }
@@ -235,8 +283,6 @@ impl PlanSamples<'_> {
             }
         }
         curves.retain(|curve| !curve.points.is_empty());
-        curves.truncate(LINES_MAX);
-        self.level(spec, &mut curves);
         curves
     }
 
@@ -269,7 +315,6 @@ impl PlanSamples<'_> {
             }
         }
         curves.retain(|curve| !curve.points.is_empty());
-        curves.truncate(LINES_MAX);
         curves
     }
 

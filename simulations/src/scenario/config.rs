@@ -9,7 +9,10 @@ use std::{collections::BTreeMap, path::Path};
 use serde::{Deserialize, Serialize};
 use weft_research::tangle::Model;
 
-use crate::scenario::setting::{Costs, FaultPlan, Load, Net, Nodes, Times};
+use crate::scenario::{
+    file::File,
+    setting::{Costs, FaultPlan, Load, Net, Nodes, Times},
+};
 
 /// Engine that runs a scenario.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,42 +57,34 @@ impl Default for Runs {
 
 /// A scenario.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(from = "File", into = "File")]
 pub struct Scenario {
     /// Description.
     pub scenario: Head,
     /// Number of runs.
     pub run: Runs,
     /// Nodes only: durations.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Times>,
     /// Nodes only: number and topology.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<Nodes>,
     /// Nodes only: links.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub net: Option<Net>,
     /// Nodes only: offered load.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub load: Option<Load>,
     /// Nodes only: processing costs.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,
     /// Nodes only: faults.
-    #[serde(rename = "fault", skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultPlan>,
     /// Abstract Tangle only: the model.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub tangle: Option<Model>,
     /// Swept parameters by path, as `"load.tps" = [50, 100]`; every combination is run.
+    /// The key `[fleet]` holds that table of the file, and is no parameter.
     pub sweep: BTreeMap<String, Vec<toml::Value>>,
     /// Expectations by name of a value, as `finality_p99_ms = "<2500"`.
     pub expect: BTreeMap<String, String>,
     /// Figures.
-    #[serde(rename = "figure", skip_serializing_if = "Vec::is_empty")]
     pub figures: Vec<FigureSpec>,
-    /// Measurements on real processes, drawn beside simulated values.
-    #[serde(rename = "measured", skip_serializing_if = "Vec::is_empty")]
+    /// Measurements on real processes, drawn beside simulated values and compared with them.
     pub measured: Vec<Measured>,
 }
 
@@ -127,7 +122,7 @@ pub struct FigureSpec {
     pub theory: Vec<String>,
     /// Logarithmic axes: `x`, `y`.
     pub log: Vec<String>,
-    /// Explanation in one or two sentences.
+    /// How to read the plot. `{expect KEY}` after a claim shows the result of that expectation.
     pub meaning: String,
 }
 
@@ -137,7 +132,7 @@ pub struct FigureSpec {
 pub struct Measured {
     /// Id of the figure.
     pub figure: String,
-    /// Legend label.
+    /// Legend label. If the figure has several values, a word of the label selects one, as `p50`.
     pub name: String,
     /// Horizontal coordinate.
     pub x: f64,
@@ -157,6 +152,7 @@ impl Scenario {
             ("nodes", self.nodes.is_some()),
             ("net", self.net.is_some()),
             ("load", self.load.is_some()),
+            ("fleet", self.fleet().is_some()),
             ("costs", self.costs.is_some()),
             ("fault", !self.faults.is_empty()),
         ];
@@ -168,7 +164,7 @@ impl Scenario {
         if let Some((table, _)) = foreign.iter().find(|(_, is_set)| *is_set) {
             return Err(format!(
                 "`{table}` belongs to the engine \"{other}\", but this scenario has \
-                 scenario.engine = \"{name}\""
+                 scenario.engine = \"{name}\"; remove the table, or change the engine"
             ));
         }
         match self.scenario.engine {
@@ -177,7 +173,11 @@ impl Scenario {
                 self.nodes.get_or_insert_default();
                 self.net.get_or_insert_default();
                 self.load.get_or_insert_default();
-                self.costs.get_or_insert_default().fill(folder)?;
+                let costs = self.costs.get_or_insert_default().fill(folder)?;
+                if let Some(mut fleet) = self.fleet() {
+                    fleet.costs = fleet.costs.or(costs);
+                    self.set_fleet(&fleet);
+                }
             }
             Engine::Tangle => {
                 self.tangle.get_or_insert_default();

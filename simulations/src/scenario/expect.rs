@@ -1,9 +1,20 @@
 //! Parser of expectations: a bound for a value, or an outcome.
 //!
 //! `finality_p99_ms = "<2500"` applies to every point of a sweep, `"final_tps@load.tps=50"` only to
-//! points with that parameter. There are no tolerances; a range does the same: `"1.9..2.1"`.
+//! points with that parameter. There are no tolerances; a range does the same: `"1.9..2.1"`. A
+//! bound can be relative to another value or point: `"<2 * honest_p99_ms@load.spammers=0"`.
 
-use crate::scenario::{config::Engine, metrics, read::nearest, sample::Outcome};
+use crate::scenario::{
+    config::{Engine, Scenario},
+    measured,
+    metrics::{self, Kind},
+    read::nearest,
+    sample::Outcome,
+    selector::Selector,
+};
+
+/// Key of the expected outcome.
+pub(crate) const OUTCOME: &str = "outcome";
 
 /// Bound of a value.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -18,30 +29,68 @@ pub(crate) enum Bound {
 pub(crate) enum Expected {
     /// All runs end with this outcome.
     Outcome(Outcome),
-    /// The mean of a value meets a bound at the points that have the parameter `at`.
-    Value { name: String, at: String, bound: Bound },
+    /// Each simulated value, divided by its measurement, meets the bound.
+    Measured(Bound),
+    /// The mean of a value meets a bound, after a division by the mean of `base` if there is one.
+    Value { value: ValueRef, bound: Bound, base: Option<ValueRef> },
+}
+
+/// The name of a value, and the text of a [`Selector`].
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ValueRef {
+    pub(crate) name: String,
+    pub(crate) at: String,
+}
+
+impl ValueRef {
+    fn parse(text: &str, engine: Engine) -> Result<Self, String> {
+        let (name, at) = text.split_once('@').unwrap_or((text, ""));
+        if metrics::find(name, engine)?.kind != Kind::Value {
+            return Err(format!("`{name}` is no single number; `explain` lists the values"));
+        }
+        Ok(Self { name: name.to_owned(), at: at.to_owned() })
+    }
+}
+
+/// Fails if a line of `[expect]` refers to a point that the sweep of `scenario` lacks.
+pub(crate) fn check_points(scenario: &Scenario, key: &str, text: &str) -> Result<(), String> {
+    let Expected::Value { value, base, .. } = parse(key, text, scenario.scenario.engine)? else {
+        return Ok(());
+    };
+    base.iter().chain([&value]).try_for_each(|one| Selector::parse(scenario, &one.at).map(drop))
 }
 
 /// Parses one line of `[expect]`.
 pub(crate) fn parse(key: &str, text: &str, engine: Engine) -> Result<Expected, String> {
-    if key == "outcome" {
+    if key == OUTCOME {
         let known = Outcome::NAMES.iter().find(|(name, _)| *name == text);
         return known.map(|(_, outcome)| Expected::Outcome(*outcome)).ok_or_else(|| {
             let near = nearest(text, Outcome::NAMES.iter().map(|(name, _)| *name));
             format!("unknown outcome `{text}`; did you mean `{}`?", near.unwrap_or_default())
         });
     }
-    let (name, at) = key.split_once('@').unwrap_or((key, ""));
-    metrics::find(name, engine)?;
-    let bound = bound(text)
-        .ok_or_else(|| format!("{key} = \"{text}\": write \"<2500\", \">0.95\" or \"1.9..2.1\""))?;
-    Ok(Expected::Value { name: name.to_owned(), at: at.to_owned(), bound })
+    let bound = |limits: &str| {
+        bound(limits).ok_or_else(|| {
+            format!(
+                "{key} = \"{text}\": write \"<2500\", \">0.95\", or \"1.9..2.1\" with the lower \
+                 bound first"
+            )
+        })
+    };
+    if key == measured::KEY {
+        return bound(text).map(Expected::Measured);
+    }
+    let value = ValueRef::parse(key, engine)?;
+    let (limits, base) = text.split_once('*').map_or((text, None), |(one, base)| (one, Some(base)));
+    let base = base.map(|base| ValueRef::parse(base.trim(), engine)).transpose()?;
+    Ok(Expected::Value { value, bound: bound(limits)?, base })
 }
 
 fn bound(text: &str) -> Option<Bound> {
     let number = |text: &str| text.trim().parse::<f64>().ok().filter(|value| value.is_finite());
     if let Some((low, high)) = text.split_once("..") {
-        return Some(Bound::Within(number(low)?, number(high)?));
+        let (low, high) = (number(low)?, number(high)?);
+        return (low <= high).then_some(Bound::Within(low, high));
     }
     match text.split_at_checked(1)? {
         ("<", limit) => Some(Bound::Below(number(limit)?)),

@@ -9,12 +9,17 @@
 
 pub mod campaign;
 pub mod chart;
+mod claims;
 pub mod config;
+mod effect;
 mod excerpt;
 mod expect;
 mod expectations;
+mod file;
 mod journal;
+mod measured;
 pub mod metrics;
+mod notes;
 mod observe;
 mod on_node;
 mod on_tangle;
@@ -23,8 +28,10 @@ pub mod plan;
 pub(crate) mod protocol;
 pub mod read;
 pub mod sample;
+mod selector;
 pub mod setting;
 pub mod shipped;
+mod sizing;
 pub mod span;
 mod statistics;
 #[cfg(test)]

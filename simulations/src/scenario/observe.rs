@@ -17,6 +17,7 @@ use crate::{
         on_node::Parts,
         sample::{Sample, quantile},
         setting,
+        sizing::Sizing,
     },
     world::measure::Issuer,
 };
@@ -57,13 +58,16 @@ pub(super) struct Observer {
     groups: IssuerGroups,
     tips: Vec<[f64; 2]>,
     lag: Vec<[f64; 2]>,
+    sizing: Option<Sizing>,
 }
 
 impl Observer {
     pub(super) fn new(world: &World, parts: &Parts<'_>, groups: IssuerGroups) -> Self {
         let begin = world.now();
         let window = [parts.time.warmup, parts.time.duration].map(|span| begin + span.span());
-        Self { begin, window, groups, tips: Vec::new(), lag: Vec::new() }
+        let nodes = usize::try_from(parts.nodes.validators + parts.nodes.followers).unwrap_or(0);
+        let sizing = parts.fleet.as_ref().map(|_| Sizing::new(nodes, window));
+        Self { begin, window, groups, tips: Vec::new(), lag: Vec::new(), sizing }
     }
 
     /// Seconds since the start.
@@ -84,6 +88,9 @@ impl Observer {
 
     /// Records the current state.
     pub(super) fn look(&mut self, world: &World) {
+        if let Some(sizing) = &mut self.sizing {
+            sizing.look(world);
+        }
         let now = self.seconds(world.now());
         let tips: Vec<f64> =
             world.live().filter_map(Node::status).map(|status| status.tip_count as f64).collect();
@@ -101,7 +108,11 @@ impl Observer {
         let records: Vec<&BodyRecord> = bodies.values().collect();
         let counted: Vec<&BodyRecord> =
             records.iter().copied().filter(|one| self.within(one.made)).collect();
-        self.rates(&mut sample, parts, &records, &counted);
+        match &self.sizing {
+            Some(sizing) => sizing.sample(&mut sample, world, parts, &bodies),
+            None => self.load(&mut sample, world, parts),
+        }
+        self.rates(&mut sample, &records, &counted);
         self.latencies(&mut sample, &counted);
         self.regions(&mut sample, parts, &counted);
         traffic(&mut sample, world, &records);
@@ -123,16 +134,14 @@ impl Observer {
         sample
     }
 
-    fn rates(
-        &self,
-        sample: &mut Sample,
-        parts: &Parts<'_>,
-        records: &[&BodyRecord],
-        counted: &[&BodyRecord],
-    ) {
-        let (seconds, load) = (self.window_s(), parts.load);
-        let spam = load.spam_rate() * load.spammers as f64;
-        sample.put("offered_tps", load.tps + spam);
+    fn load(&self, sample: &mut Sample, world: &World, parts: &Parts<'_>) {
+        let load = parts.load;
+        sample.put("stated_tps", load.tps + load.spam_rate() * load.spammers as f64);
+        sample.put("offered_tps", world.offered(self.window) as f64 / self.window_s());
+    }
+
+    fn rates(&self, sample: &mut Sample, records: &[&BodyRecord], counted: &[&BodyRecord]) {
+        let seconds = self.window_s();
         sample.put("posted_tps", counted.len() as f64 / seconds);
         let accepted = counted.iter().filter(|one| one.accepted).count();
         sample.put("accepted_tps", accepted as f64 / seconds);
@@ -141,6 +150,10 @@ impl Observer {
             .filter(|one| one.ended.is_some_and(|ended| self.within(ended)))
             .collect();
         sample.put("final_tps", done.len() as f64 / seconds);
+        let [from, _] = self.window;
+        let is_early = |at: Time| self.seconds(at) < self.seconds(from) + seconds / 2.0;
+        let early = done.iter().filter(|one| one.ended.is_some_and(is_early)).count() as f64;
+        sample.put("final_trend", (done.len() as f64 - early) / early);
         let of = |issuer: &Issuer| done.iter().filter(|one| one.issuer == *issuer).count() as f64;
         let honest: Vec<f64> = self.groups.honest.iter().map(of).collect();
         sample.put("honest_tps", honest.iter().sum::<f64>() / seconds);
@@ -205,16 +218,20 @@ impl Observer {
 
     fn commits(&self, sample: &mut Sample, world: &World) {
         let [from, until] = self.window;
-        let (mut gap, mut most) = (0, 0);
-        for node in world.live() {
-            let reported = node.events().commits.iter().map(|commit| commit.at);
-            let times: Vec<Time> = reported.filter(|at| self.within(*at)).collect();
-            most = most.max(times.len());
+        let longest_gap = |times: &BTreeSet<Time>| {
             let ends = std::iter::once(from).chain(times.iter().copied());
             let next = times.iter().copied().chain([until]);
-            let longest = ends.zip(next).map(|(one, next)| next.since(one).as_millis()).max();
-            gap = gap.max(longest.unwrap_or(0));
+            ends.zip(next).map(|(one, next)| next.since(one).as_millis()).max().unwrap_or(0)
+        };
+        let (mut gap, mut most, mut anywhere) = (0, 0, BTreeSet::new());
+        for node in world.live() {
+            let reported = node.events().commits.iter().map(|commit| commit.at);
+            let times = reported.filter(|at| self.within(*at));
+            most = most.max(times.clone().count());
+            gap = gap.max(longest_gap(&times.clone().collect()));
+            anywhere.extend(times);
         }
+        sample.put("standstill_ms", longest_gap(&anywhere) as f64);
         sample.put("commits_per_s", most as f64 / self.window_s());
         sample.put("gap_max_ms", gap as f64);
         let finals = world.finals();

@@ -4,7 +4,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use weft_core::{machine::Limits, time::Span, units::Amount};
+use weft_core::{epoch::PROTOCOL_BUNDLES, machine::Limits, time::Span, units::Amount};
 
 use crate::{
     checkers::{RunOutcome, Violation},
@@ -15,18 +15,19 @@ use crate::{
         observe::{IssuerGroups, Observer},
         protocol,
         sample::{Outcome, Sample},
-        setting::{self, Costs, FaultKind, FaultPlan, Home, Load, Net, Nodes, Times, Topology},
+        setting::{
+            self, Costs, FaultKind, FaultPlan, Fleet, Home, Load, Net, Nodes, Times, Topology,
+        },
         transport,
     },
     world::{
-        Links, Posting, Settings, World,
+        Links, Settings, World,
         byzantine_peer::{Answers, Attack, ByzantinePeer},
         byzantine_validator::Behaviour,
         costs,
         disk::Disks,
         faults::Fault,
-        load::Issuing,
-        measure::Issuer,
+        load::{gateway::Sensors, schedule::Interval},
         operators::Change,
         transport::Transport,
     },
@@ -41,7 +42,9 @@ pub(super) struct Parts<'a> {
     pub(super) nodes: &'a Nodes,
     pub(super) net: &'a Net,
     pub(super) load: &'a Load,
-    costs: &'a Costs,
+    pub(super) fleet: Option<Fleet>,
+    pub(super) costs: &'a Costs,
+    protocol: u16,
     faults: &'a [FaultPlan],
     link_bytes_per_ms: Option<u64>,
     transport: Transport,
@@ -61,8 +64,20 @@ pub(super) fn run(
         return failed("the scenario lacks default tables".into());
     };
     let (link_bytes_per_ms, transport) = transport::of(scenario);
+    let (fleet, protocol) = (scenario.fleet(), protocol::of(scenario, nodes));
     let faults = &scenario.faults;
-    let parts = Parts { time, nodes, net, load, costs, faults, link_bytes_per_ms, transport };
+    let parts = Parts {
+        time,
+        nodes,
+        net,
+        load,
+        fleet,
+        costs,
+        protocol,
+        faults,
+        link_bytes_per_ms,
+        transport,
+    };
     let settings = match settings(&parts, seed) {
         Ok(settings) => settings,
         Err(what) => return failed(what),
@@ -198,7 +213,10 @@ fn populate(
         Home::Validators => validators,
         Home::Followers => followers,
     };
-    let groups = groups(&mut world, parts, &homes);
+    let groups = match &parts.fleet {
+        Some(fleet) => gateways(&mut world, parts, fleet, &homes),
+        None => groups(&mut world, parts, &homes),
+    };
     for _ in 0..load.clients {
         world.add_client(load.client_every.span(), parts.time.duration.span());
     }
@@ -208,37 +226,34 @@ fn populate(
 /// Adds the issuers: honest ones at all homes round robin, spammers at the first home.
 fn groups(world: &mut World, parts: &Parts<'_>, homes: &[usize]) -> IssuerGroups {
     let (load, span) = (parts.load, parts.time.duration.span());
-    let rate = load.tps / load.posters.max(1) as f64;
-    let mut groups = IssuerGroups { honest: Vec::new(), spammers: Vec::new() };
-    let stream = |world: &mut World, home: Option<usize>, rate: f64| {
-        let issuing = Issuing { every: between(rate), bytes: count(load.bytes), home };
-        world.add_streams(1, issuing, span)
+    let (interval, bytes) = (Interval::at_rate(load.tps / load.posters as f64), count(load.bytes));
+    let add_honest = |home: &usize| match load.waits {
+        true => world.add_scheduled_poster(*home, interval, bytes, span),
+        false => world.add_stream(Some(*home), interval, bytes, span),
     };
-    for (number, home) in homes.iter().cycle().take(count(load.posters)).enumerate() {
-        if load.waits {
-            let plan =
-                Posting { every: between(rate), bytes_max: load.bytes, ..Posting::default() };
-            world.add_poster(*home, plan, span);
-            groups.honest.push(Issuer::Poster(number));
-        } else {
-            groups.honest.extend(stream(world, Some(*home), rate));
-        }
-    }
-    for _ in 0..load.spammers {
-        let spammer = stream(world, homes.first().copied(), load.spam_rate());
-        groups.spammers.extend(spammer);
-    }
-    groups
+    let honest = homes.iter().cycle().take(count(load.posters)).map(add_honest).collect();
+    let interval = Interval::at_rate(load.spam_rate());
+    let add_spammer = |_| world.add_stream(homes.first().copied(), interval, bytes, span);
+    IssuerGroups { honest, spammers: (0..load.spammers).map(add_spammer).collect() }
+}
+
+/// Adds the gateways at all homes round robin, with equal shares of the sensors.
+fn gateways(world: &mut World, parts: &Parts<'_>, fleet: &Fleet, homes: &[usize]) -> IssuerGroups {
+    let add = |(number, home): (u64, &usize)| {
+        let sensors = Sensors {
+            count: (fleet.sensors + number) / fleet.gateways,
+            interval: fleet.interval.span(),
+            bytes: count(fleet.bytes),
+            bundles: parts.protocol >= PROTOCOL_BUNDLES,
+        };
+        world.add_gateway(*home, sensors, parts.time.duration.span())
+    };
+    let honest = (0..fleet.gateways).zip(homes.iter().cycle()).map(add).collect();
+    IssuerGroups { honest, spammers: Vec::new() }
 }
 
 fn count(number: u64) -> usize {
     usize::try_from(number).unwrap_or(0)
-}
-
-/// Time between two bodies at this rate.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rate above 0")]
-fn between(rate: f64) -> Span {
-    Span::from_millis((1_000.0 / rate).round().clamp(1.0, 1e9) as u64)
 }
 
 /// Runs the load and the checkers.
@@ -290,8 +305,7 @@ fn proceed(
 /// Schedules a fault and its end.
 fn plan(world: &mut World, parts: &Parts<'_>, fault: &FaultPlan) -> Result<(), String> {
     let hit = setting::numbers(parts.nodes, &fault.nodes)?;
-    let (at, duration) = (fault.at.span(), parts.time.duration.span());
-    let until = if fault.until > fault.at { fault.until.span().min(duration) } else { duration };
+    let (at, until) = (fault.at.span(), fault.end(parts.time.duration));
     let honest = usize::try_from(parts.nodes.validators + parts.nodes.followers).unwrap_or(0);
     let byzantine = usize::try_from(parts.nodes.byzantine).unwrap_or(0);
     for node in hit.iter().copied() {
@@ -316,7 +330,12 @@ fn plan(world: &mut World, parts: &Parts<'_>, fault: &FaultPlan) -> Result<(), S
                 world.plan_fault(at, Fault::Crash(node));
                 world.plan_fault(until, Fault::Restart(node));
             }
-            FaultKind::Churn => churn(world, node, [at, until], fault.every.span()),
+            FaultKind::Churn => {
+                for [off, on] in fault.outages(node, parts.time.duration) {
+                    world.plan_fault(off, Fault::Crash(node));
+                    world.plan_fault(on, Fault::Restart(node));
+                }
+            }
             FaultKind::Silent => world.plan_fault(at, Fault::Corrupt(node, Behaviour::Silent)),
             FaultKind::Withhold => {
                 world.plan_fault(at, Fault::Corrupt(node, Behaviour::Withholding))
@@ -332,16 +351,4 @@ fn plan(world: &mut World, parts: &Parts<'_>, fault: &FaultPlan) -> Result<(), S
         }
     }
     Ok(())
-}
-
-/// Each node is down for half of every interval; the nodes start one after the other.
-fn churn(world: &mut World, node: usize, [at, until]: [Span; 2], every: Span) {
-    let every = every.as_millis().max(2);
-    let shift = node as u64 * every / 7 % every;
-    let mut off = at.as_millis() + shift;
-    while off + every / 2 < until.as_millis() {
-        world.plan_fault(Span::from_millis(off), Fault::Crash(node));
-        world.plan_fault(Span::from_millis(off + every / 2), Fault::Restart(node));
-        off += every;
-    }
 }

@@ -8,10 +8,12 @@ use std::path::Path;
 use toml::{Table, Value};
 
 use crate::scenario::{
+    claims,
     config::Scenario,
-    protocol,
+    expect, measured, protocol,
     read::{BadScenario, check, meant, nearest},
-    setting::Costs,
+    selector,
+    setting::{Costs, Fleet},
     transport,
 };
 
@@ -25,6 +27,8 @@ const MEANT: [(&str, &str); 6] = [
     ("nodes.byzantine", "nodes.rogues"),
 ];
 
+const SOURCE: &str = "costs.source";
+
 /// Tables without parameters of an engine.
 const ABOUT: [&str; 5] = ["scenario", "sweep", "expect", "figure", "measured"];
 
@@ -33,15 +37,36 @@ const ABOUT: [&str; 5] = ["scenario", "sweep", "expect", "figure", "measured"];
 /// # Errors
 /// An unknown parameter, or an invalid value.
 pub fn set(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, BadScenario> {
-    let place = format!("{path}={value}");
-    let bad = |what: String| BadScenario::new(place.clone(), what);
+    set_all(scenario, &[(path.to_owned(), value.clone())])
+}
+
+/// `scenario` with all these values. Only the result is checked, so their order does not matter.
+pub(crate) fn set_all(
+    scenario: &Scenario,
+    sets: &[(String, Value)],
+) -> Result<Scenario, BadScenario> {
+    let mut ordered = Vec::from_iter(sets);
+    // A source replaces all costs.
+    ordered.sort_by_key(|(path, _)| !resolve(scenario, path).is_ok_and(|full| full == SOURCE));
+    let mut changed = scenario.clone();
+    for (path, value) in ordered {
+        changed = replace(&changed, path, value)?;
+    }
+    if !sets.is_empty() {
+        let places = Vec::from_iter(sets.iter().map(|(path, value)| format!("{path}={value}")));
+        check(&places.join(" "), &changed)?;
+    }
+    Ok(changed)
+}
+
+fn replace(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, BadScenario> {
+    let bad = |what: String| BadScenario::new(format!("{path}={value}"), what);
     let path = resolve(scenario, path).map_err(bad)?;
     if path == protocol::PATH {
         return protocol::select(scenario, value).map_err(bad);
     }
     if transport::is_path(&path) {
-        let changed = transport::select(scenario, &path, value);
-        return check(&place, &changed).map(|()| changed);
+        return Ok(transport::select(scenario, &path, value));
     }
     let mut table = Table::try_from(scenario).map_err(|error| bad(error.to_string()))?;
     let slot = slot(&mut table, &path).ok_or_else(|| bad(format!("no parameter `{path}`")))?;
@@ -52,27 +77,45 @@ pub fn set(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, B
     };
     let changed: Result<Scenario, _> = table.try_into();
     let mut changed = changed.map_err(|error| bad(meant(error.message())))?;
-    if let (Some(costs), "costs.source") = (&mut changed.costs, path.as_str()) {
+    if let (Some(costs), SOURCE) = (&mut changed.costs, path.as_str()) {
         *costs = Costs { source: costs.source.clone(), ..Costs::default() };
+        if let Some(fleet) = changed.fleet() {
+            changed.set_fleet(&Fleet { costs: None, ..fleet });
+        }
     }
     changed.fill(Path::new("")).map_err(bad)?;
-    check(&place, &changed)?;
     Ok(changed)
 }
 
-/// [`set`] for all runs: a sweep over `path` keeps only `value`, and the expectations for it.
-pub(crate) fn fix(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, BadScenario> {
-    let mut fixed = set(scenario, path, value)?;
-    let full = resolve(scenario, path);
-    let is_same = |other: &str| resolve(scenario, other) == full;
-    for (_, values) in fixed.sweep.iter_mut().filter(|(swept, _)| is_same(swept)) {
-        *values = vec![value.clone()];
+/// [`set_all`] for all runs: a sweep over a set parameter keeps only that value.
+pub(crate) fn fix(scenario: &Scenario, sets: &[(String, Value)]) -> Result<Scenario, BadScenario> {
+    let mut fixed = set_all(scenario, sets)?;
+    for (path, value) in sets {
+        if let Ok((key, _)) = selector::swept(&fixed, path) {
+            fixed.sweep.insert(key.clone(), vec![value.clone()]);
+        }
     }
-    fixed.expect.retain(|key, _| {
-        let point = key.split_once('@').and_then(|(_, at)| at.split_once('='));
-        point.is_none_or(|(swept, at)| !is_same(swept) || self::value(at) == *value)
-    });
+    narrow(scenario, &mut fixed);
     Ok(fixed)
+}
+
+/// Removes the expectations and measurements of points that `before` has and `after` lacks.
+pub(crate) fn narrow(before: &Scenario, after: &mut Scenario) {
+    for (key, text) in &before.expect {
+        let applies = |scenario| expect::check_points(scenario, key, text).is_ok();
+        if applies(before) && !applies(after) {
+            after.expect.remove(key);
+            for spec in &mut after.figures {
+                spec.meaning = claims::withdraw(&spec.meaning, key);
+            }
+        }
+    }
+    let applies = |scenario, point| measured::counterpart(scenario, point).is_ok();
+    let kept = before.measured.iter().filter(|one| applies(after, one) || !applies(before, one));
+    after.measured = kept.cloned().collect();
+    if after.measured.is_empty() && !before.measured.is_empty() {
+        after.expect.remove(measured::KEY);
+    }
 }
 
 /// The full path of the parameter that `path` selects.
@@ -83,9 +126,7 @@ pub(crate) fn resolve(scenario: &Scenario, path: &str) -> Result<String, String>
     let table = Table::try_from(scenario).map_err(|error| error.to_string())?;
     let mut paths = Vec::from_iter(scenario.nodes.as_ref().map(|_| protocol::PATH.to_owned()));
     paths.extend(scenario.net.iter().flat_map(|_| transport::PATHS.map(str::to_owned)));
-    for (name, value) in table.iter().filter(|(name, _)| !ABOUT.contains(&name.as_str())) {
-        leaves(name, value, &mut paths);
-    }
+    paths.extend(self::paths(&table));
     let meant = MEANT.iter().find(|(table, _)| *table == path).map_or(path, |(_, path)| *path);
     if let Some(found) = paths.iter().find(|found| *found == meant) {
         return Ok(found.clone());
@@ -110,6 +151,15 @@ pub fn value(text: &str) -> Value {
     parsed.unwrap_or_else(|| Value::String(text.to_owned()))
 }
 
+/// The paths of all parameters in the table of a scenario.
+pub(super) fn paths(table: &Table) -> Vec<String> {
+    let mut paths = Vec::new();
+    for (name, value) in table.iter().filter(|(name, _)| !ABOUT.contains(&name.as_str())) {
+        leaves(name, value, &mut paths);
+    }
+    paths
+}
+
 /// Collects the paths of all parameters below `path`.
 fn leaves(path: &str, value: &Value, paths: &mut Vec<String>) {
     match value {
@@ -128,7 +178,8 @@ fn leaves(path: &str, value: &Value, paths: &mut Vec<String>) {
     }
 }
 
-fn slot<'a>(table: &'a mut Table, path: &str) -> Option<&'a mut Value> {
+/// The value at `path`.
+pub(super) fn slot<'a>(table: &'a mut Table, path: &str) -> Option<&'a mut Value> {
     let mut parts = path.split('.');
     let mut slot = table.get_mut(parts.next()?)?;
     for part in parts {

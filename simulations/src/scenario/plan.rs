@@ -7,7 +7,7 @@ use std::fmt;
 
 use toml::Value;
 
-use crate::scenario::{config::Scenario, overrides, read::BadScenario};
+use crate::scenario::{config::Scenario, effect, overrides, read::BadScenario};
 
 /// One point of a sweep.
 #[derive(Clone, Debug)]
@@ -64,27 +64,34 @@ impl Plan {
     /// The plan of `scenario`.
     ///
     /// # Errors
-    /// An invalid combination, or too many runs.
+    /// An invalid combination, too many runs, or a setting without effect.
     pub fn new(scenario: Scenario) -> Result<Self, BadScenario> {
-        let counts = scenario.sweep.values().map(|values| values.len() as u64);
+        let plan = Self::of_stored(scenario)?;
+        effect::check(&plan)?;
+        Ok(plan)
+    }
+
+    /// The plan of runs that have ended. An earlier release may have ignored some of its settings.
+    pub(crate) fn of_stored(scenario: Scenario) -> Result<Self, BadScenario> {
+        let counts = scenario.swept().map(|(_, values)| values.len() as u64);
         let runs = counts.fold(scenario.run.seeds, u64::saturating_mul);
         if runs == 0 || runs > JOBS_MAX {
             let what = format!("{runs} runs: from 1 to {JOBS_MAX}");
             return Err(BadScenario::new("sweep", what));
         }
-        let mut points = vec![SweepPoint { set: Vec::new(), scenario: scenario.clone() }];
-        for (path, values) in &scenario.sweep {
-            let mut next = Vec::new();
-            for place in &points {
-                for value in values {
-                    let scenario = overrides::set(&place.scenario, path, value)?;
-                    let mut set = place.set.clone();
-                    set.push((path.clone(), value.clone()));
-                    next.push(SweepPoint { set, scenario });
-                }
-            }
-            points = next;
+        let mut sets = vec![Vec::new()];
+        for (path, values) in scenario.swept() {
+            let extended = |set: Vec<(String, Value)>| {
+                values
+                    .iter()
+                    .map(move |value| [&set[..], &[(path.clone(), value.clone())]].concat())
+            };
+            sets = sets.into_iter().flat_map(extended).collect();
         }
+        let point = |set: Vec<(String, Value)>| {
+            Ok(SweepPoint { scenario: overrides::set_all(&scenario, &set)?, set })
+        };
+        let points = sets.into_iter().map(point).collect::<Result<Vec<_>, BadScenario>>()?;
         let first = scenario.run.first_seed;
         let seeds = first..first.saturating_add(scenario.run.seeds);
         let jobs = (0..points.len())

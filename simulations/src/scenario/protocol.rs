@@ -28,12 +28,18 @@ pub(super) fn select(scenario: &Scenario, value: &Value) -> Result<Scenario, Str
     Ok(selected)
 }
 
+/// The protocol under which the load of a scenario runs.
+pub(super) fn of(scenario: &Scenario, nodes: &Nodes) -> u16 {
+    let upgrade = changes(scenario, nodes).into_iter().find_map(|change| match change {
+        Change::Protocol(protocol) => Some(protocol),
+        _ => None,
+    });
+    upgrade.unwrap_or(PROTOCOL_GENESIS)
+}
+
 /// The changes from the genesis to the rules of a scenario, each for one proposal.
 pub(super) fn changes(scenario: &Scenario, nodes: &Nodes) -> Vec<Change> {
-    let shortest = RoundTime::min_for(usize::try_from(nodes.validators).unwrap_or(usize::MAX));
-    let round =
-        u8::try_from(nodes.round_min.span().as_millis()).ok().and_then(RoundTime::from_millis);
-    let round = round.filter(|round| *round >= shortest);
+    let round = round_time(nodes);
     // Only the first protocols allow any pause between rounds.
     let default = if round.is_some() { PROTOCOL_NEWEST } else { PROTOCOL_GENESIS };
     let selected = scenario.sweep.get(PATH).and_then(|values| version(values.first()?));
@@ -41,6 +47,18 @@ pub(super) fn changes(scenario: &Scenario, nodes: &Nodes) -> Vec<Change> {
     let fixed = round.filter(|round| *round < RoundTime::MAX && protocol >= PROTOCOL_ROUND_TIME);
     let upgrade = (protocol > PROTOCOL_GENESIS).then_some(Change::Protocol(protocol));
     upgrade.into_iter().chain(fixed.map(|round| Change::RoundMs(round.as_millis()))).collect()
+}
+
+/// Whether the protocol of a scenario has a round time that cannot be `nodes.round_min`.
+pub(super) fn ignores_round_min(scenario: &Scenario, nodes: &Nodes) -> bool {
+    round_time(nodes).is_none() && of(scenario, nodes) >= PROTOCOL_ROUND_TIME
+}
+
+/// `nodes.round_min`, if a network can agree on it.
+fn round_time(nodes: &Nodes) -> Option<RoundTime> {
+    let shortest = RoundTime::min_for(usize::try_from(nodes.validators).unwrap_or(usize::MAX));
+    let ms = u8::try_from(nodes.round_min.span().as_millis()).ok()?;
+    RoundTime::from_millis(ms).filter(|round| *round >= shortest)
 }
 
 fn version(value: &Value) -> Option<u16> {

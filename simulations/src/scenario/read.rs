@@ -95,7 +95,7 @@ pub(crate) fn check(file: &str, scenario: &Scenario) -> Result<(), BadScenario> 
                 .map_err(|what| BadScenario::new(file, format!("figure {}: {what}", spec.id)))?;
         }
     }
-    for path in scenario.sweep.keys() {
+    for (path, _) in scenario.swept() {
         overrides::resolve(scenario, path)
             .map_err(|what| BadScenario::new(file, format!("sweep: {what}")))?;
     }

@@ -4,10 +4,12 @@
 //! Left out on purpose: their effect (`on_node`).
 
 mod costs;
+mod fleet;
 
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use weft_core::time::Span;
 
 use crate::{
     scenario::{config::Scenario, shipped, span::Duration},
@@ -15,6 +17,7 @@ use crate::{
 };
 
 pub use self::costs::Costs;
+pub(crate) use self::fleet::{Fleet, FleetCosts, Hardware};
 
 /// Durations, in virtual time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -235,12 +238,42 @@ pub struct FaultPlan {
     #[serde(default)]
     pub until: Duration,
     /// Churn only: length of one cycle of up and down time. Default 10 s.
-    #[serde(default = "ten_seconds")]
+    #[serde(default = "churn_cycle")]
     pub every: Duration,
 }
 
-const fn ten_seconds() -> Duration {
-    Duration::from_millis(10_000)
+/// Default of [`FaultPlan::every`].
+pub(crate) const CHURN_CYCLE: Duration = Duration::from_millis(10_000);
+
+const fn churn_cycle() -> Duration {
+    CHURN_CYCLE
+}
+
+impl FaultKind {
+    pub(crate) const fn is_byzantine(self) -> bool {
+        matches!(self, Self::Silent | Self::Withhold | Self::Late | Self::Equivocate)
+    }
+}
+
+impl FaultPlan {
+    /// The end of the fault under a load of this `duration`.
+    pub(crate) fn end(&self, duration: Duration) -> Span {
+        if self.until > self.at { self.until.min(duration) } else { duration }.span()
+    }
+
+    /// Churn: begin and end of each outage of `node`. The nodes start one after the other.
+    pub(crate) fn outages(
+        &self,
+        node: usize,
+        duration: Duration,
+    ) -> impl Iterator<Item = [Span; 2]> {
+        let (every, end) = (self.every.span().as_millis().max(2), self.end(duration));
+        let shift = (node as u64).saturating_mul(every) / 7 % every;
+        let first = self.at.span().as_millis().saturating_add(shift);
+        let begins = std::iter::successors(Some(first), move |off| off.checked_add(every));
+        let outages = begins.map(move |off| [off, off.saturating_add(every / 2)]);
+        outages.map(|outage| outage.map(Span::from_millis)).take_while(move |[_, on]| *on < end)
+    }
 }
 
 /// The numbers of the nodes with these names.
@@ -261,6 +294,9 @@ pub(crate) fn numbers(nodes: &Nodes, names: &[String]) -> Result<Vec<usize>, Str
     let mut found = Vec::new();
     for name in names {
         let (first, last) = name.split_once('-').unwrap_or((name, name));
+        if number(first)? > number(last)? {
+            return Err(format!("`{name}` names no node, as it descends; write `{last}-{first}`"));
+        }
         for each in number(first)?..=number(last)? {
             found.push(usize::try_from(each).map_err(|error| error.to_string())?);
         }
@@ -281,6 +317,11 @@ pub(crate) fn regions(net: &Net) -> Result<Option<Regions>, String> {
 /// Maximum number of parties of a run.
 const PARTIES_MAX: u64 = 250;
 
+fn within(name: &str, actual: f64, low: f64, high: f64) -> Result<(), String> {
+    let holds = (low..=high).contains(&actual);
+    holds.then_some(()).ok_or_else(|| format!("{name} is {actual}: from {low} to {high}"))
+}
+
 /// Checks that types cannot express.
 pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
     let (Some(time), Some(nodes), Some(net), Some(load)) =
@@ -288,17 +329,19 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
     else {
         return Ok(());
     };
-    let within = |name: &str, actual: f64, low: f64, high: f64| {
-        let holds = (low..=high).contains(&actual);
-        holds.then_some(()).ok_or_else(|| format!("{name} is {actual}: from {low} to {high}"))
-    };
     within("time.duration in s", time.duration.seconds(), 1.0, 3_600.0)?;
-    within("time.warmup in s", time.warmup.seconds(), 0.0, time.duration.seconds() - 1.0)?;
+    if time.warmup.seconds() > time.duration.seconds() - 1.0 {
+        return Err(format!(
+            "time.warmup of {} leaves less than 1s of the {} to measure; lower it, or raise \
+             time.duration",
+            time.warmup, time.duration
+        ));
+    }
     within("nodes.validators", nodes.validators as f64, 1.0, 100.0)?;
     let parties = nodes.validators + nodes.followers + nodes.byzantine;
     within("nodes in all", parties as f64, 1.0, PARTIES_MAX as f64)?;
     regions(net)?;
-    super::transport::check(scenario, net)?;
+    super::transport::check(scenario)?;
     within("net.loss", net.loss, 0.0, 0.5)?;
     within("net.delay_ms", net.delay_ms.first().copied().unwrap_or(0) as f64, 0.0, 10_000.0)?;
     within("load.tps", load.tps, 0.001, 1e6)?;
@@ -311,13 +354,9 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
     }
     for fault in &scenario.faults {
         let of = numbers(nodes, &fault.nodes)?;
-        let is_byzantine = matches!(
-            fault.kind,
-            FaultKind::Silent | FaultKind::Withhold | FaultKind::Late | FaultKind::Equivocate
-        );
-        if is_byzantine && of.iter().any(|node| *node as u64 >= nodes.validators) {
+        if fault.kind.is_byzantine() && of.iter().any(|node| *node as u64 >= nodes.validators) {
             return Err(format!("fault {:?} is for validators", fault.kind));
         }
     }
-    Ok(())
+    scenario.fleet().as_ref().map_or(Ok(()), Fleet::check)
 }

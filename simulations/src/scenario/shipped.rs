@@ -5,13 +5,15 @@
 use std::path::Path;
 
 /// Scenarios by name, in the order of `list`.
-pub const SHIPPED: [(&str, &str); 21] = [
+pub const SHIPPED: [(&str, &str); 23] = [
     ("first-look", include_str!("../../scenarios/first-look.toml")),
     ("throughput-nodes", include_str!("../../scenarios/throughput-nodes.toml")),
     ("throughput-load", include_str!("../../scenarios/throughput-load.toml")),
     ("throughput-size", include_str!("../../scenarios/throughput-size.toml")),
     ("wire", include_str!("../../scenarios/wire.toml")),
     ("real-machine", include_str!("../../scenarios/real-machine.toml")),
+    ("fleet", include_str!("../../scenarios/fleet.toml")),
+    ("fleet-bench", include_str!("../../scenarios/fleet-bench.toml")),
     ("latency-ten-regions", include_str!("../../scenarios/latency-ten-regions.toml")),
     ("spam", include_str!("../../scenarios/spam.toml")),
     ("spam-shares", include_str!("../../scenarios/spam-shares.toml")),

@@ -47,15 +47,13 @@ fn node(text: &str) -> String {
 fn transport_keys_are_read_from_files_and_overrides() {
     let text = "[net]\nloss = 0.01\nloss_burst = 2.5\nlink_bytes_per_ms = 250\nqueue_ms = 40\n";
     let scenario = read::parse("my.toml", &node(text)).unwrap();
-    let scenario = overrides::fix(&scenario, "net.window", &overrides::value("false")).unwrap();
+    let scenario = overrides::set(&scenario, "net.window", &overrides::value("false")).unwrap();
     let written = read::parse("again.toml", &scenario.text().unwrap()).unwrap();
     let plan = Plan::new(written).unwrap();
     let (rate, transport) = super::transport::of(&plan.points[0].scenario);
     assert_eq!((rate, transport.queue.map(|queue| queue.as_millis())), (Some(250), Some(40)));
     assert_eq!((transport.loss_burst_permille, transport.window), (2_500, false));
     for (text, cause) in [
-        ("queue_ms = 40", "net.queue_ms has no effect without a bottleneck"),
-        ("loss_burst = 3", "net.loss_burst has no effect without loss"),
         ("window = 1", "net.window is 1: write true or false"),
         ("link_bytes_per_ms = 0", "a whole number from 1 to"),
         ("queue_m = 1", "my.toml:4: unknown key `queue_m`; did you mean `queue_ms`?"),
@@ -134,8 +132,6 @@ fn shipped_scenarios_are_complete() {
         let plan = Plan::new(scenario.clone()).unwrap();
         assert!(!plan.jobs.is_empty());
         for spec in &scenario.figures {
-            let swept = spec.x.is_empty() || scenario.sweep.contains_key(&spec.x);
-            assert!(swept, "{name}: {} is over {}", spec.id, spec.x);
             assert!(!spec.meaning.is_empty(), "{name}: {}", spec.id);
         }
     }
@@ -222,13 +218,15 @@ fn interrupted_campaign_reports_missing_runs() {
     let figures = chart::figures(&plan, &samples, "again");
     assert!(samples.is_empty());
     assert!(figures.figures[0].caption.seeds.contains("6 of 6 runs missing"));
+    assert_eq!(figures.expectations[0].found, "only 0 of 6 runs");
 }
 
 #[test]
 fn expectations_are_evaluated_at_their_points() {
     let text = format!(
         "{SMALL}\n[expect]\noutcome = \"pass\"\n\"tips@tangle.parents=2\" = \"1..2\"\n\
-         orphans = \"<0.5\"\n\"tips@tangle.parents=9\" = \">0\"\n"
+         orphans = \"<0.5\"\nblock_parents = \">0\"\n\
+         tips = \">1.1 * tips@tangle.parents=3\"\n"
     );
     let plan = Plan::new(read::parse("small.toml", &text).unwrap()).unwrap();
     let samples = campaign::run(&plan, &plan.jobs, &Stop::new(), &Unwatched);
@@ -241,16 +239,87 @@ fn expectations_are_evaluated_at_their_points() {
     assert_eq!(holds("outcome"), [true]);
     assert_eq!(holds("tips 1..2 at tangle.parents=2"), [false]);
     assert_eq!(holds("orphans"), [true, true]);
-    assert_eq!(holds("tips >0"), [false]);
+    assert_eq!(holds("block_parents"), [false, false], "no run has this value");
+    assert_eq!(holds("tips >1.1"), [true, false]);
 }
 
 #[test]
 fn a_set_parameter_replaces_its_sweep() {
     let wire = read::open("wire").unwrap();
     for path in ["nodes.validators", "validators", "nodes"] {
-        let fixed = overrides::fix(&wire, path, &overrides::value("4")).unwrap();
+        let fixed = overrides::fix(&wire, &[(path.to_owned(), overrides::value("4"))]).unwrap();
         let conditional = Vec::from_iter(fixed.expect.keys().filter(|key| key.contains('@')));
         assert_eq!(conditional, ["wire_ratio@nodes.validators=4"]);
         assert_eq!(fixed.sweep["nodes.validators"], [overrides::value("4")]);
+        assert!(fixed.figures[0].meaning.contains("[not checked in this run]"));
+        Plan::new(fixed).unwrap();
     }
+}
+
+fn figures_of(text: &str) -> crate::report::figures::Figures {
+    let plan = Plan::new(read::parse("my.toml", text).unwrap()).unwrap();
+    chart::figures(&plan, &campaign::run(&plan, &plan.jobs, &Stop::new(), &Unwatched), "again")
+}
+
+#[test]
+fn order_of_overrides_does_not_matter() {
+    let sets = [("duration", "2s"), ("warmup", "1s"), ("verify_us", "9"), ("source", "costs.toml")];
+    let mut sets = sets.map(|(path, value)| (path.to_owned(), overrides::value(value)));
+    let scenario = read::open("first-look").unwrap();
+    let forward = overrides::fix(&scenario, &sets).unwrap();
+    sets.reverse();
+    assert_eq!(forward, overrides::fix(&scenario, &sets).unwrap());
+    assert_eq!(forward.costs.unwrap().verify_us, 9);
+}
+
+#[test]
+fn caption_shows_the_verdicts_of_its_claims_and_measurements() {
+    let caption = |bound: &str, measured: f64| {
+        let figures = figures_of(&format!(
+            "{SMALL}meaning = 'As predicted {{expect tips}}.'\n[expect]\ntips = '{bound}'\n\
+             [[measured]]\nfigure = 'small'\nx = 2\ny = {measured}\n"
+        ));
+        let misses = figures.expectations.iter().filter(|result| !result.is_met).count();
+        (figures.figures[0].caption.meaning.clone(), misses)
+    };
+    let (text, misses) = caption("0.9..1.1 * tips_theory", 40.0);
+    assert!(misses == 0 && text.starts_with("As predicted [met: tips 0.9..1.1"), "{text}");
+    assert!(text.contains("[met: simulated / measured 0.7..1.3"), "{text}");
+    let (text, misses) = caption("<35", 149.0);
+    assert!(misses == 2 && text.starts_with("As predicted [MISSED: tips <35 at"), "{text}");
+    assert!(text.contains("[MISSED: tips 0.7..1.3 * the measured 149"), "{text}");
+}
+
+/// The mean of a value in a scenario without a sweep.
+fn value(figures: &crate::report::figures::Figures, name: &str) -> f64 {
+    figures.values.iter().find(|value| value.name == name).unwrap().mean
+}
+
+fn load(waits: bool, tps: f64, posters: u32) -> crate::report::figures::Figures {
+    figures_of(&node(&format!(
+        "[time]\nduration = '{}ms'\nwarmup = '100ms'\n[nodes]\nvalidators = 1\n\
+         [load]\nwaits = {waits}\ntps = {tps}\nposters = {posters}\n",
+        100.0 + (2e6 / tps).max(1_000.0),
+    )))
+}
+
+#[test]
+fn nodes_get_the_stated_load() {
+    for (waits, tps, posters) in
+        [(false, 6e3, 8), (false, 2e3, 1), (false, 500.0, 1_000), (true, 2e3, 16), (true, 100.0, 3)]
+    {
+        let figures = load(waits, tps, posters);
+        assert_eq!((value(&figures, "stated_tps"), figures.notes.len()), (tps, 1));
+        for name in ["offered_tps", "posted_tps", "accepted_tps"] {
+            // Three standard deviations of at least 2,000 bodies.
+            let ratio = value(&figures, name) / tps;
+            assert!((ratio - 1.0).abs() < 0.067, "{waits} {tps} {posters}: {name} {ratio}");
+        }
+    }
+}
+
+#[test]
+fn closed_loop_that_cannot_offer_its_load_is_reported() {
+    let figures = load(true, 2e3, 1);
+    assert!(figures.notes[1].contains("of the stated 2000 tx/s"), "{:?}", figures.notes);
 }

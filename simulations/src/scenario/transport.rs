@@ -1,4 +1,4 @@
-//! Transport parameters of a scenario: the keys of `[net]` that [`Net`] has no field for.
+//! Transport parameters of a scenario: the keys of `[net]` that `Net` has no field for.
 //!
 //! Their values are kept in `[sweep]`, because the released tables cannot get another field. A file
 //! may set them under `[net]`, and `--set` works as for any parameter.
@@ -11,7 +11,7 @@ use toml::{
 };
 use weft_core::time::Span;
 
-use super::{config::Scenario, setting::Net};
+use super::{config::Scenario, selector::number};
 use crate::world::transport::Transport;
 
 /// Bandwidth of each direction of each link, in bytes per ms. Default: unlimited.
@@ -76,8 +76,8 @@ pub(super) fn of(scenario: &Scenario) -> (Option<u64>, Transport) {
     (whole(RATE), transport)
 }
 
-/// Refuses values out of range, and parameters without effect.
-pub(super) fn check(scenario: &Scenario, net: &Net) -> Result<(), String> {
+/// Refuses values out of range.
+pub(super) fn check(scenario: &Scenario) -> Result<(), String> {
     let each = |path, expected: &str, is_valid: &dyn Fn(&Value) -> bool| {
         let wrong = values(scenario, path).iter().find(|value| !is_valid(value));
         wrong.map_or(Ok(()), |value| Err(format!("{path} is {value}: write {expected}")))
@@ -90,27 +90,16 @@ pub(super) fn check(scenario: &Scenario, net: &Net) -> Result<(), String> {
     whole(QUEUE, 1..=60_000)?;
     let is_burst = |value: &Value| number(value).is_some_and(|it| (1.0..=1e3).contains(&it));
     each(BURST, "a number from 1 to 1000", &is_burst)?;
-    each(WINDOW, "true or false", &Value::is_bool)?;
-    let is_set = |path| values(scenario, path).iter().filter_map(number).any(|value| value > 0.0);
-    let has_uplink = net.uplink_bytes_per_ms > 0 || is_set("net.uplink_bytes_per_ms");
-    if is_set(QUEUE) && !has_uplink && !is_set(RATE) {
-        return Err(format!(
-            "{QUEUE} has no effect without a bottleneck: first set {RATE} or \
-             net.uplink_bytes_per_ms"
-        ));
-    }
-    if is_set(BURST) && net.loss <= 0.0 && !is_set("net.loss") {
-        return Err(format!("{BURST} has no effect without loss: first set net.loss"));
-    }
-    Ok(())
+    each(WINDOW, "true or false", &Value::is_bool)
+}
+
+/// The full paths of the parameters that `scenario` sets.
+pub(super) fn stated(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
+    PATHS.into_iter().filter(|path| !values(scenario, path).is_empty())
 }
 
 /// The swept values of a parameter of `[net]`, under its full or its short path.
 fn values<'a>(scenario: &'a Scenario, path: &str) -> &'a [Value] {
     let short = || scenario.sweep.get(path.strip_prefix("net.")?);
     scenario.sweep.get(path).or_else(short).map_or(&[], Vec::as_slice)
-}
-
-fn number(value: &Value) -> Option<f64> {
-    value.as_float().or_else(|| value.as_integer().map(|whole| whole as f64))
 }

@@ -2,7 +2,13 @@
 //!
 //! Each issuer has a key of its own and creates valid bodies only. Submissions are a Poisson
 //! process, and so is the sum of all issuers. Rejected bodies are not submitted again. The
-//! registration is an exception, because later bodies cannot be verified without it.
+//! registration is an exception, because later bodies cannot be verified without it. Bodies that
+//! are due before its acknowledgement leave right after it. After a rejection, the registration
+//! takes the place of the next body.
+
+pub(crate) mod gateway;
+pub(crate) mod schedule;
+pub(super) mod scheduled;
 
 use weft_core::{
     address::Address,
@@ -13,6 +19,7 @@ use weft_core::{
     units::Amount,
 };
 
+use self::schedule::{Arrivals, Interval, Schedule};
 use crate::{
     kernel::random::{Dice, Seed},
     world::{
@@ -39,16 +46,30 @@ pub struct Issuing {
 #[derive(Debug)]
 pub(crate) struct Stream {
     device: Device,
-    plan: Issuing,
-    until: Time,
+    schedule: Schedule,
+    bytes: usize,
+    home: Option<usize>,
+    /// Time of the next submission. Events for other times are outdated.
+    planned: Option<Time>,
+    /// Time at which the registration was acknowledged.
+    registered: Option<Time>,
+    /// Node of the last submission.
+    last: Option<usize>,
+    /// The account that the issuer names after its registration.
+    victim: Option<Address>,
     /// The first body, until it is acknowledged.
     registration: Option<SealedBody>,
+    /// Whether the last submission of the registration has no result yet.
+    is_unanswered: bool,
     rejected: u64,
     dice: Dice,
 }
 
-/// Delay before an unacknowledged registration is submitted again.
+/// Delay before a registration without a result is submitted again.
 const RETRY_DELAY: Span = Span::from_secs(1);
+
+/// Time after a registration in which an issuer keeps its node, because the others lack its key.
+const SPREAD_TIME: Span = Span::from_secs(1);
 
 fn key(scheme: Scheme, seed: Seed, number: u64) -> Key {
     scheme.key(&seed.bytes("stream", number))
@@ -67,21 +88,52 @@ pub(crate) fn accounts(
 impl World {
     /// Adds `count` issuers for the time `span` and returns them.
     pub fn add_streams(&mut self, count: usize, plan: Issuing, span: Span) -> Vec<Issuer> {
-        let mut issuers = Vec::new();
-        for _ in 0..count {
-            let number = self.streams.len();
-            let key = key(self.settings.scheme, self.seed, number as u64);
-            let mut dice = self.seed.dice("stream", number as u64);
-            let mut device = Device::of(key, self.genesis.network());
-            let registration = Some(device.body(vec![0; plan.bytes.max(1)], self.now));
-            let first = self.now + Span::from_millis(dice.below(plan.every.as_millis() + 1));
-            let until = self.now + span;
-            let stream = Stream { device, plan, until, registration, rejected: 0, dice };
-            self.streams.push(stream);
-            self.put(first, WorldEvent::Issue { stream: number });
-            issuers.push(Issuer::Stream(number));
+        let interval = Interval::of(plan.every);
+        (0..count).map(|_| self.add_stream(plan.home, interval, plan.bytes, span)).collect()
+    }
+
+    /// Adds an issuer of readings of `bytes` bytes, for the time `span`.
+    pub(crate) fn add_stream(
+        &mut self,
+        home: Option<usize>,
+        interval: Interval,
+        bytes: usize,
+        span: Span,
+    ) -> Issuer {
+        let (number, now) = (self.streams.len(), self.now);
+        let key = key(self.settings.scheme, self.seed, number as u64);
+        let mut dice = self.seed.dice("stream", number as u64);
+        let schedule = Schedule::new(Arrivals::Poisson, interval, [now, now + span], &mut dice);
+        self.streams.push(Stream {
+            device: Device::of(key, self.genesis.network()),
+            schedule,
+            bytes: bytes.max(1),
+            home,
+            planned: None,
+            registered: None,
+            last: None,
+            victim: None,
+            registration: None,
+            is_unanswered: false,
+            rejected: 0,
+            dice,
+        });
+        self.plan_stream(number);
+        Issuer::Stream(number)
+    }
+
+    /// Schedules the next submission of an issuer.
+    fn plan_stream(&mut self, number: usize) {
+        let now = self.now;
+        let Some(stream) = self.streams.get_mut(number) else { return };
+        stream.planned = if stream.is_unanswered {
+            Some(now + RETRY_DELAY).filter(|at| *at < stream.schedule.until())
+        } else {
+            stream.schedule.next(now)
+        };
+        if let Some(at) = stream.planned {
+            self.put(at, WorldEvent::Issue { stream: number });
         }
-        issuers
     }
 
     /// Lets an open-loop issuer name the account of another one, after its own registration.
@@ -89,7 +141,10 @@ impl World {
         if let (Issuer::Stream(forger), Issuer::Stream(victim)) = (forger, victim)
             && let Ok([forger, victim]) = self.streams.get_disjoint_mut([forger, victim])
         {
-            forger.device = forger.device.naming(victim.device.address());
+            forger.victim = Some(victim.device.address());
+            if forger.registered.is_some() {
+                forger.device = forger.device.naming(victim.device.address());
+            }
         }
     }
 
@@ -100,22 +155,24 @@ impl World {
 
     /// Submits the next body of an issuer.
     pub(crate) fn issue(&mut self, number: usize) {
-        let now = self.now;
-        let live: Vec<usize> = (0..self.parties.len()).filter(|node| self.runs(*node)).collect();
-        let Some(stream) = self.streams.get_mut(number).filter(|stream| now < stream.until) else {
+        let (now, live) = (self.now, self.running());
+        let Some(stream) = self.streams.get_mut(number).filter(|one| one.planned == Some(now))
+        else {
             return;
         };
-        let wait = Span::from_millis(stream.dice.exponential(stream.plan.every.as_millis()));
-        let anywhere = stream.dice.pick(&live).copied();
-        let at = stream.plan.home.or(anywhere);
-        let (sealed, next) = match &stream.registration {
-            Some(first) => (first.clone(), RETRY_DELAY),
-            None => {
-                let content = stream.dice.bytes(stream.plan.bytes.max(1));
-                (stream.device.body(content, now), wait)
-            }
-        };
-        self.put(now + next, WorldEvent::Issue { stream: number });
+        let is_new = stream.registered.is_some_and(|at| now < at + SPREAD_TIME);
+        let fixed = stream.home.or(stream.last.filter(|_| is_new));
+        let at = fixed.or_else(|| stream.dice.pick(&live).copied());
+        stream.last = at;
+        if !stream.is_unanswered && !stream.schedule.take(now, &mut stream.dice) {
+            return;
+        }
+        let new = || stream.device.body(stream.dice.bytes(stream.bytes), now);
+        let sealed = stream.registration.clone().unwrap_or_else(new);
+        if stream.registered.is_none() {
+            (stream.registration, stream.is_unanswered) = (Some(sealed.clone()), true);
+        }
+        self.plan_stream(number);
         let Some(at) = at else { return };
         let Some((tips, anchor, rules)) = self.attach_point(at) else { return };
         let Some(stream) = self.streams.get_mut(number) else { return };
@@ -127,11 +184,20 @@ impl World {
     pub(crate) fn handle_stream_outcome(&mut self, number: usize, outcome: &Outcome) {
         let Some(stream) = self.streams.get_mut(number) else { return };
         match outcome {
-            Outcome::Attached => stream.registration = None,
+            Outcome::Attached if stream.registered.is_some() => {}
+            Outcome::Attached => {
+                (stream.registered, stream.registration) = (Some(self.now), None);
+                if let Some(victim) = stream.victim {
+                    stream.device = stream.device.naming(victim);
+                }
+            }
             Outcome::Refused(SubmitRefusal::Refused(refusal)) => {
                 panic!("a valid body was refused: {refusal}")
             }
             Outcome::Refused(_) | Outcome::Busy => stream.rejected += 1,
+        }
+        if std::mem::take(&mut stream.is_unanswered) {
+            self.plan_stream(number);
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::{
     world::{
         device::{Device, attach},
         life::Outcome,
+        load::scheduled::Scheduled,
         measure::Issuer,
         {World, WorldEvent},
     },
@@ -23,13 +24,15 @@ const ACK_TIMEOUT: Span = Span::from_secs(3);
 /// A poster.
 #[derive(Debug)]
 pub(crate) struct Poster {
-    device: Device,
+    pub(super) device: Device,
     plan: Posting,
+    /// Due times of the bodies, in place of the intervals and sizes of the plan.
+    pub(super) scheduled: Option<Scheduled>,
     home: usize,
     until: Time,
-    waiting: Option<Waiting>,
+    pub(super) waiting: Option<Waiting>,
     acknowledged: u64,
-    dice: Dice,
+    pub(super) dice: Dice,
 }
 
 /// Load of a poster.
@@ -54,9 +57,9 @@ impl Default for Posting {
 }
 
 #[derive(Debug)]
-struct Waiting {
-    sealed: SealedBody,
-    again: Time,
+pub(super) struct Waiting {
+    pub(super) sealed: SealedBody,
+    pub(super) again: Time,
 }
 
 impl Poster {
@@ -64,30 +67,36 @@ impl Poster {
         &self.device
     }
 
-    /// Whether a body is not acknowledged yet.
-    pub(crate) const fn is_waiting(&self) -> bool {
-        self.waiting.is_some()
+    /// Whether a body is not acknowledged yet, or will be due.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.waiting.is_some() || self.scheduled.as_ref().is_some_and(Scheduled::is_planned)
     }
 }
 
 impl World {
     /// Adds a poster with the home node `home` for the time `span`.
     pub fn add_poster(&mut self, home: usize, plan: Posting, span: Span) {
+        let mut poster = self.new_poster(home, plan, span);
+        let first = self.now + poster.dice.span(Span::from_millis(1), plan.every);
+        self.posters.push(poster);
+        let poster = self.posters.len() - 1;
+        self.put(first, WorldEvent::Post { poster });
+    }
+
+    /// The poster with the next number.
+    pub(super) fn new_poster(&self, home: usize, plan: Posting, span: Span) -> Poster {
         let number = self.posters.len() as u64;
         let key = self.settings.scheme.key(&self.seed.bytes("device", number));
-        let mut dice = self.seed.dice("poster", number);
-        let first = self.now + dice.span(Span::from_millis(1), plan.every);
-        self.posters.push(Poster {
+        Poster {
             device: Device::of(key, self.genesis.network()),
             plan,
+            scheduled: None,
             home,
             until: self.now + span,
             waiting: None,
             acknowledged: 0,
-            dice,
-        });
-        let poster = self.posters.len() - 1;
-        self.put(first, WorldEvent::Post { poster });
+            dice: self.seed.dice("poster", number),
+        }
     }
 
     /// Number of acknowledged bodies of all posters.
@@ -103,32 +112,52 @@ impl World {
 
     pub(crate) fn post(&mut self, number: usize) {
         let now = self.now;
-        let live: Vec<usize> = (0..self.parties.len()).filter(|node| self.runs(*node)).collect();
         let Some(poster) = self.posters.get_mut(number) else { return };
+        if poster.scheduled.is_some() {
+            return self.post_scheduled(number);
+        }
         if poster.waiting.is_none() && now >= poster.until {
             return;
         }
         let every = poster.plan.every.as_millis();
         let wait = poster.dice.between(every / 2 + 1, every + every / 2 + 1);
         self.put(now + Span::from_millis(wait), WorldEvent::Post { poster: number });
+        let at = self.choose_node(number);
         let Some(poster) = self.posters.get_mut(number) else { return };
-        let roams = poster.dice.chance(poster.plan.roams);
-        let away = roams || !live.contains(&poster.home);
-        let chosen = if away { poster.dice.pick(&live).copied() } else { None };
-        let at = chosen.unwrap_or(poster.home);
-        let waiting = poster.waiting.get_or_insert_with(|| {
+        poster.waiting.get_or_insert_with(|| {
             let length =
                 usize::try_from(poster.dice.between(1, poster.plan.bytes_max)).unwrap_or(1);
             let sealed = poster.device.body(poster.dice.bytes(length), now);
             Waiting { sealed, again: now }
         });
-        if waiting.again <= now {
-            waiting.again = now + ACK_TIMEOUT;
-            let twice = poster.dice.chance(poster.plan.twice);
-            let second = if twice { poster.dice.pick(&live).copied() } else { None };
-            for at in [Some(at), second].into_iter().flatten() {
-                self.submit_waiting(number, at);
-            }
+        self.submit_if_due(number, at);
+    }
+
+    /// The node for the next submission of a poster.
+    pub(super) fn choose_node(&mut self, number: usize) -> Option<usize> {
+        let live = self.running();
+        let poster = self.posters.get_mut(number)?;
+        let roams = poster.dice.chance(poster.plan.roams);
+        let away = roams || !live.contains(&poster.home);
+        let chosen = if away { poster.dice.pick(&live).copied() } else { None };
+        chosen.or(Some(poster.home))
+    }
+
+    /// Numbers of the parties that run.
+    pub(super) fn running(&self) -> Vec<usize> {
+        (0..self.parties.len()).filter(|node| self.runs(*node)).collect()
+    }
+
+    /// Submits the waiting body, unless its last submission can still be acknowledged.
+    pub(super) fn submit_if_due(&mut self, number: usize, at: Option<usize>) {
+        let (now, live) = (self.now, self.running());
+        let Some(poster) = self.posters.get_mut(number) else { return };
+        let Some(waiting) = poster.waiting.as_mut().filter(|one| one.again <= now) else { return };
+        waiting.again = now + ACK_TIMEOUT;
+        let twice = poster.dice.chance(poster.plan.twice);
+        let second = if twice { poster.dice.pick(&live).copied() } else { None };
+        for at in [at, second].into_iter().flatten() {
+            self.submit_waiting(number, at);
         }
     }
 
@@ -173,5 +202,6 @@ impl World {
                 panic!("a valid body was refused: {refusal}")
             }
         }
+        self.plan_scheduled(number);
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::FleetCosts;
 use crate::scenario::{read, shipped};
 
 /// Processing costs, in microseconds. -1 in a file: the value of `source`, or 0 without a source.
@@ -55,6 +56,7 @@ struct Measured {
     /// Size of a transaction with a reading of 64 bytes.
     bytes: u64,
     costs: Costs,
+    fleet: Option<FleetCosts>,
 }
 
 impl Costs {
@@ -73,9 +75,13 @@ impl Costs {
         ]
     }
 
-    /// Replaces defaults by the values of `source`. Relative paths start at `folder`.
-    pub(crate) fn fill(&mut self, folder: &Path) -> Result<(), String> {
-        let mut known = Self::default();
+    /// Replaces defaults by the values of `source`. Relative paths start at `folder`. Returns the
+    /// costs for a fleet, if the source has them.
+    pub(crate) fn fill(&mut self, folder: &Path) -> Result<Option<FleetCosts>, String> {
+        if let Some(cost) = self.fields().into_iter().find(|cost| **cost < -1) {
+            return Err(format!("a value of [costs] is {cost}; write 0 or more, or leave it out"));
+        }
+        let (mut known, mut fleet) = (Self::default(), None);
         if !self.source.is_empty() {
             let text = shipped::file(folder, &self.source)?;
             let read: Result<Measured, _> = toml::from_str(&text);
@@ -84,12 +90,12 @@ impl Costs {
             if read.origin.is_empty() || read.bytes == 0 {
                 return Err(format!("{} lacks `origin` or `bytes`", self.source));
             }
-            known = read.costs;
+            (known, fleet) = (read.costs, read.fleet);
         }
         for (own, known) in self.fields().into_iter().zip(known.fields()) {
             *own = if *own < 0 { (*known).max(0) } else { *own };
         }
-        Ok(())
+        Ok(fleet)
     }
 
     /// One line for captions.

@@ -1,0 +1,238 @@
+//! Sizing: what a fleet needs of each host, from the counts of a run and the costs per operation.
+//!
+//! Traffic counts as in `weft bench fleet`, without the headers of IP, UDP and TCP. The hardware of
+//! the fleet does not limit the run, so a need can exceed its capacity.
+//!
+//! Left out on purpose: memory, queries of readers, and the writes of journals and compactions.
+
+mod counts;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use weft_core::{digest::BodyId, time::Time};
+
+use self::counts::{Counts, NodeCounts};
+use super::{
+    observe::BodyRecord,
+    on_node::Parts,
+    sample::{Sample, quantile},
+    setting::{Fleet, FleetCosts, Hardware},
+};
+use crate::{World, report::scale::brief};
+
+/// Gigabytes in 30 days at one byte per second.
+const GB_PER_MONTH: f64 = 30.0 * 86_400.0 / 1e9;
+
+/// Bytes of a reading in the indexes of a node: its key `s` in the store, and its row in the time
+/// index (docs/decisions/storage.md).
+const INDEX_BYTES: f64 = 41.0 + 29.0;
+
+/// Size of the files of a store, relative to its keys and values (docs/benchmarks.md).
+const FILE_FACTOR: f64 = 1.5;
+
+/// Bytes of PUBLISH and PUBACK beyond the reading, with a topic of one character.
+const MQTT_BYTES: f64 = 11.0;
+
+/// A network carries a fleet if 99 % of the readings are final within this time.
+const STEADY_P99_MS: f64 = 5_000.0;
+
+/// The values that compare a need with a capacity, with the name of the resource.
+const RESOURCES: [(&str, &str); 4] = [
+    ("cpu_use", "CPU of a node"),
+    ("link_use", "link of a node"),
+    ("disk_use", "disk of a node"),
+    ("gateway_use", "CPU of a gateway"),
+];
+
+/// Observer of the counts between the warm-up and the end of the load.
+pub(super) struct Sizing {
+    nodes: usize,
+    window: [Time; 2],
+    first: Option<Counts>,
+    last: Option<Counts>,
+}
+
+impl Sizing {
+    pub(super) const fn new(nodes: usize, window: [Time; 2]) -> Self {
+        Self { nodes, window, first: None, last: None }
+    }
+
+    pub(super) fn look(&mut self, world: &World) {
+        for (counts, due) in [&mut self.first, &mut self.last].into_iter().zip(self.window) {
+            if counts.is_none() && world.now() >= due {
+                *counts = Some(Counts::of(world, self.nodes));
+            }
+        }
+    }
+
+    /// Adds the values of the fleet.
+    pub(super) fn sample(
+        &self,
+        sample: &mut Sample,
+        world: &World,
+        parts: &Parts<'_>,
+        bodies: &BTreeMap<BodyId, BodyRecord>,
+    ) {
+        let (Some(first), Some(last), Some(fleet)) = (&self.first, &self.last, &parts.fleet) else {
+            return;
+        };
+        let Some(costs) = &fleet.costs else { return };
+        let window = [first.at, last.at];
+        let published: u64 = world.gateways().map(|one| one.published_within(window)).sum();
+        let readings = published as f64 * 1_000.0 / last.at.since(first.at).as_millis() as f64;
+        sample.put("readings_per_s", readings);
+        latencies(sample, world, window, published, bodies);
+        let needs = Needs { fleet, costs, parts, readings, rates: last.rates(first) };
+        needs.per_host(sample);
+        needs.per_reading(sample);
+    }
+}
+
+/// Times from the publication of readings until their node reports them final.
+fn latencies(
+    sample: &mut Sample,
+    world: &World,
+    [from, until]: [Time; 2],
+    published: u64,
+    bodies: &BTreeMap<BodyId, BodyRecord>,
+) {
+    let mut latencies = Vec::new();
+    for (body, times) in world.gateways().flat_map(|gateway| gateway.bodies()) {
+        let Some(ended) = bodies.get(&body).and_then(|record| record.ended) else { continue };
+        let measured = times.into_iter().filter(|at| (from..until).contains(at));
+        latencies.extend(measured.map(|at| ended.since(at).as_millis() as f64));
+    }
+    sample.put_tail("reading_finality", &mut latencies);
+    // A reading that never became final took longer than all others.
+    latencies.resize(usize::try_from(published).unwrap_or(0), f64::INFINITY);
+    for (name, share) in [("reading_p50_ms", 0.5), ("reading_p99_ms", 0.99)] {
+        sample.put(name, quantile(&latencies, share).unwrap_or(f64::NAN));
+    }
+}
+
+/// Rates per second, and the costs that turn them into needs.
+struct Needs<'a> {
+    fleet: &'a Fleet,
+    costs: &'a FleetCosts,
+    parts: &'a Parts<'a>,
+    readings: f64,
+    rates: Counts,
+}
+
+impl Needs<'_> {
+    /// Cores that are busy with `us` microseconds of work per second on the machine of the costs.
+    fn cores(&self, us: f64) -> f64 {
+        us * self.fleet.hardware.slowdown / 1e6
+    }
+
+    /// Microseconds per second for all readings, at `each_us` without their bytes.
+    fn readings_us(&self, each_us: f64) -> f64 {
+        self.readings * (each_us + self.fleet.bytes as f64 * self.costs.byte_ns / 1_000.0)
+    }
+
+    fn node_cores(&self, node: &NodeCounts) -> f64 {
+        let stages = self.parts.costs;
+        let transaction_us = stages.verify_us + stages.hash_us + stages.handle_us + stages.store_us;
+        self.cores(
+            node.transactions * transaction_us as f64
+                + self.costs.rest_us_per_s
+                + self.rates.checkpoints * self.costs.checkpoint_us
+                + self.readings_us(self.costs.reading_us),
+        )
+    }
+
+    /// Cores of all gateways together.
+    fn gateway_cores(&self) -> f64 {
+        self.cores(self.readings_us(self.costs.gateway_reading_us))
+    }
+
+    /// Bytes per second that stay on the disk of a node.
+    fn lasting(&self, node: &NodeCounts) -> f64 {
+        node.lasting + self.readings * INDEX_BYTES
+    }
+
+    /// The values of the busiest node or gateway, and the bars of all nodes.
+    fn per_host(&self, sample: &mut Sample) {
+        let validators = usize::try_from(self.parts.nodes.validators).unwrap_or(usize::MAX);
+        let label = |number: usize| match number.checked_sub(validators) {
+            Some(follower) => format!("f{follower}"),
+            None => format!("v{number}"),
+        };
+        let mut put = |name: &str, bars: Option<&str>, need: &dyn Fn(&NodeCounts) -> f64| {
+            let needs = self.rates.nodes.iter().map(need);
+            let highest = needs.clone().fold(0.0, f64::max);
+            sample.put(name, highest);
+            let each = needs.enumerate().map(|(number, need)| (label(number), need));
+            sample.bars.extend(bars.map(|bars| (bars.to_owned(), each.collect())));
+            highest
+        };
+        let cpu = put("node_cpu", Some("cpu_by_node"), &|node| self.node_cores(node));
+        let link = put("node_link_mbit", None, &|node| {
+            node.sent.max(node.received + node.submitted) * 8.0 / 1e6
+        });
+        put("node_traffic_gb", Some("traffic_by_node"), &|node| {
+            (node.sent + node.received + node.submitted) * GB_PER_MONTH
+        });
+        let disk = put("node_disk_gb", Some("disk_by_node"), &|node| {
+            self.lasting(node) * FILE_FACTOR * GB_PER_MONTH
+        });
+        let Fleet { sensors, gateways, .. } = *self.fleet;
+        let gateway = self.gateway_cores() * sensors.div_ceil(gateways) as f64 / sensors as f64;
+        sample.put("gateway_cpu", gateway);
+        let Hardware { cores, link_mbit, disk_gb, months, .. } = self.fleet.hardware;
+        let uses = [cpu / cores, link / link_mbit, disk * months / disk_gb, gateway / cores];
+        let mut bars = Vec::new();
+        for ((name, resource), share) in RESOURCES.into_iter().zip(uses) {
+            sample.put(name, 100.0 * share);
+            bars.push((resource.to_owned(), 100.0 * share));
+        }
+        sample.bars.insert("use_by_resource".into(), bars);
+        sample.put("headroom", 1.0 / uses.into_iter().fold(0.0, f64::max));
+    }
+
+    /// The figures of `weft bench fleet`.
+    fn per_reading(&self, sample: &mut Sample) {
+        let nodes = &self.rates.nodes;
+        let sum = |of: &dyn Fn(&NodeCounts) -> f64| nodes.iter().map(of).sum::<f64>();
+        let cores = sum(&|node| self.node_cores(node)) + self.gateway_cores();
+        sample.put("reading_cpu_us", cores * 1e6 / self.readings);
+        let wire = sum(&|node| node.sent + node.submitted) / self.readings;
+        sample.put("reading_wire_bytes", wire + self.fleet.bytes as f64 + MQTT_BYTES);
+        let lasting = sum(&|node| self.lasting(node)) / nodes.len() as f64;
+        sample.put("reading_disk_bytes", lasting / self.readings);
+    }
+}
+
+/// The answer for one point, from the means that `value` returns. `None` without a complete run.
+pub(super) fn verdict(fleet: &Fleet, value: &dyn Fn(&str) -> Option<f64>) -> Option<String> {
+    let rate = brief(value("readings_per_s")?);
+    let load = format!("{rate} readings per second of the stated {}", brief(fleet.rate()));
+    let Some(p99) = value("reading_p99_ms").filter(|p99| *p99 <= STEADY_P99_MS) else {
+        return Some(format!(
+            "the simulated network does not make 99 % of {load} final within {STEADY_P99_MS} ms, \
+             so the needs are lower bounds; check [net], [costs] and the faults"
+        ));
+    };
+    let uses = RESOURCES.iter().filter_map(|(name, resource)| Some((value(name)?, resource)));
+    let (percent, resource) = uses.max_by(|(one, _), (other, _)| one.total_cmp(other))?;
+    let state = if percent > 100.0 { "does not suffice" } else { "runs out first" };
+    let shown = |name| value(name).map(brief);
+    let Hardware { cores, link_mbit, disk_gb, months, .. } = fleet.hardware;
+    Some(format!(
+        "{load} are final in {} / {} ms (p50 / p99). The busiest node needs {} cores and {} \
+         Mbit/s, and per month {} GB of traffic and {} GB of disk. A gateway needs {} cores. With \
+         {cores} cores, {link_mbit} Mbit/s and {disk_gb} GB for {months} months, the {resource} \
+         {state}: it is used to {} %, so the headroom is {}.",
+        shown("reading_p50_ms")?,
+        brief(p99),
+        shown("node_cpu")?,
+        shown("node_link_mbit")?,
+        shown("node_traffic_gb")?,
+        shown("node_disk_gb")?,
+        shown("gateway_cpu")?,
+        brief(percent),
+        brief(100.0 / percent),
+    ))
+}
