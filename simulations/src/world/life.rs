@@ -26,7 +26,8 @@ use weft_core::{
     ingest::{Arrival, drain},
     keys::Sign,
     machine::{
-        Archive, Input, Machine, Outbox, Reads, Setup, Source, Status, SubmitRefusal, Table, ToNet,
+        Archive, Input, LinkLoad, Machine, Outbox, Reads, Setup, Source, Status, SubmitRefusal,
+        Table, ToNet,
     },
     message::Message,
     time::{Span, Time},
@@ -245,7 +246,7 @@ impl Node {
     }
 
     /// Handles one group of inputs, or the deadline, and passes the output to the writer.
-    pub(crate) fn step(&mut self, now: Time) -> Result<(), Failed> {
+    pub(crate) fn step(&mut self, now: Time, links: &[LinkLoad]) -> Result<(), Failed> {
         let Some(live) = &mut self.live else { return Ok(()) };
         let time = self.clock.at(now);
         let mut out = Outbox::default();
@@ -253,6 +254,7 @@ impl Node {
         let count = group.len();
         let began = Instant::now();
         let handled = with_reliable_reads(&self.disk, || {
+            live.machine.observe_links(links);
             let store = live.writer.reads(&self.disk);
             let read = self.disk.read(now, &store);
             if group.is_empty() {

@@ -5,6 +5,7 @@
 
 use weft_core::{
     digest::TxId,
+    machine::LinkLoad,
     time::{Span, Time},
 };
 
@@ -12,7 +13,7 @@ use crate::{
     checkers::{Violation, bounds},
     world::{
         life::{Down, Effects, Outcome},
-        {Party, World, WorldEvent},
+        {Node, Party, World, WorldEvent},
     },
 };
 
@@ -76,13 +77,13 @@ impl World {
     /// Runs the scheduled step of a party. Returns whether a node ran a step.
     pub(crate) fn step(&mut self, number: usize) -> Result<bool, Violation> {
         let now = self.now;
+        let is_due = |node: &mut Node| node.planned == Some(now) && node.is_live();
+        let links = self.node_mut(number).is_some_and(is_due).then(|| self.link_loads(number));
         match self.party_mut(number) {
             Party::Node(node) => {
-                if node.planned != Some(now) || !node.is_live() {
-                    return Ok(false);
-                }
+                let Some(links) = links else { return Ok(false) };
                 node.planned = None;
-                match node.step(now) {
+                match node.step(now, &links) {
                     Ok(()) => self.write(number)?,
                     Err(failed) => self.stop(number, Some(failed)),
                 }
@@ -99,6 +100,20 @@ impl World {
         self.plan(number);
         self.read_waiting(number);
         Ok(true)
+    }
+
+    /// The loads of the links of a node, as its transport reports them to the machine.
+    fn link_loads(&mut self, number: usize) -> Vec<LinkLoad> {
+        let peers = self.node(number).status().into_iter().flat_map(|status| &status.peers);
+        let peers =
+            peers.flat_map(|peer| self.numbers_of(&peer.id).iter().map(|to| (peer.id, *to)));
+        let peers: Vec<_> = peers.collect();
+        let loads = peers.into_iter().filter_map(|(peer, to)| {
+            let load = self.link_load(number, to)?;
+            let round_trip = Span::from_millis(load.round_trip_us / 1_000);
+            Some(LinkLoad::new(peer, round_trip, load.window_bytes, load.backlog_bytes))
+        });
+        loads.collect()
     }
 
     /// Ends a write, which can unblock the machine. Returns whether the node was running.
