@@ -19,11 +19,12 @@ use std::{
 };
 
 use weft_core::{
-    machine::{Batch, Event, Input, Machine, Outbox, Ticket, ToNet},
+    machine::{Batch, Event, Input, LinkLoad, Machine, Outbox, Ticket, ToNet},
     message::Message,
-    time::Time,
+    time::{Span, Time},
 };
 use weft_keys::RetryingKey;
+use weft_net::Net;
 use weft_storage::{
     Store, StoreError, read_for_client,
     unwritten::{Unwritten, batch_bytes},
@@ -70,6 +71,7 @@ impl Runner {
         let (store, metrics) = (&*publisher.store.clone(), &*publisher.metrics.clone());
         let (activity, link) = (&*publisher.activity.clone(), publisher.link.clone());
         let (clock, wall) = (publisher.clock, &*publisher.wall.clone());
+        let net = publisher.net.clone();
         let release = Box::new(|output| publisher.release(output));
         let writer = &Writer::new(store, metrics, activity, release);
         let unwritten = Unwritten::default();
@@ -83,6 +85,7 @@ impl Runner {
             clock,
             wall,
             link,
+            net,
             disk,
             wake_bytes_min,
             key,
@@ -145,6 +148,7 @@ struct Driver<'a, 'w> {
     clock: Clock,
     wall: &'a WallClock,
     link: SubmissionLink,
+    net: Arc<Net>,
     disk: Arc<DiskMonitor>,
     wake_bytes_min: usize,
     key: Arc<RetryingKey>,
@@ -179,6 +183,7 @@ impl Driver<'_, '_> {
         let at = self.wall.now();
         self.machine.set_wall_time(at);
         self.machine.prune_below(self.disk.usage().prune_below);
+        self.machine.observe_links(&link_loads(&self.net));
         self.link.split.apply_dismissals(&mut self.machine);
         let (began, inputs) = (Instant::now(), group.len());
         if group.is_empty() {
@@ -256,6 +261,14 @@ impl Driver<'_, '_> {
         }
         unsupported.map_or(Ok(()), Err)
     }
+}
+
+fn link_loads(net: &Net) -> Vec<LinkLoad> {
+    let loads = net.link_loads().into_iter().map(|load| {
+        let ms = u64::try_from(load.rtt.as_millis()).unwrap_or(u64::MAX);
+        LinkLoad::new(load.id, Span::from_millis(ms), load.window, load.backlog)
+    });
+    loads.collect()
 }
 
 /// Size of an answer to a peer, in bytes. Other messages are short, or share the bytes of
