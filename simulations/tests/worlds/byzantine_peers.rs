@@ -110,10 +110,25 @@ fn delayed_answers_do_not_block() {
     }
 }
 
+/// The peer is not banned, so it returns and loses its next connection too.
 #[test]
 fn too_many_requests_end_the_connection() {
+    let mut world = World::new(Settings::new(7));
+    let node = world.add_node();
+    let byzantine = world.add_byzantine_peer(|number, world| {
+        let every = Span::from_millis(100);
+        ByzantinePeer::new(number, world, &[Attack::ManyRequests], Answers::Empty, every)
+    });
+    world.connect(byzantine, node);
+    let mut ends = 0;
+    for _ in 0..1_000 {
+        let was_connected = world.link_load(node, byzantine).is_some();
+        world.run(Span::from_millis(10)).unwrap();
+        ends += usize::from(was_connected && world.link_load(node, byzantine).is_none());
+    }
+    assert!(ends >= 3 && blamed(&world, &[node], byzantine)[0] >= ends, "{ends} ends");
+
     let (world, honest, byzantine) = against(&[Attack::ManyRequests], Answers::Empty);
-    assert!(banned(&world, &honest, byzantine));
     let byzantine = world.id(byzantine);
     for node in honest {
         let faults = &world.node(node).events().blamed[&byzantine];

@@ -66,7 +66,8 @@ fn late_joiner_receives_transactions_without_children() {
     world.run_until_settled(secs(5)).unwrap();
     let late = world.add_node();
     world.connect(late, mesh[3]);
-    world.run(secs(5)).unwrap();
+    // 9 MB take 4 s at one answer per round trip, and slow start takes 2 s.
+    world.run(secs(7)).unwrap();
     assert_eq!(held(world.node(late)), held(world.node(0)));
     world.check_convergence().unwrap();
 }

@@ -70,9 +70,10 @@ fn limited_uplink_delays_transactions() {
     assert!(slow > fast, "{slow:?} after {fast:?}");
 }
 
-/// Two nodes, 50 ms apart on a link of 2 Mbit/s. The first gets 400 kB/s of readings for 3 s.
+/// Two nodes, 50 ms apart on a link of 2 Mbit/s. The first gets 400 kB/s of readings for 3 s, and
+/// admits all of them, because it is the only validator.
 fn overloaded_pair(transport: &Transport) -> World {
-    let mut settings = Settings::new(4);
+    let mut settings = Settings { validators: 1, ..Settings::new(4) };
     settings.links = Links { delay: [ms(50); 2], bytes_per_ms: Some(250), ..Links::default() };
     settings.limits.peers_target = 0;
     let mut world = World::with_transport(settings, transport);
@@ -112,12 +113,13 @@ fn a_blocked_link_keeps_its_backlog_until_it_is_open_again() {
     assert!(world.link_load(0, 1).unwrap().backlog_bytes < before.1);
 }
 
-/// The number of bytes in flight to a slow peer is limited: the connection breaks first.
+/// The number of bytes in flight to a slow peer is limited: the connection breaks first. The limit
+/// is below the backlog at which admission would wait.
 #[test]
 fn a_slow_peer_is_disconnected() {
     let mut settings = Settings::new(3);
     settings.links.bytes_per_ms = Some(20);
-    settings.links.backlog_bytes_max = 200_000;
+    settings.links.backlog_bytes_max = 20_000;
     settings.limits.peers_target = 0;
     let mut world = World::new(settings);
     let line = world.line(2);

@@ -14,6 +14,7 @@ mod epochs;
 mod fairness;
 mod faults;
 mod finality;
+mod full_links;
 mod keys;
 mod links;
 mod load;
