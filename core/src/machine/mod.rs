@@ -169,6 +169,8 @@ impl Machine {
         let needed = links.needed(|load| Reverse(LinkRoom::of(load)));
         mempool.scheduler.links.observe(needed, links.all().map(LinkRoom::of).min());
         self.shared.transit = links.transit();
+        let full = loads.iter().filter(|load| LinkRoom::of(load).is_full());
+        self.shared.full_links = full.map(|load| load.peer).collect();
     }
 
     /// Guards the start with a store that can be an old copy; call it before the first input.

@@ -91,6 +91,7 @@ impl Restored {
             prune_below: CommitIndex::ZERO,
             wall_time: None,
             transit: Span::default(),
+            full_links: Vec::new(),
         };
         let mut execution = read_execution(&shared, &mut tables);
         let engine = read_engine(&shared, &tables);

@@ -36,6 +36,9 @@ impl Consensus {
             let Some(author) = cx.shared.committee.author_of(&peer) else { continue };
             self.known.note(author, own.reference());
             cx.out.send(peer, Message::Checkpoint(own.bytes().clone()));
+            if cx.shared.full_links.contains(&peer) {
+                continue;
+            }
             for reference in recent.iter().filter(|reference| reference.author != author) {
                 let is_duty = reason == Reason::Timeout
                     || reference.author == own.author()
@@ -51,7 +54,7 @@ impl Consensus {
         self.known.forget(oldest);
     }
 
-    /// Sends the last own checkpoint again to all connected validators.
+    /// Sends the last own checkpoint again to all connected validators whose links have room.
     pub(crate) fn resend_last(
         &self,
         connected: impl Iterator<Item = NodeId>,
@@ -59,7 +62,8 @@ impl Consensus {
     ) {
         let last = self.engine.own_last().and_then(|(last, _)| self.engine.checkpoint(&last));
         let Some(last) = last else { return };
-        for peer in connected.filter(|peer| cx.shared.committee.author_of(peer).is_some()) {
+        let validators = connected.filter(|peer| cx.shared.committee.author_of(peer).is_some());
+        for peer in validators.filter(|peer| !cx.shared.full_links.contains(peer)) {
             cx.out.send(peer, Message::Checkpoint(last.bytes().clone()));
         }
     }

@@ -1,6 +1,6 @@
 //! Context of one input: the configuration, the time, and access to store, outbox and timers.
 
-use alloc::{string::String, sync::Arc};
+use alloc::{string::String, sync::Arc, vec::Vec};
 
 use rand_chacha::ChaCha8Rng;
 
@@ -47,6 +47,8 @@ pub(crate) struct Shared {
     /// Time by which data in transit can arrive after a message that names it. Each request for
     /// such data waits that much longer: its answer would load the same links a second time.
     pub(crate) transit: Span,
+    /// Peers whose links have no room. They get no checkpoint that they may have already.
+    pub(crate) full_links: Vec<NodeId>,
 }
 
 impl Shared {

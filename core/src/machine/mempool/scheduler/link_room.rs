@@ -51,6 +51,11 @@ impl LinkRoom {
         Self { funded: room(2 * reserve), unfunded: room(reserve) }
     }
 
+    /// Whether the backlog exceeds the window and the first reserve.
+    pub(crate) const fn is_full(self) -> bool {
+        self.unfunded == 0
+    }
+
     const fn spend(&mut self, bytes: u64) {
         self.funded = self.funded.saturating_sub(bytes);
         self.unfunded = self.unfunded.saturating_sub(bytes);
