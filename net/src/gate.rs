@@ -2,10 +2,11 @@
 //!
 //! Gossip and answers enter quinn only while the congestion window has room. Unsent bytes in quinn
 //! would use up the flow-control credit that checkpoints need, and quinn sends no acknowledgement
-//! while data waits for its window. Control messages and requests pass at once.
+//! while data waits for its window. Control messages and requests need no room. On a full link they
+//! follow the pacer too, because a burst of checkpoints overflows a short queue.
 //!
 //! Invariants: bulk writers take turns, and a stream that the peer does not read blocks no other.
-//! No bulk writer takes credit while an urgent writer waits for credit.
+//! No bulk writer takes credit while an urgent writer waits for credit or for the pacer.
 
 use std::{
     collections::VecDeque,
@@ -20,7 +21,7 @@ use bytes::{Buf as _, Bytes};
 use quinn::{SendStream, WriteError};
 use tokio::{
     sync::{Mutex, watch},
-    time::timeout_at,
+    time::{sleep_until, timeout_at},
 };
 
 use crate::gauge::{Blocked, Gauge};
@@ -48,7 +49,7 @@ pub(crate) struct Gate {
     pub(crate) gauge: Arc<Gauge>,
     /// Held by the bulk writer that gets the next room. The lock is fair.
     turn: Mutex<()>,
-    /// Number of urgent writers that wait for flow-control credit.
+    /// Number of urgent writers that wait for flow-control credit or for the pacer.
     urgent: watch::Sender<usize>,
 }
 
@@ -71,18 +72,37 @@ impl Gate {
             let written = if priority == Priority::Bulk {
                 self.write_bulk(stream, &mut frames).await?
             } else {
-                poll_fn(|cx| {
-                    let poll = self.poll_write(cx, stream, &mut frames, usize::MAX);
-                    if !frames.is_empty() {
-                        urgent.get_or_insert_with(|| UrgentWait::begin(self));
-                    }
-                    poll
-                })
-                .await?
+                self.write_urgent(stream, &mut frames, &mut urgent).await?
             };
             progress(written);
         }
         Ok(())
+    }
+
+    /// Writes as much as credit and pacer permit. Begins the `wait` if some of `frames` are left.
+    async fn write_urgent<'a>(
+        &'a self,
+        stream: &mut SendStream,
+        frames: &mut VecDeque<Bytes>,
+        wait: &mut Option<UrgentWait<'a>>,
+    ) -> Result<usize, WriteError> {
+        let limit = loop {
+            match self.gauge.request_urgent(Instant::now()) {
+                Ok(limit) => break usize::try_from(limit).unwrap_or(usize::MAX),
+                Err(due) => {
+                    wait.get_or_insert_with(|| UrgentWait::begin(self));
+                    sleep_until(due.into()).await;
+                }
+            }
+        };
+        poll_fn(|cx| {
+            let poll = self.poll_write(cx, stream, frames, limit);
+            if !frames.is_empty() {
+                wait.get_or_insert_with(|| UrgentWait::begin(self));
+            }
+            poll
+        })
+        .await
     }
 
     /// Takes one turn. A writer without credit gives up the turn and returns 0 when quinn wakes it.

@@ -109,17 +109,19 @@ impl Gauge {
     pub(crate) fn request_room(&self, now: Instant) -> Result<u64, Blocked> {
         let mut state = self.state();
         state.is_gated = true;
-        let room = state.room().ok_or(Blocked::Window).and_then(|room| {
-            let Some(rate) = state.budget.pacing_rate else { return Ok(room) };
-            let unsent = state.unsent;
-            Ok(room.min(state.pacer.allowance(now, rate, unsent).map_err(Blocked::Until)?))
-        });
+        let room = state.room().ok_or(Blocked::Window);
+        let room = room.and_then(|room| Ok(room.min(state.paced(now).map_err(Blocked::Until)?)));
         if room.is_ok() {
             state.end_wait(now);
         } else {
             state.waiting_since.get_or_insert(now);
         }
         room
+    }
+
+    /// Returns the bytes that an urgent writer may hand to quinn now, or the time to ask again.
+    pub(crate) fn request_urgent(&self, now: Instant) -> Result<u64, Instant> {
+        self.state().paced(now)
     }
 
     /// Ends the wait of a writer that no longer needs room.
@@ -221,6 +223,11 @@ impl State {
     fn room(&self) -> Option<u64> {
         let room = self.budget.limit.saturating_sub(self.in_flight + self.unsent);
         (room >= PACKET_BYTES).then_some(room)
+    }
+
+    fn paced(&mut self, now: Instant) -> Result<u64, Instant> {
+        let Some(rate) = self.budget.pacing_rate else { return Ok(u64::MAX) };
+        self.pacer.allowance(now, rate, self.unsent)
     }
 
     fn end_wait(&mut self, now: Instant) {

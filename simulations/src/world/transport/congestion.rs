@@ -2,7 +2,7 @@
 //!
 //! A loss shrinks the window only if the round trip has grown or the rate of loss is high. The
 //! window never exceeds the limit of `delay`, and grows only while it holds data back. The gate
-//! applies the window to gossip and answers, and paces them after a sign of a full link. Urgent
+//! applies the window to gossip and answers, and paces all data after a sign of a full link. Urgent
 //! and lost data has some headroom above the window.
 
 use super::{
@@ -87,7 +87,7 @@ impl Controller {
             return Err(Blocked::Window);
         }
         let gated = is_paced.then(|| self.gate_pacer.delay(now, window, round_trip_us)).flatten();
-        let due = gated.filter(|_| is_bulk).or_else(|| self.pacer.delay(now, outer, round_trip_us));
+        let due = gated.or_else(|| self.pacer.delay(now, outer, round_trip_us));
         due.map_or(Ok(()), |due| Err(Blocked::Until(due)))
     }
 

@@ -1,4 +1,4 @@
-//! Pacers: quinn's own for all packets, and the finer one of `weft-net` for gossip and answers.
+//! Pacers: quinn's own, and the finer one of `weft-net` for a full link.
 
 use super::PACKET_BYTES;
 use crate::world::costs::Micros;
