@@ -64,7 +64,8 @@ fn burst(world: &mut World, homes: &[usize], bytes: u64) -> [Span; 2] {
 /// The links need 8 s for the readings alone. Checkpoints take a fifth of them.
 #[test]
 fn burst_of_twice_the_capacity_is_final_in_time_and_commits_continue() {
-    let cases: [(u64, u64, &[usize]); 4] = [
+    let cases: [(u64, u64, &[usize]); 5] = [
+        (20, 64, &[0, 1, 2, 3]),
         (50, 64, &[0, 1, 2, 3]),
         (1_000, 20_000, &[0, 1, 2, 3]),
         (50, 20_000, &[1]),
