@@ -168,7 +168,9 @@ impl Machine {
         let links = Links::of(loads, own, committee, |peer| network.gossip.is_eager(peer));
         let needed = links.needed(|load| Reverse(LinkRoom::of(load)));
         mempool.scheduler.links.observe(needed, links.all().map(LinkRoom::of).min());
-        self.shared.transit = links.transit();
+        // With a configured rate, missing transactions wait in the queues of peers, not in links.
+        let is_rated = mempool.scheduler.waits_for_rate();
+        self.shared.transit = if is_rated { Span::default() } else { links.transit() };
         let full = loads.iter().filter(|load| LinkRoom::of(load).is_full());
         self.shared.full_links = full.map(|load| load.peer).collect();
     }

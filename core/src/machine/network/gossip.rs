@@ -138,7 +138,8 @@ impl Gossip {
     }
 
     /// Broadcasts an attached transaction: whole to eager links if it is new, as an announcement to
-    /// the others, of which the mesh needs only some. Returns the time at which announcements must be flushed.
+    /// the others, of which the mesh needs only some. Returns the time at which announcements must
+    /// be flushed.
     pub(crate) fn broadcast(
         &mut self,
         now: Time,

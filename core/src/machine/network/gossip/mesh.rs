@@ -1,8 +1,9 @@
 //! Mesh: the validators of a committee act as one node of the broadcast tree.
 //!
 //! The validator at which a transaction enters the committee sends the transaction to every other
-//! validator. The other validators only announce the transaction, each to three others. A checkpoint counts
-//! after its transactions have arrived, so each further hop would lengthen each round.
+//! validator. The other validators only announce the transaction, each to three others. A
+//! checkpoint counts after its transactions have arrived, so each further hop would lengthen each
+//! round.
 //!
 //! A large committee takes two hops. It has about √n groups, and the id of a transaction selects
 //! one relay in each group. The entry sends to its own group and to the relays of the others.
