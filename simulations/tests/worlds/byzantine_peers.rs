@@ -22,6 +22,17 @@ fn against_in(
     attacks: &[Attack],
     answers: Answers,
 ) -> (World, Vec<usize>, usize) {
+    let (mut world, honest, byzantine) = attacked(settings, attacks, answers);
+    assert_converges(&mut world);
+    (world, honest, byzantine)
+}
+
+/// The world at the end of the honest load. The attacks continue.
+fn attacked(
+    settings: Settings,
+    attacks: &[Attack],
+    answers: Answers,
+) -> (World, Vec<usize>, usize) {
     let mut world = World::new(settings);
     let honest = world.mesh(4);
     let every = Span::from_millis(100);
@@ -33,10 +44,13 @@ fn against_in(
         world.add_poster(*node, Posting::default(), secs(20));
     }
     world.run(secs(20)).unwrap();
+    (world, honest, byzantine)
+}
+
+fn assert_converges(world: &mut World) {
     world.run_until_settled(secs(3)).unwrap();
     world.check_convergence().unwrap();
     assert!(world.acknowledged() > 350, "{} posts", world.acknowledged());
-    (world, honest, byzantine)
 }
 
 /// Number of faults that each node recorded for the Byzantine peer.
@@ -142,7 +156,10 @@ fn too_many_requests_end_the_connection() {
 #[ignore = "slow"]
 fn slow_unusual_valid_transactions_are_accepted() {
     for attack in [Attack::Huge, Attack::StrangeTimes, Attack::Repeats] {
-        let (world, honest, byzantine) = against(&[attack], Answers::Empty);
+        let (mut world, honest, byzantine) = attacked(Settings::new(7), &[attack], Answers::Empty);
+        // Otherwise a long transaction is in transit at any time.
+        world.part(&[byzantine], true);
+        assert_converges(&mut world);
         assert_eq!(blamed(&world, &honest, byzantine), [0; 4], "{attack:?}");
     }
 }

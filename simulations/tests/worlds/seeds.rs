@@ -23,11 +23,12 @@ const FAILED_TO_SPREAD: [u64; 5] = [
 ];
 
 /// Failed runs from before the current format of plans are tests of their own in `finality.rs`.
-const FAILED_TO_END: [u64; 4] = [
+const FAILED_TO_END: [u64; 5] = [
     16,   // a follower outside the gossip tree got no checkpoints in an idle network
     5,    // transactions synced by commits still counted as unordered
     317,  // a syncing node wrote two commits twice, and then never reported them
     1169, // transactions attached during a partition were not announced after the sync
+    784,  // the second chain of an equivocator was fetched one round per request
 ];
 
 /// Failed runs whose plans had no sale.
@@ -46,8 +47,11 @@ const FAILED_EPOCHS: [u64; 5] = [
     197, // a recovery began while a validator withheld a checkpoint to ask the others
 ];
 
-/// A seed with all rare events of [`SOMETIMES_FINAL`].
+/// A seed with most rare events of [`SOMETIMES_FINAL`].
 const SHOWS_RARE: u64 = 5006;
+
+/// A seed with a trade that pauses with the ledger.
+const SHOWS_PAUSE: u64 = 9;
 
 /// A seed of the epochs campaign with a recovery.
 const SHOWS_RECOVERY: u64 = 9;
@@ -123,7 +127,8 @@ fn slow_all_nodes_agree_after_random_faults() {
 fn slow_all_bodies_become_final_after_random_faults() {
     let draw = |seed| Plan::draw(CampaignKind::Finality, seed);
     let unsold = FAILED_UNSOLD.map(Plan::unsold);
-    let kept = [&FAILED_TO_END.map(draw)[..], &unsold, &[draw(SHOWS_RARE)]].concat();
+    let kept =
+        [&FAILED_TO_END.map(draw)[..], &unsold, &[SHOWS_RARE, SHOWS_PAUSE].map(draw)].concat();
     campaign(CampaignKind::Finality, kept, &SOMETIMES_FINAL);
 }
 
