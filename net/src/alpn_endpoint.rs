@@ -51,7 +51,7 @@ impl AlpnEndpoint {
         config.check()?;
         let tls = Tls::new(identity)?;
         let server = endpoint::server_config(&config, tls.server_for(&[alpn])?);
-        let endpoint = endpoint::open(&config, identity, server)?;
+        let (endpoint, _) = endpoint::open(&config, identity, server)?;
         let (alpn_queue, guests) = AlpnQueue::new(alpn);
         let acceptor = tokio::spawn(accept_all(endpoint.clone(), config.clone(), alpn_queue));
         let own = identity.node_id();

@@ -4,7 +4,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use quinn::{
     AckFrequencyConfig, Connection, Endpoint, EndpointConfig, IdleTimeout, Incoming, ServerConfig,
-    TokioRuntime, TransportConfig, VarInt,
+    TransportConfig, VarInt,
     crypto::rustls::{HandshakeData, QuicServerConfig},
 };
 use quinn_proto::HashedConnectionIdGenerator;
@@ -13,6 +13,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
+    clock::Clock,
     config::NetConfig,
     congestion,
     gauge::Gauge,
@@ -35,17 +36,19 @@ const FIRST_RTT: Duration = Duration::from_millis(100);
 /// acknowledgement costs a system call on both ends. Reordered packets are still reported at once.
 const UNACKNOWLEDGED_PACKETS_MAX: VarInt = VarInt::from_u32(10);
 
-/// Opens the socket for both directions.
+/// Opens the socket for both directions. Returns the endpoint and its clock.
 pub(crate) fn open(
     config: &NetConfig,
     identity: &Identity,
     server: ServerConfig,
-) -> Result<Endpoint, NetError> {
+) -> Result<(Endpoint, Clock), NetError> {
     let address = config.listen;
     let refused = |source| NetError::Socket { address, source };
     let socket = socket(config).map_err(refused)?;
-    let config = endpoint_config(identity);
-    Endpoint::new(config, Some(server), socket, Arc::new(TokioRuntime)).map_err(refused)
+    let clock = Clock::new(config.idle_time);
+    let runtime = Arc::new(clock.clone());
+    let endpoint = Endpoint::new(endpoint_config(identity), Some(server), socket, runtime);
+    Ok((endpoint.map_err(refused)?, clock))
 }
 
 /// Settings for inbound connections.

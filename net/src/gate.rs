@@ -14,7 +14,6 @@ use std::{
     pin::pin,
     sync::Arc,
     task::{Context, Poll, ready},
-    time::Instant,
 };
 
 use bytes::{Buf as _, Bytes};
@@ -24,7 +23,10 @@ use tokio::{
     time::{sleep_until, timeout_at},
 };
 
-use crate::gauge::{Blocked, Gauge};
+use crate::{
+    clock::Clock,
+    gauge::{Blocked, Gauge},
+};
 
 /// Precedence of a stream. quinn sends the data of higher values first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +49,8 @@ impl Priority {
 #[derive(Debug)]
 pub(crate) struct Gate {
     pub(crate) gauge: Arc<Gauge>,
+    /// The clock of all times in the gauge.
+    pub(crate) clock: Clock,
     /// Held by the bulk writer that gets the next room. The lock is fair.
     turn: Mutex<()>,
     /// Number of urgent writers that wait for flow-control credit or for the pacer.
@@ -54,8 +58,8 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    pub(crate) fn new(gauge: Arc<Gauge>) -> Self {
-        Self { gauge, turn: Mutex::new(()), urgent: watch::Sender::new(0) }
+    pub(crate) fn new(gauge: Arc<Gauge>, clock: Clock) -> Self {
+        Self { gauge, clock, turn: Mutex::new(()), urgent: watch::Sender::new(0) }
     }
 
     /// Writes all `frames`, and reports each number of bytes that quinn accepts to `progress`.
@@ -87,11 +91,11 @@ impl Gate {
         wait: &mut Option<UrgentWait<'a>>,
     ) -> Result<usize, WriteError> {
         let limit = loop {
-            match self.gauge.request_urgent(Instant::now()) {
+            match self.gauge.request_urgent(self.clock.now()) {
                 Ok(limit) => break usize::try_from(limit).unwrap_or(usize::MAX),
                 Err(due) => {
                     wait.get_or_insert_with(|| UrgentWait::begin(self));
-                    sleep_until(due.into()).await;
+                    sleep_until(self.clock.deadline(due)).await;
                 }
             }
         };
@@ -129,16 +133,18 @@ impl Gate {
                 // Cannot fail: `self` holds the sender.
                 let _ = self.urgent.subscribe().wait_for(|count| *count == 0).await;
             }
-            let blocked = match self.gauge.request_room(Instant::now()) {
+            let blocked = match self.gauge.request_room(self.clock.now()) {
                 Ok(room) => return usize::try_from(room).unwrap_or(usize::MAX),
                 Err(blocked) => blocked,
             };
-            wait.get_or_insert_with(|| RoomWait(&self.gauge));
+            wait.get_or_insert_with(|| RoomWait(self));
             let opened = self.gauge.room_opened.notified();
             match blocked {
                 Blocked::Window => opened.await,
                 // An acknowledgement may raise the rate before the time.
-                Blocked::Until(due) => timeout_at(due.into(), opened).await.unwrap_or_default(),
+                Blocked::Until(due) => {
+                    timeout_at(self.clock.deadline(due), opened).await.unwrap_or_default();
+                }
             }
         }
     }
@@ -194,10 +200,10 @@ impl Drop for UrgentWait<'_> {
 }
 
 /// Ends the gauge's record of a wait, also if the writer is cancelled.
-struct RoomWait<'a>(&'a Gauge);
+struct RoomWait<'a>(&'a Gate);
 
 impl Drop for RoomWait<'_> {
     fn drop(&mut self) {
-        self.0.end_wait(Instant::now());
+        self.0.gauge.end_wait(self.0.clock.now());
     }
 }

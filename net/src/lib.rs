@@ -9,6 +9,7 @@
 //!  queue, limits     send queue, limits on inbound connections   (no socket)
 //!  congestion        congestion controller of every connection   (no socket)
 //!  gauge, pacer      load of one connection, timing of writes    (no socket)
+//!  clock             time of an endpoint, without long pauses    (no socket)
 //!  handshake         exchange and check of Hello
 //!  endpoint, dialer  inbound connections, outbound connections
 //!  registry          one connection per peer
@@ -28,6 +29,7 @@
 
 mod alpn;
 mod alpn_endpoint;
+mod clock;
 mod close;
 mod config;
 mod congestion;

@@ -60,7 +60,7 @@ impl Net {
         let own = identity.node_id();
         let tls = Tls::new(&identity)?;
         let server = endpoint::server_config(&config, tls.server()?);
-        let endpoint = endpoint::open(&config, &identity, server.clone())?;
+        let (endpoint, clock) = endpoint::open(&config, &identity, server.clone())?;
         let local = local_addr(&endpoint, config.listen)?;
         if let Some(listening) = hello.listening.as_mut().filter(|listening| listening.port() == 0)
         {
@@ -73,6 +73,7 @@ impl Net {
             hello,
             tls,
             endpoint,
+            clock,
             server: Mutex::new(server),
             registry: Registry::new(own, config.peers_max),
             limiter: ConnectionLimiter::new(&config),

@@ -20,6 +20,7 @@ use weft_core::{
 
 use crate::{
     alpn::AlpnQueue,
+    clock::Clock,
     close::CloseFrame,
     config::NetConfig,
     dialer::{Fixed, PendingDials},
@@ -45,6 +46,7 @@ pub(crate) struct Shared {
     pub(crate) hello: Hello,
     pub(crate) tls: Tls,
     pub(crate) endpoint: Endpoint,
+    pub(crate) clock: Clock,
     /// The settings of the endpoint, of which each inbound connection gets a copy.
     pub(crate) server: Mutex<ServerConfig>,
     pub(crate) registry: Registry,
@@ -154,7 +156,7 @@ impl Shared {
             address: if inbound { listen_address(&control.theirs, remote) } else { Some(remote) },
             remote,
             queue: SendQueue::new(self.config.send_queue_bytes, self.config.send_queue_messages),
-            gate: Gate::new(gauge),
+            gate: Gate::new(gauge, self.clock.clone()),
             unwritten: AtomicUsize::new(0),
             answers: Mutex::default(),
             sent: AtomicU64::new(0),

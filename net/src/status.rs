@@ -3,7 +3,7 @@
 use std::{
     net::SocketAddr,
     sync::{Arc, atomic::Ordering},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use weft_core::digest::NodeId;
@@ -101,7 +101,7 @@ pub struct LinkUsage {
 impl LinkUsage {
     pub(crate) fn of(peer: &Peer) -> Self {
         let path = peer.connection.stats().path;
-        let usage = peer.gate.gauge.usage(Instant::now());
+        let usage = peer.gate.gauge.usage(peer.gate.clock.now());
         Self {
             load: LinkLoad::of(peer),
             sent_packets: path.sent_packets,

@@ -1,4 +1,4 @@
-//! Priorities and the load gauge, on a link that delivers nothing for a while.
+//! Priorities, the load gauge and the round trip, on a link that delivers nothing for a while.
 
 use std::{sync::mpsc::sync_channel, time::Duration};
 
@@ -102,4 +102,35 @@ async fn paused_gossip_blocks_no_answer_and_stays_in_the_backlog() {
     let waiting = a.net.peers()[0].waiting as u64;
     assert!(waiting > 0);
     until("a steady backlog", || a.net.link_loads()[0].backlog == waiting).await;
+}
+
+#[test]
+fn a_pause_of_the_process_is_no_round_trip() {
+    // This runtime runs only inside `block_on`, and has a clock that can jump.
+    let near = Builder::new_current_thread().enable_all().build().unwrap();
+    let far = runtime();
+    let (mut a, mut b) = (near.block_on(Node::open(1)), far.block_on(Node::open(2)));
+    let frozen = near.block_on(async {
+        a.dial(&b);
+        a.until_up(b.id).await;
+        b.until_up(a.id).await;
+        let frozen = freeze(&far);
+        let sent = a.net.link_usage()[0].sent_packets;
+        (0..COUNT).for_each(|number| a.say(b.id, transaction(number, FRAME_BYTES)));
+        until("packets in flight", || a.net.link_usage()[0].sent_packets > sent + 3).await;
+        frozen
+    });
+    // The acknowledgements reach the socket of `a`, which does not run.
+    let acknowledged = b.net.link_usage()[0].sent_packets;
+    drop(frozen);
+    far.block_on(until("an ACK", || b.net.link_usage()[0].sent_packets > acknowledged));
+    near.block_on(async {
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_hours(24)).await;
+        tokio::time::resume();
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        for peer in a.net.peers() {
+            assert!(peer.rtt <= 2 * config().idle_time, "{:?}", peer.rtt);
+        }
+    });
 }
