@@ -40,6 +40,8 @@ struct State {
     is_gated: bool,
     /// Start of the current wait for room.
     waiting_since: Option<Instant>,
+    /// Time until which an urgent writer waits for the pacer.
+    urgent_due: Option<Instant>,
     recent: Recent,
 }
 
@@ -121,7 +123,10 @@ impl Gauge {
 
     /// Returns the bytes that an urgent writer may hand to quinn now, or the time to ask again.
     pub(crate) fn request_urgent(&self, now: Instant) -> Result<u64, Instant> {
-        self.state().paced(now)
+        let mut state = self.state();
+        let allowance = state.paced(now);
+        state.urgent_due = allowance.err();
+        allowance
     }
 
     /// Ends the wait of a writer that no longer needs room.
@@ -129,10 +134,10 @@ impl Gauge {
         self.state().end_wait(now);
     }
 
-    /// Whether writers ask for room at all, and whether one waits.
-    pub(crate) fn gate_flags(&self) -> (bool, bool) {
+    /// Whether writers ask for room at all, and whether one waits for room or for the pacer.
+    pub(crate) fn gate_flags(&self, now: Instant) -> (bool, bool) {
         let state = self.state();
-        (state.is_gated, state.waiting_since.is_some())
+        (state.is_gated, state.waiting_since.is_some() || state.urgent_due > Some(now))
     }
 
     /// Counts bytes before they are offered to quinn, which may send them at once.

@@ -129,6 +129,7 @@ fn a_pause_of_the_process_is_no_round_trip() {
         tokio::time::advance(Duration::from_hours(24)).await;
         tokio::time::resume();
         tokio::time::sleep(Duration::from_millis(10)).await;
+        // The connection may also end, if its timer comes before the acknowledgement.
         for peer in a.net.peers() {
             assert!(peer.rtt <= 2 * config().idle_time, "{:?}", peer.rtt);
         }
