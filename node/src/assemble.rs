@@ -320,6 +320,7 @@ impl Components {
             lists: Arc::default(),
             final_bodies: Arc::default(),
             registrations: Recent::new(REGISTRATIONS_MAX),
+            posts: Semaphore::new(api::routes::submit::posts_max(config.connections_max)),
             subscribers: Arc::new(Semaphore::new(config.subscribers_max)),
             history_reads: Arc::new(Semaphore::new(api::routes::history_feed::READS_MAX)),
             history: self.config.node.history.clone(),

@@ -86,6 +86,8 @@ pub(crate) struct Api {
     pub(crate) final_bodies: Arc<FinalBodies>,
     /// Transactions that registered accounts through this API.
     pub(crate) registrations: Recent<Address, TxId>,
+    /// Requests that wait for the admission of one transaction. Each occupies a connection.
+    pub(crate) posts: Semaphore,
     pub(crate) subscribers: Arc<Semaphore>,
     pub(crate) history_reads: Arc<Semaphore>,
     /// Tables that contain pruned data.

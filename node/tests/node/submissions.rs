@@ -194,3 +194,27 @@ async fn a_chain_of_transactions_is_attached_up_to_the_first_refused() {
         api.post("/v1/transactions/batch", invalid).await.expect(400);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn posts_that_wait_for_admission_leave_connections_to_others() {
+    let world = World::new();
+    let mut config = world.config("a", &[]);
+    (config.api.connections_max, config.machine.take_bytes_per_s) = (4, 1 << 16);
+    let node = world.start_with("a", config).await;
+    let account = Account::new(&world.genesis, 1);
+    Api::of(&node).post_body(&account.reading("s", "first")).await.expect(201);
+    let post_until_refused = async || {
+        let api = Api::of(&node);
+        for _ in 0..100 {
+            let answer = api.post_body(&account.reading("s", &"x".repeat(8_000))).await;
+            if answer.status != 201 {
+                return answer;
+            }
+        }
+        panic!("four posts waited on four connections");
+    };
+    let clients = (0..4).map(|_| Box::pin(post_until_refused()));
+    let (refused, ..) = futures_util::future::select_all(clients).await;
+    assert_eq!(refused.code(), (503, "busy"));
+    assert!(refused.headers.contains_key("retry-after"));
+}

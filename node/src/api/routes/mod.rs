@@ -24,7 +24,7 @@ mod proofs;
 pub(super) mod readings;
 mod status;
 mod status_history;
-mod submit;
+pub(crate) mod submit;
 mod table;
 mod transactions;
 

@@ -13,6 +13,7 @@ use std::{
 
 use axum::{Extension, Json, extract::State, http::StatusCode};
 use bytes::Bytes;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use weft_client::host::codes;
 use weft_core::{
     address::Address,
@@ -111,8 +112,10 @@ async fn post_transaction(
         return api.settled(known, body, finality).await;
     }
     api.fetch_key(candidate.signing_key()).await?;
+    let slot = api.post_slot()?;
     let charged = api.check_transaction(&candidate).await?;
     let acknowledged = api.refund_refused(charged, api.acknowledged(candidate, false).await);
+    drop(slot);
     api.settled(acknowledged, body, finality).await
 }
 
@@ -141,7 +144,9 @@ async fn post_body(
 ) -> Acknowledged {
     let finality = FinalityWait::begin(&api, wait);
     let sealed = SealedBody::from_bytes(&bytes).map_err(Refusal::from)?;
+    let slot = api.post_slot()?;
     let acknowledged = api.post_body(client, &sealed).await;
+    drop(slot);
     api.settled(acknowledged, sealed.body.id(), finality).await
 }
 
@@ -173,7 +178,16 @@ fn over_quota(pause: Duration) -> Problem {
     Problem::new(StatusCode::TOO_MANY_REQUESTS, "quota", detail).retry_after(pause)
 }
 
+/// Posts that may wait for admission. The other connections serve health checks and readers.
+pub(crate) fn posts_max(connections_max: usize) -> usize {
+    (connections_max - connections_max / 4).min(Semaphore::MAX_PERMITS)
+}
+
 impl Api {
+    fn post_slot(&self) -> ApiResult<SemaphorePermit<'_>> {
+        self.posts.try_acquire().map_err(|_| Problem::busy("too many posts wait for admission"))
+    }
+
     /// Adds the outcome of the body to the response, if the client waits for it.
     async fn settled(
         &self,
