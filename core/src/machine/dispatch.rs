@@ -96,9 +96,11 @@ impl Components {
         let random_peer = self.network.peers.random_peer(cx.random);
         let Self { network, mempool, dag, consensus, sync, .. } = self;
         let (peers, frontier) = (&network.peers, network.frontier_number);
+        let is_validator = |node: &_| cx.shared.committee.author_of(node).is_some();
         let context = RequestContext {
             now: cx.now,
             is_connected: &|peer| peers.is_connected(peer),
+            is_co_validator: &|peer| is_validator(&cx.shared.own) && is_validator(peer),
             is_awaited: &|id| mempool.solidifier.awaits(id) || consensus.engine.awaits(id),
             fallback: random_peer,
             have: &|| dag.tangle.known_ids(frontier),

@@ -8,6 +8,7 @@
 //!
 //! Invariant: an item is requested from one peer at a time. A second request for ancestors is sent
 //! only if the open ones stall, so a long history is not fetched twice and no peer can block it.
+//! A request between validators does not wait for other peers, unless those send a long history.
 //! Items per peer, items in all, and attempts are limited. Requests for ancestors alternate between
 //! peers.
 
@@ -44,7 +45,7 @@ pub(crate) struct RequestManager {
     limits: Limits,
 }
 
-/// Open requests for ancestors, each to another peer.
+/// Open requests for ancestors that may precede a further one, each to another peer.
 const ANCESTOR_REQUESTS_MAX: usize = 4;
 
 impl RequestManager {
@@ -271,7 +272,7 @@ impl RequestManager {
                 self.send(request, Message::GetTransactions(ids), out);
             }
             [Item::Ancestors(_), ..]
-                if self.has_capacity(&to) && self.may_request_ancestors(&to, context.now) =>
+                if self.has_capacity(&to) && self.may_request_ancestors(&to, context) =>
             {
                 let mut request = self.new_request(to, items, context.now);
                 request.have = (context.have)();
@@ -289,11 +290,14 @@ impl RequestManager {
     }
 
     /// Whether ancestors may be requested from `to` beside the open requests.
-    fn may_request_ancestors(&self, to: &NodeId, now: Time) -> bool {
+    fn may_request_ancestors(&self, to: &NodeId, context: &RequestContext<'_>) -> bool {
+        let RequestContext { now, is_co_validator, .. } = *context;
         let patience = self.limits.ancestors_patience;
-        let mut open = self.open.values().filter(|request| request.is_for_ancestors());
-        self.open.values().filter(|request| request.is_for_ancestors()).count()
-            < ANCESTOR_REQUESTS_MAX
+        let mut open = self.open.values().filter(|request| {
+            request.is_for_ancestors()
+                && (request.is_bulk() || is_co_validator(&request.to) || !is_co_validator(to))
+        });
+        open.clone().count() < ANCESTOR_REQUESTS_MAX
             && open.all(|request| request.to != *to && request.last_progress + patience <= now)
     }
 
@@ -395,6 +399,7 @@ mod tests {
 
     const ALICE: NodeId = NodeId([1; 32]);
     const BOB: NodeId = NodeId([2; 32]);
+    const VALIDATOR: NodeId = NodeId([0xff; 32]);
 
     const fn ancestors(byte: u8) -> Item {
         Item::Ancestors(TxId([byte; 32]))
@@ -413,6 +418,7 @@ mod tests {
         let context = RequestContext {
             now: at(now),
             is_connected: &|_| true,
+            is_co_validator: &|peer| *peer == VALIDATOR,
             is_awaited: &|_| false,
             fallback: None,
             have: &Vec::new,
@@ -450,6 +456,22 @@ mod tests {
     }
 
     #[test]
+    fn only_a_long_history_of_other_peers_delays_a_request_to_a_validator() {
+        for (strangers, delivered) in [(1, 0), (1, 64), (1, 65), (4, 0)] {
+            let (mut requests, mut now) = (RequestManager::new(&Limits::default()), 0);
+            for byte in 1..=strangers {
+                now += 2_000;
+                requests.add(at(now), ancestors(byte), NodeId([byte; 32]), Span::default());
+                assert_eq!(send_due(&mut requests, now).0.len(), 1);
+            }
+            (0..delivered).for_each(|_| requests.record_progress(at(now), ALICE, true));
+            requests.add(at(now), ancestors(9), VALIDATOR, Span::default());
+            let asked = send_due(&mut requests, now).0.iter().any(|(to, ..)| *to == VALIDATOR);
+            assert_eq!(asked, delivered <= 64, "{strangers} peers, {delivered} transactions");
+        }
+    }
+
+    #[test]
     fn requests_for_ancestors_alternate_between_peers() {
         let mut requests = RequestManager::new(&Limits::default());
         for byte in 1..=200 {
@@ -476,6 +498,7 @@ mod tests {
         let context = RequestContext {
             now: at(10_000),
             is_connected: &|peer| *peer == BOB,
+            is_co_validator: &|_| false,
             is_awaited: &|_| true,
             fallback: Some(BOB),
             have: &Vec::new,

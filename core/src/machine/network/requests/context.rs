@@ -11,6 +11,8 @@ use crate::{
 pub(crate) struct RequestContext<'a> {
     pub(crate) now: Time,
     pub(crate) is_connected: &'a dyn Fn(&NodeId) -> bool,
+    /// Whether both this node and a peer are validators.
+    pub(crate) is_co_validator: &'a dyn Fn(&NodeId) -> bool,
     /// Whether a transaction or checkpoint here waits for a transaction.
     pub(crate) is_awaited: &'a dyn Fn(&TxId) -> bool,
     /// The peer to ask if no connected peer is known to have an item.
