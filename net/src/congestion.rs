@@ -116,7 +116,7 @@ impl Controller for LossTolerantCubic {
         rtt: &RttEstimator,
     ) {
         if self.batch_bytes == 0 {
-            (self.is_gated, self.writer_waits) = self.gauge.gate_flags(now);
+            (self.is_gated, self.writer_waits) = self.gauge.gate_flags();
             self.growth.record(rtt.get());
         }
         self.batch_bytes += bytes;

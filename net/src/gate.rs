@@ -95,6 +95,7 @@ impl Gate {
                 Ok(limit) => break usize::try_from(limit).unwrap_or(usize::MAX),
                 Err(due) => {
                     wait.get_or_insert_with(|| UrgentWait::begin(self));
+                    let _paced = PacerWait::begin(self);
                     sleep_until(self.clock.deadline(due)).await;
                 }
             }
@@ -205,5 +206,21 @@ struct RoomWait<'a>(&'a Gate);
 impl Drop for RoomWait<'_> {
     fn drop(&mut self) {
         self.0.gauge.end_wait(self.0.clock.now());
+    }
+}
+
+/// Counts an urgent writer as waiting for the link until it is dropped.
+struct PacerWait<'a>(&'a Gate);
+
+impl<'a> PacerWait<'a> {
+    fn begin(gate: &'a Gate) -> Self {
+        gate.gauge.set_urgent_wait(gate.clock.now(), true);
+        Self(gate)
+    }
+}
+
+impl Drop for PacerWait<'_> {
+    fn drop(&mut self) {
+        self.0.gauge.set_urgent_wait(self.0.clock.now(), false);
     }
 }

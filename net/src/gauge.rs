@@ -38,10 +38,12 @@ struct State {
     fresh: u64,
     /// Whether a writer has ever asked for room.
     is_gated: bool,
-    /// Start of the current wait for room.
+    /// Whether a bulk writer waits for room.
+    bulk_waits: bool,
+    /// Number of urgent writers that wait for the pacer.
+    urgent_waits: usize,
+    /// Start of the waiting time that `recent` lacks. `None` while no writer waits.
     waiting_since: Option<Instant>,
-    /// Time until which an urgent writer waits for the pacer.
-    urgent_due: Option<Instant>,
     recent: Recent,
 }
 
@@ -68,7 +70,7 @@ pub(crate) struct Load {
 /// Use of a connection over time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Usage {
-    /// Share of recent time in which data waited for room in the window.
+    /// Share of recent time in which data waited for the window or the pacer.
     pub(crate) waiting_share: f64,
     /// Lost share of the recent bytes.
     pub(crate) loss_rate: f64,
@@ -113,31 +115,34 @@ impl Gauge {
         state.is_gated = true;
         let room = state.room().ok_or(Blocked::Window);
         let room = room.and_then(|room| Ok(room.min(state.paced(now).map_err(Blocked::Until)?)));
-        if room.is_ok() {
-            state.end_wait(now);
-        } else {
-            state.waiting_since.get_or_insert(now);
-        }
+        state.bulk_waits = room.is_err();
+        state.count_wait(now);
         room
     }
 
     /// Returns the bytes that an urgent writer may hand to quinn now, or the time to ask again.
     pub(crate) fn request_urgent(&self, now: Instant) -> Result<u64, Instant> {
+        self.state().paced(now)
+    }
+
+    /// Records that an urgent writer begins or ends a wait for the pacer.
+    pub(crate) fn set_urgent_wait(&self, now: Instant, waits: bool) {
         let mut state = self.state();
-        let allowance = state.paced(now);
-        state.urgent_due = allowance.err();
-        allowance
+        state.urgent_waits = state.urgent_waits.saturating_add_signed(if waits { 1 } else { -1 });
+        state.count_wait(now);
     }
 
     /// Ends the wait of a writer that no longer needs room.
     pub(crate) fn end_wait(&self, now: Instant) {
-        self.state().end_wait(now);
+        let mut state = self.state();
+        state.bulk_waits = false;
+        state.count_wait(now);
     }
 
     /// Whether writers ask for room at all, and whether one waits for room or for the pacer.
-    pub(crate) fn gate_flags(&self, now: Instant) -> (bool, bool) {
+    pub(crate) fn gate_flags(&self) -> (bool, bool) {
         let state = self.state();
-        (state.is_gated, state.waiting_since.is_some() || state.urgent_due > Some(now))
+        (state.is_gated, state.waiting_since.is_some())
     }
 
     /// Counts bytes before they are offered to quinn, which may send them at once.
@@ -198,10 +203,7 @@ impl Gauge {
 
     pub(crate) fn usage(&self, now: Instant) -> Usage {
         let mut state = self.state();
-        if state.waiting_since.is_some() {
-            state.end_wait(now);
-            state.waiting_since = Some(now);
-        }
+        state.count_wait(now);
         let recent = state.recent.at(now);
         let bytes = recent.acknowledged_bytes + recent.lost_bytes;
         Usage {
@@ -212,7 +214,7 @@ impl Gauge {
     }
 
     fn notify(&self, state: MutexGuard<'_, State>) {
-        let wakes = state.waiting_since.is_some() && state.room().is_some();
+        let wakes = state.bulk_waits && state.room().is_some();
         drop(state);
         if wakes {
             self.room_opened.notify_one();
@@ -235,8 +237,10 @@ impl State {
         self.pacer.allowance(now, rate, self.unsent)
     }
 
-    fn end_wait(&mut self, now: Instant) {
-        if let Some(since) = self.waiting_since.take() {
+    /// Adds the waiting time until `now`. Call it after each change of the waiting writers.
+    fn count_wait(&mut self, now: Instant) {
+        let waits = self.bulk_waits || self.urgent_waits > 0;
+        if let Some(since) = std::mem::replace(&mut self.waiting_since, waits.then_some(now)) {
             let time = now.saturating_duration_since(since);
             self.recent.at(now).waited_seconds += time.as_secs_f64();
         }
@@ -254,5 +258,26 @@ impl Recent {
         self.lost_bytes *= factor;
         self.waited_seconds *= factor;
         self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waits_of_urgent_and_bulk_writers_count_once() {
+        let (gauge, start) = (Gauge::default(), Instant::now());
+        let at = |ms| start + Duration::from_millis(ms);
+        assert!(gauge.request_room(at(0)).is_err());
+        gauge.set_urgent_wait(at(100), true);
+        gauge.end_wait(at(100));
+        gauge.set_urgent_wait(at(200), true);
+        gauge.set_urgent_wait(at(300), false);
+        assert_eq!(gauge.gate_flags(), (true, true), "the window must keep growing");
+        gauge.set_urgent_wait(at(400), false);
+        assert_eq!(gauge.gate_flags(), (true, false));
+        let waited = RECENT.mul_f64(gauge.usage(at(500)).waiting_share);
+        assert!((380..=400).contains(&waited.as_millis()), "{waited:?}");
     }
 }

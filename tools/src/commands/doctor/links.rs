@@ -46,7 +46,7 @@ fn warning(peer: &Peer, link: &Link) -> Option<Finding> {
         (
             format!("loses {loss:.0} % of the data and carries {mbit:.2} Mbit/s"),
             "find the hop that drops UDP packets, for example with `mtr --udp`: a radio link, a \
-             rate limiter or a short queue",
+             rate limiter or a short queue; packets that arrive out of order count as lost too",
         )
     } else {
         (
