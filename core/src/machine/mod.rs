@@ -163,11 +163,14 @@ impl Machine {
     /// stays within the capacity of the links, and requests wait for data that is in transit.
     /// Without this call, links have no limit.
     pub fn observe_links(&mut self, loads: &[LinkLoad]) {
-        let Components { network, mempool, .. } = &mut self.components;
+        let Components { network, mempool, consensus, .. } = &mut self.components;
         let Shared { own, committee, .. } = &self.shared;
         let links = Links::of(loads, own, committee, |peer| network.gossip.is_eager(peer));
         let needed = links.needed(|load| Reverse(LinkRoom::of(load)));
         mempool.scheduler.links.observe(needed, links.all().map(LinkRoom::of).min());
+        if let Some(full) = needed.filter(|load| LinkRoom::of(load).is_full()) {
+            consensus.engine.observe_backlog(full.time_for(full.backlog));
+        }
         // With a configured rate, missing transactions wait in the queues of peers, not in links.
         let is_rated = mempool.scheduler.waits_for_rate();
         self.shared.transit = if is_rated { Span::default() } else { links.transit() };

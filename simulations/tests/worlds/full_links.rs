@@ -20,9 +20,13 @@ const BURST: Span = secs(4);
 
 /// Four validators of the newest protocol, 50 ms apart.
 fn network(queue: Span) -> World {
-    let mut settings = Settings { validators: 4, ..Settings::new(1) };
+    network_with(Links { bytes_per_ms: Some(RATE), ..Links::default() }, queue, 1)
+}
+
+fn network_with(links: Links, queue: Span, seed: u64) -> World {
+    let mut settings = Settings { validators: 4, ..Settings::new(seed) };
     settings.limits.peers_target = 0;
-    settings.links = Links { delay: [ms(50); 2], bytes_per_ms: Some(RATE), ..Links::default() };
+    settings.links = Links { delay: [ms(50); 2], ..links };
     let mut transport = Transport::default();
     transport.queue = Some(queue);
     let mut world = World::with_transport(settings, &transport);
@@ -92,4 +96,17 @@ fn validator_that_reads_nothing_does_not_stop_admission() {
     let [gap, all] = burst(&mut world, &[0], 64);
     println!("{gap:?}, {all:?}");
     assert!(gap <= secs(2) && all <= secs(16), "{gap:?}, {all:?}");
+}
+
+/// A round takes about a second here, which is five first leader timeouts.
+#[test]
+fn slow_rounds_skip_no_series_of_leaders() {
+    let uplink = Links { uplink_bytes_per_ms: Some(RATE / 2), ..Links::default() };
+    let narrow = Links { bytes_per_ms: Some(RATE / 8), ..Links::default() };
+    for (links, bytes, seed) in [(&uplink, 64, 1), (&uplink, 64, 2), (&narrow, 64, 3)] {
+        let mut world = network_with(links.clone(), ms(200), seed);
+        let [gap, _] = burst(&mut world, &[0, 1, 2, 3], bytes);
+        println!("{links:?}: {gap:?}");
+        assert!(gap <= secs(3), "{links:?}, seed {seed}: {gap:?}");
+    }
 }

@@ -21,4 +21,9 @@ impl LinkLoad {
     pub const fn new(peer: NodeId, round_trip: Span, window: u64, backlog: u64) -> Self {
         Self { peer, round_trip, window, backlog }
     }
+
+    /// Time in which the link sends `bytes`, at one window per round trip.
+    pub(crate) fn time_for(&self, bytes: u64) -> Span {
+        Span::from_millis(self.round_trip.as_millis().saturating_mul(bytes) / self.window.max(1))
+    }
 }

@@ -339,6 +339,11 @@ impl Engine {
         self.pacemaker.is_slow = is_slow;
     }
 
+    /// Records the time in which a full link delivers its backlog. Rounds wait longer for a leader.
+    pub(crate) fn observe_backlog(&mut self, time: Span) {
+        self.pacemaker.observe_backlog(time);
+    }
+
     fn pacemaker_input(&mut self, awake: bool) -> (&mut Pacemaker, PacemakerInput<'_>) {
         let input = PacemakerInput {
             dag: &self.dag,

@@ -43,6 +43,13 @@ const DOUBLINGS_MAX: u64 = 5;
 /// Upper limit of the leader timeout.
 const LEADER_TIMEOUT_MAX: Span = Span::from_secs(8);
 
+/// A leader's checkpoint counts only with the transactions that it cites. On full links, these wait
+/// in the backlog of their sender, and some must be requested and wait again.
+const BACKLOGS_PER_TIMEOUT: u64 = 4;
+
+/// Upper limit of the first timeout on full links.
+const FULL_LINK_TIMEOUT_MAX: Span = Span::from_secs(2);
+
 /// Rule by which a checkpoint is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reason {
@@ -86,6 +93,8 @@ pub(super) struct Pacemaker {
     requested: Round,
     /// Whether the round budget is empty.
     pub(super) is_slow: bool,
+    /// Longest time for the backlog of a full link, in this round and in the one before.
+    backlog_times: [Span; 2],
 }
 
 impl Pacemaker {
@@ -98,11 +107,17 @@ impl Pacemaker {
             quiet_since: None,
             requested: Round::ZERO,
             is_slow: false,
+            backlog_times: [Span::default(); 2],
         }
     }
 
     pub(super) const fn round(&self) -> Round {
         self.round
+    }
+
+    pub(super) fn observe_backlog(&mut self, time: Span) {
+        let [current, _] = &mut self.backlog_times;
+        *current = time.max(*current);
     }
 
     /// Advances the round and returns the own checkpoint that is due. The caller polls after every
@@ -132,6 +147,8 @@ impl Pacemaker {
         }
         if self.entered.is_none() || self.round > before {
             (self.entered, self.quiet_since) = (Some(now), Some(now));
+            let [current, _] = self.backlog_times;
+            self.backlog_times = [Span::default(), current];
         }
     }
 
@@ -188,12 +205,17 @@ impl Pacemaker {
     }
 
     /// Time that a round waits for a leader. The timeout doubles with every 2n rounds without a
-    /// commit, so it needs no assumption about the latency of the network.
+    /// commit, so it needs no assumption about the latency of the network. Doubling alone would
+    /// take many seconds on full links, where rounds are long.
     fn leader_timeout(&self, input: &PacemakerInput<'_>) -> Span {
         let validators = input.dag.committee().len() as u64;
         let without = self.round.0.saturating_sub(input.last_leader.0);
         let doublings = (without / (2 * validators)).min(DOUBLINGS_MAX);
-        let timeout = self.limits.leader_timeout.as_millis().saturating_mul(1 << doublings);
+        let [current, before] = self.backlog_times;
+        let backlogs = current.max(before).as_millis().saturating_mul(BACKLOGS_PER_TIMEOUT);
+        let first = Span::from_millis(backlogs).min(FULL_LINK_TIMEOUT_MAX);
+        let first = first.max(self.limits.leader_timeout);
+        let timeout = first.as_millis().saturating_mul(1 << doublings);
         Span::from_millis(timeout).min(LEADER_TIMEOUT_MAX)
     }
 

@@ -30,8 +30,12 @@ const RESERVE_MAX: u64 = 1 << 20;
 /// Limit of one wait for the fullest link.
 const PATIENCE_MAX: Span = Span::from_secs(2);
 
-/// Interval at which full links are checked again.
-pub(super) const RECHECK_INTERVAL: Span = Span::from_millis(10);
+/// Limits of the interval at which full links are checked again.
+const RECHECK_MIN: Span = Span::from_millis(10);
+const RECHECK_MAX: Span = Span::from_millis(100);
+
+/// Checks in the time that a narrow link needs for its reserve.
+const RECHECKS_PER_RESERVE: u64 = 5;
 
 /// Bytes that a link can still take. More room compares as greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,6 +83,8 @@ pub(crate) struct LinkLimit {
     patience: Span,
     /// The issuers that need not wait for the fullest link, and the end of the wait.
     wait: (Admission, Time),
+    /// Interval at which full links are checked again.
+    pub(super) recheck: Span,
 }
 
 impl Default for LinkLimit {
@@ -88,6 +94,7 @@ impl Default for LinkLimit {
             fullest: LinkRoom::UNLIMITED,
             patience: Span::default(),
             wait: (Admission::All, Time::ZERO),
+            recheck: RECHECK_MIN,
         }
     }
 }
@@ -101,6 +108,8 @@ impl LinkLimit {
         let round_trip = needed.round_trip.min(PATIENCE_MAX).as_millis();
         let patience = Span::from_millis(2 * round_trip + RESERVE_TIME.as_millis());
         self.patience = patience.min(PATIENCE_MAX);
+        let recheck = needed.time_for(RESERVE_MIN / RECHECKS_PER_RESERVE);
+        self.recheck = recheck.clamp(RECHECK_MIN, RECHECK_MAX);
     }
 
     /// Charges for bytes that this node sends before the next measurement.

@@ -356,7 +356,7 @@ impl Scheduler {
     /// the queue is empty.
     pub(crate) fn due(&mut self, now: Time, in_flight: usize) -> Option<Time> {
         let has_room = self.links.admission(now) == Admission::All;
-        let links = if has_room { now } else { now + link_room::RECHECK_INTERVAL };
+        let links = if has_room { now } else { now + self.links.recheck };
         let admission = self.bucket.due().max(self.window.due(now, in_flight)).max(links);
         let admission = (!self.admissible.is_empty()).then_some(admission);
         let release = (!self.deferred.is_empty()).then(|| self.fuel.due());
