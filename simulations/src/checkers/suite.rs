@@ -54,8 +54,14 @@ impl World {
         // A far anchor is never ordered, and names the cause better.
         self.live().try_for_each(floor::has_no_far_anchor).map_err(|it| self.located(&it))?;
         let waiting = self.clients.iter().flat_map(Client::waiting).count();
+        let commits = || self.live().map(|node| node.events().commits.len());
+        let (fewest, most) = (commits().min().unwrap_or(0), commits().max().unwrap_or(0));
         let states: Vec<String> = self.live().map(state).collect();
-        let what = format!("{waiting} bodies have no outcome; {}", states.join("; "));
+        let what = format!(
+            "{waiting} bodies have no outcome, and the nodes have {fewest} to {most} commits; \
+             the running nodes in order: {}",
+            states.join("; ")
+        );
         Err(self.located(&Violation::new(Rule::C7Liveness, what)))
     }
 

@@ -182,6 +182,11 @@ impl PlanSamples<'_> {
             let (jitter, loss) =
                 (fixed("net.jitter_ms", &net.jitter_ms), fixed("net.loss", &net.loss));
             parts.push(format!("{delay}, jitter {jitter} ms, loss {loss}"));
+            let uplink = Some(net.uplink_bytes_per_ms).filter(|rate| *rate > 0);
+            for (name, rate) in [("link", super::transport::of(scenario).0), ("uplink", uplink)] {
+                let rate = rate.map(|rate| fixed(&format!("net.{name}_bytes_per_ms"), &rate));
+                parts.extend(rate.map(|rate| format!("{name}s of {rate} B/ms")));
+            }
         }
         if let Some(time) = &scenario.time {
             parts.push(format!("{} with {} warm-up", time.duration, time.warmup));

@@ -140,6 +140,9 @@ pub(crate) fn resolve(scenario: &Scenario, path: &str) -> Result<String, String>
         }
         (None, _) => {}
     }
+    if path.starts_with("fleet.") && scenario.fleet().is_none() {
+        return Err(format!("no parameter `{path}` without [fleet]; run the scenario `fleet`"));
+    }
     let near = nearest(path, paths.iter().map(String::as_str)).unwrap_or_default();
     Err(format!("no parameter `{path}`; did you mean `{near}`?"))
 }

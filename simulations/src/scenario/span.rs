@@ -1,4 +1,4 @@
-//! Durations in scenario files: `"250ms"`, `"20s"`, `"3min"`.
+//! Durations in scenario files: `"250ms"`, `"20s"`, `"3min"` or `"3m"`, `"1h"`, `"1d"`.
 
 use std::{fmt, str::FromStr};
 
@@ -28,7 +28,8 @@ impl Duration {
 }
 
 /// Units with their length in ms; a suffix of another unit comes after it.
-const UNITS: [(&str, u64); 3] = [("min", 60_000), ("ms", 1), ("s", 1_000)];
+const UNITS: [(&str, u64); 6] =
+    [("min", 60_000), ("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 
 impl FromStr for Duration {
     type Err = String;
@@ -77,6 +78,10 @@ mod tests {
         let read = |text: &str| text.parse::<Duration>().map(|span| span.to_string());
         assert_eq!(read("250ms").unwrap(), "250ms");
         assert_eq!(read("2min").unwrap(), "120s");
+        assert_eq!(
+            ["15m", "1h", "1d"].map(|text| read(text).unwrap()),
+            ["900s", "3600s", "86400s"]
+        );
         assert_eq!(read("1500 ms").unwrap(), "1500ms");
         for wrong in ["5", "s", "-1s", "1.5s", "99999999999999999999s"] {
             assert!(read(wrong).unwrap_err().contains("is not a duration"), "{wrong}");
