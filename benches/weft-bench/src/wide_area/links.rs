@@ -24,8 +24,8 @@ const QUEUE_MS_DEFAULT: u32 = 50;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, clap::Args)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Conditions {
-    /// Share of lost datagrams, such as 0.01 for 1 %
-    #[arg(long, value_name = "SHARE", default_value_t = 0.0)]
+    /// Share of lost datagrams, such as 0.01 or 1%
+    #[arg(long, value_name = "SHARE", default_value_t = 0.0, value_parser = parse_share)]
     pub(crate) loss: f64,
     /// Mean number of datagrams that are lost in a row [default: independent losses]
     #[arg(long, value_name = "N")]
@@ -34,14 +34,26 @@ pub(crate) struct Conditions {
     #[arg(long, value_name = "MS", default_value_t = 0)]
     pub(crate) jitter_ms: u32,
     /// Bottleneck in each direction of each link, in Mbit/s [default: none]
-    #[arg(long, value_name = "MBIT")]
+    #[arg(long, value_name = "MBIT", value_parser = parse_mbit)]
     pub(crate) link_mbit: Option<f64>,
     /// Bottleneck that all links from one validator share, in Mbit/s [default: none]
-    #[arg(long, value_name = "MBIT")]
+    #[arg(long, value_name = "MBIT", value_parser = parse_mbit)]
     pub(crate) uplink_mbit: Option<f64>,
     /// Length of the queue of a bottleneck, in ms; a full queue drops datagrams [default: 50]
     #[arg(long, value_name = "MS")]
     pub(crate) queue_ms: Option<u32>,
+}
+
+fn parse_share(text: &str) -> Result<f64, &'static str> {
+    let (number, whole) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
+    let number = number.trim().parse::<f64>().map_err(|_| "write a share such as 0.02 or 2%")?;
+    Ok(number / whole)
+}
+
+fn parse_mbit(text: &str) -> Result<f64, &'static str> {
+    let text = text.to_ascii_lowercase();
+    let number = text.trim_end_matches("/s").trim_end_matches("mbit").trim();
+    number.parse().map_err(|_| "write the rate in Mbit/s, such as 0.5 or 10mbit")
 }
 
 impl Conditions {

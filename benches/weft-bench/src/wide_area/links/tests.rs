@@ -123,3 +123,14 @@ fn a_bottleneck_passes_its_rate_and_drops_the_rest() {
         );
     }
 }
+
+#[test]
+fn shares_and_rates_may_have_their_units() {
+    for text in ["0.02", "2%", "2 %"] {
+        assert_eq!(parse_share(text), Ok(0.02), "{text}");
+    }
+    for text in ["10", "10mbit", "10 Mbit/s"] {
+        assert_eq!(parse_mbit(text), Ok(10.0), "{text}");
+    }
+    assert!(parse_share("%").is_err() && parse_mbit("10kbit").is_err());
+}
