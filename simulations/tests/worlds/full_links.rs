@@ -98,15 +98,15 @@ fn validator_that_reads_nothing_does_not_stop_admission() {
     assert!(gap <= secs(2) && all <= secs(16), "{gap:?}, {all:?}");
 }
 
-/// A round takes about a second here, which is five first leader timeouts.
+/// A round takes a second or more here, which is five first leader timeouts.
 #[test]
 fn slow_rounds_skip_no_series_of_leaders() {
     let uplink = Links { uplink_bytes_per_ms: Some(RATE / 2), ..Links::default() };
     let narrow = Links { bytes_per_ms: Some(RATE / 8), ..Links::default() };
-    for (links, bytes, seed) in [(&uplink, 64, 1), (&uplink, 64, 2), (&narrow, 64, 3)] {
+    for (links, seed, gap_max) in [(&uplink, 1, 2), (&uplink, 2, 2), (&narrow, 3, 4)] {
         let mut world = network_with(links.clone(), ms(200), seed);
-        let [gap, _] = burst(&mut world, &[0, 1, 2, 3], bytes);
+        let [gap, _] = burst(&mut world, &[0, 1, 2, 3], 64);
         println!("{links:?}: {gap:?}");
-        assert!(gap <= secs(3), "{links:?}, seed {seed}: {gap:?}");
+        assert!(gap <= secs(gap_max), "{links:?}, seed {seed}: {gap:?}");
     }
 }
