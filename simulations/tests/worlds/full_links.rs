@@ -100,7 +100,7 @@ fn validator_that_reads_nothing_does_not_stop_admission() {
 
 /// A round takes a second or more here, which is five first leader timeouts.
 #[test]
-fn slow_rounds_skip_no_series_of_leaders() {
+fn long_rounds_skip_no_series_of_leaders() {
     let uplink = Links { uplink_bytes_per_ms: Some(RATE / 2), ..Links::default() };
     let narrow = Links { bytes_per_ms: Some(RATE / 8), ..Links::default() };
     for (links, seed, gap_max) in [(&uplink, 1, 2), (&uplink, 2, 2), (&narrow, 3, 4)] {
