@@ -34,6 +34,7 @@ mod lookup;
 mod rows;
 mod rules;
 pub mod senml;
+pub mod series;
 pub mod table;
 pub mod unit;
 mod value;

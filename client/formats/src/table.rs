@@ -88,7 +88,7 @@ impl CellStyle {
         decoded: &Decoded,
         selected: &[String],
     ) -> Vec<BTreeMap<String, String>> {
-        let values = decoded.values.iter().map(|value| (column(decoded, value), self.value(value)));
+        let values = decoded.values.iter().map(|value| (column(decoded, value), self.named(value)));
         let binary = decoded.data.iter().map(|data| ("data (hex)".to_owned(), self.text(data)));
         let is_selected = |(name, _): &(String, _)| selected.is_empty() || selected.contains(name);
         let (mut rows, mut row) = (Vec::new(), BTreeMap::new());
@@ -115,7 +115,7 @@ impl CellStyle {
                 self.name(&value.name),
                 value.value.map(|number| number.to_string()).unwrap_or_default(),
                 self.text(value.unit.as_deref().unwrap_or_default()),
-                if value.text.is_some() { self.value(value) } else { String::new() },
+                if value.text.is_some() { self.named(value) } else { String::new() },
                 decoded.content_type.to_string(),
                 self.text(decoded.data.as_deref().unwrap_or_default()),
                 origin.commit.to_string(),
@@ -136,16 +136,21 @@ impl CellStyle {
         }
     }
 
-    /// The digits of a number as sent, or the text.
-    fn value(self, value: &NamedValue) -> String {
-        let is_identifier = |text: &String| {
+    fn named(self, value: &NamedValue) -> String {
+        self.value(value.value, value.text.as_deref())
+    }
+
+    /// The cell of a value: the digits of its number as sent, or its text.
+    pub fn value(self, number: Option<f64>, text: Option<&str>) -> String {
+        let is_identifier = |text: &str| {
             let has_leading_zero = text.len() > 1 && text.starts_with('0');
             text.bytes().all(|byte| byte.is_ascii_digit())
                 && (has_leading_zero || text.len() > SHOWN_DIGITS_MAX)
         };
-        match &value.text {
-            Some(text) if value.value.is_none() || is_identifier(text) => self.text(text),
-            _ => value.to_string(),
+        match text {
+            Some(text) if number.is_none() || is_identifier(text) => self.text(text),
+            Some(digits) => digits.to_owned(),
+            None => number.map(|number| number.to_string()).unwrap_or_default(),
         }
     }
 }
@@ -167,8 +172,9 @@ pub fn parse_columns(list: &str) -> Vec<String> {
     names.map(str::trim).map(unquote).collect()
 }
 
-/// The unit of SenML is part of the name, so that no column mixes units.
-fn column(decoded: &Decoded, value: &NamedValue) -> String {
+/// The column of a value in a wide table. The unit of SenML is part of the name, so that no column
+/// mixes units.
+pub fn column(decoded: &Decoded, value: &NamedValue) -> String {
     let label = decoded.label(value);
     if WIDE_COLUMNS.contains(&label.as_str()) { format!("{label} (field)") } else { label }
 }

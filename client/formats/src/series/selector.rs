@@ -1,0 +1,51 @@
+//! Selector: chooses series of a stream by tags and fields, for every reader of readings.
+
+use super::Tags;
+use crate::Decoded;
+
+/// A choice of series. The default selects all.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Selector {
+    /// Tags that a series must have. An empty value selects the series without that tag.
+    pub tags: Tags,
+    /// Names of the fields; empty for all fields.
+    pub fields: Vec<String>,
+}
+
+impl Selector {
+    /// The series that have all of `tags`, and one of `fields`.
+    pub const fn new(tags: Tags, fields: Vec<String>) -> Self {
+        Self { tags, fields }
+    }
+
+    /// Whether the selector omits no series.
+    pub fn is_all(&self) -> bool {
+        self.tags.is_empty() && self.fields.is_empty()
+    }
+
+    /// Whether series with these tags can be selected.
+    pub fn matches_tags(&self, tags: &Tags) -> bool {
+        self.tags.iter().all(|(name, value)| tags.get(name).unwrap_or_default() == value)
+    }
+
+    /// Whether series of this field can be selected. A name can omit ` (UNIT)`, `.value` or `.v`.
+    pub fn matches_field(&self, field: &str) -> bool {
+        let is_omissible = |rest: &str| {
+            matches!(rest, "" | ".value" | ".v") || (rest.starts_with(" (") && rest.ends_with(')'))
+        };
+        self.fields.is_empty()
+            || self.fields.iter().any(|name| field.strip_prefix(name).is_some_and(is_omissible))
+    }
+
+    /// Whether the reading belongs to a selected series.
+    pub fn matches(&self, decoded: &Decoded) -> bool {
+        if self.is_all() {
+            return true;
+        }
+        let series = decoded.series();
+        self.matches_tags(&series.tags)
+            && (self.fields.is_empty()
+                || series.fields.iter().any(|field| self.matches_field(&field.name)))
+    }
+}

@@ -1,0 +1,80 @@
+use proptest::prelude::*;
+
+use super::*;
+
+fn decode(content_type: ContentType, text: &str) -> Decoded {
+    crate::decode("shop/air", content_type, text.as_bytes(), 1_795_154_400_000).remove(0)
+}
+
+/// The tags, and the names of the fields.
+fn describe(decoded: &Decoded) -> String {
+    let series = decoded.series();
+    let fields = Vec::from_iter(series.fields.into_iter().map(|field| field.name));
+    format!("{} | {}", series.tags, fields.join(" "))
+}
+
+#[test]
+fn senders_are_tags_and_measurements_are_fields() {
+    let text = [
+        ("21.5", " | air"),
+        ("air,room=a\\ b,id=7 t=1,h=2i 1795154400", "id=7,room=a b | t h"),
+        ("air air=1", " | air"),
+        ("cpu,core=0 idle=3", "core=0 | cpu.idle"),
+        ("device=pump-1&t=3", "device=pump-1 | t"),
+    ];
+    let json = [
+        (r#"{"deviceId":17,"t":1}"#, "deviceId=17 | t"),
+        (r#"{"sensor":512,"meter":"41.5","id":9}"#, " | sensor meter id"),
+        (r#"{"model":"Nexus-TH","id":9,"channel":2,"t":1}"#, "channel=2,id=9,model=Nexus-TH | t"),
+        (r#"{"id":"04700011","m3":41}"#, "id=04700011 | m3"),
+        (r#"{"id":"0b7e2f0c-5d1a-4c3e-9f47-2a6b8c1d9e03"}"#, " | id"),
+        (r#"{"ids":{"dev_eui":"A1"},"wifi":{"mac":"B2"}}"#, "ids.dev_eui=A1 | wifi.mac"),
+        (r#"{"tags":{"site":"x"},"fields":{"t":1}}"#, "tags.site=x | fields.t"),
+        (r#"{"via":[{"node_id":4}],"serial":null}"#, " | serial via.0.node_id"),
+    ];
+    let senml = [(r#"[{"n":"t","u":"Cel","v":1}]"#, " | t (Cel)")];
+    let all = [
+        (ContentType::TEXT, &text[..]),
+        (ContentType::JSON, &json),
+        (ContentType::SENML_JSON, &senml),
+    ];
+    for (content_type, cases) in all {
+        for (content, expected) in cases {
+            assert_eq!(describe(&decode(content_type, content)), *expected, "{content}");
+        }
+    }
+}
+
+#[test]
+fn a_record_keeps_its_name_at_each_position() {
+    let record = |name: &str| format!(r#"{{"type":"x","value_type":"{name}","value":"4.30"}}"#);
+    let selector = Selector::new(Tags::default(), vec!["list.temperature".to_owned()]);
+    for names in [&["dust", "temperature"][..], &["temperature"], &["dust"]] {
+        let records = Vec::from_iter(names.iter().map(|name| record(name))).join(",");
+        let decoded = decode(ContentType::JSON, &format!(r#"{{"list":[{records}]}}"#));
+        let fields = names.iter().map(|name| format!(" list.{name}.type list.{name}.value"));
+        assert_eq!(describe(&decoded), format!(" |{}", String::from_iter(fields)));
+        assert_eq!(selector.matches(&decoded), names.contains(&"temperature"));
+    }
+}
+
+#[test]
+fn a_selector_needs_each_of_its_tags() {
+    let decoded = decode(ContentType::TEXT, "air,room=freezer,floor=1 t=-18");
+    let matches = |tags: &str| Selector::new(tags.parse().unwrap(), Vec::new()).matches(&decoded);
+    assert!(["", "room=freezer", "room=freezer, floor=1", "site="].into_iter().all(matches));
+    assert!(!["room=kitchen", "room=freezer,floor=2", "room="].into_iter().any(matches));
+    for text in ["room", "=a", "a=1,", "a=1,a=2"] {
+        assert!(text.parse::<Tags>().is_err(), "{text}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn tags_survive_their_text(
+        pairs in prop::collection::vec(("[a,= \\\\é]{1,4}", "[a,= \\\\é]{0,4}"), 0..4),
+    ) {
+        let tags: Tags = pairs.iter().map(|(name, value)| (&**name, &**value)).collect();
+        prop_assert_eq!(tags.to_string().parse(), Ok(tags));
+    }
+}
