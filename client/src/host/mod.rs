@@ -102,6 +102,7 @@ pub use stream_answers::{
 };
 pub use transport::{Authorities, AuthoritiesError};
 pub use weft_formats as content;
+pub use weft_series as series;
 pub use work::attach_on_all_cores;
 
 pub use crate::views::{StreamFilter, StreamPattern, StreamPatternError};

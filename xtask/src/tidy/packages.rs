@@ -13,14 +13,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Only its features `host`, `simd` and `machine`.
     ("core", &["weft-mldsa", "weft-pow", "weft-vm"]),
     ("client/formats", &["weft-core"]),
+    ("client/series", &["weft-formats"]),
     ("client/trace", &["weft-core"]),
     ("client/keys", &["weft-core", "weft-durable"]),
     ("net", &["weft-core"]),
     ("storage/durable", &[]),
-    ("storage", &["weft-core", "weft-durable"]),
+    ("storage", &["weft-core", "weft-durable", "weft-series"]),
     ("market", &["weft-core", "weft-durable"]),
     // Its feature `market` puts sockets and sessions together; devices build it without.
-    ("client", &["weft-core", "weft-formats", "weft-market", "weft-net"]),
+    ("client", &["weft-core", "weft-formats", "weft-market", "weft-net", "weft-series"]),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
     ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-trace"]),
     // No server: an application links neither node nor gateway.
@@ -55,6 +56,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-mldsa",
             "weft-net",
             "weft-durable",
+            "weft-series",
             "weft-storage",
             "weft-client",
             "weft-market",
@@ -72,6 +74,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-keys",
             "weft-market",
             "weft-registry",
+            "weft-series",
             "weft-tls",
             "weft-trace",
         ],

@@ -1,0 +1,100 @@
+//! Source: the series that one reader may see, at a node or at a gateway.
+
+use std::{fmt::Display, ops::Range};
+
+use weft_formats::series::Tags;
+
+use crate::{Block, INTERVALS_MAX, Row, TimeSpan};
+
+/// Failure of a query.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SeriesError {
+    /// The bytes of a block do not decode.
+    #[error("a block of the series index is damaged")]
+    Damaged,
+    /// The result for one stream is too large.
+    #[error(
+        "the series of {0:?} have more than {INTERVALS_MAX} intervals; select longer intervals, a \
+         shorter range, or tags and fields"
+    )]
+    TooManyIntervals(String),
+}
+
+/// The field of a series.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FieldKey {
+    /// Name of the field.
+    pub name: String,
+    /// Whether any value is a number. Otherwise the values are texts or null.
+    pub has_numbers: bool,
+}
+
+/// Series of one stream that have the same tags, and so share their rows.
+///
+/// Two groups of a stream can have equal tags, for example after a change of the signer. Their
+/// rows belong to the same series.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SeriesGroup<K> {
+    /// The tags.
+    pub tags: Tags,
+    /// The fields, sorted by name.
+    pub fields: Vec<FieldKey>,
+    /// Whether readings have further fields, which exceeded a limit.
+    pub is_truncated: bool,
+    /// What the source needs to find the rows.
+    pub key: K,
+}
+
+/// Blocks that do not overlap, in the order of a query.
+pub type Blocks<'a, E> = Box<dyn Iterator<Item = Result<Block, E>> + 'a>;
+
+/// Readings by stream, tags and time. A source ends a query that takes too long with an error.
+pub trait Source {
+    /// Identifies a group.
+    type Key;
+    /// Failure of a read, with a text for the reader.
+    type Error: From<SeriesError> + Display;
+
+    /// The names of the streams that begin with `prefix`, sorted by their bytes.
+    fn streams(&self, prefix: &str) -> Result<Vec<String>, Self::Error>;
+
+    /// The groups of a stream; none for an unknown stream. Can omit groups without rows in `times`.
+    fn groups(
+        &self,
+        stream: &str,
+        times: &Range<u64>,
+    ) -> Result<Vec<SeriesGroup<Self::Key>>, Self::Error>;
+
+    /// The rows of a group in `times`, and no others. Each block is ascending in itself.
+    fn blocks(
+        &self,
+        key: &Self::Key,
+        times: &Range<u64>,
+        descending: bool,
+    ) -> Blocks<'_, Self::Error>;
+
+    /// The spans within `times` whose readings the owner of a stream has erased.
+    fn erased(&self, _stream: &str, _times: &Range<u64>) -> Result<Vec<TimeSpan>, Self::Error> {
+        Ok(Vec::new())
+    }
+
+    /// As [`Self::blocks`], row by row.
+    fn rows<'a>(
+        &'a self,
+        key: &Self::Key,
+        times: &Range<u64>,
+        descending: bool,
+    ) -> Box<dyn Iterator<Item = Result<Row, Self::Error>> + 'a> {
+        Box::new(self.blocks(key, times, descending).flat_map(move |block| {
+            let (mut rows, failure) = match block.and_then(|block| Ok(block.into_rows()?)) {
+                Ok(rows) => (rows, None),
+                Err(error) => (Vec::new(), Some(Err(error))),
+            };
+            if descending {
+                rows.reverse();
+            }
+            rows.into_iter().map(Ok).chain(failure)
+        }))
+    }
+}
