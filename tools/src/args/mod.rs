@@ -4,6 +4,7 @@ pub(crate) mod gateway;
 pub(crate) mod market;
 pub(crate) mod once;
 pub(crate) mod query;
+pub(crate) mod series;
 
 use std::env;
 
