@@ -39,8 +39,15 @@ pub(crate) enum UploadKind {
     Answered,
     /// The sender would not notice a refusal, so an unusable time does not cause one.
     Unanswered,
-    /// Point of the write API, with its checked time. The points of a bulk write are batched.
-    Point { time: Option<Time>, is_bulk: bool },
+    /// Point of the write API.
+    Point {
+        /// Checked time.
+        time: Option<Time>,
+        /// Number of equal points before this one in its request.
+        equal_before: u32,
+        /// Whether the request is so long that its points are batched.
+        is_bulk: bool,
+    },
 }
 
 /// Identification of repeated deliveries, where the payload itself does not identify them.
@@ -81,6 +88,9 @@ pub(crate) struct PacketDelivery {
     pub(crate) key: [u8; 32],
     /// Whether the client marked the message as a retransmission (DUP).
     pub(crate) is_resent: bool,
+    /// Start of a connection that resumed a session, if the message states its time. Such a message
+    /// can be a retransmission without DUP.
+    pub(crate) resumed: Option<Time>,
 }
 
 impl PacketDelivery {

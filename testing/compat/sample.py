@@ -181,7 +181,7 @@ def gateway(weft: Weft, facts: dict[str, str], validator: Server, follower: Serv
     facts["token"], facts["pack_token"] = tokens["thermo"], tokens["pack"]
     weft.run("device", "new", "old", "--messages", "5").ok()
     weft.run("device", "set", "old", "--time-field", "ts", "--topic", "tele/{name}/SENSOR").ok()
-    weft.run("device", "set", "old", "--immediate").ok()
+    weft.run("device", "set", "old", "--immediate", "--deduplicate").ok()
     weft.run("device", "off", "old").ok()
     with weft.serve("ready", *GATEWAY, "--node", follower.ready["api"]) as server:
         url = server.ready["http"]

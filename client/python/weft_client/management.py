@@ -26,6 +26,8 @@ class InputSettings:
     ignore: Sequence[str] = field(default_factory=list)
     immediate: bool | None = None
     """Whether the readings never wait for a bundle."""
+    deduplicate: bool | None = None
+    """Whether equal messages that state a time are one reading."""
 
 
 @dataclass(frozen=True)

@@ -52,6 +52,9 @@ pub struct InputSettings {
     /// Whether the readings never wait for a bundle. Written only if set, for older programs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub immediate: Option<bool>,
+    /// Whether equal messages that state a time are one reading. Written only if set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deduplicate: Option<bool>,
 }
 
 impl Inputs {
@@ -101,6 +104,7 @@ impl InputSettings {
             topics: if self.topics.is_empty() { old.topics } else { self.topics },
             ignore: if self.ignore.is_empty() { old.ignore } else { self.ignore },
             immediate: self.immediate.or(old.immediate).filter(|is_immediate| *is_immediate),
+            deduplicate: self.deduplicate.or(old.deduplicate).filter(|is_set| *is_set),
         }
     }
 

@@ -124,8 +124,7 @@ fn decode_undeclared(
     Ok(structured.unwrap_or_else(as_sent))
 }
 
-/// Whether the time of a reading that arrived at `now` identifies it. Then equal payloads are the
-/// same reading, whenever they arrive.
+/// Whether the time of a reading that arrived at `now` can help to recognise a repeat.
 ///
 /// A device whose clock restarts at the same time at each boot sends equal payloads for different
 /// readings. Storing a repeated message twice does less harm than losing one of these.

@@ -11,7 +11,7 @@ use crate::{
     device::{DeviceName, InputSettings},
     lock::lock,
     queue::{Content, Incoming, Packing},
-    upload::{Delivery, Refusal, Upload, UploadKind, delivery_key},
+    upload::{Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };
 
 impl Ingest {
@@ -96,7 +96,7 @@ impl Ingest {
         stream: String,
         input: Option<&InputSettings>,
     ) -> Result<(Content, Delivery, Option<Box<SealedBody>>), FormatError> {
-        let Upload { token, payload, declared, delivery, kind, .. } = *upload;
+        let Upload { token, payload, declared, kind, .. } = *upload;
         let now = self.clock.payload_time();
         let (content_type, mut bytes, time, time_error) =
             match decode(payload, declared, self.network.get().copied(), now)? {
@@ -131,17 +131,39 @@ impl Ingest {
             }
             stated => stated?,
         };
-        // InfluxDB identifies a point by its time, at any age.
-        let is_point = matches!(kind, UploadKind::Point { .. });
-        let delivery = match time.filter(|time| is_point || is_identity(*time, now)) {
-            Some(_) => {
-                let device = upload.device.as_str().as_bytes();
-                Delivery::Once(delivery_key(&[device, stream.as_bytes(), &bytes]))
-            }
-            None => delivery,
-        };
+        let delivery = identify(upload, &stream, &bytes, time, now, input);
         // A reading without a time is dated by the sender, with its current clock offset.
         let time = time.unwrap_or(Time::ZERO);
         Ok((Content::Reading { stream, content_type, time, bytes }, delivery, None))
+    }
+}
+
+/// Returns the key that identifies the repeats of a reading with the stored form `bytes`.
+///
+/// Equal content alone is no evidence of a repeat, because a counter can report two events within
+/// one stated second. The exceptions are the write API, whose clients repeat requests without a
+/// mark, and devices whose settings ask for the comparison.
+fn identify(
+    upload: &Upload<'_>,
+    stream: &str,
+    bytes: &[u8],
+    time: Option<Time>,
+    now: Time,
+    input: Option<&InputSettings>,
+) -> Delivery {
+    let content = [upload.device.as_str().as_bytes(), stream.as_bytes(), bytes];
+    let is_timed = time.is_some_and(|time| is_identity(time, now));
+    let is_compared = input.is_some_and(|input| input.deduplicate == Some(true));
+    match (upload.kind, upload.delivery) {
+        (UploadKind::Point { time: Some(_), equal_before, .. }, _) => {
+            let key = delivery_key(&content);
+            let number = equal_before.to_le_bytes();
+            Delivery::Once(if equal_before == 0 { key } else { delivery_key(&[&key, &number]) })
+        }
+        _ if is_timed && is_compared => Delivery::Once(delivery_key(&content)),
+        (_, Delivery::Packet(packet)) if !is_timed => {
+            Delivery::Packet(PacketDelivery { resumed: None, ..packet })
+        }
+        (_, delivery) => delivery,
     }
 }

@@ -6,6 +6,9 @@
 //! received the acknowledgement of that message. Then the identifier was free, and the first
 //! delivery of the new message was lost.
 //!
+//! Some libraries never set DUP. So a reading that states its time is also a repeat if it is the
+//! first with its identifier in a resumed session, and equals the unconfirmed message before.
+//!
 //! The last 131,072 delivery keys are stored with the queue. A repeat of an older delivery is
 //! stored twice, but never lost.
 
@@ -90,7 +93,7 @@ impl Deduplicator {
                 u128::from(now.as_millis().saturating_sub(known.at_ms)) < span.as_millis()
             }),
             Delivery::Packet(packet) if packet.is_resent => return self.find_packet(&packet, now),
-            Delivery::Packet(_) => None,
+            Delivery::Packet(packet) => self.find_unmarked(&packet)?,
         };
         Ok(known.map(|known| known.id))
     }
@@ -117,6 +120,31 @@ impl Deduplicator {
         let seen = self.known(&packet.client)?.filter(|seen| seen.at_ms <= now.as_millis());
         let is_free = |last: &KnownDelivery| seen.is_some_and(|seen| last.id <= seen.id);
         Ok(last.filter(|last| !is_free(last)).map(|last| last.id))
+    }
+
+    /// Finds the message that a client repeats without DUP.
+    fn find_unmarked(&self, packet: &PacketDelivery) -> Result<Option<KnownDelivery>, StoreError> {
+        let Some(resumed) = packet.resumed else { return Ok(None) };
+        let seen = self.known(&packet.client)?;
+        Ok(self.known(&packet.slot)?.filter(|last| {
+            last.content == packet.content()
+                && last.at_ms < resumed.as_millis()
+                && seen.is_none_or(|seen| seen.id < last.id)
+        }))
+    }
+
+    /// Records that `delivery` repeated message `id`. The next packet without DUP on the same
+    /// connection is then a new message.
+    pub(super) fn add_repeat(
+        &mut self,
+        delivery: Delivery,
+        id: MessageId,
+        now: Time,
+        writes: &mut WriteBatch<'_>,
+    ) {
+        if matches!(delivery, Delivery::Packet(PacketDelivery { resumed: Some(_), .. })) {
+            self.add(delivery, id, now, writes);
+        }
     }
 
     /// Records that `delivery` stored message `id`.
@@ -162,7 +190,7 @@ mod tests {
     fn packet(id: u8, payload: u8, is_resent: bool) -> PacketDelivery {
         let key = delivery_key(&[b"content", &[id, payload]]);
         let slot = delivery_key(&[b"slot", &[id]]);
-        PacketDelivery { client: delivery_key(&[b"client"]), slot, key, is_resent }
+        PacketDelivery { client: delivery_key(&[b"client"]), slot, key, is_resent, resumed: None }
     }
 
     /// Runs the steps of the writer for each message, in a separate group.

@@ -265,6 +265,7 @@ impl Writer {
             None => (earlier, Remarks::default()),
         };
         if let Some(id) = earlier {
+            self.dedup.add_repeat(delivery, id, at, writes);
             return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
         let before = self.usage(&entry.device, at, group)?;

@@ -28,6 +28,7 @@ mod payments;
 mod private;
 mod pruned;
 mod readers;
+mod repeats;
 mod restore;
 mod senders;
 mod sessions;

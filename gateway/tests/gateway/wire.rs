@@ -17,10 +17,10 @@ use crate::{
 
 const PINGREQ: [u8; 2] = [0xc0, 0];
 const PINGRESP: [u8; 2] = [0xd0, 0];
-const DISCONNECT: [u8; 2] = [0xe0, 0];
+pub(crate) const DISCONNECT: [u8; 2] = [0xe0, 0];
 
 /// Encodes a packet of less than 2^21 bytes.
-fn packet(first: u8, body: &[u8]) -> Vec<u8> {
+pub(crate) fn packet(first: u8, body: &[u8]) -> Vec<u8> {
     let mut bytes = vec![first];
     let mut left = body.len();
     while left > 127 {
@@ -42,7 +42,7 @@ pub(crate) fn puback(id: u16) -> [u8; 4] {
     [0x40, 2, high, low]
 }
 
-async fn dial(gateway: &Gateway) -> TcpStream {
+pub(crate) async fn dial(gateway: &Gateway) -> TcpStream {
     TcpStream::connect(gateway.addresses().mqtt).await.unwrap()
 }
 

@@ -6,7 +6,7 @@
 //!
 //! Left out on purpose: queries. Organisation, bucket and database have no effect.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use axum::{
     Extension, Router,
@@ -49,6 +49,9 @@ const GROUP_POINTS: usize = 1_024;
 
 /// Lines above which a request is batched, even if its device has no batching.
 const BULK_LINES: usize = 64;
+
+/// Different lines of a request that are compared. Equal points that lie further apart count once.
+const COMPARED_LINES_MAX: usize = 1 << 16;
 
 /// Start of the year 2100, which replaces the present time while the gateway's clock is not set.
 const UNSET_CLOCK: Time = Time::from_millis(4_102_444_800_000);
@@ -118,6 +121,20 @@ fn too_long(_: usize) -> Response {
     problem_text(StatusCode::PAYLOAD_TOO_LARGE, "format", &detail, None)
 }
 
+/// How often each line has occurred in a request.
+#[derive(Default)]
+struct LineCounts<'a>(HashMap<&'a str, u32>);
+
+impl<'a> LineCounts<'a> {
+    /// Counts `line`, and returns the number of equal lines before it.
+    fn add(&mut self, line: &'a str) -> u32 {
+        if self.0.len() == COMPARED_LINES_MAX {
+            self.0.clear();
+        }
+        *self.0.entry(line).and_modify(|count| *count += 1).or_default()
+    }
+}
+
 /// Request of an authenticated device.
 struct WriteRequest<'a> {
     ingest: &'a Ingest,
@@ -131,9 +148,10 @@ impl WriteRequest<'_> {
     /// Stores the valid points of `text` in their order.
     async fn store(&self, text: &str, precision: Precision) -> Result<(), Refusal> {
         let (mut group, mut dropped, mut first_error) = (Vec::new(), 0, None);
+        let mut lines = LineCounts::default();
         for (number, point) in (1..).zip(line_protocol::parse(text, Some(precision))) {
             let point = point.map_err(|error| self.refuse(error.to_string()));
-            match point.and_then(|point| self.decode(&point)) {
+            match point.and_then(|point| self.decode(&point, lines.add(point.line))) {
                 Ok(Some(submission)) => group.push(self.ingest.submit(submission).await?),
                 Ok(None) => {}
                 Err(Refusal::Format(error)) => {
@@ -162,7 +180,7 @@ impl WriteRequest<'_> {
         result
     }
 
-    fn decode(&self, point: &Point<'_>) -> Result<Option<Submission>, Refusal> {
+    fn decode(&self, point: &Point<'_>, equal_before: u32) -> Result<Option<Submission>, Refusal> {
         let time = point.time();
         if let Some(Err(error)) = time.map(|time| check_time(time, self.now)) {
             let count = point.line.split_whitespace().next_back().and_then(|it| it.parse().ok());
@@ -180,7 +198,7 @@ impl WriteRequest<'_> {
             payload: line.as_bytes(),
             declared: Declared::Type(ContentType::TEXT),
             delivery: Delivery::Untracked,
-            kind: UploadKind::Point { time, is_bulk: self.is_bulk },
+            kind: UploadKind::Point { time, equal_before, is_bulk: self.is_bulk },
         })
     }
 

@@ -26,6 +26,7 @@ pub(super) struct ClientState<'a> {
     device: DeviceName,
     client: [u8; 32],
     session: MqttSession,
+    resumed: Option<Time>,
 }
 
 impl<'a> ClientState<'a> {
@@ -49,7 +50,7 @@ impl<'a> ClientState<'a> {
             None => (false, Vec::new()),
         };
         let session = MqttSession { expiry_s, used: now, filters };
-        let state = Self { connections, device, client, session };
+        let state = Self { connections, device, client, session, resumed: is_present.then_some(now) };
         let is_kept = match &found {
             None => expiry_s == 0,
             Some(found) => {
@@ -67,6 +68,11 @@ impl<'a> ClientState<'a> {
     /// Returns the key of the client.
     pub(super) const fn client(&self) -> [u8; 32] {
         self.client
+    }
+
+    /// Returns the start of the connection, if it resumed an earlier session.
+    pub(super) const fn resumed(&self) -> Option<Time> {
+        self.resumed
     }
 
     /// Whether the session has a subscription.

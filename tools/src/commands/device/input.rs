@@ -34,6 +34,11 @@ pub(super) struct InputArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true")]
     immediate: Option<bool>,
+    /// Store equal messages once if they state a time, for a device that sends old readings again;
+    /// --deduplicate=false ends this
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true")]
+    deduplicate: Option<bool>,
 }
 
 /// Arguments of `weft device set`.
@@ -57,6 +62,7 @@ impl InputArgs {
         settings.topics = self.topic;
         settings.ignore = self.ignore;
         settings.immediate = self.immediate;
+        settings.deduplicate = self.deduplicate;
         settings
     }
 }

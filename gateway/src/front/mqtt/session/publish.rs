@@ -63,8 +63,8 @@ impl Session<'_> {
             let id = id.get().to_le_bytes();
             let slot = delivery_key(&[b"mqtt", device, client, &id]);
             let key = delivery_key(&[b"mqtt", device, client, &id, topic.as_bytes(), payload]);
-            let client = self.state.client();
-            Delivery::Packet(PacketDelivery { client, slot, key, is_resent })
+            let (client, resumed) = (self.state.client(), self.state.resumed());
+            Delivery::Packet(PacketDelivery { client, slot, key, is_resent, resumed })
         });
         let (device, token) = (self.device.clone(), &self.password);
         Ok(Upload { device, token, topic: stream, payload, declared, delivery, kind })
