@@ -112,7 +112,7 @@ impl Ingest {
                     return Ok((Content::Sealed(payload.to_vec()), delivery, Some(sealed)));
                 }
             };
-        secrets::remove(content_type, &mut bytes, token);
+        secrets::remove(&stream, content_type, &mut bytes, token);
         let stated = match (kind, time_error, input) {
             (UploadKind::Point { time, .. }, ..) => Ok(time),
             (_, Some(error), _) => Err(*error),

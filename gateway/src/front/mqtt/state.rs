@@ -50,7 +50,8 @@ impl<'a> ClientState<'a> {
             None => (false, Vec::new()),
         };
         let session = MqttSession { expiry_s, used: now, filters };
-        let state = Self { connections, device, client, session, resumed: is_present.then_some(now) };
+        let state =
+            Self { connections, device, client, session, resumed: is_present.then_some(now) };
         let is_kept = match &found {
             None => expiry_s == 0,
             Some(found) => {
