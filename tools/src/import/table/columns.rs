@@ -6,7 +6,7 @@ use super::{
     cell::{Cell, is_missing},
     number::{self, Decimal, Evidence},
     records::Record,
-    units::is_unit,
+    units::{is_bracketed, is_unit},
 };
 use crate::failure::Failure;
 
@@ -26,6 +26,9 @@ const TOTALS: [&str; 10] = [
 
 /// Maximum number of rows between names and readings: units, and remarks such as `Avg`.
 const LEADING_MAX: usize = 3;
+
+/// Unit of the time column in the files of Campbell Scientific, whose other units are free text.
+const TOA5_TIME: &str = "TS";
 
 /// Properties of the columns, derived from all rows so far.
 #[derive(Debug, Default)]
@@ -110,6 +113,19 @@ impl Survey {
         self.leading.split_at(count).0
     }
 
+    /// The caption with the units. Placeholders such as `ERR` look like unknown units, so the row
+    /// must have a known unit, or one in brackets.
+    pub(super) fn units(&self) -> Option<&Record> {
+        self.captions().iter().find(|row| self.last.is_none() || self.states_unit(row))
+    }
+
+    /// Whether a field above a column of data is certainly a unit.
+    fn states_unit(&self, row: &Record) -> bool {
+        let fields = row.fields.iter().zip(&self.columns);
+        let mut above_data = fields.filter(|(_, column)| column.has_data());
+        above_data.any(|(field, _)| is_unit(field) || is_bracketed(field) || field == TOA5_TIME)
+    }
+
     fn is_caption(&self, row: &Record) -> bool {
         // A single letter can be a reading.
         let has_unit = row.fields.iter().any(|field| field.len() > 1 && is_unit(field));
@@ -124,10 +140,14 @@ impl Survey {
             return self.time_column().is_some();
         }
         let texts = || row.cells().zip(&self.columns).filter(|(cell, _)| *cell == Cell::Text);
-        let above_data = texts().filter(|(_, column)| column.values >= column.texts.max(1)).count();
+        let above_data = texts().filter(|(_, column)| column.has_data()).count();
+        let are_above_data = above_data == texts().count() && (has_unit || self.columns.len() > 1);
+        // In a table with times, a row without a time is no reading, whatever its texts mean.
         above_data > 0
-            && (has_unit && self.time_column().is_some()
-                || above_data == texts().count() && (has_unit || self.columns.len() > 1))
+            && match self.time_column() {
+                Some(_) => has_unit || are_above_data,
+                None => are_above_data && self.states_unit(row),
+            }
     }
 
     pub(super) fn types(&self) -> Vec<ColumnType> {
@@ -204,6 +224,10 @@ impl Column {
             }
             Cell::Missing | Cell::Boolean | Cell::Integer => {}
         }
+    }
+
+    const fn has_data(&self) -> bool {
+        self.values > 0 && self.values >= self.texts
     }
 
     const fn has_times(&self) -> bool {
@@ -348,7 +372,7 @@ mod tests {
 
     #[test]
     fn skips_units_and_refuses_totals() {
-        let units = |text: &str| survey(text).survey.captions().first().map(|row| row.line);
+        let units = |text: &str| survey(text).survey.units().map(|row| row.line);
         assert_eq!(units("t,v,room\n,C,\n7:00,1,hall\n"), Some(2));
         assert_eq!(units("t,v\nhh:mm,%\n7:00,1\n"), Some(2));
         for none in ["t,v\n7:00,off\n8:00,1\n", "room,is\nhall,on\nattic,off\n", "v\nC\n1\n"] {

@@ -73,10 +73,16 @@ impl Table {
             let line = layout.header;
             notes.push(format!("the table begins on line {line}; the lines above are not posted"));
         }
-        for (at, Record { line, .. }) in survey.captions().iter().enumerate() {
-            notes.push(match at {
-                0 => format!("line {line} holds units, which are posted with their numbers"),
-                _ => format!("line {line} holds no reading and is not posted"),
+        for row @ Record { line, .. } in survey.captions() {
+            notes.push(match survey.units() {
+                Some(units) if units == row => {
+                    format!("line {line} holds units, which are posted with their numbers")
+                }
+                Some(_) => format!("line {line} holds no reading and is not posted"),
+                None => format!(
+                    "line {line} has no time and no known unit, and is not posted; write other \
+                    units in brackets, as in [counts]"
+                ),
             });
         }
         if times.is_empty()
@@ -95,7 +101,7 @@ impl Table {
         decimal: Decimal,
     ) -> Result<Self, Failure> {
         let captions = survey.captions().to_vec();
-        let units = Units::new(&layout, captions.first())?;
+        let units = Units::new(&layout, survey.units())?;
         Ok(Self { layout, decimal, types: survey.types(), units, captions, times })
     }
 
@@ -155,7 +161,7 @@ pub(super) fn live<R: BufRead>(
     let mut entry = move |row: Record| {
         table.layout.check(&row)?;
         survey.add(&row, &table.times);
-        if survey.captions().first() == Some(&row) {
+        if survey.units() == Some(&row) {
             table.units = Units::new(&table.layout, Some(&row))?;
             table.captions.push(row.clone());
         }

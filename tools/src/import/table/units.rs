@@ -68,6 +68,11 @@ pub(super) fn is_unit(field: &str) -> bool {
     unit::is_known(bare(field))
 }
 
+/// Whether a field is in brackets, as tables write units.
+pub(super) fn is_bracketed(field: &str) -> bool {
+    bare(field) != field.trim()
+}
+
 fn bare(field: &str) -> &str {
     let inner = field.strip_prefix(['[', '(']).and_then(|rest| rest.strip_suffix([']', ')']));
     inner.unwrap_or(field).trim()
