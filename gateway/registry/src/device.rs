@@ -96,9 +96,9 @@ impl Device {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Quota {
-    /// Maximum messages. Default 200,000, about two per second.
+    /// Maximum messages. Default 1,000,000: 115 in ten seconds, which fits one Telegraf agent.
     pub messages_per_day: u64,
-    /// Maximum bytes of payload. Default 64 MiB.
+    /// Maximum bytes of payload. Default 512 MiB.
     pub bytes_per_day: u64,
     /// Maximum proof of work by the gateway, in tries. Default 2^33. On a dev network (4,096 tries
     /// for a small body) this allows about two million bodies.
@@ -113,7 +113,7 @@ impl Quota {
 
 impl Default for Quota {
     fn default() -> Self {
-        Self { messages_per_day: 200_000, bytes_per_day: 64 << 20, work_per_day: 1 << 33 }
+        Self { messages_per_day: 1_000_000, bytes_per_day: 512 << 20, work_per_day: 1 << 33 }
     }
 }
 

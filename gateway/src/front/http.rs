@@ -278,17 +278,22 @@ async fn receipt(
 
 /// Returns 200 while readings can be stored and all device files apply, else 503 with the cause.
 async fn health(State(http): State<Arc<Http>>) -> Response {
-    let account = http.account.problem();
-    let key = account.clone().filter(AccountProblem::needs_operator).map(|it| it.to_string());
-    match http.current.problem(&http.backlog).or_else(|| http.management.problem()).or(key) {
+    match health_problem(&http) {
         // These are reported with status 200, because a restart would not help.
         None => {
-            let notes = [http.clock.problem(), file_shortage(), account.map(|it| it.to_string())];
+            let account = http.account.problem().map(|it| it.to_string());
+            let notes = [http.clock.problem(), file_shortage(), account];
             let lines = notes.into_iter().flatten().map(|problem| problem + "\n");
             format!("ok\n{}", String::from_iter(lines)).into_response()
         }
         Some(cause) => (StatusCode::SERVICE_UNAVAILABLE, format!("{cause}\n")).into_response(),
     }
+}
+
+fn health_problem(http: &Http) -> Option<String> {
+    let key = http.account.problem().filter(AccountProblem::needs_operator);
+    let problem = http.current.problem(&http.backlog).or_else(|| http.management.problem());
+    problem.or_else(|| key.map(|it| it.to_string()))
 }
 
 fn json_answer(json: Vec<u8>) -> Response {

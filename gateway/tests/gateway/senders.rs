@@ -9,7 +9,7 @@ use weft_client::host::content::decode;
 use weft_core::tx::ContentType;
 
 use crate::{
-    support::{TestNetwork, get, post, readings, texts},
+    support::{TestNetwork, get, post, readings, texts, unreachable_node},
     transports::read,
     wire::{accepted, link, puback, publish},
 };
@@ -117,4 +117,26 @@ async fn each_valid_point_is_stored_once_with_its_time() {
     assert_eq!(accepted(&gateway).await, "258", "equal points without a time are two readings");
     gateway.shutdown().await;
     node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_version_of_the_write_api_has_the_answers_that_its_clients_expect() {
+    let network = TestNetwork::new();
+    let token = network.device_with("a", |device| device.quota.messages_per_day = 3);
+    let gateway = network.gateway(&unreachable_node()).await;
+    let (status, health) = get(&gateway, "/health", "").await;
+    assert!(status == 200 && health.contains(r#""status":"pass""#), "{health}");
+    for (path, body, status, count) in [
+        ("/api/v3/write_lp?db=d", "m v=1 1700000000\nm v=2 1700000000001", 204, "2"),
+        ("/api/v3/write_lp?precision=nanosecond", "m v=1 1700000000000000000", 204, "2"),
+        ("/api/v3/write_lp?accept_partial=false", "m v=3\nm v=", 400, "2"),
+        ("/api/v3/write_lp?precision=auto", "m v=3\nm v=", 400, "3"),
+        ("/api/v3/write_lp", "m v=4", 429, "3"),
+        ("/api/v2/write", "m v=4", 429, "3"),
+        ("/write", "m v=4", 503, "3"),
+    ] {
+        let (actual, answer) = post(&gateway, path, &token, &[], body).await;
+        assert_eq!((actual, accepted(&gateway).await.as_str()), (status, count), "{path} {answer}");
+    }
+    gateway.shutdown().await;
 }

@@ -241,6 +241,20 @@ async fn a_delayed_will_is_stored_only_if_its_session_is_not_resumed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_normal_disconnect_discards_the_will() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let gateway = network.gateway(&unreachable_node()).await;
+    for (reason, count) in [(0, "0"), (0x04, "1"), (0x80, "2"), (0x98, "3")] {
+        let mut device = link_with_will(&gateway, &token, true, 0).await;
+        device.write_all(&[0xe0, 1, reason]).await.unwrap();
+        device.read_to_end(&mut Vec::new()).await.unwrap();
+        assert_eq!(accepted(&gateway).await, count, "{reason:#x}");
+    }
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_message_with_qos_2_is_stored_once_until_its_release() {
     let network = TestNetwork::new();
     let token = network.device("a");

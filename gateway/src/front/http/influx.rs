@@ -1,38 +1,40 @@
-//! Write API of InfluxDB 1 and 2: each point becomes a reading of the stream `DEVICE/MEASUREMENT`.
+//! Write API of InfluxDB 1, 2 and 3: each point becomes a reading of `DEVICE/MEASUREMENT`.
 //!
 //! Invariant: 204 is sent after all points are stored durably. Clients drop a request after 400,
 //! so an invalid point does not keep the other points from being stored. Clients repeat a request
-//! after 429 and 503, so a point with a time is stored once.
+//! after 503, and from version 2 on after 429, so a point with a time is stored once.
 //!
-//! Left out on purpose: queries. Organisation, bucket and database have no effect.
+//! Organisation, bucket and database have no effect.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use axum::{
-    Extension, Router,
+    Extension, Json, Router,
     body::Body,
     extract::{RawQuery, State},
     http::{HeaderMap, StatusCode},
-    response::Response,
+    response::{IntoResponse as _, Response},
     routing::{get, post},
 };
+use serde_json::json;
 use tokio::{task::yield_now, time::timeout};
 use weft_core::{time::Time, tx::ContentType};
 use weft_formats::{
     check::{TimeUnit, check_time},
     form,
-    line_protocol::{self, Point, Precision},
+    line_protocol::{self, LineError, Point, Precision, PrecisionError},
 };
 
 use super::{
     Http,
     encoding::read_unpacked,
+    health_problem,
     login::{self, Authorization},
     problem, problem_text,
     request_slots::RequestSlots,
 };
 use crate::{
-    decode::{Declared, FormatError},
+    decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
     device::DeviceName,
     ingest::{Ingest, Pending, Submission},
     upload::{Delivery, Refusal, Upload, UploadKind},
@@ -56,28 +58,51 @@ const COMPARED_LINES_MAX: usize = 1 << 16;
 /// Start of the year 2100, which replaces the present time while the gateway's clock is not set.
 const UNSET_CLOCK: Time = Time::from_millis(4_102_444_800_000);
 
+const VERSION: &str = concat!("weft-", env!("CARGO_PKG_VERSION"));
+
+/// Version of the write API.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Api {
+    V1,
+    V2,
+    V3,
+}
+
 pub(super) fn routes() -> Router<Arc<Http>> {
-    let version = [("x-influxdb-version", concat!("weft-", env!("CARGO_PKG_VERSION")))];
     Router::new()
-        .route("/api/v2/write", post(write))
-        .route("/write", post(write))
-        .route("/ping", get((StatusCode::NO_CONTENT, version)))
+        .route("/write", post(write).layer(Extension(Api::V1)))
+        .route("/api/v2/write", post(write).layer(Extension(Api::V2)))
+        .route("/api/v3/write_lp", post(write).layer(Extension(Api::V3)))
+        .route("/ping", get((StatusCode::NO_CONTENT, [("x-influxdb-version", VERSION)])))
+        .route("/health", get(health))
         .layer(Extension(Arc::new(RequestSlots::new())))
+}
+
+/// Returns the verdict of `/healthz` in the format of InfluxDB.
+async fn health(State(http): State<Arc<Http>>) -> Response {
+    let (code, status, message) = match health_problem(&http) {
+        None => (StatusCode::OK, "pass", "ready for writes".to_owned()),
+        Some(cause) => (StatusCode::SERVICE_UNAVAILABLE, "fail", cause),
+    };
+    let health = json!({
+        "name": "weft", "status": status, "message": message, "checks": [], "version": VERSION,
+    });
+    (code, Json(health)).into_response()
 }
 
 async fn write(
     State(http): State<Arc<Http>>,
+    Extension(api): Extension<Api>,
     Extension(slots): Extension<Arc<RequestSlots>>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Response> {
-    let refused = |refusal| problem(&refusal);
+    let refused = |refusal| api.problem(&refusal);
     let invalid = |detail: String| problem_text(StatusCode::BAD_REQUEST, "format", &detail, None);
     let (ingest, query) = (&*http.ingest, query.unwrap_or_default());
     let (device, token) = authenticate(ingest, &headers, &query).map_err(refused)?;
-    let precision = parameter(&query, "precision").map(|text| text.parse::<Precision>());
-    let precision = precision.transpose().map_err(|error| invalid(error.to_string()))?;
+    let precision = api.precision(&query).map_err(|error| invalid(error.to_string()))?;
     let slot = timeout(BUSY_TIME, slots.acquire(&device)).await;
     let _slot = slot.map_err(|_| refused(Refusal::Full { retry_after: BUSY_TIME }))?;
     let body = read_unpacked(&headers, body, REQUEST_BYTES_MAX, too_long).await?;
@@ -85,9 +110,32 @@ async fn write(
         .map_err(|error| invalid(format!("{error}; send line protocol in UTF-8")))?;
     let now = Some(http.clock.date(http.clock.now())).filter(|now| *now != Time::ZERO);
     let (now, is_bulk) = (now.unwrap_or(UNSET_CLOCK), text.lines().nth(BULK_LINES).is_some());
-    let request = WriteRequest { ingest, device, token, now, is_bulk };
-    request.store(text, precision.unwrap_or(Precision::NANOSECONDS)).await.map_err(refused)?;
+    let request = WriteRequest { ingest, device, token, now, is_bulk, precision };
+    if api == Api::V3 && parameter(&query, "accept_partial").is_some_and(|it| it == "false") {
+        request.check_all(text).await.map_err(refused)?;
+    }
+    request.store(text).await.map_err(refused)?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+impl Api {
+    /// Returns the unit of the times; `None` if the magnitude of each time decides.
+    fn precision(self, query: &str) -> Result<Option<Precision>, PrecisionError> {
+        match (self, parameter(query, "precision").as_deref()) {
+            (Self::V3, None | Some("auto")) => Ok(None),
+            (_, None) => Ok(Some(Precision::NANOSECONDS)),
+            (_, Some(text)) => text.parse().map(Some),
+        }
+    }
+
+    /// Telegraf's output for version 1 drops its points after each status from 400 to 499.
+    fn problem(self, refusal: &Refusal) -> Response {
+        if self == Self::V1 && matches!(refusal, Refusal::Quota { .. }) {
+            let (status, detail) = (StatusCode::SERVICE_UNAVAILABLE, refusal.to_string());
+            return problem_text(status, refusal.code(), &detail, refusal.retry_after());
+        }
+        problem(refusal)
+    }
 }
 
 /// Finds the device by its token. Only the token of a login needs the device name as user.
@@ -142,16 +190,31 @@ struct WriteRequest<'a> {
     token: String,
     now: Time,
     is_bulk: bool,
+    precision: Option<Precision>,
 }
 
 impl WriteRequest<'_> {
+    /// Refuses `text` if one of its points is invalid.
+    async fn check_all(&self, text: &str) -> Result<(), Refusal> {
+        for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
+            if let Err(cause) = self.check(point) {
+                return Err(self.refuse(format!("nothing written, point {number}: {cause}")));
+            }
+            if number % GROUP_POINTS == 0 {
+                yield_now().await;
+            }
+        }
+        Ok(())
+    }
+
     /// Stores the valid points of `text` in their order.
-    async fn store(&self, text: &str, precision: Precision) -> Result<(), Refusal> {
+    async fn store(&self, text: &str) -> Result<(), Refusal> {
         let (mut group, mut dropped, mut first_error) = (Vec::new(), 0, None);
         let mut lines = LineCounts::default();
-        for (number, point) in (1..).zip(line_protocol::parse(text, Some(precision))) {
-            let point = point.map_err(|error| self.refuse(error.to_string()));
-            match point.and_then(|point| self.decode(&point, lines.add(point.line))) {
+        for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
+            let point = self.check(point).map_err(|cause| self.refuse(cause));
+            match point.and_then(|(point, line)| self.decode(&point, &line, lines.add(point.line)))
+            {
                 Ok(Some(submission)) => group.push(self.ingest.submit(submission).await?),
                 Ok(None) => {}
                 Err(Refusal::Format(error)) => {
@@ -180,17 +243,32 @@ impl WriteRequest<'_> {
         result
     }
 
-    fn decode(&self, point: &Point<'_>, equal_before: u32) -> Result<Option<Submission>, Refusal> {
-        let time = point.time();
-        if let Some(Err(error)) = time.map(|time| check_time(time, self.now)) {
+    /// Returns a valid point with its stored line, or the cause and the next step.
+    fn check<'a>(
+        &self,
+        point: Result<Point<'a>, LineError>,
+    ) -> Result<(Point<'a>, String), String> {
+        let point = point.map_err(|error| error.to_string())?;
+        if let Some(Err(error)) = point.time().map(|time| check_time(time, self.now)) {
             let count = point.line.split_whitespace().next_back().and_then(|it| it.parse().ok());
-            return Err(self.refuse(match count.and_then(|it| TimeUnit::detect(it, self.now)) {
+            return Err(match count.and_then(|it| TimeUnit::detect(it, self.now)) {
                 Some(unit) => format!("the time looks like {unit} since 1970; set that precision"),
                 None => format!("{error}; correct the clock, or omit the time"),
-            }));
+            });
         }
         let line = point.to_line();
+        if line.len() > PAYLOAD_BYTES_MAX {
+            return Err(FormatError::TooLong { actual: line.len() }.to_string());
+        }
+        Ok((point, line))
+    }
 
+    fn decode(
+        &self,
+        point: &Point<'_>,
+        line: &str,
+        equal_before: u32,
+    ) -> Result<Option<Submission>, Refusal> {
         self.ingest.decode(Upload {
             device: self.device.clone(),
             token: self.token.as_bytes(),
@@ -198,7 +276,7 @@ impl WriteRequest<'_> {
             payload: line.as_bytes(),
             declared: Declared::Type(ContentType::TEXT),
             delivery: Delivery::Untracked,
-            kind: UploadKind::Point { time, equal_before, is_bulk: self.is_bulk },
+            kind: UploadKind::Point { time: point.time(), equal_before, is_bulk: self.is_bulk },
         })
     }
 

@@ -123,7 +123,7 @@ where
     link.send(Outbound::ConnectAccepted { assigned, is_present }).await?;
     let ended = session.serve(&mut link, keep_alive, changes, &mut stop).await;
     let lifetime_s = session.finish(&mut link, ended).await;
-    // MQTT-3.1.2-8: a will is due unless the device sent DISCONNECT.
+    // MQTT-3.1.2-8: a will is due unless the device sent a normal DISCONNECT.
     if let Some(will) = will.filter(|_| ended.map_or(true, |disconnect| disconnect.with_will)) {
         session.leave_will(&mqtt.wills, &will, will_delay_s.min(lifetime_s), stop).await;
     }

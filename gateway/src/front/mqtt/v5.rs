@@ -64,9 +64,9 @@ pub(super) fn received(packet: Packet) -> Inbound {
         }
         Packet::PingRequest => Inbound::Ping,
         Packet::Disconnect(disconnect) => {
-            let with_will = DisconnectReasonCode::DisconnectWithWillMessage;
+            // MQTT-3.14.4-3: only the reason 0x00 discards the will.
             Inbound::Disconnect(ClientDisconnect {
-                with_will: disconnect.reason_code == with_will,
+                with_will: disconnect.reason_code != DisconnectReasonCode::NormalDisconnection,
                 expiry_s: disconnect.session_expiry_interval_secs,
             })
         }

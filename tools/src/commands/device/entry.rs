@@ -34,10 +34,10 @@ pub(super) struct NewArgs {
     /// transaction
     #[arg(long)]
     batch: bool,
-    /// Maximum number of messages per day [default: 200000]
+    /// Maximum number of messages per day [default: 1000000]
     #[arg(long, value_name = "COUNT")]
     messages: Option<u64>,
-    /// Maximum number of bytes per day [default: 67108864]
+    /// Maximum number of bytes per day [default: 536870912]
     #[arg(long, value_name = "BYTES")]
     bytes: Option<u64>,
     /// Maximum proof of work that the gateway spends per day, in hash attempts: about 4096 per

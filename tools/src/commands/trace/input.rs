@@ -15,7 +15,7 @@ use crate::{
     output::Output,
 };
 
-/// Size limit of a file: twice the default daily quota of a device. Its events are held in memory.
+/// Size limit of a file, whose events are held in memory.
 const FILE_BYTES_MAX: u64 = 128 << 20;
 
 /// Content of a file.
