@@ -24,6 +24,7 @@ mod held;
 mod logins;
 mod migrate;
 mod network;
+mod reader_sessions;
 mod receipts;
 mod restored;
 mod sessions;
@@ -44,6 +45,9 @@ pub(crate) use entry::{Content, Entry, Outgoing};
 pub(crate) use free_space::FreeSpace;
 pub(crate) use held::HeldRecord;
 pub(crate) use network::NetworkBinding;
+pub(crate) use reader_sessions::{
+    LedgerCursor, ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord,
+};
 pub(crate) use restored::NextChunk;
 pub(crate) use sessions::MqttSession;
 pub(crate) use store::{Store, StoreError};

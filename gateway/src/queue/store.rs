@@ -11,6 +11,7 @@
 //! u | device               -> day 8 | messages 8 | bytes 8 | last 8    written by the writer
 //! v | device               -> day 8 | work 8                           written by the sender
 //! s | device | 0 | client 32 -> session  of an MQTT client (`sessions`)
+//! e | login 32 | client 32   -> session  of an MQTT reader (`reader_sessions`)
 //! c | stream               -> next chunk of a private stream (`restored`)
 //! m | name                 -> counters, and the format number (`migrate`)
 //! ```

@@ -27,6 +27,7 @@ mod outage;
 mod payments;
 mod private;
 mod pruned;
+mod reader_sessions;
 mod readers;
 mod repeats;
 mod restore;

@@ -99,25 +99,40 @@ impl FinalFeed {
     /// Waits for the next event. An error is permanent.
     pub async fn next(&mut self) -> Result<FeedEvent, ClientError> {
         loop {
-            while let Some(event) = self.ready.pop_front() {
-                if let Some(id) = event.id.filter(|id| !id.is_empty()) {
-                    self.last = id;
-                }
-                if event.kind == "readings" {
-                    let url = self.nodes.url();
-                    return serde_json::from_str(&event.data).map(FeedEvent::Readings).map_err(
-                        |error| ClientError::NotANode {
-                            url: url.to_owned(),
-                            reason: error.to_string(),
-                        },
-                    );
-                }
+            if let Some(event) = self.next_or_progress().await? {
+                return Ok(event);
+            }
+        }
+    }
+
+    /// As [`Self::next`], and returns `None` when only [`Self::complete_commit`] may have changed.
+    /// A caller that stores its position needs that to stay ahead of pruning in a quiet stream.
+    pub async fn next_or_progress(&mut self) -> Result<Option<FeedEvent>, ClientError> {
+        let event = loop {
+            if let Some(event) = self.ready.pop_front() {
+                break event;
             }
             if let Err(error) = self.receive().await {
                 self.connection = None;
-                return if error.is_transient() { Ok(FeedEvent::Cut(error)) } else { Err(error) };
+                return if error.is_transient() {
+                    Ok(Some(FeedEvent::Cut(error)))
+                } else {
+                    Err(error)
+                };
             }
+        };
+        if let Some(id) = event.id.filter(|id| !id.is_empty()) {
+            self.last = id;
         }
+        let readings = (event.kind == "readings").then(|| serde_json::from_str(&event.data));
+        readings.transpose().map(|readings| readings.map(FeedEvent::Readings)).map_err(|error| {
+            ClientError::NotANode { url: self.nodes.url().to_owned(), reason: error.to_string() }
+        })
+    }
+
+    /// Returns a commit up to which the feed has no further readings.
+    pub fn complete_commit(&self) -> u64 {
+        self.last.split('.').nth(1).and_then(|commit| commit.parse().ok()).unwrap_or(0)
     }
 
     async fn receive(&mut self) -> Result<(), ClientError> {

@@ -90,17 +90,22 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
         self.flush().await
     }
 
-    /// Adds a packet to the next write. Omits one that exceeds the client's limit (MQTT-3.1.2-25).
-    /// A full buffer is written first.
+    /// Adds a packet to the next write. A full buffer is written first.
     pub(super) async fn buffer(&mut self, sent: Outbound) -> Result<(), CloseReason> {
+        self.offer(sent).await.map(drop)
+    }
+
+    /// As [`Self::buffer`]. Returns `false` for a packet that is omitted, because it exceeds the
+    /// client's limit (MQTT-3.1.2-25).
+    pub(super) async fn offer(&mut self, sent: Outbound) -> Result<bool, CloseReason> {
         let packet = if self.is_v5 { Some(v5::sent(sent)) } else { v3::sent(sent) };
-        let Some(packet) = packet else { return Ok(()) };
+        let Some(packet) = packet else { return Ok(false) };
         write(self.io.feed(packet)).await
     }
 
     /// Writes the buffered packets.
     pub(super) async fn flush(&mut self) -> Result<(), CloseReason> {
-        write(self.io.flush()).await
+        write(self.io.flush()).await.map(drop)
     }
 
     /// Tells the client why the gateway closes the connection.
@@ -115,9 +120,12 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
     }
 }
 
-async fn write(written: impl Future<Output = Result<(), EncodeError>>) -> Result<(), CloseReason> {
+async fn write(
+    written: impl Future<Output = Result<(), EncodeError>>,
+) -> Result<bool, CloseReason> {
     match timeout(WRITE_TIME, written).await {
-        Ok(Ok(()) | Err(EncodeError::OverMaxPacketSize { .. })) => Ok(()),
+        Ok(Ok(())) => Ok(true),
+        Ok(Err(EncodeError::OverMaxPacketSize { .. })) => Ok(false),
         Ok(Err(_)) => Err("connection lost"),
         Err(_) => Err("write timeout"),
     }

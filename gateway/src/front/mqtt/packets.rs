@@ -29,6 +29,8 @@ pub(super) struct Connect {
     pub(super) is_clean: bool,
     /// Lifetime of the session without a connection, in seconds; [`u32::MAX`]: unlimited.
     pub(super) expiry_s: u32,
+    /// Maximum unacknowledged messages to the client.
+    pub(super) receive_max: NonZeroU16,
     pub(super) will: Option<Publish>,
     /// Time without a connection after which the will is due, in seconds.
     pub(super) will_delay_s: u32,
@@ -59,7 +61,10 @@ pub(super) struct Subscription {
 /// Response to one filter of a SUBSCRIBE.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FilterResult {
+    /// Granted with QoS 0.
     Granted,
+    /// Granted with QoS 1.
+    GrantedAtLeastOnce,
     NotAllowed,
     Invalid,
     Shared,
@@ -81,12 +86,19 @@ impl FilterResult {
 pub(super) struct PublishOptions {
     pub(super) retain: bool,
     pub(super) subscription_ids: Vec<NonZeroU32>,
+    /// Whether a subscription has asked for QoS 1 or 2.
+    pub(super) wants_acknowledgement: bool,
+    /// Packet identifier of a message with QoS 1.
+    pub(super) id: Option<NonZeroU16>,
+    pub(super) is_resent: bool,
 }
 
 /// Packet from a client.
 #[derive(Debug)]
 pub(super) enum Inbound {
     Publish(Publish),
+    /// PUBACK of a reader.
+    Acknowledged(NonZeroU16),
     /// PUBREL, the third step of QoS 2.
     Release(NonZeroU16),
     Subscribe {
@@ -148,9 +160,12 @@ pub(super) enum Outbound {
         /// Whether an earlier session is resumed.
         is_present: bool,
     },
-    /// CONNACK of a reader, whose session ends with its connection.
+    /// CONNACK of a reader.
     ReaderAccepted {
         assigned: Option<String>,
+        is_present: bool,
+        /// Granted lifetime of the session, in seconds.
+        expiry_s: u32,
     },
     ConnectRefused(Refusal),
     /// CONNACK for a client that requests enhanced authentication.
@@ -196,4 +211,11 @@ pub(super) enum Outbound {
 pub(super) fn at_most_once(topic: &str, payload: Bytes, retain: bool) -> Message {
     let (qos, topic) = (QoS::AtMostOnce, topic.into());
     Message { dup: false, retain, qos, topic, packet_id: None, payload, properties: None }
+}
+
+/// Creates the PUBLISH of a reading, without properties.
+pub(super) fn reading_packet(reading: &ReadingMessage, options: &PublishOptions) -> Message {
+    let qos = if options.id.is_some() { QoS::AtLeastOnce } else { QoS::AtMostOnce };
+    let message = at_most_once(&reading.topic, reading.payload.clone(), options.retain);
+    Message { qos, packet_id: options.id, dup: options.is_resent, ..message }
 }

@@ -160,7 +160,7 @@ impl Session<'_> {
                         Some(Inbound::Disconnect(disconnect)) => return Ok(disconnect),
                         Some(Inbound::Alias) => DisconnectReason::TopicAlias,
                         Some(Inbound::Malformed) => DisconnectReason::Malformed,
-                        Some(Inbound::Other) => DisconnectReason::ProtocolError,
+                        Some(Inbound::Acknowledged(_) | Inbound::Other) => DisconnectReason::ProtocolError,
                         Some(other) => {
                             self.handle_control(link, other).await?;
                             continue;
@@ -296,6 +296,7 @@ impl Session<'_> {
             Inbound::Ping => link.send(Outbound::Pong).await,
             Inbound::Publish(_)
             | Inbound::Disconnect(_)
+            | Inbound::Acknowledged(_)
             | Inbound::Alias
             | Inbound::Malformed
             | Inbound::Other => Ok(()),

@@ -157,7 +157,8 @@ fn has_expired(session: &MqttSession, started: Time, now: Time) -> bool {
     session.expiry_s != u32::MAX && now.as_millis().saturating_sub(since) > lasts_ms
 }
 
-async fn blocking<T: Send + 'static>(
+/// Runs an operation of the session store.
+pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, Refusal> {
     let done = spawn_blocking(work).await.map_err(|_| Refusal::Storage)?;

@@ -1,13 +1,17 @@
 //! Conversion of MQTT 3.1.1 (and 3.1) packets.
 
+use std::num::NonZeroU16;
+
 use rmqtt_codec::{
     MqttPacket,
     types::{Publish as Message, QoS},
     v3::{Connect as ConnectPacket, ConnectAck, ConnectAckReason, Packet, SubscribeReturnCode},
+    v5::SubscriptionOptions,
 };
 
 use super::packets::{
-    ClientDisconnect, Connect, FilterResult, Inbound, Outbound, Publish, Subscription, at_most_once,
+    ClientDisconnect, Connect, FilterResult, Inbound, Outbound, Publish, Subscription,
+    at_most_once, reading_packet,
 };
 use crate::{decode::Declared, upload::Refusal};
 
@@ -27,6 +31,7 @@ pub(super) fn connect(first: ConnectPacket) -> Connect {
         keep_alive: first.keep_alive,
         is_clean: first.clean_session,
         expiry_s: if first.clean_session { 0 } else { u32::MAX },
+        receive_max: NonZeroU16::MAX,
         will,
         will_delay_s: 0,
     }
@@ -35,11 +40,13 @@ pub(super) fn connect(first: ConnectPacket) -> Connect {
 pub(super) fn received(packet: Packet) -> Inbound {
     match packet {
         Packet::Publish(message) => Inbound::Publish(publish(*message)),
+        Packet::PublishAck { packet_id } => Inbound::Acknowledged(packet_id),
         Packet::PublishRelease { packet_id } => Inbound::Release(packet_id),
         Packet::Subscribe { packet_id, topic_filters } => {
-            let filters = topic_filters.into_iter().map(|(filter, _)| filter.to_string());
-            let subscriptions =
-                filters.map(|filter| Subscription { filter, ..Subscription::default() });
+            let subscriptions = topic_filters.into_iter().map(|(filter, qos)| {
+                let options = SubscriptionOptions { qos, ..SubscriptionOptions::default() };
+                Subscription { filter: filter.to_string(), options, id: None }
+            });
             Inbound::Subscribe { id: packet_id, subscriptions: subscriptions.collect() }
         }
         Packet::Unsubscribe { packet_id, topic_filters } => {
@@ -69,10 +76,10 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
         Packet::ConnectAck(ConnectAck { return_code, session_present })
     };
     let packet = match sent {
-        Outbound::ConnectAccepted { is_present, .. } => {
+        Outbound::ConnectAccepted { is_present, .. }
+        | Outbound::ReaderAccepted { is_present, .. } => {
             connack(ConnectAckReason::ConnectionAccepted, is_present)
         }
-        Outbound::ReaderAccepted { .. } => connack(ConnectAckReason::ConnectionAccepted, false),
         Outbound::ConnectRefused(Refusal::Login) | Outbound::BadAuthenticationMethod => {
             connack(ConnectAckReason::BadUserNameOrPassword, false)
         }
@@ -85,9 +92,10 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
         },
         Outbound::Completed(packet_id) => Packet::PublishComplete { packet_id },
         Outbound::Subscribed(packet_id, granted) => {
-            let code = |result| match result == FilterResult::Granted {
-                true => SubscribeReturnCode::Success(QoS::AtMostOnce),
-                false => SubscribeReturnCode::Failure,
+            let code = |result| match result {
+                FilterResult::Granted => SubscribeReturnCode::Success(QoS::AtMostOnce),
+                FilterResult::GrantedAtLeastOnce => SubscribeReturnCode::Success(QoS::AtLeastOnce),
+                _ => SubscribeReturnCode::Failure,
             };
             Packet::SubscribeAck { packet_id, status: granted.into_iter().map(code).collect() }
         }
@@ -97,8 +105,7 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
             Packet::Publish(Box::new(at_most_once(&topic, payload, false)))
         }
         Outbound::Reading(reading, options) => {
-            let message = at_most_once(&reading.topic, reading.payload.clone(), options.retain);
-            Packet::Publish(Box::new(message))
+            Packet::Publish(Box::new(reading_packet(&reading, &options)))
         }
         Outbound::Disconnect(_) => return None,
     };

@@ -17,7 +17,7 @@ use super::{
     UNACKNOWLEDGED_MAX,
     packets::{
         ClientDisconnect, Connect, DisconnectReason, FilterResult, Inbound, Outbound, Publish,
-        PublishOptions, Subscription, at_most_once,
+        PublishOptions, Subscription, at_most_once, reading_packet,
     },
     readers::ReadingMessage,
 };
@@ -43,6 +43,7 @@ pub(super) fn connect(first: ConnectPacket) -> Connect {
         keep_alive: first.keep_alive,
         is_clean: first.clean_start,
         expiry_s: first.session_expiry_interval_secs,
+        receive_max: first.receive_max.unwrap_or(NonZeroU16::MAX),
         will,
         will_delay_s: will_delay_s.unwrap_or(0),
     }
@@ -51,6 +52,7 @@ pub(super) fn connect(first: ConnectPacket) -> Connect {
 pub(super) fn received(packet: Packet) -> Inbound {
     match packet {
         Packet::Publish(message) => publish(*message).map_or(Inbound::Alias, Inbound::Publish),
+        Packet::PublishAck(PublishAck { packet_id, .. }) => Inbound::Acknowledged(packet_id),
         Packet::PublishRelease(PublishAck2 { packet_id, .. }) => Inbound::Release(packet_id),
         Packet::Subscribe(subscribe) => {
             let subscriptions = subscribe.topic_filters.into_iter().map(|(filter, options)| {
@@ -103,12 +105,15 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
                 ..connack(ConnectAckReason::Success)
             }))
         }
-        Outbound::ReaderAccepted { assigned } => Packet::ConnectAck(Box::new(ConnectAck {
-            assigned_client_id: assigned.map(Into::into),
-            session_expiry_interval_secs: Some(0),
-            subscription_identifiers_available: true,
-            ..connack(ConnectAckReason::Success)
-        })),
+        Outbound::ReaderAccepted { assigned, is_present, expiry_s } => {
+            Packet::ConnectAck(Box::new(ConnectAck {
+                session_present: is_present,
+                assigned_client_id: assigned.map(Into::into),
+                session_expiry_interval_secs: Some(expiry_s),
+                subscription_identifiers_available: true,
+                ..connack(ConnectAckReason::Success)
+            }))
+        }
         Outbound::ConnectRefused(refusal) => Packet::ConnectAck(Box::new(connack(match refusal {
             Refusal::Login => ConnectAckReason::BadUserNameOrPassword,
             _ => ConnectAckReason::ServerUnavailable,
@@ -168,6 +173,7 @@ fn receipt(topic: &str, payload: Bytes) -> Packet {
 }
 
 fn reading(reading: &ReadingMessage, options: PublishOptions) -> Packet {
+    let message = reading_packet(reading, &options);
     let pairs =
         reading.properties.iter().map(|(name, value)| ((*name).into(), value.as_str().into()));
     let properties = Some(PublishProperties {
@@ -175,7 +181,6 @@ fn reading(reading: &ReadingMessage, options: PublishOptions) -> Packet {
         subscription_ids: options.subscription_ids,
         ..PublishProperties::default()
     });
-    let message = at_most_once(&reading.topic, reading.payload.clone(), options.retain);
     Packet::Publish(Box::new(Message { properties, ..message }))
 }
 
@@ -200,6 +205,7 @@ fn puback(packet_id: NonZeroU16) -> PublishAck {
 const fn filter_reason(result: FilterResult) -> SubscribeAckReason {
     match result {
         FilterResult::Granted => SubscribeAckReason::GrantedQos0,
+        FilterResult::GrantedAtLeastOnce => SubscribeAckReason::GrantedQos1,
         FilterResult::NotAllowed => SubscribeAckReason::NotAuthorized,
         FilterResult::Invalid => SubscribeAckReason::TopicFilterInvalid,
         FilterResult::Shared => SubscribeAckReason::SharedSubscriptionNotSupported,

@@ -21,9 +21,10 @@ use weft_client::host::{
     Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, SignerCache,
     machine_time,
 };
+use weft_core::time::Time;
 
 use super::{
-    issuers::{OwnDevices, is_of_owner},
+    issuers::{Origin, OwnDevices, is_of_owner},
     message::{self, ReadingMessage},
     pending::PendingReadings,
     subscriber::Subscriber,
@@ -78,15 +79,10 @@ impl Feed {
         self.closed.borrow().is_none() && self.access == *access
     }
 
-    /// Adds a subscriber until it is dropped. Ends an older one of the same client (MQTT-3.1.4-3).
+    /// Adds a subscriber until it is dropped.
     pub(super) fn add(&self, subscriber: &Arc<Subscriber>) {
         let mut subscribers = lock(&self.subscribers);
         subscribers.retain(|other| other.strong_count() > 0);
-        for other in subscribers.iter().filter_map(Weak::upgrade) {
-            if other.client == subscriber.client {
-                other.closed.send_replace(Some(DisconnectReason::TakenOver));
-            }
-        }
         subscribers.push(Arc::downgrade(subscriber));
     }
 
@@ -142,30 +138,54 @@ impl Feed {
         committed_ms: u64,
         issuers: &mut SignerCache,
     ) -> Result<(), ClientError> {
-        let topic = message::topic(&reading.content.stream);
+        let origin =
+            Origin { stream: &reading.content.stream, issuer: &reading.issuer, committed_ms };
+        let topic = message::topic(origin.stream);
+        let mut wanted = BTreeSet::new();
         let mut subscribers: Vec<_> =
             lock(&self.subscribers).iter().filter_map(Weak::upgrade).collect();
-        for owner in BTreeSet::from_iter(subscribers.iter().flat_map(|one| one.owners(&topic))) {
-            if is_of_owner(&self.node, issuers, &owner, reading, committed_ms).await? {
-                for message in ReadingMessage::decode(reading, committed_ms) {
-                    let message = Arc::new(message.below(&owner));
-                    let wants = |one: &&Arc<Subscriber>| one.options(&message.topic).is_some();
-                    subscribers.iter().filter(wants).for_each(|one| one.enqueue(&message));
-                }
+        subscribers.retain(|subscriber| {
+            let owners = subscriber.owners(&topic);
+            let is_interested = !owners.is_empty();
+            wanted.extend(owners);
+            is_interested
+        });
+        let owners = self.admitted(origin, wanted, issuers).await?;
+        if owners.is_empty() {
+            return Ok(());
+        }
+        for row in
+            message::decode_rows(reading, Time::from_millis(committed_ms)).unwrap_or_default()
+        {
+            for message in ReadingMessage::all_of(origin, row, &owners).into_iter().map(Arc::new) {
+                let wants = |one: &&Arc<Subscriber>| one.options(&message.topic).is_some();
+                subscribers.iter().filter(wants).for_each(|one| one.enqueue(&message));
             }
         }
-        subscribers.retain(|subscriber| subscriber.options(&topic).is_some());
-        if subscribers.is_empty() {
-            return Ok(());
-        }
-        if !self.own.admits(&self.node, issuers, reading, committed_ms).await? {
-            self.metrics.readings_skipped("issuer", 1);
-            return Ok(());
-        }
-        for message in ReadingMessage::decode(reading, committed_ms).map(Arc::new) {
-            subscribers.iter().for_each(|subscriber| subscriber.enqueue(&message));
-        }
         Ok(())
+    }
+
+    /// Returns those of the `wanted` owners whose topic has this reading. `None` stands for the
+    /// topic without an owner.
+    pub(super) async fn admitted(
+        &self,
+        origin: Origin<'_>,
+        wanted: BTreeSet<Option<String>>,
+        issuers: &mut SignerCache,
+    ) -> Result<Vec<Option<String>>, ClientError> {
+        let mut admitted = Vec::new();
+        for owner in wanted {
+            let is_admitted = match &owner {
+                Some(owner) => is_of_owner(&self.node, issuers, owner, origin).await?,
+                None => self.own.admits(&self.node, issuers, origin).await?,
+            };
+            if is_admitted {
+                admitted.push(owner);
+            } else if owner.is_none() {
+                self.metrics.readings_skipped("issuer", 1);
+            }
+        }
+        Ok(admitted)
     }
 }
 

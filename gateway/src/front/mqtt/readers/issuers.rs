@@ -7,8 +7,8 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{sync::OnceCell, time::sleep};
 use weft_client::host::{
-    ClientError, FinalReading, NameScope, NodeClient, Reading, SignerCache, StreamSummary,
-    TimePage, TimeQuery, codes,
+    ClientError, FinalReading, NameScope, NodeClient, SignerCache, StreamSummary, TimePage,
+    TimeQuery, codes,
 };
 use weft_core::{
     address::{Address, NetworkKind},
@@ -19,6 +19,15 @@ use crate::device::DeviceDirectory;
 
 /// Delay between requests to an unavailable node.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Stream and issuer of a final reading.
+#[derive(Clone, Copy)]
+pub(super) struct Origin<'a> {
+    pub(super) stream: &'a str,
+    pub(super) issuer: &'a str,
+    /// Ledger time at which the reading became final.
+    pub(super) committed_ms: u64,
+}
 
 /// The gateway as the caller of a node: its account and its devices.
 pub(crate) struct OwnDevices {
@@ -61,17 +70,15 @@ impl OwnDevices {
         Ok(self.page(node, &stream.name, &newest).await?.readings.pop())
     }
 
-    /// Whether readers get a reading that became final at the ledger time `committed_ms`. Waits for
-    /// an unavailable node.
+    /// Whether readers get a reading. Waits for an unavailable node.
     pub(super) async fn admits(
         &self,
         node: &NodeClient,
         cache: &mut SignerCache,
-        reading: &Reading,
-        committed_ms: u64,
+        origin: Origin<'_>,
     ) -> Result<bool, ClientError> {
         loop {
-            match self.decide(node, cache, reading, committed_ms).await {
+            match self.decide(node, cache, origin).await {
                 Err(error) if error.is_transient() => sleep(RETRY_PAUSE).await,
                 verdict => return verdict,
             }
@@ -82,11 +89,9 @@ impl OwnDevices {
         &self,
         node: &NodeClient,
         cache: &mut SignerCache,
-        Reading { content, issuer, .. }: &Reading,
-        committed_ms: u64,
+        Origin { stream, issuer, committed_ms }: Origin<'_>,
     ) -> Result<bool, ClientError> {
-        let stream = &content.stream;
-        if *issuer == self.account.text(self.kind(node).await?) {
+        if issuer == self.account.text(self.kind(node).await?) {
             // The name may have meant another sensor until now.
             cache.remove(stream);
             return Ok(true);
@@ -126,17 +131,16 @@ pub(super) async fn is_of_owner(
     node: &NodeClient,
     cache: &mut SignerCache,
     owner: &str,
-    Reading { content, issuer, .. }: &Reading,
-    committed_ms: u64,
+    Origin { stream, issuer, committed_ms }: Origin<'_>,
 ) -> Result<bool, ClientError> {
-    let name = format!("{owner}/{}", content.stream);
+    let name = format!("{owner}/{stream}");
     if let Some(verdict) = cache.verdict(&name, issuer, committed_ms) {
         return Ok(verdict);
     }
     let scope = NameScope::of_owner(owner.to_owned());
     let empty_range = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
     loop {
-        return match node.readings_in(&scope, &content.stream, &empty_range).await {
+        return match node.readings_in(&scope, stream, &empty_range).await {
             Err(error) if error.is_transient() => {
                 sleep(RETRY_PAUSE).await;
                 continue;

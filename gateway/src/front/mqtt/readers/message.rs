@@ -16,13 +16,14 @@ use weft_core::{
     tx::{ContentType, Data, StreamName},
 };
 
+use super::issuers::Origin;
 use crate::{device::parse_address, front::mqtt::topics};
 
 /// First level of the topics of readings, with its separator.
 const PREFIX: &str = "weft/";
 
 /// Decoded reading, ready for PUBLISH.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::front::mqtt) struct ReadingMessage {
     pub(in crate::front::mqtt) topic: String,
     pub(in crate::front::mqtt) payload: Bytes,
@@ -45,14 +46,21 @@ impl ReadingMessage {
         Self { topic: topic_below(owner, &self.topic), ..self }
     }
 
-    /// Returns one message per member of a batch and per time of a SenML pack.
-    pub(super) fn decode(reading: &Reading, committed_ms: u64) -> impl Iterator<Item = Self> {
-        let rows = decode_rows(reading, Time::from_millis(committed_ms)).unwrap_or_default();
-        rows.into_iter().map(|row| Self::new(&reading.content.stream, &reading.issuer, row))
+    /// Returns the messages of one reading: below each of `owners`, where `None` is no owner.
+    pub(super) fn all_of(origin: Origin<'_>, row: Decoded, owners: &[Option<String>]) -> Vec<Self> {
+        let message = Self::new(origin.stream, origin.issuer, row);
+        owners
+            .iter()
+            .map(|owner| owner.as_deref().into_iter().fold(message.clone(), Self::below))
+            .collect()
     }
 }
 
-fn decode_rows(Reading { content, time, .. }: &Reading, committed: Time) -> Option<Vec<Decoded>> {
+/// Returns one reading per member of a batch and per time of a SenML pack.
+pub(super) fn decode_rows(
+    Reading { content, time, .. }: &Reading,
+    committed: Time,
+) -> Option<Vec<Decoded>> {
     let data = Data {
         stream: StreamName::parse(&content.stream).ok()?,
         content_type: ContentType(content.content_type),

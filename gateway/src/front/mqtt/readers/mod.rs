@@ -2,18 +2,22 @@
 //!
 //! ```text
 //! node -> feed (one per token) -> subscriber (filters, bounded queue) -> session -> client
+//! node -> follower (one per stored session) -> send window ----------> session -> client
 //! ```
 //!
 //! Invariant: each request to the node has the token of the reader, so the node decides what a
 //! reader receives. The gateway has no read access of its own.
 //!
-//! Left out on purpose: QoS 1 and stored sessions. The node answers queries for missed readings.
+//! The ledger is the queue of a stored session, so the gateway stores no message for a reader.
 
 mod feed;
+mod follower;
 mod issuers;
 mod message;
 mod pending;
+mod send_window;
 pub(super) mod session;
+mod stored_session;
 mod subscriber;
 
 use std::{
@@ -22,21 +26,30 @@ use std::{
     time::Duration,
 };
 
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
 use weft_client::host::{self, ClientError, NodeClient};
 use weft_durable::OpenFiles;
 
-use self::feed::FeedHandle;
 pub(crate) use self::issuers::OwnDevices;
 pub(super) use self::message::ReadingMessage;
-use super::packets::Connect;
-use crate::{config::AnonymousReaders, lock::lock, metrics::Metrics, upload::Refusal};
+use self::{feed::FeedHandle, subscriber::Subscriber};
+use super::packets::{Connect, DisconnectReason};
+use crate::{
+    config::AnonymousReaders,
+    lock::lock,
+    metrics::Metrics,
+    queue::ReaderKey,
+    upload::{Refusal, delivery_key},
+};
 
 /// Maximum connected readers, with those that log in. Further ones are refused.
 const READERS_MAX: usize = 256;
 
 /// Maximum tokens in use; further ones are refused. Each occupies an event stream of the node.
 const FEEDS_MAX: usize = 64;
+
+/// Maximum connected readers with a stored session. Each occupies an event stream of the node.
+const FOLLOWERS_MAX: usize = 64;
 
 /// Maximum length of a reader token, in bytes. A longer password is not sent to the node.
 const TOKEN_BYTES_MAX: usize = 256;
@@ -51,6 +64,21 @@ pub(super) enum Credential {
     Token(String),
 }
 
+impl Credential {
+    /// Returns the key of the session of `client`. Another credential cannot reach that session.
+    fn key(&self, client: &str) -> ReaderKey {
+        let token = match self {
+            Self::Anonymous => "",
+            Self::Token(token) => token,
+        };
+        let login = delivery_key(&[b"reader", token.as_bytes()]);
+        ReaderKey { login, client: delivery_key(&[client.as_bytes()]) }
+    }
+}
+
+/// Newest connection of a client, and the lock that one of its connections holds at a time.
+type ClientEntry = (Weak<Subscriber>, Arc<AsyncMutex<()>>);
+
 /// Admits readers and shares the feeds between them.
 pub(crate) struct Readers {
     node: NodeClient,
@@ -58,6 +86,8 @@ pub(crate) struct Readers {
     anonymous: AnonymousReaders,
     metrics: Arc<Metrics>,
     slots: Semaphore,
+    follower_slots: Semaphore,
+    clients: Mutex<HashMap<ReaderKey, ClientEntry>>,
     feeds: Mutex<HashMap<Credential, Weak<FeedHandle>>>,
 }
 
@@ -74,6 +104,8 @@ impl Readers {
             anonymous,
             metrics,
             slots: Semaphore::new(OpenFiles::of_process().outgoing(READERS_MAX)),
+            follower_slots: Semaphore::new(OpenFiles::of_process().outgoing(FOLLOWERS_MAX)),
+            clients: Mutex::default(),
             feeds: Mutex::default(),
         }
     }
@@ -87,6 +119,22 @@ impl Readers {
         let token = str::from_utf8(&connect.password).ok()?;
         let is_token = token.contains('.') && token.len() <= TOKEN_BYTES_MAX;
         is_token.then(|| Credential::Token(token.to_owned()))
+    }
+
+    /// Ends an older connection of the same client (MQTT-3.1.4-3), and waits until that connection
+    /// has stored its session.
+    async fn take_over(&self, key: ReaderKey, subscriber: &Arc<Subscriber>) -> OwnedMutexGuard<()> {
+        let turn = {
+            let mut clients = lock(&self.clients);
+            clients.retain(|_, (_, turn)| Arc::strong_count(turn) > 1);
+            let (newest, turn) = clients.entry(key).or_default();
+            if let Some(older) = newest.upgrade() {
+                older.closed.send_replace(Some(DisconnectReason::TakenOver));
+            }
+            *newest = Arc::downgrade(subscriber);
+            turn.clone()
+        };
+        turn.lock_owned().await
     }
 
     /// Asks the node about a credential. Returns the feed and the slot of the reader.

@@ -3,7 +3,7 @@
 //! Invariant: a filter is active before its last values are requested, so no reading is lost
 //! between the two. A reading of that moment may arrive twice.
 
-use std::{num::NonZeroU16, sync::Arc, time::Duration};
+use std::{future::pending, num::NonZeroU16, sync::Arc, time::Duration};
 
 use rmqtt_codec::{types::QoS, v5::RetainHandling};
 use tokio::{
@@ -17,17 +17,22 @@ use weft_tls::wait_until_set;
 use super::{
     Credential, ReadingMessage,
     feed::Feed,
+    follower::Step,
     message,
+    stored_session::{SessionEvent, StoredSession},
     subscriber::{QueuedMessage, Subscriber},
 };
-use crate::front::mqtt::{
-    Mqtt,
-    link::{CloseReason, Link, keep_alive_expired},
-    packets::{
-        Connect, DisconnectReason, FilterResult, Inbound, Outbound, Publish, PublishOptions,
-        Subscription,
+use crate::{
+    front::mqtt::{
+        Mqtt,
+        link::{CloseReason, Link, keep_alive_expired},
+        packets::{
+            ClientDisconnect, Connect, DisconnectReason, FilterResult, Inbound, Outbound, Publish,
+            PublishOptions, Subscription,
+        },
+        topics,
     },
-    topics,
+    upload::Refusal,
 };
 
 /// Timeout for DISCONNECT. Short, because the reader may have stopped reading.
@@ -45,6 +50,8 @@ struct ReaderSession<'a, Io> {
     link: Link<Io>,
     feed: &'a Feed,
     subscriber: &'a Subscriber,
+    /// `None` if the feed supplies the readings, and the session ends with the connection.
+    stored: Option<StoredSession<'a>>,
 }
 
 /// Serves a reader until its connection ends. A will is ignored.
@@ -55,33 +62,71 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     credential: Credential,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), CloseReason> {
+    let assigned = connect.client.is_empty().then(|| mqtt.connections.new_client_id());
+    let client = assigned.clone().unwrap_or_else(|| connect.client.clone());
+    let key = credential.key(&client);
     let (handle, _slot) = match mqtt.readers.log_in(credential).await {
         Ok(admitted) => admitted,
-        Err(refusal) => {
-            mqtt.ingest.refused(&refusal);
-            link.send(Outbound::ConnectRefused(refusal)).await?;
-            return Err("reader refused");
+        Err(refusal) => return refuse(mqtt, link, refusal).await,
+    };
+    let (subscriber, queue) = Subscriber::new(client, mqtt.readers.metrics.clone());
+    let (feed, _turn) = (&*handle.feed, mqtt.readers.take_over(key, &subscriber).await);
+    let (stored, follower) =
+        match StoredSession::open(mqtt, &feed.node, (key, &subscriber), &connect).await {
+            Ok(opened) => opened.unzip(),
+            Err(refusal) => return refuse(mqtt, link, refusal).await,
+        };
+    if stored.is_none() {
+        feed.add(&subscriber);
+    }
+    let (is_present, expiry_s) =
+        stored.as_ref().map_or((false, 0), |it| (it.is_present, it.expiry_s));
+    link.send(Outbound::ReaderAccepted { assigned, is_present, expiry_s }).await?;
+    let mut session = ReaderSession { link, feed, subscriber: &subscriber, stored };
+    let follow = async {
+        match follower {
+            Some(follower) => follower.run(feed, &subscriber).await,
+            None => pending().await,
         }
     };
-    let assigned = connect.client.is_empty().then(|| mqtt.connections.new_client_id());
-    let client = assigned.clone().unwrap_or(connect.client);
-    let (subscriber, queue) = Subscriber::new(client, mqtt.readers.metrics.clone());
-    handle.feed.add(&subscriber);
-    link.send(Outbound::ReaderAccepted { assigned }).await?;
-    let mut session = ReaderSession { link, feed: &handle.feed, subscriber: &subscriber };
     // These signals also interrupt a blocked write.
-    let reason = tokio::select! {
+    let ended = tokio::select! {
         biased;
-        reason = wait_for_reason(&handle.feed.closed) => reason,
-        reason = wait_for_reason(&subscriber.closed) => reason,
-        () = wait_until_set(&mut stop) => DisconnectReason::ShuttingDown,
-        served = session.serve(queue, connect.keep_alive) => match served {
-            Ok(()) => return Ok(()),
-            Err(SessionError::Link(reason)) => return Err(reason),
-            Err(SessionError::Disconnect(reason)) => reason,
-        },
+        reason = wait_for_reason(&feed.closed) => Err(SessionError::Disconnect(reason)),
+        reason = wait_for_reason(&subscriber.closed) => Err(SessionError::Disconnect(reason)),
+        () = wait_until_set(&mut stop) => Err(SessionError::Disconnect(DisconnectReason::ShuttingDown)),
+        Err(reason) = follow => Err(SessionError::Disconnect(reason)),
+        served = session.serve(queue, connect.keep_alive) => served,
     };
-    timeout(DISCONNECT_TIME, session.link.close(reason)).await.unwrap_or(Err("write timeout"))
+    if let Some(stored) = session.stored.take() {
+        stored.close(ended.as_ref().ok().and_then(|disconnect| disconnect.expiry_s)).await;
+    }
+    match ended {
+        Ok(_) => Ok(()),
+        Err(SessionError::Link(reason)) => Err(reason),
+        Err(SessionError::Disconnect(reason)) => {
+            timeout(DISCONNECT_TIME, session.link.close(reason))
+                .await
+                .unwrap_or(Err("write timeout"))
+        }
+    }
+}
+
+async fn refuse<Io: AsyncRead + AsyncWrite + Unpin>(
+    mqtt: &Mqtt,
+    mut link: Link<Io>,
+    refusal: Refusal,
+) -> Result<(), CloseReason> {
+    mqtt.ingest.refused(&refusal);
+    link.send(Outbound::ConnectRefused(refusal)).await?;
+    Err("reader refused")
+}
+
+async fn next_event(stored: Option<&mut StoredSession<'_>>) -> SessionEvent {
+    match stored {
+        Some(stored) => stored.next().await,
+        None => pending().await,
+    }
 }
 
 /// Whether the owner in `filter`, if it has one, has published the device. Each other filter with
@@ -102,14 +147,14 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
         &mut self,
         mut queue: mpsc::Receiver<QueuedMessage>,
         keep_alive: u16,
-    ) -> Result<(), SessionError> {
+    ) -> Result<ClientDisconnect, SessionError> {
         let mut last_received = Instant::now();
         loop {
             tokio::select! {
                 biased;
                 received = self.link.next() => {
                     match received.map_err(SessionError::Link)? {
-                        Inbound::Disconnect(_) => return Ok(()),
+                        Inbound::Disconnect(disconnect) => return Ok(disconnect),
                         packet => self.handle_packet(packet).await?,
                     }
                     last_received = Instant::now();
@@ -122,7 +167,39 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
                         self.send(Outbound::Reading(message, options)).await?;
                     }
                 }
+                event = next_event(self.stored.as_mut()) => match event {
+                    SessionEvent::Step(step) => self.send_step(step).await?,
+                    SessionEvent::SaveDue => self.save().await?,
+                },
             }
+        }
+    }
+
+    /// Sends the message of a stored session, and then moves its cursor.
+    async fn send_step(&mut self, Step { message, after }: Step) -> Result<(), SessionError> {
+        let Some(stored) = &mut self.stored else { return Ok(()) };
+        if let Some(message) = message
+            && let Some(options) = self.subscriber.options(&message.topic)
+        {
+            stored.is_busy = true;
+            let (id, is_resent) =
+                options.wants_acknowledgement.then(|| stored.window.push()).unzip();
+            let options = PublishOptions { id, is_resent: is_resent == Some(true), ..options };
+            let is_sent = self.link.offer(Outbound::Reading(message, options)).await;
+            if let (false, Some(id)) = (is_sent.map_err(SessionError::Link)?, id) {
+                stored.window.acknowledge(id);
+            }
+            self.link.flush().await.map_err(SessionError::Link)?;
+        }
+        stored.window.advance(after);
+        Ok(())
+    }
+
+    async fn save(&mut self) -> Result<(), SessionError> {
+        let Some(stored) = &mut self.stored else { return Ok(()) };
+        match stored.save().await {
+            Ok(true) => Ok(()),
+            Ok(false) | Err(_) => Err(SessionError::Disconnect(DisconnectReason::Unavailable)),
         }
     }
 
@@ -132,6 +209,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             Inbound::Subscribe { id, subscriptions } => self.subscribe(id, subscriptions).await,
             Inbound::Unsubscribe { id, filters } => {
                 filters.iter().for_each(|filter| self.subscriber.unsubscribe(filter));
+                self.save().await?;
                 self.send(Outbound::Unsubscribed(id, filters.len())).await
             }
             // A device without its login must not take an acknowledgement for a stored reading.
@@ -143,6 +221,13 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             Inbound::Publish(Publish { id: None, .. }) => Ok(()),
             Inbound::Publish(Publish { id: Some(id), qos, .. }) => {
                 self.send(Outbound::ReadOnly { id, is_exact: qos == QoS::ExactlyOnce }).await
+            }
+            Inbound::Acknowledged(id) => {
+                if let Some(stored) = &mut self.stored {
+                    stored.window.acknowledge(id);
+                    stored.is_busy = true;
+                }
+                Ok(())
             }
             Inbound::Release(id) => self.send(Outbound::Completed(id)).await,
             Inbound::Ping => self.send(Outbound::Pong).await,
@@ -165,9 +250,14 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             grants
                 .push(pattern.and_then(|it| Some((it, self.subscriber.subscribe(subscription)?))));
         }
-        let results = subscriptions.iter().zip(&grants);
-        let results =
-            results.map(|(it, grant)| FilterResult::new(&it.filter, grant.is_some())).collect();
+        self.save().await?;
+        let results = subscriptions.iter().zip(&grants).map(|(it, grant)| {
+            match grant.is_some() && self.stored.is_some() && it.options.qos != QoS::AtMostOnce {
+                true => FilterResult::GrantedAtLeastOnce,
+                false => FilterResult::new(&it.filter, grant.is_some()),
+            }
+        });
+        let results = results.collect();
         self.send(Outbound::Subscribed(id, results)).await?;
         let mut retained: Vec<(_, Vec<_>)> = Vec::new();
         for (subscription, grant) in subscriptions.iter().zip(grants) {
@@ -231,7 +321,11 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
                         continue;
                     }
                     let subscription_ids = Vec::from_iter(subscription.id);
-                    let options = PublishOptions { retain: true, subscription_ids };
+                    let options = PublishOptions {
+                        retain: true,
+                        subscription_ids,
+                        ..PublishOptions::default()
+                    };
                     self.send(Outbound::Reading(message.clone(), options)).await?;
                 }
             }

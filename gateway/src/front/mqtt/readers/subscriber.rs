@@ -4,10 +4,11 @@
 //! old value, while a new subscription begins with the last values.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex},
 };
 
+use rmqtt_codec::types::QoS;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::{
@@ -41,7 +42,7 @@ pub(super) type QueuedMessage = (Arc<ReadingMessage>, OwnedSemaphorePermit);
 /// State that the session of a reader shares with its feed.
 pub(super) struct Subscriber {
     /// Client identifier.
-    pub(super) client: String,
+    client: String,
     /// Set when the session must end.
     pub(super) closed: watch::Sender<Option<DisconnectReason>>,
     subscriptions: Mutex<BTreeMap<String, Subscription>>,
@@ -75,6 +76,10 @@ impl Subscriber {
         lock(&self.subscriptions).remove(filter);
     }
 
+    pub(super) fn subscriptions(&self) -> Vec<Subscription> {
+        lock(&self.subscriptions).values().cloned().collect()
+    }
+
     /// Combines the options of all subscriptions that match `topic`; `None` if there is none.
     pub(super) fn options(&self, topic: &str) -> Option<PublishOptions> {
         let mut combined = None::<PublishOptions>;
@@ -86,17 +91,21 @@ impl Subscriber {
                 let combined = combined.get_or_insert_default();
                 combined.retain |= subscription.options.retain_as_published;
                 combined.subscription_ids.extend(subscription.id);
+                combined.wants_acknowledgement |= subscription.options.qos != QoS::AtMostOnce;
             }
         }
         combined
     }
 
-    /// The owners below whom this reader has subscribed to the stream of `topic`.
-    pub(super) fn owners(&self, topic: &str) -> Vec<String> {
+    /// The owners below whom this reader has subscribed to the stream of `topic`. `None` stands for
+    /// the topic without an owner.
+    pub(super) fn owners(&self, topic: &str) -> BTreeSet<Option<String>> {
         let subscriptions = lock(&self.subscriptions);
-        let owners = subscriptions.keys().filter_map(|filter| {
-            let (owner, ..) = split_owner(filter)?;
-            topics::matches(filter, &topic_below(owner, topic)).then(|| owner.to_owned())
+        let owners = subscriptions.keys().filter_map(|filter| match split_owner(filter) {
+            Some((owner, ..)) => {
+                topics::matches(filter, &topic_below(owner, topic)).then(|| Some(owner.to_owned()))
+            }
+            None => topics::matches(filter, topic).then_some(None),
         });
         owners.collect()
     }
