@@ -150,6 +150,41 @@ async fn batches_and_senml_arrive_decoded_with_the_options_of_version_5() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn each_series_has_its_topic_and_retained_value_beside_those_of_its_stream() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let (node, api) = network.node().await;
+    let gateway = network.gateway(api.url()).await;
+    let [old, kitchen, freezer, new] = [
+        "t,room=kitchen v=20 1700000001",
+        "t,room=kitchen v=21 1700000002",
+        "t,room=freezer v=-18 1700000003",
+        "t,room=kitchen v=22 1700000004",
+    ];
+    post_final(&gateway, "a/t", &token, [old, kitchen, freezer].join("\n").as_bytes()).await;
+    let (client, mut events) = v4_client(&gateway, "", "");
+    let mut expect = async |level: &str, payload: &str, retain| {
+        let expected = (format!("weft/a/t{level}"), payload.as_bytes().to_vec(), retain);
+        assert_eq!(message(&mut events).await, expected);
+    };
+    client.subscribe("weft/a/+/%tags/+", QoS::AtMostOnce).await.unwrap();
+    expect("/%tags/room=freezer", freezer, true).await;
+    expect("/%tags/room=kitchen", kitchen, true).await;
+    client.subscribe("weft/a/#", QoS::AtMostOnce).await.unwrap();
+    expect("", freezer, true).await;
+    post_final(&gateway, "a/t", &token, new.as_bytes()).await;
+    expect("", new, false).await;
+    expect("/%tags/room=kitchen", new, false).await;
+    // The filter with `%tags` selects one tag, and `#` selects no series.
+    for payload in ["t,floor=1,room=hall v=1", "2"] {
+        post_final(&gateway, "a/t", &token, payload.as_bytes()).await;
+        expect("", payload, false).await;
+    }
+    gateway.shutdown().await;
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_token_opens_its_streams_until_its_removal_or_expiry() {
     let network = TestNetwork::new();
     let (hall, lab) = (network.device("hall"), network.device("lab"));

@@ -25,7 +25,7 @@ use weft_core::time::Time;
 
 use super::{
     issuers::{Origin, OwnDevices, is_of_owner},
-    message::{self, ReadingMessage},
+    message::{self, ReadingMessage, TopicForm},
     pending::PendingReadings,
     subscriber::Subscriber,
 };
@@ -145,19 +145,22 @@ impl Feed {
         let mut subscribers: Vec<_> =
             lock(&self.subscribers).iter().filter_map(Weak::upgrade).collect();
         subscribers.retain(|subscriber| {
-            let owners = subscriber.owners(&topic);
-            let is_interested = !owners.is_empty();
-            wanted.extend(owners);
+            let forms = subscriber.forms(&topic);
+            let is_interested = !forms.is_empty();
+            wanted.extend(forms);
             is_interested
         });
-        let owners = self.admitted(origin, wanted, issuers).await?;
-        if owners.is_empty() {
+        let forms = self.admitted(origin, wanted, issuers).await?;
+        if forms.is_empty() {
             return Ok(());
         }
         for row in
             message::decode_rows(reading, Time::from_millis(committed_ms)).unwrap_or_default()
         {
-            for message in ReadingMessage::all_of(origin, row, &owners).into_iter().map(Arc::new) {
+            for message in ReadingMessage::all_of(origin.stream, origin.issuer, row, &forms)
+                .into_iter()
+                .map(Arc::new)
+            {
                 let wants = |one: &&Arc<Subscriber>| one.options(&message.topic).is_some();
                 subscribers.iter().filter(wants).for_each(|one| one.enqueue(&message));
             }
@@ -165,25 +168,24 @@ impl Feed {
         Ok(())
     }
 
-    /// Returns those of the `wanted` owners whose topic has this reading. `None` stands for the
-    /// topic without an owner.
+    /// Returns those of the `wanted` forms of topics that have this reading.
     pub(super) async fn admitted(
         &self,
         origin: Origin<'_>,
-        wanted: BTreeSet<Option<String>>,
+        wanted: BTreeSet<TopicForm>,
         issuers: &mut SignerCache,
-    ) -> Result<Vec<Option<String>>, ClientError> {
-        let mut admitted = Vec::new();
-        for owner in wanted {
-            let is_admitted = match &owner {
+    ) -> Result<Vec<TopicForm>, ClientError> {
+        let (mut admitted, mut is_skipped) = (Vec::new(), false);
+        for form in wanted {
+            let is_admitted = match &form.owner {
                 Some(owner) => is_of_owner(&self.node, issuers, owner, origin).await?,
                 None => self.own.admits(&self.node, issuers, origin).await?,
             };
-            if is_admitted {
-                admitted.push(owner);
-            } else if owner.is_none() {
-                self.metrics.readings_skipped("issuer", 1);
-            }
+            is_skipped |= !is_admitted && form.owner.is_none();
+            admitted.extend(is_admitted.then_some(form));
+        }
+        if is_skipped {
+            self.metrics.readings_skipped("issuer", 1);
         }
         Ok(admitted)
     }

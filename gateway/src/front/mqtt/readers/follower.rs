@@ -77,14 +77,14 @@ impl Follower {
         let FinalReadings { commit, leaf, number, committed, stream, issuer, decoded, .. } =
             readings;
         let origin = Origin { stream: &stream, issuer: &issuer, committed_ms: committed };
-        let wanted = subscriber.owners(&message::topic(&stream));
-        let owners = feed.admitted(origin, wanted, &mut self.issuers).await?;
+        let wanted = subscriber.forms(&message::topic(&stream));
+        let forms = feed.admitted(origin, wanted, &mut self.issuers).await?;
         for (row, reading) in (0..).zip(decoded) {
             let at = LedgerCursor { commit, number: number.unwrap_or(leaf), row };
-            if at < self.start || owners.is_empty() {
+            if at < self.start || forms.is_empty() {
                 continue;
             }
-            let mut messages = ReadingMessage::all_of(origin, reading, &owners);
+            let mut messages = ReadingMessage::all_of(&stream, &issuer, reading, &forms);
             messages.retain(|message| subscriber.options(&message.topic).is_some());
             // A reading can have several topics, and is complete with the last one.
             let count = messages.len();

@@ -15,12 +15,34 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Data, StreamName},
 };
+use weft_formats::series::Tags;
 
-use super::issuers::Origin;
 use crate::{device::parse_address, front::mqtt::topics};
 
 /// First level of the topics of readings, with its separator.
 const PREFIX: &str = "weft/";
+
+/// Level between a stream and the tags of a series. No stream has it, because `%` is encoded.
+const TAGS_LEVEL: &str = "/%tags";
+
+/// Maximum length of the tags in a topic, in bytes. A series with longer tags has no topic.
+const TAGS_BYTES_MAX: usize = 4_096;
+
+/// One of the topics of a reading: `weft/[OWNER/]STREAM[/%tags/NAME=VALUE..]`. Only a filter of the
+/// same form selects it, so a wildcard repeats no reading.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct TopicForm {
+    pub(super) owner: Option<String>,
+    pub(super) has_tags: bool,
+}
+
+impl TopicForm {
+    /// Returns the form of a topic or filter.
+    pub(super) fn of(topic: &str) -> Self {
+        let owner = split_owner(topic).map(|(owner, ..)| owner.to_owned());
+        Self { owner, has_tags: without_tags(topic) != topic }
+    }
+}
 
 /// Decoded reading, ready for PUBLISH.
 #[derive(Clone, Debug)]
@@ -42,17 +64,29 @@ impl ReadingMessage {
     }
 
     /// The same message under the topic `weft/OWNER/STREAM`.
-    pub(super) fn below(self, owner: &str) -> Self {
+    fn below(self, owner: &str) -> Self {
         Self { topic: topic_below(owner, &self.topic), ..self }
     }
 
-    /// Returns the messages of one reading: below each of `owners`, where `None` is no owner.
-    pub(super) fn all_of(origin: Origin<'_>, row: Decoded, owners: &[Option<String>]) -> Vec<Self> {
-        let message = Self::new(origin.stream, origin.issuer, row);
-        owners
-            .iter()
-            .map(|owner| owner.as_deref().into_iter().fold(message.clone(), Self::below))
-            .collect()
+    /// Returns the messages of one reading, under its topics of these `forms`.
+    pub(super) fn all_of(
+        stream: &str,
+        issuer: &str,
+        row: Decoded,
+        forms: &[TopicForm],
+    ) -> Vec<Self> {
+        let has_tags = forms.iter().any(|form| form.has_tags);
+        let tags = has_tags.then(|| tag_levels(&row.series().tags));
+        let tags = tags.filter(|levels| levels.len() <= TAGS_BYTES_MAX);
+        let plain = Self::new(stream, issuer, row);
+        let message = |form: &TopicForm| {
+            let mut message = form.owner.as_deref().into_iter().fold(plain.clone(), Self::below);
+            if form.has_tags {
+                message.topic += tags.as_deref()?;
+            }
+            Some(message)
+        };
+        forms.iter().filter_map(message).collect()
     }
 }
 
@@ -71,22 +105,45 @@ pub(super) fn decode_rows(
     decode_final(&data, Time::from_millis(*time), clock)
 }
 
-/// Returns the topic of a stream. Wildcards, `%`, and the code points of MQTT 5.0 section 1.5.4 are
-/// percent-encoded.
+/// Returns the topic of a stream.
 pub(super) fn topic(stream: &str) -> String {
     let mut topic = PREFIX.to_owned();
-    for character in stream.chars() {
-        let is_reserved = matches!(character, '+' | '#' | '%' | '\u{fdd0}'..='\u{fdef}');
+    push_encoded(stream, &[], &mut topic);
+    topic
+}
+
+/// Returns the levels of a series after its stream: one for each tag, sorted by name.
+fn tag_levels(tags: &Tags) -> String {
+    let mut levels = TAGS_LEVEL.to_owned();
+    for (name, value) in tags.iter() {
+        levels.push('/');
+        push_encoded(name, &['/', '='], &mut levels);
+        levels.push('=');
+        push_encoded(value, &['/'], &mut levels);
+    }
+    levels
+}
+
+/// Percent-encodes `separators`, wildcards, `%`, and the code points of MQTT 5.0 section 1.5.4.
+fn push_encoded(text: &str, separators: &[char], topic: &mut String) {
+    for character in text.chars() {
+        let is_reserved = matches!(character, '+' | '#' | '%' | '\u{fdd0}'..='\u{fdef}')
+            || separators.contains(&character);
         if is_reserved || character.is_control() || u32::from(character) & 0xfffe == 0xfffe {
             for byte in character.encode_utf8(&mut [0; 4]).bytes() {
                 topic.push('%');
-                HEXUPPER.encode_append(&[byte], &mut topic);
+                HEXUPPER.encode_append(&[byte], topic);
             }
         } else {
             topic.push(character);
         }
     }
-    topic
+}
+
+/// Returns the part of a topic or filter that names streams.
+pub(super) fn without_tags(topic: &str) -> &str {
+    let split = topic.split_once(TAGS_LEVEL);
+    split.filter(|(_, tags)| tags.is_empty() || tags.starts_with('/')).map_or(topic, |it| it.0)
 }
 
 /// Puts the address `owner` in front of the stream in `topic`.
@@ -105,6 +162,7 @@ pub(super) fn split_owner(topic: &str) -> Option<(&str, &str, &str)> {
 /// Returns a pattern that matches at least the streams of a filter; `None` if the filter is invalid
 /// or selects no readings.
 pub(super) fn pattern(filter: &str) -> Option<StreamPattern> {
+    let filter = topics::is_filter(filter).then(|| without_tags(filter))?;
     let levels = split_owner(filter).map(|(.., stream)| stream).or(filter.strip_prefix(PREFIX));
     let levels = levels.or_else(|| filter.strip_prefix("+/"));
     let levels = levels.or((filter == "#").then_some(filter)).filter(|it| topics::is_filter(it))?;
@@ -135,6 +193,23 @@ mod tests {
         ] {
             assert_eq!(topic(stream), expected);
             assert!(pattern(expected).unwrap().matches(stream), "{stream}");
+        }
+    }
+
+    #[test]
+    fn each_series_has_a_valid_topic_that_selects_its_stream() {
+        let long = format!("m,a={} v=1", "x".repeat(TAGS_BYTES_MAX));
+        for (text, expected) in [
+            ("m,room=a/b#,id\\=x=7 v=1", Some("weft/%25tags/m/%tags/id%3Dx=7/room=a%2Fb%23")),
+            ("21", Some("weft/%25tags/m/%tags")),
+            (&long, None),
+        ] {
+            let row =
+                weft_formats::decode("%tags/m", ContentType::TEXT, text.as_bytes(), 0).remove(0);
+            let form = TopicForm { owner: None, has_tags: true };
+            let message = ReadingMessage::all_of("%tags/m", "issuer", row, &[form]).pop();
+            assert_eq!(message.as_ref().map(|it| it.topic.as_str()), expected);
+            assert!(expected.is_none_or(|it| pattern(it).unwrap().matches("%tags/m")));
         }
     }
 

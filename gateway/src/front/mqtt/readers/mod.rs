@@ -15,6 +15,7 @@ mod follower;
 mod issuers;
 mod message;
 mod pending;
+mod retained;
 mod send_window;
 pub(super) mod session;
 mod stored_session;

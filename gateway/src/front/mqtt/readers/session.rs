@@ -18,7 +18,8 @@ use super::{
     Credential, ReadingMessage,
     feed::Feed,
     follower::Step,
-    message,
+    message::{self, TopicForm},
+    retained,
     stored_session::{SessionEvent, StoredSession},
     subscriber::{QueuedMessage, Subscriber},
 };
@@ -265,16 +266,15 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             | (RetainHandling::AtSubscribeNew, Some((pattern, true))) =
                 (subscription.options.retain_handling, grant)
             {
-                let owner = message::split_owner(&subscription.filter).map(|(owner, ..)| owner);
-                let streams = (owner, pattern);
+                let streams = (TopicForm::of(&subscription.filter), pattern);
                 match retained.iter_mut().find(|(known, _)| *known == streams) {
                     Some((_, equal)) => equal.push(subscription),
                     None => retained.push((streams, vec![subscription])),
                 }
             }
         }
-        for ((owner, pattern), subscriptions) in retained {
-            self.send_retained(&subscriptions, owner, &pattern).await?;
+        for ((form, pattern), subscriptions) in retained {
+            self.send_retained(&subscriptions, &form, &pattern).await?;
         }
         Ok(())
     }
@@ -287,17 +287,17 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
         opened.any(|opened| opened.starts_with(wanted) || wanted.starts_with(opened))
     }
 
-    /// Sends the last reading of each stream of the subscriptions with one pattern.
+    /// Sends the retained values of the subscriptions with one form and pattern.
     async fn send_retained(
         &mut self,
         subscriptions: &[&Subscription],
-        owner: Option<&str>,
+        form: &TopicForm,
         pattern: &StreamPattern,
     ) -> Result<(), SessionError> {
         let Feed { node, own, .. } = self.feed;
         let failed = |error: ClientError| SessionError::Disconnect(error.into());
-        let scope = match owner {
-            Some(owner) => NameScope::of_owner(owner.to_owned()),
+        let scope = match &form.owner {
+            Some(owner) => NameScope::of_owner(owner.clone()),
             None => own.scope(node, None).await.map_err(failed)?,
         };
         let mut after = None;
@@ -305,28 +305,8 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             let page = node.streams_in(&scope, Some(pattern), after.as_deref()).await;
             let page = page.map_err(failed)?;
             for stream in page.streams {
-                let last = match owner {
-                    Some(_) => stream.resolution.and(stream.last),
-                    None => own.last_reading(node, stream).await.map_err(failed)?,
-                };
-                let Some(last) = last else { continue };
-                let message = ReadingMessage::new(&last.stream, &last.issuer, last.decoded);
-                let message = Arc::new(owner.into_iter().fold(message, ReadingMessage::below));
-                // MQTT-3.3.1-6: an empty message clears the retained value.
-                if message.payload.is_empty() {
-                    continue;
-                }
-                for subscription in subscriptions {
-                    if !topics::matches(&subscription.filter, &message.topic) {
-                        continue;
-                    }
-                    let subscription_ids = Vec::from_iter(subscription.id);
-                    let options = PublishOptions {
-                        retain: true,
-                        subscription_ids,
-                        ..PublishOptions::default()
-                    };
-                    self.send(Outbound::Reading(message.clone(), options)).await?;
+                for message in retained::messages(self.feed, stream, form).await.map_err(failed)? {
+                    self.send_to_matching(subscriptions, Arc::new(message)).await?;
                 }
             }
             if !page.more {
@@ -334,6 +314,23 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             }
             after = Some(page.next);
         }
+    }
+
+    /// Sends a retained message once for each subscription that selects it.
+    async fn send_to_matching(
+        &mut self,
+        subscriptions: &[&Subscription],
+        message: Arc<ReadingMessage>,
+    ) -> Result<(), SessionError> {
+        for subscription in subscriptions {
+            if topics::matches(&subscription.filter, &message.topic) {
+                let subscription_ids = Vec::from_iter(subscription.id);
+                let options =
+                    PublishOptions { retain: true, subscription_ids, ..PublishOptions::default() };
+                self.send(Outbound::Reading(message.clone(), options)).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn send(&mut self, packet: Outbound) -> Result<(), SessionError> {

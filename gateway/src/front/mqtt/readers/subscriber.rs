@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::{
     ReadingMessage,
-    message::{split_owner, topic_below},
+    message::{TopicForm, topic_below, without_tags},
 };
 use crate::{
     front::mqtt::{
@@ -84,10 +84,8 @@ impl Subscriber {
     pub(super) fn options(&self, topic: &str) -> Option<PublishOptions> {
         let mut combined = None::<PublishOptions>;
         for subscription in lock(&self.subscriptions).values() {
-            // A wildcard selects no topic with an owner, which repeats the reading of another one.
-            if topics::matches(&subscription.filter, topic)
-                && (split_owner(topic).is_none() || split_owner(&subscription.filter).is_some())
-            {
+            let filter = &subscription.filter;
+            if topics::matches(filter, topic) && TopicForm::of(filter) == TopicForm::of(topic) {
                 let combined = combined.get_or_insert_default();
                 combined.retain |= subscription.options.retain_as_published;
                 combined.subscription_ids.extend(subscription.id);
@@ -97,17 +95,14 @@ impl Subscriber {
         combined
     }
 
-    /// The owners below whom this reader has subscribed to the stream of `topic`. `None` stands for
-    /// the topic without an owner.
-    pub(super) fn owners(&self, topic: &str) -> BTreeSet<Option<String>> {
-        let subscriptions = lock(&self.subscriptions);
-        let owners = subscriptions.keys().filter_map(|filter| match split_owner(filter) {
-            Some((owner, ..)) => {
-                topics::matches(filter, &topic_below(owner, topic)).then(|| Some(owner.to_owned()))
-            }
-            None => topics::matches(filter, topic).then_some(None),
-        });
-        owners.collect()
+    /// Returns the forms in which this reader has subscribed to the stream of `topic`.
+    pub(super) fn forms(&self, topic: &str) -> BTreeSet<TopicForm> {
+        let form = |filter: &String| {
+            let (form, streams) = (TopicForm::of(filter), without_tags(filter));
+            let below = form.owner.as_ref().map(|owner| topic_below(owner, topic));
+            topics::matches(streams, below.as_deref().unwrap_or(topic)).then_some(form)
+        };
+        lock(&self.subscriptions).keys().filter_map(form).collect()
     }
 
     /// Queues a message without waiting.
