@@ -1,4 +1,4 @@
-//! Stored sessions of MQTT readers: subscriptions, and the place in the ledger at which to continue.
+//! Stored sessions of MQTT readers: subscriptions, and the ledger cursor at which to continue.
 //!
 //! Invariants: a record contains no reading and no token. A login replaces only its own sessions.
 

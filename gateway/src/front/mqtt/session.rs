@@ -160,7 +160,9 @@ impl Session<'_> {
                         Some(Inbound::Disconnect(disconnect)) => return Ok(disconnect),
                         Some(Inbound::Alias) => DisconnectReason::TopicAlias,
                         Some(Inbound::Malformed) => DisconnectReason::Malformed,
-                        Some(Inbound::Acknowledged(_) | Inbound::Other) => DisconnectReason::ProtocolError,
+                        Some(Inbound::Acknowledged(_) | Inbound::Other) => {
+                            DisconnectReason::ProtocolError
+                        }
                         Some(other) => {
                             self.handle_control(link, other).await?;
                             continue;

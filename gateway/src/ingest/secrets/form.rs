@@ -1,4 +1,4 @@
-//! Credentials in forms and queries: such a field is removed, and a secret inside a value is masked.
+//! Credentials in forms and queries: such a field is removed, and a secret in a value is masked.
 
 use weft_formats::{
     form::{self, Field},

@@ -39,7 +39,7 @@ const PUBLIC_ENDINGS: [&str; 4] = ["publickey", "pubkey", "routingkey", "partiti
 /// Letters and digits at the end of a name that are compared: more than the longest ending.
 const COMPARED_BYTES: usize = 24;
 
-/// What a name says about its value, from the weakest statement to the strongest.
+/// Likelihood that the value of a name is a credential, in ascending order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Secrecy {
     #[default]

@@ -67,14 +67,15 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// Each commit has one message. An action is a send, a PUBACK in any order, or a resumption.
+        /// Each commit has one message. Actions: a send, a PUBACK in any order, a resumption.
         #[test]
         fn a_resumed_window_repeats_exactly_from_the_first_unacknowledged_message(
             actions in prop::collection::vec((0..8_u8, any::<Index>()), 0..200),
         ) {
             let limit = NonZeroU16::new(4).unwrap();
             let packet_id = NonZeroU16::new(u16::MAX - 5).unwrap();
-            let start = ReaderProgress { cursor: LedgerCursor::after_commit(0), packet_id, sent: 0 };
+            let cursor = LedgerCursor::after_commit(0);
+            let start = ReaderProgress { cursor, packet_id, sent: 0 };
             let mut window = SendWindow::new(start, limit);
             let (mut next, mut open, mut ids) = (1, Vec::new(), BTreeMap::new());
             for (action, index) in actions {

@@ -95,7 +95,9 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
         biased;
         reason = wait_for_reason(&feed.closed) => Err(SessionError::Disconnect(reason)),
         reason = wait_for_reason(&subscriber.closed) => Err(SessionError::Disconnect(reason)),
-        () = wait_until_set(&mut stop) => Err(SessionError::Disconnect(DisconnectReason::ShuttingDown)),
+        () = wait_until_set(&mut stop) => {
+            Err(SessionError::Disconnect(DisconnectReason::ShuttingDown))
+        }
         Err(reason) = follow => Err(SessionError::Disconnect(reason)),
         served = session.serve(queue, connect.keep_alive) => served,
     };

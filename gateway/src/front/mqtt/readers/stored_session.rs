@@ -1,8 +1,8 @@
 //! Stored session of a reader: its lifetime, its resumption, and when it is written to disk.
 //!
 //! Invariants: a session is on disk before its CONNACK, and a subscription before its SUBACK. The
-//! stored cursor can lag, so a crash repeats readings but skips none. A session that cannot continue
-//! without a gap is not reported as present.
+//! stored cursor can lag, so a crash repeats readings but skips none. A session that cannot
+//! continue without a gap is not reported as present.
 
 use std::{
     num::{NonZeroU16, NonZeroU32},
@@ -127,7 +127,7 @@ impl<'a> StoredSession<'a> {
         }
     }
 
-    /// Stores the session, or removes it if it ends with its connection. `false` if there is no room.
+    /// Stores the session, or removes one without a lifetime. `false` if there is no room.
     pub(super) async fn save(&mut self) -> Result<bool, Refusal> {
         (self.saved, self.is_busy) = (Instant::now(), false);
         let (started, now) = (self.connections.started, self.connections.clock.now());
@@ -181,7 +181,7 @@ impl Start {
                     return Ok(Some(Self { follower, steps, progress, subscriptions }));
                 }
                 Err(error) if error.has_code(codes::PRUNED) => {
-                    tracing::warn!(client, %error, "a reader has missed readings; its session ends");
+                    tracing::warn!(client, %error, "a reader has missed pruned readings");
                 }
                 Err(error) => return Err(refusal(&error)),
             }
