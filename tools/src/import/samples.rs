@@ -148,7 +148,7 @@ fn units_reach_their_numbers() {
 
 #[test]
 fn placeholders_in_the_first_row_are_no_units() {
-    for first in ["ERR", "E01", "OVER", "Fehler", "no data", "OPEN", "inf"] {
+    for first in ["ERR", "E01", "OVER", "Fehler", "no data", "timeout", "OPEN", "inf"] {
         for second in [first, "SHORT", "", "---"] {
             let row = format!("{first},{second}");
             assert_eq!(column(&format!("v,w\n{row}\n1,2\n3,4"), "v"), format!("'{first}' 1 3"));
@@ -157,6 +157,8 @@ fn placeholders_in_the_first_row_are_no_units() {
             }
         }
     }
+    assert_eq!(column("v,w\nwarming,up\n1,2", "v"), "'warming' 1");
+    assert_eq!(column("t,v,w\n,ERR,°C\n7:00,1,2", "v"), "1");
     assert_eq!(column("t,v,note\n,ERR,°C\n7:00,1,ok", "v"), "1");
     for text in ["v,w\n[ticks],[clicks]\n1,2", "v,w\nticks,V\n1,2", "t,v\nTS,ticks\n7:00,1"] {
         assert_eq!(column(text, "v"), "1ticks", "{text:?}");

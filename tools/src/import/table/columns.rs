@@ -6,7 +6,7 @@ use super::{
     cell::{Cell, is_missing},
     number::{self, Decimal, Evidence},
     records::Record,
-    units::{is_bracketed, is_unit},
+    units::{is_bracketed, is_placeholder, is_unit},
 };
 use crate::failure::Failure;
 
@@ -26,9 +26,6 @@ const TOTALS: [&str; 10] = [
 
 /// Maximum number of rows between names and readings: units, and remarks such as `Avg`.
 const LEADING_MAX: usize = 3;
-
-/// Unit of the time column in the files of Campbell Scientific, whose other units are free text.
-const TOA5_TIME: &str = "TS";
 
 /// Properties of the columns, derived from all rows so far.
 #[derive(Debug, Default)]
@@ -113,17 +110,21 @@ impl Survey {
         self.leading.split_at(count).0
     }
 
-    /// The caption with the units. Placeholders such as `ERR` look like unknown units, so the row
-    /// must have a known unit, or one in brackets.
+    /// The caption with the units. Only a table with times can have unknown units alone, because
+    /// a row without a time is no reading there.
     pub(super) fn units(&self) -> Option<&Record> {
-        self.captions().iter().find(|row| self.last.is_none() || self.states_unit(row))
+        self.captions().iter().find(|row| {
+            let may_be_units = row.cells().any(|cell| cell == Cell::Text)
+                && !row.fields.iter().any(|field| is_placeholder(field));
+            self.last.is_none() || self.states_unit(row) || may_be_units
+        })
     }
 
     /// Whether a field above a column of data is certainly a unit.
     fn states_unit(&self, row: &Record) -> bool {
         let fields = row.fields.iter().zip(&self.columns);
         let mut above_data = fields.filter(|(_, column)| column.has_data());
-        above_data.any(|(field, _)| is_unit(field) || is_bracketed(field) || field == TOA5_TIME)
+        above_data.any(|(field, _)| is_unit(field) || is_bracketed(field))
     }
 
     fn is_caption(&self, row: &Record) -> bool {

@@ -5,7 +5,7 @@
 use super::{
     cell::{Cell, is_missing},
     records::Record,
-    units::is_unit,
+    units::{is_placeholder, is_unit},
 };
 
 /// Maximum number of records above the column names.
@@ -98,6 +98,7 @@ impl Body {
             is_distinct
                 && name.starts_with(char::is_alphabetic)
                 && TIME_WORDS.iter().any(|word| name.contains(word))
+                && !is_placeholder(&name)
         };
         let follows_settings = |at: usize, record: &Record| {
             let (settings, _) = records.split_at(at);

@@ -78,11 +78,7 @@ impl Table {
                 Some(units) if units == row => {
                     format!("line {line} holds units, which are posted with their numbers")
                 }
-                Some(_) => format!("line {line} holds no reading and is not posted"),
-                None => format!(
-                    "line {line} has no time and no known unit, and is not posted; write other \
-                    units in brackets, as in [counts]"
-                ),
+                _ => format!("line {line} holds no reading and is not posted"),
             });
         }
         if times.is_empty()

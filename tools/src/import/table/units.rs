@@ -13,6 +13,10 @@ pub(crate) const UNIT_SUFFIX: &str = "_unit";
 /// Names of columns with the unit of the column before them.
 const UNIT_COLUMNS: [&str; 3] = ["unit", "units", "einheit"];
 
+/// Words that loggers write in place of a value, in lower case and without punctuation.
+const PLACEHOLDERS: &str = "e err error erreur fehler fail failed fault invalid timeout nodata \
+    novalue unknown unavailable offline off open short over under overflow overrange ovf ol inf";
+
 /// The unit of each column whose name states none.
 #[derive(Clone, Debug)]
 pub(super) struct Units(Vec<Option<Source>>);
@@ -34,7 +38,8 @@ impl Units {
         let has_channels = layout.names.iter().filter(has_units).count() > 1;
         let source = |(at, name): (usize, &String)| {
             let field = row.and_then(|row| Some((row.line, bare(row.fields.get(at)?))));
-            let stated = field.filter(|(_, unit)| Cell::of(unit) == Cell::Text);
+            let stated =
+                field.filter(|(_, unit)| Cell::of(unit) == Cell::Text && !is_placeholder(unit));
             Ok(match (unit::of_name(name), stated) {
                 (Some(named), Some((line, stated))) if differ(named, stated) => {
                     let cause =
@@ -66,6 +71,12 @@ impl Units {
 /// Whether a field is a known unit, with or without brackets.
 pub(super) fn is_unit(field: &str) -> bool {
     unit::is_known(bare(field))
+}
+
+/// Whether a field reports a failed measurement, such as `ERR`, `E01` or `no data`.
+pub(super) fn is_placeholder(field: &str) -> bool {
+    let word = field.replace(|one: char| !one.is_alphabetic(), "").to_lowercase();
+    PLACEHOLDERS.split(' ').any(|known| known == word) && !is_unit(field)
 }
 
 /// Whether a field is in brackets, as tables write units.
