@@ -14,6 +14,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("core", &["weft-mldsa", "weft-pow", "weft-vm"]),
     ("client/formats", &["weft-core"]),
     ("client/series", &["weft-formats"]),
+    ("client/influxql", &["weft-series"]),
     ("client/trace", &["weft-core"]),
     ("client/keys", &["weft-core", "weft-durable"]),
     ("net", &["weft-core"]),
@@ -52,6 +53,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "weft-core",
             "weft-formats",
+            "weft-influxql",
             "weft-keys",
             "weft-mldsa",
             "weft-net",
@@ -71,6 +73,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-durable",
             "weft-client",
             "weft-formats",
+            "weft-influxql",
             "weft-keys",
             "weft-market",
             "weft-registry",

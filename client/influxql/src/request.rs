@@ -1,0 +1,90 @@
+//! Request: the parameters and the token of `/query`, as the clients of InfluxDB send them.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
+use crate::{
+    error::Result,
+    syntax::{self, Parameters, Statement},
+    time::{self, Nanos},
+};
+
+/// The parameters that have an effect. `db`, `rp`, `chunked` and `pretty` have none: all streams
+/// are in each database, and an answer is one chunk.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Request {
+    /// The statements.
+    pub q: String,
+    /// Unit of the times in the answer; empty for RFC 3339.
+    pub epoch: String,
+    /// JSON object with the values of `$name`; can be empty.
+    pub params: String,
+    /// The header `Accept`; can be empty.
+    pub accept: String,
+}
+
+impl Request {
+    /// Decodes the query of the URL and the body of a POST. A parameter of the body wins.
+    pub fn from_forms(query: &str, body: &[u8]) -> Self {
+        let mut request = Self::default();
+        for (name, value) in [query.as_bytes(), body].into_iter().flat_map(form_urlencoded::parse) {
+            match &*name {
+                "q" => request.q = value.into_owned(),
+                "epoch" => request.epoch = value.into_owned(),
+                "params" => request.params = value.into_owned(),
+                _ => {}
+            }
+        }
+        request
+    }
+
+    /// Sets the header `Accept`.
+    #[must_use]
+    pub fn with_accept(self, accept: Option<&str>) -> Self {
+        Self { accept: accept.unwrap_or_default().to_owned(), ..self }
+    }
+
+    /// Clients that prefer MessagePack also read JSON. Those that ask for CSV do not.
+    pub(crate) fn wants_csv(&self) -> bool {
+        matches!(self.accept.trim(), "application/csv" | "text/csv")
+    }
+
+    /// Returns the statements, and the unit of times.
+    pub(crate) fn parse(&self) -> Result<(Vec<Statement>, Option<Nanos>)> {
+        let epoch = match self.epoch.as_str() {
+            "" | "rfc3339" => None,
+            "n" => Some(1),
+            unit => Some(time::unit(unit).ok_or("unknown epoch; use ns, u, ms, s, m or h")?),
+        };
+        let parameters = match self.params.as_str() {
+            "" => Parameters::new(),
+            json => serde_json::from_str(json)
+                .map_err(|_| "invalid params; send a JSON object with the value of each $name")?,
+        };
+        Ok((syntax::parse(&self.q, &parameters)?, epoch))
+    }
+}
+
+/// Finds the token in the header `Authorization`, or else in the parameter `p` of the URL's query.
+///
+/// The schemes are `Bearer`, `Token` and `Basic`. In `Basic`, the token is the password, and the
+/// user has no effect.
+pub fn token(authorization: Option<&str>, query: &str) -> Option<String> {
+    let in_header = || {
+        let (scheme, value) = authorization?.trim().split_once(' ')?;
+        let token = match scheme.to_ascii_lowercase().as_str() {
+            "bearer" | "token" => value.trim().to_owned(),
+            "basic" => {
+                let pair = String::from_utf8(STANDARD.decode(value.trim()).ok()?).ok()?;
+                pair.split_once(':')?.1.to_owned()
+            }
+            _ => return None,
+        };
+        Some(token).filter(|token| !token.is_empty())
+    };
+    let in_query = || {
+        let mut parameters = form_urlencoded::parse(query.as_bytes());
+        Some(parameters.find(|(name, value)| name == "p" && !value.is_empty())?.1.into_owned())
+    };
+    in_header().or_else(in_query)
+}

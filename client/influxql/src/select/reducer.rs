@@ -1,0 +1,199 @@
+//! Reducer: a function that turns the values of an interval into one.
+//!
+//! Invariant: the summary of a block and its rows give the same state, up to rounding.
+
+use std::cmp::Ordering;
+
+use weft_series::{RowId, Sample, Summary};
+
+use super::Point;
+use crate::{
+    error::Result,
+    formula::Value,
+    syntax::Expr,
+    time::{self, Nanos},
+};
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Reducer {
+    Count,
+    Sum,
+    Mean,
+    Spread,
+    Min,
+    Max,
+    First,
+    Last,
+    Median,
+    Stddev,
+    Percentile(f64),
+    /// Keeps each number, for a transformation of readings.
+    Each,
+}
+
+/// What a reducer keeps of at least one value.
+pub(super) enum State {
+    Total { count: u64, sum: f64, min: f64, max: f64 },
+    Selected { id: RowId, value: Value, shown: Option<Value> },
+    Samples(Vec<Sample>),
+}
+
+impl Reducer {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        Some(match name {
+            "count" => Self::Count,
+            "sum" => Self::Sum,
+            "mean" => Self::Mean,
+            "spread" => Self::Spread,
+            "min" => Self::Min,
+            "max" => Self::Max,
+            "first" => Self::First,
+            "last" => Self::Last,
+            "median" => Self::Median,
+            "stddev" => Self::Stddev,
+            "percentile" => Self::Percentile(0.0),
+            _ => return None,
+        })
+    }
+
+    /// Applies the arguments after the field.
+    pub(super) fn with_options(self, name: &str, options: &[Expr]) -> Result<Self> {
+        let percentile = "percentile() takes a field and a number from 0 to 100";
+        match (self, options) {
+            (Self::Percentile(_), [rank]) => {
+                let rank = rank.number().filter(|rank| (0.0..=100.0).contains(rank));
+                Ok(Self::Percentile(rank.ok_or(percentile)?))
+            }
+            (Self::Percentile(_), _) => Err(percentile.into()),
+            (_, []) => Ok(self),
+            _ => Err(format!("{name}() takes one argument").into()),
+        }
+    }
+
+    pub(super) const fn takes_texts(self) -> bool {
+        matches!(self, Self::Count | Self::First | Self::Last)
+    }
+
+    /// Whether the result is one of the readings.
+    pub(super) const fn is_selector(self) -> bool {
+        self.keeps_row() || matches!(self, Self::Percentile(_))
+    }
+
+    /// Whether the state can keep another value of the selected reading.
+    pub(super) const fn keeps_row(self) -> bool {
+        matches!(self, Self::Min | Self::Max | Self::First | Self::Last)
+    }
+
+    /// Whether the state grows with each number.
+    pub(super) const fn keeps_samples(self) -> bool {
+        matches!(self, Self::Median | Self::Stddev | Self::Percentile(_) | Self::Each)
+    }
+
+    pub(super) fn of_value(self, id: RowId, value: Value, shown: Option<Value>) -> State {
+        if self.keeps_row() {
+            return State::Selected { id, value, shown };
+        }
+        let value = value.number().unwrap_or_default();
+        if self.keeps_samples() {
+            return State::Samples(vec![Sample { id, value }]);
+        }
+        State::Total { count: 1, sum: value, min: value, max: value }
+    }
+
+    /// For a reducer that keeps no samples. A summary lacks the times of its extremes.
+    pub(super) const fn of_summary(self, summary: &Summary) -> State {
+        let Summary { count, sum, min, max, first, last } = *summary;
+        let Sample { id, value } = match self {
+            Self::First => first,
+            Self::Last => last,
+            Self::Min => Sample { value: min, ..first },
+            Self::Max => Sample { value: max, ..first },
+            _ => return State::Total { count, sum, min, max },
+        };
+        State::Selected { id, value: Value::Number(value), shown: None }
+    }
+
+    /// Of two readings with the same time, the order of arrival decides within a group. Between
+    /// groups the greater value wins, as in InfluxDB.
+    pub(super) fn merge(self, state: &mut State, other: State, is_same_group: bool) {
+        match (state, other) {
+            (
+                State::Total { count, sum, min, max },
+                State::Total { count: more, sum: added, min: low, max: high },
+            ) => {
+                *count += more;
+                *sum += added;
+                *min = min.min(low);
+                *max = max.max(high);
+            }
+            (State::Samples(samples), State::Samples(more)) => samples.extend(more),
+            (
+                State::Selected { id, value, shown },
+                State::Selected { id: at, value: new, shown: of },
+            ) => {
+                let by_time = if is_same_group { at.cmp(id) } else { at.time.cmp(&id.time) };
+                let by_value = new.compare(value).unwrap_or(Ordering::Equal);
+                let is_better = match self {
+                    Self::Min => by_value.then(by_time).is_lt(),
+                    Self::Max => by_value.then(by_time.reverse()).is_gt(),
+                    Self::First if is_same_group => by_time.is_lt(),
+                    Self::First => by_time.reverse().then(by_value).is_gt(),
+                    _ if is_same_group => by_time.is_ge(),
+                    _ => by_time.then(by_value).is_gt(),
+                };
+                if is_better {
+                    *id = at;
+                    *value = new;
+                    *shown = of;
+                }
+            }
+            _ => unreachable!("a reducer has one kind of state"),
+        }
+    }
+
+    /// Adds the result at the time `start`, or else at the time of the selected reading.
+    pub(super) fn finish(self, state: State, start: Option<Nanos>, points: &mut Vec<Point>) {
+        let mut add = |id: RowId, value| {
+            points.push((start.unwrap_or_else(|| time::of_millis(id.time)), value));
+        };
+        match state {
+            State::Total { count, sum, min, max } => {
+                let number = match self {
+                    Self::Count => count as f64,
+                    Self::Sum => sum,
+                    Self::Spread => max - min,
+                    _ if sum.is_finite() => (sum / count as f64).clamp(min, max),
+                    _ => f64::NAN,
+                };
+                add(RowId::default(), Value::Number(number));
+            }
+            State::Selected { id, value, shown } => add(id, shown.unwrap_or(value)),
+            State::Samples(mut samples) => {
+                samples.sort_by_key(|sample| sample.id);
+                if self != Self::Each {
+                    samples = Vec::from_iter(self.statistic(&mut samples));
+                }
+                samples.into_iter().for_each(|it| add(it.id, Value::Number(it.value)));
+            }
+        }
+    }
+
+    fn statistic(self, samples: &mut [Sample]) -> Option<Sample> {
+        let count = samples.len() as f64;
+        if self == Self::Stddev {
+            let numbers = || samples.iter().map(|sample| sample.value);
+            let mean = numbers().sum::<f64>() / count;
+            let squares: f64 = numbers().map(|number| (number - mean).powi(2)).sum();
+            return Some(Sample { value: (squares / (count - 1.0)).sqrt(), ..*samples.first()? });
+        }
+        samples.sort_by(|one, other| one.value.total_cmp(&other.value));
+        if let Self::Percentile(percent) = self {
+            #[expect(clippy::cast_possible_truncation, reason = "a rank is at most the count")]
+            let rank = (count * percent / 100.0 + 0.5) as usize;
+            return samples.get(rank.checked_sub(1)?).copied();
+        }
+        let low = samples.get(samples.len().checked_sub(1)? / 2)?;
+        let high = samples.get(samples.len() / 2)?;
+        Some(Sample { value: low.value.midpoint(high.value), ..*low })
+    }
+}

@@ -1,0 +1,129 @@
+//! Term: an aggregate of one field with its transformations, such as `derivative(mean(t), 1h)`.
+
+use super::{columns::Column, reducer::Reducer, transform::Transform};
+use crate::{
+    binding::{Role, Variable},
+    error::{Error, Result},
+    formula::Formula,
+    limits::intern,
+    syntax::Expr,
+    time::Nanos,
+};
+
+#[derive(Clone, PartialEq)]
+pub(super) struct Term {
+    /// The field.
+    pub(super) variable: usize,
+    pub(super) reducer: Reducer,
+    /// The innermost comes first.
+    pub(super) transforms: Vec<Transform>,
+    /// For `room` in `SELECT max(t), room`: the variable to show of the selected reading.
+    pub(super) shown: Option<usize>,
+}
+
+/// An input of a column.
+#[derive(PartialEq)]
+enum Input {
+    Variable(usize),
+    Term(Term),
+}
+
+/// Returns the formula of each column, and their terms. Without a term, the inputs are variables.
+pub(super) fn compile(
+    columns: &[Column],
+    interval: Option<Nanos>,
+    variables: &mut Vec<Variable>,
+) -> Result<(Vec<Formula>, Vec<Term>)> {
+    let mut inputs = Vec::new();
+    let mut input = |expression: &Expr| {
+        let input = match expression {
+            Expr::Call(name, arguments) => {
+                Input::Term(Term::new(name, arguments, interval, variables)?)
+            }
+            _ => Input::Variable(variable(expression, "a column", variables)?),
+        };
+        intern(&mut inputs, input)
+    };
+    let formulas = columns.iter().map(|(expression, _)| Formula::new(expression, &mut input));
+    let formulas = formulas.collect::<Result<_>>()?;
+    let calls = Vec::from_iter(inputs.iter().filter_map(|input| match input {
+        Input::Term(term) => Some(term),
+        Input::Variable(_) => None,
+    }));
+    if calls.is_empty() {
+        return Ok((formulas, Vec::new()));
+    }
+    let term = |input: &Input| match (input, calls.as_slice()) {
+        (Input::Term(term), _) => Ok(term.clone()),
+        (Input::Variable(shown), [only])
+            if only.reducer.keeps_row() && only.transforms.is_empty() =>
+        {
+            Ok(Term { shown: Some(*shown), ..(*only).clone() })
+        }
+        _ => {
+            Err("a tag or field without a function can only accompany one first(), last(), min() \
+                  or max(); give it a function, or move the tag to GROUP BY"
+                .into())
+        }
+    };
+    Ok((formulas, inputs.iter().map(term).collect::<Result<_>>()?))
+}
+
+impl Term {
+    fn new(
+        name: &str,
+        arguments: &[Expr],
+        interval: Option<Nanos>,
+        variables: &mut Vec<Variable>,
+    ) -> Result<Self> {
+        let options = arguments.get(1..).unwrap_or_default();
+        let first = || arguments.first().ok_or_else(|| format!("{name}() needs a field"));
+        let mut of_field = |reducer| {
+            let variable = variable(first()?, &format!("{name}()"), variables)?;
+            Ok::<_, Error>(Self { variable, reducer, transforms: Vec::new(), shown: None })
+        };
+        if let Some(reducer) = Reducer::named(name) {
+            return of_field(reducer.with_options(name, options)?);
+        }
+        let transform = Transform::new(name, options, interval)?;
+        let mut term = match first()? {
+            Expr::Call(name, arguments) => Self::new(name, arguments, interval, variables)?,
+            _ => of_field(Reducer::Each)?,
+        };
+        match (term.reducer, interval) {
+            (Reducer::Each, Some(_)) => {
+                Err(format!("with GROUP BY time(), write an aggregate: {name}(mean(..))").into())
+            }
+            (Reducer::Each, None) | (_, Some(_)) => {
+                term.transforms.push(transform);
+                Ok(term)
+            }
+            (_, None) => Err(format!("{name}() of an aggregate needs GROUP BY time()").into()),
+        }
+    }
+
+    pub(super) fn takes_texts(&self) -> bool {
+        self.reducer.takes_texts() && (self.transforms.is_empty() || self.reducer == Reducer::Count)
+    }
+
+    /// Number of the points that precede the first result.
+    pub(super) fn earlier_points(&self) -> Nanos {
+        self.transforms.iter().map(|transform| transform.earlier_points() as Nanos).sum()
+    }
+}
+
+fn variable(expression: &Expr, place: &str, variables: &mut Vec<Variable>) -> Result<usize> {
+    let part = match expression {
+        _ if expression.is_time() => "time".to_owned(),
+        Expr::Name(name, cast) => {
+            return intern(variables, Variable::new(name, *cast, Role::Selected));
+        }
+        Expr::Call(name, _) => format!("{name}()"),
+        Expr::Wildcard(_) | Expr::Regex(_) => {
+            "* or a regular expression with arithmetic".to_owned()
+        }
+        Expr::Text(_) => return Err("write the name of a field in double quotes".into()),
+        _ => "anything but a field".to_owned(),
+    };
+    Err(Error::unsupported(format_args!("{part} in {place}")))
+}
