@@ -99,3 +99,6 @@ fn run(
         Statement::Show(show) => show::run(show, now, source, output),
     }
 }
+
+#[cfg(test)]
+mod tests;
