@@ -41,7 +41,7 @@ pub(super) fn apply(
     }
     match fill {
         Fill::Previous => repeat(&mut all),
-        Fill::Linear => interpolate(&mut all),
+        Fill::Linear => interpolate(&mut all, term.reducer == Reducer::Count),
         Fill::Null | Fill::None | Fill::Number(_) => {}
     }
     let default = if let Fill::Number(number) = fill { Some(number) } else { None };
@@ -59,7 +59,7 @@ fn repeat(points: &mut [(Nanos, Option<Value>)]) {
 }
 
 /// Each interval is one step, whatever its length.
-fn interpolate(points: &mut [(Nanos, Option<Value>)]) {
+fn interpolate(points: &mut [(Nanos, Option<Value>)], is_whole: bool) {
     let number = |(place, (_, value)): (usize, &(Nanos, Option<Value>))| {
         Some((place, value.as_ref()?.number()?))
     };
@@ -67,7 +67,8 @@ fn interpolate(points: &mut [(Nanos, Option<Value>)]) {
     for (&(from, first), &(to, last)) in known.iter().zip(known.iter().skip(1)) {
         let slope = (last - first) / (to - from) as f64;
         for ((_, value), step) in points.iter_mut().take(to).skip(from + 1).zip(1_u32..) {
-            *value = Some(Value::Number(slope * f64::from(step) + first));
+            let number = slope * f64::from(step) + first;
+            *value = Some(Value::Number(if is_whole { number.trunc() } else { number }));
         }
     }
 }

@@ -140,7 +140,7 @@ impl<'a> Plan<'a> {
         let mut passes = BTreeMap::<Nanos, Vec<_>>::new();
         let interval = self.windows.as_ref().map_or(0, Windows::length);
         for (number, term) in self.terms.iter().enumerate() {
-            passes.entry(term.earlier_points() * interval).or_default().push((number, term));
+            passes.entry(term.earlier_intervals() * interval).or_default().push((number, term));
         }
         passes.into_iter().map(|(margin, terms)| {
             let TimeRange { start, end } = self.range;

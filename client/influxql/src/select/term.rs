@@ -106,9 +106,10 @@ impl Term {
         self.reducer.takes_texts() && (self.transforms.is_empty() || self.reducer == Reducer::Count)
     }
 
-    /// Number of the points that precede the first result.
-    pub(super) fn earlier_points(&self) -> Nanos {
-        self.transforms.iter().map(|transform| transform.earlier_points() as Nanos).sum()
+    /// Number of the intervals to read before the range. InfluxDB 1.6 reads one for a moving
+    /// average of any length.
+    pub(super) fn earlier_intervals(&self) -> Nanos {
+        self.transforms.iter().map(|transform| Nanos::from(transform.earlier_points() > 0)).sum()
     }
 }
 

@@ -81,7 +81,7 @@ impl Transform {
             let number = match self {
                 Self::Change { unit, is_non_negative } => {
                     let units = unit.map_or(1.0, |it| (time - earlier).abs() as f64 / it as f64);
-                    Some((last - first) / units).filter(|it| !is_non_negative || *it >= 0.0)?
+                    Some((last - first) / units).filter(|it| !(is_non_negative && *it < 0.0))?
                 }
                 Self::Elapsed { unit } => ((time - earlier) / unit) as f64,
                 Self::MovingAverage { points } => {
