@@ -111,7 +111,8 @@ impl Condition {
                 is_known.then(|| order().is_some_and(|order| comparison.holds(order)))
             }
             Self::Match { text, regex, is_negated } => (!text.has_input(is_open)).then(|| {
-                matches!(text.evaluate(values), Value::Text(it) if regex.is_match(&it) != *is_negated)
+                let value = text.evaluate(values);
+                matches!(value, Value::Text(it) if regex.is_match(&it) != *is_negated)
             }),
         }
     }

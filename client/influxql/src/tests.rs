@@ -1,3 +1,5 @@
+//! Tests of whole requests against a source in memory.
+
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use weft_core::tx::ContentType;

@@ -1,4 +1,4 @@
-//! Scanner: reads words, names and literals. The parser asks for each, because `/` has two meanings.
+//! Scanner: reads words, names and literals. The parser asks for each, as `/` has two meanings.
 
 use regex::{Regex, RegexBuilder};
 use serde_json::Value;
