@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::{NamedValue, form, json, line_protocol::Point, plain_number, unit};
+use crate::{NamedValue, Rules, form, json, line_protocol::Point, plain_number, unit};
 
 /// Maximum number of values that are added to one reading; a payload of 16 KiB has fewer. A reading
 /// with more values keeps its texts only.
@@ -38,6 +38,7 @@ impl AddedValues {
 
 /// Completes the `values` that rules 1 found in `json`. `binary` has the texts of byte strings.
 pub(crate) fn to_members(
+    rules: Rules,
     mut values: Vec<NamedValue>,
     json: &str,
     bare_name: &str,
@@ -45,11 +46,12 @@ pub(crate) fn to_members(
 ) -> Vec<NamedValue> {
     values
         .extend(AddedValues::collect(json, |added| json::expand_arrays(json, bare_name, 0, added)));
-    with_numbers_and_units(values, binary)
+    with_numbers_and_units(rules, values, binary)
 }
 
 /// Completes `whole`, the only value that rules 1 found in `text`.
 pub(crate) fn to_whole(
+    rules: Rules,
     mut whole: NamedValue,
     text: &str,
     binary: &BTreeSet<String>,
@@ -62,24 +64,36 @@ pub(crate) fn to_whole(
         fields.iter().try_for_each(|field| added.push(NamedValue::text(&field.name, &field.value)))
     });
     whole.value = whole.value.or_else(|| plain_number(text.strip_prefix('"')?.strip_suffix('"')?));
-    with_numbers_and_units(join(whole, added), binary)
+    with_numbers_and_units(rules, join(whole, added), binary)
 }
 
 /// Returns the line, the tags and the fields of a point. The name of a field begins with the
 /// measurement, unless the stream has that name.
-pub(crate) fn to_point(point: &Point<'_>, bare_name: &str) -> Vec<NamedValue> {
+pub(crate) fn to_point(
+    rules: Rules,
+    point: &Point<'_>,
+    stream: &str,
+    bare_name: &str,
+) -> Vec<NamedValue> {
+    let is_named = point.measurement == bare_name
+        || (rules >= Rules::V3 && ends_in(stream, &point.measurement));
     let tags = point.tags.iter().map(|(name, value)| NamedValue::text(name, value));
     let mut values: Vec<_> = tags.chain(point.fields.iter().cloned()).collect();
-    unit::assign(&mut values);
+    unit::assign(rules, &mut values);
     let added = AddedValues::collect(point.line, |added| {
         values.into_iter().enumerate().try_for_each(|(index, mut value)| {
-            if index >= point.tags.len() && point.measurement != bare_name {
+            if index >= point.tags.len() && !is_named {
                 value.name = format!("{}.{}", point.measurement, value.name);
             }
             added.push(value)
         })
     });
     join(NamedValue::text(bare_name, point.line), added)
+}
+
+/// Whether the last levels of a stream name are the measurement.
+pub(crate) fn ends_in(stream: &str, measurement: &str) -> bool {
+    stream.strip_suffix(measurement).is_some_and(|start| start.is_empty() || start.ends_with('/'))
 }
 
 fn join(whole: NamedValue, mut added: Vec<NamedValue>) -> Vec<NamedValue> {
@@ -90,6 +104,7 @@ fn join(whole: NamedValue, mut added: Vec<NamedValue>) -> Vec<NamedValue> {
 }
 
 fn with_numbers_and_units(
+    rules: Rules,
     mut values: Vec<NamedValue>,
     binary: &BTreeSet<String>,
 ) -> Vec<NamedValue> {
@@ -97,6 +112,6 @@ fn with_numbers_and_units(
         value.value =
             value.text.as_deref().filter(|text| !binary.contains(*text)).and_then(plain_number);
     }
-    unit::assign(&mut values);
+    unit::assign(rules, &mut values);
     values
 }

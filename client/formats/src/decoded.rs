@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use weft_core::tx::ContentType;
 
 use crate::{
-    NamedValue, RowKey, Rules, VALUES_MAX, added, cbor, json,
+    NamedValue, RowKey, Rules, VALUES_MAX, added, cbor, form, json,
+    line_protocol::{self, Point},
     rows::{Row, RowContent},
     senml::{self, FieldValue, Resolved},
 };
@@ -41,6 +42,7 @@ impl Decoded {
         let (RowKey { time, item, part }, content_type) = (row.key, row.content_type.0);
         let empty = Self { time: time.as_millis(), item, part, content_type, ..Self::default() };
         let bare_name = stream.rsplit('/').find(|part| !part.is_empty()).unwrap_or(stream);
+        let point_values = |point: &Point<'_>| added::to_point(rules, point, stream, bare_name);
         let (text, values) = match row.content {
             RowContent::Records(records) => {
                 let text = senml::to_json(records);
@@ -51,12 +53,15 @@ impl Decoded {
                 }
                 (text, values)
             }
-            RowContent::Point(point) => (point.line.to_owned(), added::to_point(point, bare_name)),
+            RowContent::Point(point) => (point.line.to_owned(), point_values(point)),
             RowContent::Bytes(bytes) => {
                 let Some(text) = to_text(row.content_type, bytes) else {
                     return Self { data: Some(HEXLOWER.encode(bytes)), ..empty };
                 };
-                let values = text_values(rules, row.content_type, bytes, &text, bare_name);
+                let values = match undetected_point(rules, row.content_type, &text, stream) {
+                    Some(point) => point_values(&point),
+                    None => text_values(rules, row.content_type, bytes, &text, bare_name),
+                };
                 (text, values)
             }
         };
@@ -85,6 +90,23 @@ fn to_text(content_type: ContentType, bytes: &[u8]) -> Option<String> {
     }
 }
 
+/// A point whose measurement looks like a form or JSON, such as `a=b` or `[a]`. Its stream or its
+/// time must show that the text is a point. The text stays one row, so that no row key changes.
+fn undetected_point<'a>(
+    rules: Rules,
+    content_type: ContentType,
+    text: &'a str,
+    stream: &str,
+) -> Option<Point<'a>> {
+    if rules < Rules::V3 || content_type != ContentType::TEXT {
+        return None;
+    }
+    line_protocol::single(text).filter(|point| {
+        added::ends_in(stream, &point.measurement)
+            || (point.time_ns.is_some() && form::parse(text).is_none())
+    })
+}
+
 /// Returns the values of `text`, which [`to_text`] made of `bytes`.
 fn text_values(
     rules: Rules,
@@ -103,8 +125,8 @@ fn text_values(
     let is_cbor = matches!(content_type, ContentType::CBOR | ContentType::SENML_CBOR);
     let binary = if is_cbor { cbor::byte_strings(bytes) } else { BTreeSet::new() };
     match members {
-        Some(members) => added::to_members(members, trimmed, bare_name, &binary),
-        None => added::to_whole(whole(), trimmed, &binary),
+        Some(members) => added::to_members(rules, members, trimmed, bare_name, &binary),
+        None => added::to_whole(rules, whole(), trimmed, &binary),
     }
 }
 

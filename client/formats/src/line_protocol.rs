@@ -130,6 +130,12 @@ pub fn detect(text: &str) -> Option<Vec<Point<'_>>> {
     (!points.is_empty()).then_some(points)
 }
 
+/// Returns the point if `text` is exactly one, with any measurement.
+pub(crate) fn single(text: &str) -> Option<Point<'_>> {
+    let mut points = text.contains('=').then(|| parse(text, None))?;
+    points.next()?.ok().filter(|_| points.next().is_none())
+}
+
 /// Maximum number of tags, and of fields, of a point. A parsed field needs 30 times its bytes.
 const PARTS_MAX: usize = 65_536;
 

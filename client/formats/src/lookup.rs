@@ -8,7 +8,8 @@ use crate::{Decoded, NamedValue, unit};
 
 impl Decoded {
     /// Finds a value by its name or [label](Self::label). Further spellings are `a[0].b`, `$.a` and
-    /// `/a/0`; `a` for `a.v` or `a.value`; and a path inside of an outermost array or a point.
+    /// `/a/0`; `a` for `a.v` or `a.value`; a path inside of an outermost array or a point; and
+    /// the [own name](crate::series::Field::name) of a record in a list.
     pub fn find(&self, path: &str) -> Option<&NamedValue> {
         let named = |name: &str| self.values.iter().find(|value| value.name == name);
         named(path).or_else(|| {
@@ -22,6 +23,10 @@ impl Decoded {
                 .or_else(|| named(&format!("{dotted}.value")))
                 .or_else(|| self.values.iter().find(|value| self.label(value) == path))
                 .or_else(|| self.values.iter().find(is_inner).filter(|_| has_prefix))
+                .or_else(|| {
+                    let aliases = self.aliases();
+                    aliases.find(path).or_else(|| aliases.find(&dotted))
+                })
         })
     }
 

@@ -17,15 +17,18 @@ pub enum Rules {
     V1 = 1,
     /// Adds arrays, forms, line protocol, numbers in quotes, units outside of SenML and C strings.
     V2 = 2,
+    /// Corrects points whose measurement has `/`, `=` or a bracket, and takes no name of a machine
+    /// as a unit. The row keys are those of version 2.
+    V3 = 3,
 }
 
 impl Rules {
     /// The version of the functions at the root of this package.
-    pub const LATEST: Self = Self::V2;
+    pub const LATEST: Self = Self::V3;
 
     /// The version with this number, if this package has that version.
     pub fn from_number(number: u16) -> Option<Self> {
-        [Self::V1, Self::V2].into_iter().find(|rules| rules.number() == number)
+        [Self::V1, Self::V2, Self::V3].into_iter().find(|rules| rules.number() == number)
     }
 
     /// Number of the version.

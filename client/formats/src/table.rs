@@ -3,7 +3,7 @@
 //! A *wide* table has one row per reading and one column per field. A *long* table has one row per
 //! value and fixed columns.
 
-use std::{collections::BTreeMap, mem};
+use std::{cell::LazyCell, collections::BTreeMap, mem};
 
 use crate::{Decoded, NamedValue, foreign};
 
@@ -82,7 +82,8 @@ impl CellStyle {
     }
 
     /// The fields of a reading by column; all fields if `selected` is empty. A repeated name begins
-    /// a further row, so that no value is lost.
+    /// a further row, so that no value is lost. A selected name that is no column of the reading
+    /// can be the own name of a record, whose cell is then in the first row.
     pub fn wide_rows(
         self,
         decoded: &Decoded,
@@ -99,20 +100,31 @@ impl CellStyle {
             row.insert(name, cell);
         }
         rows.push(row);
+        let aliases = LazyCell::new(|| decoded.aliases());
+        let is_missing = |name: &&String| {
+            !WIDE_COLUMNS.contains(&name.as_str())
+                && rows.iter().all(|row| !row.contains_key(*name))
+        };
+        let cell = |name: &String| Some((name.clone(), self.named(aliases.find(name)?)));
+        let cells = Vec::from_iter(selected.iter().filter(is_missing).filter_map(cell));
+        if let Some(first) = rows.first_mut() {
+            first.extend(cells);
+        }
         rows
     }
 
-    /// The cells of [`LONG_COLUMNS`]. A reading without values has one row.
+    /// The cells of [`LONG_COLUMNS`]. A reading without values has one row. The values of named
+    /// records follow a second time, under their own names.
     pub fn long_rows(self, decoded: &Decoded, origin: &Origin<'_>) -> Vec<[String; 14]> {
         let empty = [NamedValue::default()];
         let values = if decoded.values.is_empty() { &empty } else { decoded.values.as_slice() };
-        let row = |(part, value): (u32, &NamedValue)| {
+        let row = |(part, (name, value)): (u32, (&str, &NamedValue))| {
             [
                 origin.time.clone(),
                 origin.committed.clone(),
                 self.name(origin.stream),
                 origin.issuer.to_owned(),
-                self.name(&value.name),
+                self.name(name),
                 value.value.map(|number| number.to_string()).unwrap_or_default(),
                 self.text(value.unit.as_deref().unwrap_or_default()),
                 if value.text.is_some() { self.named(value) } else { String::new() },
@@ -124,7 +136,10 @@ impl CellStyle {
                 part.to_string(),
             ]
         };
-        (u32::from(decoded.part)..).zip(values).map(row).collect()
+        let records = decoded.record_fields();
+        let by_position = values.iter().map(|value| (value.name.as_str(), value));
+        let by_own_name = records.iter().map(|field| (field.name.as_str(), field.value));
+        (u32::from(decoded.part)..).zip(by_position.chain(by_own_name)).map(row).collect()
     }
 
     /// The cell of any text.

@@ -1,5 +1,6 @@
 //! Tests of decoding, format by format.
 
+mod names;
 mod senders;
 
 use proptest::prelude::*;

@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeSet, ptr, sync::Arc};
 
-use weft_formats::{Decoded, NamedValue, series::Tags, table};
+use weft_formats::{
+    Decoded, NamedValue,
+    series::{Tags, find_field},
+    table,
+};
 
 /// Maximum number of values of a row. A reading with more values keeps its first fields.
 pub const CELLS_MAX: usize = 256;
@@ -97,6 +101,28 @@ impl Row {
     /// The cells that belong to a series, each with its field.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Cell)> {
         self.cells.iter().filter_map(|cell| Some((cell.column.field.as_deref()?, cell)))
+    }
+
+    /// The cell that [`table::CellStyle::wide_rows`] has in the selected column `name`, for a row
+    /// of `stream` that is not partial.
+    pub fn wide_cell(&self, stream: &str, name: &str) -> Option<&Cell> {
+        self.cells.iter().find(|cell| cell.column.label == name).or_else(|| {
+            let is_record = |(field, cell): &(&str, &Cell)| {
+                *field != cell.column.label && !table::WIDE_COLUMNS.contains(field)
+            };
+            find_field(name, self.fields().filter(is_record))
+                .or_else(|| self.cell_of_rules_2(stream, name))
+        })
+    }
+
+    /// Rules 2 named a field `km/h.value` if its measurement had several levels.
+    fn cell_of_rules_2(&self, stream: &str, name: &str) -> Option<&Cell> {
+        let levels = stream.match_indices('/').filter_map(|(at, _)| stream.get(at + 1..));
+        let mut measurements = levels.chain([stream]).filter(|it| it.contains('/'));
+        let measurement = measurements.find(|measurement| name.starts_with(measurement))?;
+        let alias = |(field, cell)| (format!("{measurement}.{field}"), cell);
+        let aliases = Vec::from_iter(self.fields().map(alias));
+        find_field(name, aliases.iter().map(|(alias, cell)| (alias.as_str(), *cell)))
     }
 
     /// Approximate size in memory, in bytes, without the shared columns.

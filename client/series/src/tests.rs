@@ -34,6 +34,28 @@ fn readings() -> impl Strategy<Value = Vec<(String, u64)>> {
 }
 
 #[test]
+fn a_row_has_the_cells_of_a_wide_table() {
+    let style = weft_formats::table::CellStyle::Raw;
+    let names = "t list.t list.t.v list.0.v time value km/h km/h.value km/h.h h room out.t";
+    for (stream, text) in [
+        ("air", r#"{"time":1,"list":[{"name":"t","v":2}]}"#),
+        ("air", r#"{"t":1,"list":[{"name":"t","v":2}]}"#),
+        ("air", r#"{"out":[{"name":"t","v":1}],"list":[{"name":"t","v":2}]}"#),
+        ("home/km/h", "km/h,room=a value=1,h=2"),
+    ] {
+        let decoded = weft_formats::decode(stream, ContentType::TEXT, text.as_bytes(), 0).remove(0);
+        let (_, row) = Row::of(&decoded, 0, 0);
+        assert!(!row.is_partial);
+        for name in names.split(' ') {
+            let cell = row.wide_cell(stream, name);
+            let cell = cell.map(|cell| style.value(cell.value, cell.text.as_deref()));
+            let expected = style.wide_rows(&decoded, &[name.to_owned()])[0].remove(name);
+            assert_eq!(cell, expected, "{name} of {text}");
+        }
+    }
+}
+
+#[test]
 fn days_weeks_and_months_follow_the_zone() {
     let hours = |every, zone| {
         let interval = intervals(every, zone).around(AUTUMN + 2 * HOUR);
@@ -101,8 +123,8 @@ proptest! {
             let decoded = decode(text, *time);
             source.add("air", &decoded, position);
             let series = decoded.series();
-            for field in series.fields.iter().filter(|field| field.name == "t") {
-                let key = (series.tags.clone(), time / (6 * HOUR) * 6 * HOUR);
+            for field in series.fields.iter().filter(|it| ["t", "list.t.v"].contains(&&*it.name)) {
+                let key = (series.tags.clone(), field.name.clone(), time / (6 * HOUR) * 6 * HOUR);
                 expected.entry(key).or_default().extend(field.value.value.map(|it| (*time, it)));
             }
         }
@@ -110,7 +132,8 @@ proptest! {
         let query = SeriesQuery::new(selector, 0..u64::MAX, Some(intervals("6h", "UTC")));
         for series in query.page(&source, &["air".to_owned()]).unwrap().series {
             for found in series.intervals {
-                let mut values = expected.remove(&(series.tags.clone(), found.time)).unwrap();
+                let key = (series.tags.clone(), series.field.clone(), found.time);
+                let mut values = expected.remove(&key).unwrap();
                 values.sort_by_key(|(time, _)| *time);
                 let numbers = || values.iter().map(|(_, number)| *number);
                 prop_assert_eq!(

@@ -15,6 +15,7 @@
 //! assert_eq!((&*series.fields[0].name, series.fields[0].value.value), ("t", Some(-18.5)));
 //! ```
 
+mod names;
 mod records;
 mod selector;
 mod sender;
@@ -22,12 +23,16 @@ mod tags;
 
 use weft_core::tx::ContentType;
 
-use self::records::RecordNames;
 pub use self::{
+    names::find_field,
     selector::Selector,
     tags::{Tags, TagsError},
 };
-use crate::{Decoded, NamedValue, line_protocol};
+use self::{records::RecordNames, sender::Sender};
+use crate::{
+    Decoded, NamedValue,
+    line_protocol::{self, Point},
+};
 
 /// The values of one reading, divided into tags and fields.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -53,36 +58,69 @@ pub struct Field<'a> {
 impl Decoded {
     /// Divides the values into tags and fields.
     pub fn series(&self) -> SeriesValues<'_> {
-        self.point_series().unwrap_or_else(|| self.member_series())
+        let Some((point, fields)) = self.point() else { return self.member_series() };
+        SeriesValues {
+            tags: point.tags.iter().map(|(name, value)| (&**name, &**value)).collect(),
+            fields: fields.iter().map(|value| Field { name: value.name.clone(), value }).collect(),
+        }
     }
 
-    /// The values of a point end with its tags and its fields.
-    fn point_series(&self) -> Option<SeriesValues<'_>> {
+    /// The fields that have the own name of a record in place of a position.
+    pub(crate) fn record_fields(&self) -> Vec<Field<'_>> {
+        if !self.values.iter().any(|value| records::is_in_list(&value.name)) {
+            return Vec::new();
+        }
+        let mut fields = self.series().fields;
+        fields.retain(|field| field.name != self.label(field.value));
+        fields
+    }
+
+    /// The point of the reading with its fields, if the values are those of that point.
+    fn point(&self) -> Option<(Point<'_>, &[NamedValue])> {
         if self.content_type != ContentType::TEXT.0 {
             return None;
         }
-        let line = self.text.as_ref().or_else(|| self.values.first()?.text.as_ref())?;
-        let [point] = <[_; 1]>::try_from(line_protocol::detect(line)?).ok()?;
-        let fields = self.values.get(self.values.len().checked_sub(point.fields.len())?..)?;
-        let is_expanded = fields.iter().all(|value| value.text.as_ref() != Some(line));
-        is_expanded.then(|| SeriesValues {
-            tags: point.tags.iter().map(|(name, value)| (&**name, &**value)).collect(),
-            fields: fields.iter().map(|value| Field { name: value.name.clone(), value }).collect(),
-        })
+        let (first, rest) = self.values.split_first()?;
+        // A reading from a table has no text.
+        let point = line_protocol::single(self.text.as_ref().or(first.text.as_ref())?)?;
+        let parts = if first.text.as_deref() == Some(point.line) { rest } else { &self.values };
+        let (_, fields) = parts.split_at_checked(point.tags.len())?;
+        let is_sent = |(value, sent): (&NamedValue, &NamedValue)| value.name.ends_with(&sent.name);
+        (fields.len() == point.fields.len() && fields.iter().zip(&point.fields).all(is_sent))
+            .then_some((point, fields))
     }
 
     fn member_series(&self) -> SeriesValues<'_> {
-        let records = RecordNames::of(&self.values);
-        let has_model = self.values.iter().any(sender::is_model);
+        let labelled = |value| Field { name: self.label(value), value };
         let mut series = SeriesValues::default();
-        for value in self.leaves().filter(|value| !records.is_name(value)) {
-            if sender::identifies(value, has_model) {
-                series.tags.insert(&value.name, &value.to_string());
-            } else {
-                series.fields.push(Field { name: records.rename(self.label(value)), value });
+        if !self.is_senml() {
+            let (records, sender) = (RecordNames::of(self), Sender::of(&self.values));
+            for value in self.leaves().filter(|value| !records.is_name(value)) {
+                if sender.is_identified_by(value) {
+                    series.tags.insert(&value.name, &value.to_string());
+                } else {
+                    series.fields.push(Field { name: records.rename(self.label(value)), value });
+                }
             }
         }
+        // Without a field, a tag would tell nothing apart: `open` in the stream `hall/sensor`.
+        if series.fields.is_empty() {
+            let fields = self.leaves().map(labelled).collect();
+            return SeriesValues { tags: Tags::default(), fields };
+        }
         series
+    }
+
+    /// An outermost array that is no SenML keeps its text as the first value.
+    fn is_senml(&self) -> bool {
+        let content_type = ContentType(self.content_type);
+        self.text.as_ref().map_or(
+            matches!(content_type, ContentType::SENML_JSON | ContentType::SENML_CBOR),
+            |text| {
+                let first = self.values.first().and_then(|first| first.text.as_ref());
+                text.starts_with('[') && first.is_none_or(|first| first.trim() != text.trim())
+            },
+        )
     }
 }
 

@@ -1,14 +1,19 @@
-//! Record names: a record of a list is named by one of its members, in place of its position.
+//! Record names: a record of a list is named by its members, in place of its position.
 //!
 //! A sender omits the records of a part that fails, so a position does not keep its meaning.
+//!
+//! Invariant: the records of one list have different names, and no name is a position.
 
 use std::collections::BTreeMap;
 
-use super::sender::{is_one_of, is_word};
-use crate::NamedValue;
+use super::sender::{IDS, is_message_id, is_one_of, is_short, is_word};
+use crate::{Decoded, NamedValue};
 
-/// Members that name their record. The first one that a record has counts.
-const NAMING: [&str; 11] = [
+/// Members beside [`IDS`] that name the origin of a record.
+const ORIGINS: [&str; 4] = ["gatewayid", "gatewayidsgatewayid", "mac", "sensor"];
+
+/// Members that name the quantity of a record. The first one that a record has counts.
+const QUANTITIES: [&str; 11] = [
     "valuetype",
     "name",
     "n",
@@ -17,40 +22,81 @@ const NAMING: [&str; 11] = [
     "parameter",
     "obis",
     "label",
-    "sensor",
+    "component",
     "id",
     "type",
 ];
 
-/// Maximum length of the name of a record, in bytes.
-const NAME_BYTES_MAX: usize = 64;
+/// The members that name one record.
+#[derive(Default)]
+struct Record<'a> {
+    origin: Option<&'a NamedValue>,
+    /// With its rank in [`QUANTITIES`].
+    quantity: Option<(usize, &'a NamedValue)>,
+    /// Number of values in the record, at any depth.
+    values: usize,
+}
 
-/// The naming member of each record, with its rank in [`NAMING`], by the path of the record.
-pub(super) struct RecordNames<'a>(BTreeMap<&'a str, (usize, &'a NamedValue)>);
-
-impl<'a> RecordNames<'a> {
-    pub(super) fn of(values: &'a [NamedValue]) -> Self {
-        let mut records = BTreeMap::new();
-        for value in values.iter().filter(|value| is_word(value)) {
-            let Some((record, member)) = value.name.rsplit_once('.') else { continue };
-            let is_record = record.rsplit_once('.').is_some_and(|(_, last)| is_position(last));
-            let is_short =
-                value.text.as_ref().is_some_and(|text| (1..=NAME_BYTES_MAX).contains(&text.len()));
-            let rank = || NAMING.iter().position(|name| is_one_of(member, &[name]));
-            if let Some(rank) = (is_record && is_short).then(rank).flatten() {
-                let best = records.entry(record).or_insert((rank, value));
-                if rank < best.0 {
-                    *best = (rank, value);
-                }
-            }
+impl<'a> Record<'a> {
+    fn offer(&mut self, member: &str, value: &'a NamedValue) {
+        if !is_short(value) {
+            return;
         }
-        Self(records)
+        if is_one_of(member, &IDS) || (is_one_of(member, &ORIGINS) && is_word(value)) {
+            self.origin.get_or_insert(value);
+        } else if is_word(value)
+            && let Some(rank) = QUANTITIES.iter().position(|name| is_one_of(member, &[name]))
+            && !(is_one_of(member, &["id"]) && is_message_id(value))
+            && self.quantity.is_none_or(|(best, _)| rank < best)
+        {
+            self.quantity = Some((rank, value));
+        }
     }
 
-    /// Whether `value` names its record.
+    fn naming(&self) -> impl Iterator<Item = &'a NamedValue> {
+        self.origin.into_iter().chain(self.quantity.map(|(_, value)| value))
+    }
+
+    /// `None` also if the record has nothing but its name.
+    fn name(&self) -> Option<String> {
+        let part = |value: &NamedValue| match value.to_string() {
+            text if !is_position(&text) => text,
+            digits => format!("{}={digits}", value.name.rsplit('.').next().unwrap_or_default()),
+        };
+        let parts = Vec::from_iter(self.naming().map(part));
+        (1..self.values).contains(&parts.len()).then(|| parts.join("."))
+    }
+}
+
+/// The named records of a reading with their names, by the path of the record.
+pub(super) struct RecordNames<'a>(BTreeMap<&'a str, (String, Record<'a>)>);
+
+impl<'a> RecordNames<'a> {
+    pub(super) fn of(decoded: &'a Decoded) -> Self {
+        let mut records = BTreeMap::<_, Record<'_>>::new();
+        for value in &decoded.values {
+            let Some((path, member)) = split_record(&value.name) else { continue };
+            let record = records.entry(path).or_default();
+            record.values += 1;
+            record.offer(member, value);
+        }
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        for (path, record) in records {
+            if let Some(((list, _), name)) = path.rsplit_once('.').zip(record.name()) {
+                by_name.entry((list, name)).or_default().push((path, record));
+            }
+        }
+        let unique = by_name.into_iter().filter_map(|((_, name), records)| {
+            let [(path, record)] = <[_; 1]>::try_from(records).ok()?;
+            Some((path, (name, record)))
+        });
+        Self(unique.collect())
+    }
+
+    /// Whether `value` is a part of the name of its record.
     pub(super) fn is_name(&self, value: &NamedValue) -> bool {
-        let found = value.name.rsplit_once('.').and_then(|(record, _)| self.0.get(record));
-        found.is_some_and(|(_, naming)| naming.name == value.name)
+        let found = split_record(&value.name).and_then(|(path, _)| self.0.get(path));
+        found.is_some_and(|(_, record)| record.naming().any(|naming| naming.name == value.name))
     }
 
     /// Replaces the position of each named record in `path`.
@@ -61,14 +107,27 @@ impl<'a> RecordNames<'a> {
         let mut end = 0;
         let parts = path.split('.').map(|part| {
             end += part.len() + 1;
-            let naming = path.get(..end - 1).and_then(|record| self.0.get(record));
-            naming.and_then(|(_, value)| value.text.as_deref()).unwrap_or(part)
+            let named = path.get(..end - 1).and_then(|record| self.0.get(record));
+            named.map_or(part, |(name, _)| name)
         });
         Vec::from_iter(parts).join(".")
     }
 }
 
-/// Whether a part of a path is a position in a list.
-pub(super) fn is_position(part: &str) -> bool {
-    !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit())
+/// Splits a path after the last position that a member follows.
+fn split_record(path: &str) -> Option<(&str, &str)> {
+    path.rmatch_indices('.').find_map(|(at, _)| {
+        let (record, member) = (path.get(..at)?, path.get(at + 1..)?);
+        is_position(record.rsplit_once('.')?.1).then_some((record, member))
+    })
+}
+
+/// Whether a path leads into a record of a list.
+pub(super) fn is_in_list(path: &str) -> bool {
+    split_record(path).is_some()
+}
+
+fn is_position(part: &str) -> bool {
+    let has_leading_zero = part.len() > 1 && part.starts_with('0');
+    !part.is_empty() && !has_leading_zero && part.bytes().all(|byte| byte.is_ascii_digit())
 }

@@ -1,6 +1,6 @@
 //! Selector: chooses series of a stream by tags and fields, for every reader of readings.
 
-use super::Tags;
+use super::{Tags, names::is_name_of};
 use crate::Decoded;
 
 /// A choice of series. The default selects all.
@@ -24,18 +24,20 @@ impl Selector {
         self.tags.is_empty() && self.fields.is_empty()
     }
 
-    /// Whether series with these tags can be selected.
+    /// Whether series with these tags can be selected. The name of a tag can omit its path.
     pub fn matches_tags(&self, tags: &Tags) -> bool {
-        self.tags.iter().all(|(name, value)| tags.get(name).unwrap_or_default() == value)
+        let inner = |name: &str| {
+            let has_name = |path: &str| path.strip_suffix(name).is_some_and(|it| it.ends_with('.'));
+            tags.iter().find_map(|(path, value)| has_name(path).then_some(value))
+        };
+        let value_of = |name| tags.get(name).or_else(|| inner(name)).unwrap_or_default();
+        self.tags.iter().all(|(name, value)| value_of(name) == value)
     }
 
-    /// Whether series of this field can be selected. A name can omit ` (UNIT)`, `.value` or `.v`.
+    /// Whether series of this field can be selected. A name can omit ` (UNIT)`, or a final
+    /// `.value` and the path before: `rain` selects `list.rain.value`.
     pub fn matches_field(&self, field: &str) -> bool {
-        let is_omissible = |rest: &str| {
-            matches!(rest, "" | ".value" | ".v") || (rest.starts_with(" (") && rest.ends_with(')'))
-        };
-        self.fields.is_empty()
-            || self.fields.iter().any(|name| field.strip_prefix(name).is_some_and(is_omissible))
+        self.fields.is_empty() || self.fields.iter().any(|name| is_name_of(name, field))
     }
 
     /// Whether the reading belongs to a selected series.

@@ -46,6 +46,49 @@ fn senders_are_tags_and_measurements_are_fields() {
 }
 
 #[test]
+fn real_senders_have_one_series_per_sensor_and_quantity() {
+    for (sender, payload, expected) in [
+        (
+            "Telegraf",
+            r#"{"fields":{"used":1},"name":"swap","tags":{"host":"a","cpu":"0"}}"#,
+            "name=swap,tags.cpu=0,tags.host=a | fields.used",
+        ),
+        ("PLC", r#"{"tags":{"rpm":900,"t":21.0}}"#, " | tags.rpm tags.t"),
+        ("Shelly", r#"{"serial":17,"mac":"A4CF","uptime":9}"#, "mac=A4CF | serial uptime"),
+        ("Shelly", r#"{"id":0,"apower":3.5}"#, " | id apower"),
+        ("Tasmota", r#"{"DS18B20":{"Id":"01F4","T":4}}"#, " | DS18B20.Id DS18B20.T"),
+        ("Zigbee2MQTT", r#"{"t":4,"device":{"ieeeAddr":"0x1"}}"#, "device.ieeeAddr=0x1 | t"),
+        (
+            "wmbusmeters",
+            r#"{"meter":"iperl","name":"flat","id":"12345678","device":"rtlwmbus[1]","m3":4}"#,
+            "id=12345678,meter=iperl,name=flat | device m3",
+        ),
+        ("TTN", r#"{"rx":[{"gateway_ids":{"gateway_id":"barn"},"snr":6}]}"#, " | rx.barn.snr"),
+        ("ChirpStack", r#"{"rxInfo":[{"gatewayId":"00a1","rssi":-57}]}"#, " | rxInfo.00a1.rssi"),
+        ("Sensor.Community", r#"{"id":7731,"sensor":{"id":5},"t":1}"#, "sensor.id=5 | id t"),
+        ("one quantity", r#"{"type":"rain","value":3}"#, "type=rain | value"),
+        ("ULID", r#"{"id":"01JG3Z7Q0M8N5T2W4X6Y9B1C3D","model":"x"}"#, "model=x | id"),
+        (
+            "hub",
+            r#"[{"sensor_id":3,"type":"t","v":1},{"sensor_id":3,"type":"h","v":2}]"#,
+            " | air.sensor_id=3.t.v air.sensor_id=3.h.v",
+        ),
+        (
+            "equal names",
+            r#"{"l":[{"type":"t","v":1},{"type":"t","v":2}]}"#,
+            " | l.0.type l.0.v l.1.type l.1.v",
+        ),
+        ("SenML", r#"[{"n":"serial","vs":"a"},{"n":"t","v":1}]"#, " | serial t"),
+    ] {
+        assert_eq!(describe(&decode(ContentType::JSON, payload)), expected, "{sender}");
+    }
+    let bare = crate::decode("hall/sensor", ContentType::TEXT, b"open", 0);
+    assert_eq!(describe(&bare[0]), " | sensor");
+    let uplink = decode(ContentType::JSON, r#"{"end_device_ids":{"device_id":"a"},"t":1}"#);
+    assert!(Selector::new("device_id=a".parse().unwrap(), Vec::new()).matches(&uplink));
+}
+
+#[test]
 fn a_record_keeps_its_name_at_each_position() {
     let record = |name: &str| format!(r#"{{"type":"x","value_type":"{name}","value":"4.30"}}"#);
     let selector = Selector::new(Tags::default(), vec!["list.temperature".to_owned()]);

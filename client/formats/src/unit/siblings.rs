@@ -6,7 +6,7 @@ use super::{
     is_plausible, of_name,
     table::{self, Quantity},
 };
-use crate::NamedValue;
+use crate::{NamedValue, Rules};
 
 /// Names of the member that has the unit of an object.
 const UNIT_NAMES: [&str; 5] = ["u", "unit", "units", "uom", "unit_of_measurement"];
@@ -19,8 +19,8 @@ const VALUE_NAMES: [&str; 8] =
 const LABEL_NAMES: [&str; 6] = ["t", "ts", "time", "timestamp", "id", "seq"];
 
 /// Sets the unit of each number whose name or siblings state a unit.
-pub(crate) fn assign(values: &mut [NamedValue]) {
-    let siblings = Siblings::new(values);
+pub(crate) fn assign(rules: Rules, values: &mut [NamedValue]) {
+    let siblings = Siblings::new(rules, values);
     for value in values.iter_mut().filter(|value| value.value.is_some()) {
         let name = &value.name;
         let own = siblings.as_ref().and_then(|it| it.of_member.get(name)).map(String::as_str);
@@ -40,7 +40,7 @@ struct Siblings {
 
 impl Siblings {
     /// `None` if no value states a unit.
-    fn new(values: &[NamedValue]) -> Option<Self> {
+    fn new(rules: Rules, values: &[NamedValue]) -> Option<Self> {
         let mut found = Self::default();
         for value in values.iter().filter(|value| value.value.is_none()) {
             let Some(unit) = value.text.as_ref().filter(|text| is_plausible(text)) else {
@@ -48,6 +48,9 @@ impl Siblings {
             };
             let path = value.name.to_ascii_lowercase();
             let (object, member) = split(&path);
+            if rules >= Rules::V3 && member == "unit" && is_machine(unit) {
+                continue;
+            }
             if UNIT_NAMES.contains(&member) {
                 found.of_object.insert(object.to_owned(), unit.clone());
             } else if let Some(owner) =
@@ -94,6 +97,16 @@ impl Siblings {
         })
         .map(String::as_str)
     }
+}
+
+/// Whether a member `unit` names a service or a machine, as `nginx.service` and `pump-3` do. Other
+/// unknown texts, such as `pieces` and `cm3`, are units.
+fn is_machine(text: &str) -> bool {
+    let is_word = |part: &str| part.bytes().filter(u8::is_ascii_alphabetic).count() >= 3;
+    let has_suffix = text.rsplit_once('.').is_some_and(|(_, suffix)| is_word(suffix));
+    let is_numbered = is_word(text) && text.ends_with(|last: char| last.is_ascii_digit());
+    let is_name = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-@:".contains(&byte));
+    is_name && (has_suffix || is_numbered) && table::find(text).is_none()
 }
 
 fn split(path: &str) -> (&str, &str) {

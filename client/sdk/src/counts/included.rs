@@ -53,7 +53,7 @@ impl IncludedRows {
         let committed = proof.record.time;
         let mut rows = BTreeSet::new();
         // The proof has neither the confirmation time, nor the rules of the node's index.
-        for rules in [Rules::V1, Rules::LATEST] {
+        for rules in [Rules::V1, Rules::V2, Rules::LATEST] {
             for confirmed in [committed, LATEST] {
                 let clock = CommitClock { committed, confirmed: &|| Some(confirmed) };
                 let decoded = rules.decode_final(data, proof.body.time, clock).unwrap_or_default();

@@ -315,7 +315,7 @@ impl IndexedStore<'_> {
         // Rows of version 1 get the new values too, unless their keys would change.
         let keys = |rules: Rules| rules.final_keys(body.payload.reading()?, body.time, clock);
         let is_old = position < self.version_1_end && keys(Rules::V1) != keys(Rules::V2);
-        let rules = if is_old { Rules::V1 } else { Rules::V2 };
+        let rules = if is_old { Rules::V1 } else { Rules::LATEST };
         self.bytes += entry.bytes as usize;
         let issuer = body.issuer.text(self.kind);
         Some(FinalBody { entry, record, issuer, rules, items: BodyItems::new(body) })
