@@ -50,6 +50,8 @@ class Listener(socketserver.ThreadingTCPServer):
         self.throttle_ms = 0
         # Error codes for the next requests to produce, which must have one partition.
         self.errors: list[int] = []
+        # Error codes for the first partition of the next requests. The broker gets the others.
+        self.partition_errors: list[int] = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -104,11 +106,26 @@ class Connection(socketserver.BaseRequestHandler):
 
     def produce(self, request: bytes, body: bytes) -> bytes:
         """Answer in version 8. Kafka stores the records of a throttled request."""
+        if self.server.partition_errors:
+            return self.fail_first_partition(request, body)
         if not self.server.errors:
             return self.relay(request)[:-4] + struct.pack(">i", self.server.throttle_ms)
         topic_and_partition = body[8 : 22 + int.from_bytes(body[12:14], "big")]
         result = struct.pack(">h3qihi", self.server.errors.pop(0), -1, -1, -1, 0, -1, 0)
         return topic_and_partition + result
+
+    def fail_first_partition(self, request: bytes, body: bytes) -> bytes:
+        """Remove the first partition from a request, and add its error to the response."""
+        at = 14 + int.from_bytes(body[12:14], "big")
+        count, index, length = struct.unpack_from(">3i", body, at)
+        failed = struct.pack(
+            ">ih3qih", index, self.server.partition_errors.pop(0), *[-1] * 3, 0, -1
+        )
+        topic, rest = body[8:at], bytes(4)
+        if count > 1:
+            others = body[:at] + struct.pack(">i", count - 1) + body[at + 12 + length :]
+            rest = self.relay(request[: -len(body)] + others)[len(topic) + 4 :]
+        return topic + struct.pack(">i", count) + failed + rest
 
     def authenticate(self, message: str) -> str | None:
         """Take one step of RFC 4616 or RFC 5802. Return None for a wrong login."""

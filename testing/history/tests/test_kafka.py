@@ -96,6 +96,18 @@ class Kafka(ForwardTest):
         values = [json.loads(record.value())["value"] for record in self.records("faults")]
         self.assertEqual(values, [21.4, -3, None])
 
+    def test_a_failing_partition_repeats_no_record_of_the_others(self) -> None:
+        """One partition of a request fails three times."""
+        keys = [f"part/{number}" for number in range(6)]
+        for key in keys:
+            self.post(key, ["1"])
+        self.listener.partition_errors = [NOT_ENOUGH_REPLICAS] * 3
+        self.forward("partial", "part/*")
+        records = self.records("partial")
+        self.assertEqual(self.listener.partition_errors, [])
+        self.assertGreater(len({record.partition() for record in records}), 1)
+        self.assertCountEqual([record.key().decode() for record in records], keys)
+
     def test_partitions_are_those_of_java_producers(self) -> None:
         """A cursor file that names no partitioner keeps FNV-1a."""
         keys = ["key/ä" + "x" * length for length in range(12)]

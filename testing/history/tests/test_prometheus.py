@@ -70,6 +70,29 @@ class Prometheus(ForwardTest):
         self.check_ages("late", range(200, 0, -1))
         print(f"1100 old samples, {requests} requests", end=" ", flush=True)
 
+    def test_each_tag_set_and_record_is_a_series(self) -> None:
+        """Samples of equal time do not collide, and no tag replaces a label of the connector."""
+        points = [
+            f"tagged,room={room},issuer=x,a.b=c t={value} {self.now}"
+            for room, value in [("kitchen", 21), ("freezer", -18)]
+        ]
+        self.post("tagged", [*points, '{"l":[{"name":"rain","value":3}]}'], "--content-type text")
+        self.assertIn("sent 3 messages; 0 refused", self.forward("tagged"))
+        query = urllib.parse.quote('weft_reading{stream="tagged"}')
+        found = []
+        for series in json.loads(self.fetch(f"api/v1/query?query={query}"))["data"]["result"]:
+            labels = series["metric"]
+            self.assertRegex(labels.pop("issuer"), "^tweft1")
+            del labels["__name__"], labels["stream"]
+            found.append((labels, series["value"][1]))
+        shared = {"name": "t", "tag_issuer": "x", "a_b": "c"}
+        expected = [
+            (shared | {"room": "kitchen"}, "21"),
+            (shared | {"room": "freezer"}, "-18"),
+            ({"name": "l.rain.value"}, "3"),
+        ]
+        self.assertCountEqual(found, expected)
+
     def test_no_sample_is_lost_when_the_server_gets_tls(self) -> None:
         """The server then answers HTTP 400. The cursor stays valid for the new URL."""
         self.post_ages("secure", range(100, 50, -1))

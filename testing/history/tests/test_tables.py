@@ -152,6 +152,13 @@ class Tables(NetworkTest):
             self.weft(f"proof --at {commit}.{leaf} --out old.proof", history)
             self.weft("verify old.proof --committee", str(sample / "genesis.toml"))
 
+    def test_points_of_one_message_stay_separate_readings(self) -> None:
+        """Each keeps its own tags, although the points have one time."""
+        self.weft("post air --content-type text --data", "air,room=a t=1\nair,room=b h=2")
+        self.weft("export --to history --once")
+        exported = self.weft("export air --columns t,h --history history")
+        self.assertEqual(exported.splitlines(), ["t,h", "1,", ",2"])
+
     def test_a_table_keeps_its_decoding_rules(self) -> None:
         """The table begins as a released one. Version 1 has no rows for the items of an array."""
         first = "readings/_delta_log/00000000000000000000.json"

@@ -15,7 +15,7 @@ SECRET = b"0123456789abcdef01234567"
 SIGNED: dict[str, Any] = {"WEFT_WEBHOOK_SECRET": "whsec_" + base64.b64encode(SECRET).decode()}
 
 
-class Webhook(ForwardTest):
+class WebhookTest(ForwardTest):
     """A receiver that verifies signatures."""
 
     def listen(self, *, is_tls: bool = False) -> None:
@@ -53,6 +53,10 @@ class Webhook(ForwardTest):
         self.received, self.failures = received, failures
         scheme = "https" if is_tls else "http"
         self.url = f"{scheme}://127.0.0.1:{server.server_port}/secret-path"
+
+
+class Webhook(WebhookTest):
+    """Delivery of the samples."""
 
     def test_all_messages_arrive(self) -> None:
         """Also after kills and the errors of a deployment."""
@@ -104,3 +108,34 @@ class Webhook(ForwardTest):
             self.received.clear()
             self.weft(f"{command} {file}", **SIGNED)
             self.assertEqual([message["name"] for message in self.received], names)
+
+
+class Series(WebhookTest):
+    """A node of its own, because the tests of delivery expect no further stream."""
+
+    def test_a_value_has_its_tags_and_series_can_be_selected(self) -> None:
+        """Tags above their limit are null, and still select."""
+        self.listen()
+        lines = [
+            "air,room=kitchen t=21,h=40",
+            "air,room=freezer t=-18,h=70",
+            f"air,room=freezer,note={'x' * 1024} t=-19",
+            '{"device_id":"roof","l":[{"name":"rain","value":3}]}',
+        ]
+        self.post("shop/air", lines, "--content-type text")
+
+        def forward(cursor: str, flags: str) -> list[tuple[Any, ...]]:
+            self.received.clear()
+            command = f"forward {self.url} --once --streams shop/air --cursor {cursor} {flags}"
+            self.weft(command, **SIGNED)
+            return [(it["name"], it["field"], it["value"], it["tags"]) for it in self.received]
+
+        kitchen, freezer = {"room": "kitchen"}, {"room": "freezer"}
+        others = [("air", None, None, kitchen), ("room", None, None, kitchen)]
+        fields = [("t", "t", 21, kitchen), ("h", "h", 40, kitchen)]
+        self.assertEqual(forward("tag", "--tag room=kitchen"), [*others, *fields])
+        expected = [("t", "t", -18, freezer), ("t", "t", -19, None)]
+        self.assertEqual(forward("both", "--tag room=freezer --field t"), expected)
+        record = ("l.0.value", "l.rain.value", 3, {"device_id": "roof"})
+        self.assertEqual(forward("record", "--field rain"), [record])
+        self.assertIn("NAME=VALUE", self.weft(f"forward {self.url} --tag room", code=2))

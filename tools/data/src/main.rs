@@ -26,7 +26,8 @@ mod store;
 use std::{env, io, process::ExitCode};
 
 use serde::de::IgnoredAny;
-use weft_job::{Job, Task, VERSION};
+use weft_formats::series::Selector;
+use weft_job::{Job, SeriesJob, Task, VERSION};
 
 use crate::{failure::Failure, output::Output};
 
@@ -36,14 +37,16 @@ fn main() -> ExitCode {
         let is_version = env::args_os().nth(1).is_some_and(|flag| flag == "--version");
         return ExitCode::from(if is_version { 0 } else { 2 });
     }
-    let (output, result) = match read_job() {
-        Ok(job) => (Output::new(job.json), run(job.task, Output::new(job.json))),
+    let (output, result) = match read_job().map(SeriesJob::into_parts) {
+        Ok((job, selector)) => {
+            (Output::new(job.json), run(job.task, &selector, Output::new(job.json)))
+        }
         Err(failure) => (Output::new(false), Err(failure)),
     };
     result.map_or_else(|failure| failure.report(output), |()| ExitCode::SUCCESS)
 }
 
-fn read_job() -> Result<Job, Failure> {
+fn read_job() -> Result<SeriesJob, Failure> {
     let other = |version: &str| {
         Failure::usage(format!("weft-data {VERSION} cannot run the job of weft {version}"))
             .next("install both programs from the same source")
@@ -54,14 +57,14 @@ fn read_job() -> Result<Job, Failure> {
     serde_json::from_str(&line).ok().filter(|_| job.version == VERSION).ok_or(other(&job.version))
 }
 
-fn run(task: Task, output: Output) -> Result<(), Failure> {
+fn run(task: Task, selector: &Selector, output: Output) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime =
         runtime.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
     runtime.block_on(async {
         match task {
             Task::Export(job) => export::run(&job, output).await,
-            Task::Forward(job) => forward::run(&job, output).await,
+            Task::Forward(job) => forward::run(&job, selector, output).await,
             Task::Sql(job) => query::sql::run(&job, output).await,
             Task::Proof(job) => query::proof::run(&job, output).await,
             Task::Readings(job) => query::readings::run(&job).await,

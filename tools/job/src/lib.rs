@@ -14,7 +14,10 @@ mod exit;
 use std::{net::SocketAddr, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
-use weft_formats::Decoded;
+use weft_formats::{
+    Decoded,
+    series::{Selector, Tags},
+};
 
 pub use self::{
     credentials::{CREDENTIALS_FILE, parse_credentials},
@@ -34,6 +37,29 @@ pub struct Job<T = Task> {
     pub json: bool,
     /// The work.
     pub task: T,
+}
+
+/// A [`Job`] with the series that it selects, for which the released type has no field.
+#[derive(Serialize, Deserialize)]
+pub struct SeriesJob {
+    #[serde(flatten)]
+    job: Job,
+    #[serde(default)]
+    tags: Tags,
+    #[serde(default)]
+    fields: Vec<String>,
+}
+
+impl SeriesJob {
+    /// Only [`Task::Forward`] applies the selector.
+    pub fn new(job: Job, selector: Selector) -> Self {
+        Self { job, tags: selector.tags, fields: selector.fields }
+    }
+
+    /// The job and its selector.
+    pub fn into_parts(self) -> (Job, Selector) {
+        (self.job, Selector::new(self.tags, self.fields))
+    }
 }
 
 /// Work of `weft-data`.

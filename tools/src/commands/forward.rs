@@ -6,6 +6,7 @@ use weft_client::host::StreamFilter;
 use weft_job::{Forward, Task};
 
 use crate::{
+    args::series::SeriesArgs,
     data::{self, RemoteArgs, SourceArgs},
     failure::Failure,
     output::Output,
@@ -36,6 +37,8 @@ pub(crate) struct Args {
     /// Only streams that match one of these patterns, such as 'hall/*' [default: all streams]
     #[arg(long, value_name = "PATTERN")]
     streams: Vec<StreamFilter>,
+    #[command(flatten)]
+    series: SeriesArgs,
     /// File with the position of the last acknowledged message; one file per target
     #[arg(long, value_name = "FILE", default_value = "weft-forward.cursor")]
     cursor: PathBuf,
@@ -54,6 +57,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let selector = args.series.selector()?;
     let task = Task::Forward(Forward {
         target: args.remote.remote(&args.url, &args.target)?,
         source: args.source.source(&args.target).await?,
@@ -62,5 +66,5 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         from_now: args.from_now,
         skip: args.skip,
     });
-    data::run(task, output)
+    data::run_selected(task, selector, output)
 }

@@ -9,7 +9,8 @@ use std::{
 };
 
 use serde_json::Value;
-use weft_job::{Job, Task, VERSION};
+use weft_client::host::series::Selector;
+use weft_job::{Job, SeriesJob, Task, VERSION};
 use weft_keys::committee_file::VARIABLE;
 use weft_sdk::files::committee_file;
 
@@ -27,7 +28,12 @@ const JOB_BYTES_MAX: usize = 16_384;
 
 /// Replaces this process by `weft-data`. Returns only on failure.
 pub(crate) fn run(task: Task, output: Output) -> Result<(), Failure> {
-    let line = encode(task, output.is_json())?;
+    run_selected(task, Selector::default(), output)
+}
+
+/// As [`run`], for some series.
+pub(crate) fn run_selected(task: Task, selector: Selector, output: Output) -> Result<(), Failure> {
+    let line = encode(task, selector, output.is_json())?;
     if line.len() > JOB_BYTES_MAX {
         let cause = format!("the arguments are too long: {} bytes", line.len());
         return Err(Failure::usage(cause).next(format!("use at most {JOB_BYTES_MAX} bytes")));
@@ -55,7 +61,7 @@ impl DataProcess {
         let mut command = Command::new(program::find(PROGRAM));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = Self(command.spawn().map_err(not_started)?);
-        let line = encode(task, true)?;
+        let line = encode(task, Selector::default(), true)?;
         process.0.stdin.iter_mut().try_for_each(|it| it.write_all(&line)).map_err(not_started)?;
         Ok(process)
     }
@@ -93,8 +99,8 @@ impl Drop for DataProcess {
     }
 }
 
-fn encode(task: Task, json: bool) -> Result<Vec<u8>, Failure> {
-    let job = Job { version: VERSION.to_owned(), json, task };
+fn encode(task: Task, selector: Selector, json: bool) -> Result<Vec<u8>, Failure> {
+    let job = SeriesJob::new(Job { version: VERSION.to_owned(), json, task }, selector);
     let mut line = serde_json::to_vec(&job).map_err(Failure::usage)?;
     line.push(b'\n');
     Ok(line)

@@ -274,7 +274,7 @@ async fn tables_of_another_network_or_of_unknown_versions_are_refused() {
     assert_eq!(open(&store, "b", false).await.err().unwrap().exit, Exit::Usage);
     let entry = String::from_utf8(store.read(first).await.unwrap().unwrap().into()).unwrap();
     for (old, new) in
-        [(r#"rules":"2""#, r#"rules":"99""#), (r#"ReaderVersion":1"#, r#"ReaderVersion":3"#)]
+        [(r#"rules":"3""#, r#"rules":"99""#), (r#"ReaderVersion":1"#, r#"ReaderVersion":3"#)]
     {
         store.replace(first, entry.replace(old, new).into()).await.unwrap();
         assert_eq!(open(&store, "a", false).await.err().unwrap().exit, Exit::Usage, "{new}");

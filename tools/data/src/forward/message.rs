@@ -1,23 +1,39 @@
-//! Message: one row of the table `readings` as JSON, with the fields that targets use for routing.
+//! Message: one row of the table `readings` as JSON, with its series and its fields for routing.
+
+use std::{cell::Cell, ptr, rc::Rc};
 
 use data_encoding::HEXLOWER;
 use percent_encoding::{AsciiSet, utf8_percent_encode};
 use serde::Serialize;
+use weft_formats::series::{Selector, Tags};
+use weft_job::ExportedReading;
 
-use crate::{output::format_time, rows::readings::ReadingRow};
+use crate::{
+    output::format_time,
+    rows::readings::{self, ReadingRow},
+};
+
+/// Maximum length of the names and values of all tags, in bytes. Each message of a reading repeats
+/// the tags, so longer ones would multiply its size.
+const TAGS_BYTES_MAX: usize = 1_024;
 
 pub(super) struct Message {
     /// `COMMIT.LEAF.ITEM.PART`.
     pub(super) id: String,
     pub(super) stream: String,
     pub(super) issuer: String,
+    /// Name of the value; for a record of a list, its own name.
     pub(super) name: String,
+    /// `None` beyond [`TAGS_BYTES_MAX`].
+    pub(super) tags: Option<Rc<Tags>>,
     pub(super) unit: Option<String>,
     pub(super) value: Option<f64>,
     /// Times in ms since the Unix epoch.
     pub(super) time: u64,
     pub(super) committed: u64,
     pub(super) json: String,
+    /// Set for Kafka, whose partitions fail separately. A retry omits such a message.
+    pub(super) is_acknowledged: Cell<bool>,
 }
 
 #[derive(Serialize)]
@@ -34,10 +50,41 @@ struct MessageJson<'a> {
     #[serde(rename = "type")]
     content_type: u16,
     data: Option<String>,
+    field: Option<&'a str>,
+    tags: Option<&'a Tags>,
 }
 
 impl Message {
-    pub(super) fn of(row: &ReadingRow<'_>) -> Self {
+    /// The messages of a reading. A selector with fields omits each other row.
+    pub(super) fn selected(reading: &ExportedReading, selector: &Selector) -> Vec<Self> {
+        let (decoded, data) = (&reading.decoded, readings::binary(reading));
+        let series = decoded.series();
+        if !selector.matches_tags(&series.tags) {
+            return Vec::new();
+        }
+        let bytes: usize = series.tags.iter().map(|(name, value)| name.len() + value.len()).sum();
+        let tags = (bytes <= TAGS_BYTES_MAX).then(|| Rc::new(series.tags));
+        let (mut values, mut fields) = (decoded.values.iter(), series.fields.iter().peekable());
+        let message = |row: ReadingRow<'_>| {
+            let field = values.next().and_then(|it| fields.next_if(|one| ptr::eq(one.value, it)));
+            let is_selected = field
+                .map_or(selector.fields.is_empty(), |field| selector.matches_field(&field.name));
+            // The field of a SenML record ends in its unit, which has a label of its own.
+            let record = field.filter(|field| decoded.separate_unit(field.value).is_none());
+            is_selected.then(|| {
+                let name = record.map_or(row.name, |field| &field.name);
+                Self::of(&row, name, field.map(|field| field.name.as_str()), tags.clone())
+            })
+        };
+        readings::rows(reading, data.as_deref()).filter_map(message).collect()
+    }
+
+    fn of(
+        row: &ReadingRow<'_>,
+        own_name: &str,
+        field: Option<&str>,
+        tags: Option<Rc<Tags>>,
+    ) -> Self {
         let ReadingRow { time, committed, stream, issuer, name, value, unit, text, .. } = *row;
         let id = format!("{}.{}.{}.{}", row.commit, row.leaf, row.item, row.part);
         let json = serde_json::to_string(&MessageJson {
@@ -52,10 +99,13 @@ impl Message {
             text,
             content_type: row.content_type,
             data: row.data.map(|data| HEXLOWER.encode(data)),
+            field,
+            tags: tags.as_deref(),
         });
-        let [stream, issuer, name] = [stream, issuer, name].map(str::to_owned);
+        let [stream, issuer, name] = [stream, issuer, own_name].map(str::to_owned);
         let (unit, json) = (unit.map(str::to_owned), json.expect("texts and numbers are JSON"));
-        Self { id, stream, issuer, name, unit, value, time, committed, json }
+        let is_acknowledged = Cell::new(false);
+        Self { id, stream, issuer, name, tags, unit, value, time, committed, json, is_acknowledged }
     }
 
     /// The levels of the stream name. Any account chooses names, so the characters in `special`

@@ -20,7 +20,7 @@ use std::time::Duration;
 use serde_json::json;
 use weft_client::host::StreamFilter;
 use weft_core::units::CommitIndex;
-use weft_formats::history::HistoryPosition;
+use weft_formats::{history::HistoryPosition, series::Selector};
 use weft_job::Forward;
 
 use self::{
@@ -46,7 +46,7 @@ const NETWORK_DIGITS: usize = 8;
 /// Pause between requests for the newest commits.
 const PAUSE: Duration = Duration::from_millis(50);
 
-pub(crate) async fn run(job: &Forward, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(job: &Forward, selector: &Selector, output: Output) -> Result<(), Failure> {
     let patterns = job.streams.iter().map(|text| text.parse()).collect::<Result<_, _>>();
     let patterns = patterns.map_err(Failure::usage)?;
     let address = target::address(&job.target)?;
@@ -75,7 +75,7 @@ pub(crate) async fn run(job: &Forward, output: Output) -> Result<(), Failure> {
     ));
     let queued = cursor.position();
     let mut sender =
-        Sender { job, patterns, target, cursor, queued, messages: Vec::new(), bytes: 0 };
+        Sender { job, patterns, selector, target, cursor, queued, messages: Vec::new(), bytes: 0 };
     while let Some(records) = source.next().await? {
         for record in &records {
             sender.add(record, &source, output).await?;
@@ -100,6 +100,7 @@ fn report(Totals { accepted, refused, skipped }: Totals, output: Output) {
 struct Sender<'a> {
     job: &'a Forward,
     patterns: Vec<StreamFilter>,
+    selector: &'a Selector,
     target: Target<'a>,
     cursor: Cursor,
     /// Last position whose messages are all acknowledged or in `messages`.
@@ -123,9 +124,9 @@ impl Sender<'_> {
             output.note(&format!("note: {}", gap.cause));
         }
         let (patterns, mut messages) = (&self.patterns, Vec::new());
-        readings::for_each(record, source.genesis.kind, self.cursor.rules, |row| {
-            if patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(row.stream)) {
-                messages.push(Message::of(&row));
+        readings::for_each_reading(record, source.genesis.kind, self.cursor.rules, |reading| {
+            if patterns.is_empty() || patterns.iter().any(|it| it.matches(&reading.stream)) {
+                messages.extend(Message::selected(reading, self.selector));
             }
         });
         for message in messages {

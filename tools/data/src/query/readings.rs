@@ -13,7 +13,8 @@ use arrow_array::{
     TimestampMicrosecondArray,
 };
 use data_encoding::HEXLOWER;
-use weft_formats::{Decoded, NamedValue};
+use weft_core::tx::ContentType;
+use weft_formats::{Decoded, NamedValue, line_protocol};
 use weft_job::{ExportedReading, ReadingQuery};
 
 use crate::{
@@ -136,6 +137,15 @@ impl<'a> FileRows<'a> {
     }
 }
 
+/// Whether `row` has the line of a further point, whose tags do not belong to `earlier`.
+fn begins_point(row: &Decoded, earlier: &Decoded) -> bool {
+    row.content_type == ContentType::TEXT.0
+        && row.values.first().zip(earlier.values.first()).is_some_and(|(value, first)| {
+            value.name == first.name
+                && value.text.as_deref().and_then(line_protocol::detect).is_some()
+        })
+}
+
 /// Joins the consecutive values of a reading, and prints one line per reading.
 struct Printer {
     out: BufWriter<io::Stdout>,
@@ -156,8 +166,9 @@ impl Printer {
             )
             .next("use `weft sql --csv` with `order by time`"));
         }
+        let is_next = self.last == (time, commit, leaf, item, part.wrapping_add(1));
         match &mut self.reading {
-            Some(reading) if self.last == (time, commit, leaf, item, part.wrapping_add(1)) => {
+            Some(reading) if is_next && !begins_point(&row.decoded, &reading.decoded) => {
                 reading.decoded.values.append(&mut row.decoded.values);
                 Ok(())
             }

@@ -63,6 +63,18 @@ pub(crate) fn for_each(
     rules: Rules,
     mut visit: impl FnMut(ReadingRow<'_>),
 ) {
+    for_each_reading(record, kind, rules, |reading| {
+        rows(reading, binary(reading).as_deref()).for_each(&mut visit);
+    });
+}
+
+/// Calls `visit` with each reading of a record, in the same order.
+pub(crate) fn for_each_reading(
+    record: &Record,
+    kind: NetworkKind,
+    rules: Rules,
+    mut visit: impl FnMut(&ExportedReading),
+) {
     let (issuer, readings) = match &record.content {
         Content::Empty => return,
         Content::Chunk(opened) => (opened.issuer, decode_chunk(record, opened, rules)),
@@ -83,8 +95,7 @@ pub(crate) fn for_each(
         reading.stream = stream;
         for decoded in all {
             reading.decoded = decoded;
-            let data = binary(&reading);
-            rows(&reading, data.as_deref()).for_each(&mut visit);
+            visit(&reading);
         }
     }
 }

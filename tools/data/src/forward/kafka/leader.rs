@@ -71,7 +71,7 @@ impl Leader {
         Ok(())
     }
 
-    /// Returns the partitions that refuse their records.
+    /// Marks the acknowledged messages, and returns the partitions that refuse their records.
     async fn produce(
         &mut self,
         endpoint: &Endpoint<'_>,
@@ -89,6 +89,9 @@ impl Leader {
         self.throttled_until = Instant::now() + pause.min(OUTAGE_MAX);
         let results = response.responses.iter().flat_map(|topic| &topic.partition_responses);
         let codes = BTreeMap::from_iter(results.map(|result| (result.index, result.error_code)));
+        for (_, message) in messages.iter().filter(|(index, _)| codes.get(index) == Some(&0)) {
+            message.is_acknowledged.set(true);
+        }
         let mut refused = BTreeMap::new();
         for sent in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
             let incomplete = || SendError::transient("the response lacks a partition");

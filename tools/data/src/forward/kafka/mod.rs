@@ -1,5 +1,7 @@
 //! Kafka: the stream is the key, and selects the partition. The header `weft-id` has the id.
 //!
+//! Invariant: a message that its partition has acknowledged is not sent again when another fails.
+//!
 //! Left out on purpose: retries. After an error the connector connects again, and so finds the new
 //! leaders.
 
@@ -12,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use kafka_protocol::{
     ResponseError,
     messages::{
@@ -65,7 +67,7 @@ impl Kafka {
             *self = Self::connect(endpoint).await?;
         }
         let mut routed = BTreeMap::<_, Vec<_>>::new();
-        for message in messages {
+        for message in messages.iter().filter(|message| !message.is_acknowledged.get()) {
             let index = endpoint.partitioner.select(&message.stream, self.partitions.len());
             let found = self.partitions.get(index).filter(|(_, id)| self.leaders.contains_key(id));
             let no_leader = || SendError::Transient(format!("partition {index} has no leader"));
@@ -74,7 +76,8 @@ impl Kafka {
         }
         let leaders = self.leaders.iter_mut();
         let sends = leaders.filter_map(|(id, leader)| Some(leader.send(endpoint, routed.get(id)?)));
-        try_join_all(sends).await.map(drop)
+        // The failure of one leader must not cancel a request whose records another one stores.
+        join_all(sends).await.into_iter().collect()
     }
 }
 

@@ -3,12 +3,13 @@
 //! Invariant: a sample counts as refused only if the server accepts the request without samples.
 
 mod isolate;
+mod labels;
 
 use std::{collections::BTreeMap, mem, time::Duration};
 
 use prometheus_remote_write::{
-    CONTENT_TYPE, HEADER_NAME_REMOTE_WRITE_VERSION, LABEL_NAME, Label, REMOTE_WRITE_VERSION_01,
-    Sample, TimeSeries, WriteRequest,
+    CONTENT_TYPE, HEADER_NAME_REMOTE_WRITE_VERSION, REMOTE_WRITE_VERSION_01, Sample, TimeSeries,
+    WriteRequest,
 };
 use reqwest::{Client, header, redirect::Policy};
 use weft_client::host::machine_time;
@@ -56,7 +57,8 @@ impl Prometheus {
     }
 
     pub(super) async fn send(&self, messages: &[Message]) -> Result<Totals, SendError> {
-        let mut numbers = Vec::from_iter(messages.iter().filter(|message| message.value.is_some()));
+        let is_sample = |message: &&Message| message.value.is_some() && message.tags.is_some();
+        let mut numbers = Vec::from_iter(messages.iter().filter(is_sample));
         numbers.sort_by_key(|message| message.time);
         let mut is_checked = false;
         let write = async |part: &[&Message]| {
@@ -128,16 +130,14 @@ impl Prometheus {
 
 fn encode(messages: &[&Message]) -> Result<Vec<u8>, Failure> {
     let mut series = BTreeMap::<_, Vec<_>>::new();
-    for Message { stream, issuer, name, unit, value, time, .. } in messages {
-        let labels = [METRIC, issuer, name, stream, unit.as_deref().unwrap_or_default()];
+    for Message { stream, issuer, name, tags, unit, value, time, .. } in messages {
+        let own = [METRIC, issuer, name, stream, unit.as_deref().unwrap_or_default()];
         let sample = value.map(|value| Sample { value, timestamp: time.cast_signed() });
-        series.entry(labels).or_default().extend(sample);
+        series.entry((own, tags)).or_default().extend(sample);
     }
-    let timeseries = series.into_iter().map(|(values, samples)| {
-        let pairs = [LABEL_NAME, "issuer", "name", "stream", "unit"].into_iter().zip(values);
-        let pairs = pairs.filter(|(_, value)| !value.is_empty());
-        let labels = pairs.map(|(name, value)| Label { name: name.into(), value: value.into() });
-        TimeSeries { labels: labels.collect(), samples }
+    let timeseries = series.into_iter().map(|((own, tags), samples)| TimeSeries {
+        labels: labels::of_series(own, tags.iter().flat_map(|tags| tags.iter())),
+        samples,
     });
     WriteRequest { timeseries: timeseries.collect() }.encode_compressed().map_err(Failure::failed)
 }
