@@ -1,9 +1,10 @@
 //! Access client: the side of a reader or owner in a session with a gateway.
 //!
 //! Invariant: chunks are returned in the order of their sequences, with readings that match their
-//! batch. Only [`ChunkEvent::Pruned`] skips chunks.
+//! batch. A [`CutChunk`] has no such proof. Only [`ChunkEvent::Pruned`] and [`ChunkEvent::Skipped`]
+//! skip chunks.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use quinn::{Connection, VarInt};
 use tokio::time::timeout;
@@ -13,9 +14,10 @@ use weft_core::{
     keys::{KeyError, Sign},
     market::batch::Reading,
     message::PeerAddress,
+    time::Time,
 };
 
-use super::{Denial, Excerpt, Query, ReceiptPage, ReleasedChunk, Request, Response};
+use super::{CutChunk, Denial, Excerpt, Query, ReceiptPage, ReleasedChunk, Request, Response};
 use crate::{
     drive::{Dial, LinkError, link::Receiver},
     hello::{EXPORTER_LABEL, Exporter},
@@ -55,7 +57,7 @@ pub enum ReceiptEvent {
     End(u64),
 }
 
-/// Part of the response to [`Query::Chunks`].
+/// Part of the response to [`Query::Chunks`] or [`Query::Readings`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ChunkEvent {
@@ -68,6 +70,13 @@ pub enum ChunkEvent {
     Pruned(u64),
     /// All stored chunks were sent. Occurs once.
     UpToDate,
+    /// All spans in which the owner has erased readings. Occurs before the chunks, and after each
+    /// change.
+    Erased(Vec<Range<Time>>),
+    /// The readings of a chunk whose other readings are erased, or earlier than the Grant allows.
+    Cut(Box<CutChunk>),
+    /// All readings of the chunks up to this sequence are erased, or earlier than the Grant allows.
+    Skipped(u64),
 }
 
 /// Accepted session. Dropping the client ends the session.
@@ -95,7 +104,7 @@ impl AccessClient {
         let exported = quic.export_keying_material(&mut exporter, EXPORTER_LABEL, &[]);
         exported.map_err(|_| AccessClientError::Protocol)?;
         let next = match &request.query {
-            Query::Chunks(query) => query.next,
+            Query::Chunks(query) | Query::Readings(query) => query.next,
             Query::Receipts => 0,
         };
         let frame = request.sign(key, &exporter)?.to_bytes();
@@ -121,7 +130,7 @@ impl AccessClient {
         match self.next_event().await? {
             ChunkEvent::Chunk(chunk, readings) => Ok(Some((*chunk, readings))),
             ChunkEvent::UpToDate => Ok(None),
-            ChunkEvent::Excerpt(_) | ChunkEvent::Pruned(_) => Err(AccessClientError::Protocol),
+            _ => Err(AccessClientError::Protocol),
         }
     }
 
@@ -144,6 +153,15 @@ impl AccessClient {
             Response::Pruned { first } if first > self.next => {
                 self.next = first;
                 Ok(ChunkEvent::Pruned(first))
+            }
+            Response::Erased(spans) => Ok(ChunkEvent::Erased(spans)),
+            Response::Cut(chunk) if chunk.batch.chunk == self.next => {
+                self.next = self.next.saturating_add(1);
+                Ok(ChunkEvent::Cut(chunk))
+            }
+            Response::Skipped { next } if next > self.next => {
+                self.next = next;
+                Ok(ChunkEvent::Skipped(next))
             }
             Response::UpToDate { next } if next == self.next && !self.is_up_to_date => {
                 self.is_up_to_date = true;

@@ -125,16 +125,13 @@ impl ProvenReading {
 }
 
 impl Excerpt {
-    /// Decrypts a fleet chunk, and returns one or more excerpts with the readings of `stream`.
+    /// Decrypts a fleet chunk, and returns one or more excerpts with the selected readings.
     pub(super) fn of(
         chunk: &ReleasedChunk,
-        stream: &PrivateStream,
+        is_selected: &dyn Fn(&Reading) -> bool,
     ) -> Result<Vec<Self>, OpenError> {
         let all = seal::open(&chunk.batch, &chunk.key, &chunk.ciphertext)?.into_readings();
-        let is_selected = |reading: &Reading| {
-            let found = FleetReading::parse(reading);
-            found.is_some_and(|one| one.device == Some(stream.device) && one.stream == stream.name)
-        };
+        let without_blinding = all.len().saturating_sub(1);
         let excerpt = |readings, is_last| Self {
             body: chunk.body,
             batch: chunk.batch.clone(),
@@ -142,7 +139,7 @@ impl Excerpt {
             readings,
         };
         let (mut excerpts, mut readings, mut bytes) = (Vec::new(), Vec::new(), 0);
-        let numbered = (0..).zip(&all).zip(Path::all(&all));
+        let numbered = (0..).zip(&all).zip(Path::all(&all)).take(without_blinding);
         for ((item, reading), path) in numbered.filter(|((_, reading), _)| is_selected(reading)) {
             let proven = ProvenReading { item, reading: reading.clone(), path };
             if bytes >= EXCERPT_BYTES {

@@ -3,6 +3,8 @@
 //! ```text
 //!  request, response   frames of a session                             (no I/O)
 //!  permit              decides a request by the state of the ledger    (no I/O)
+//!  scope               the earliest reading time that a Grant opens    (no I/O)
+//!  erasure, cut        erased spans, and chunks that lack readings     (no I/O)
 //!  blinding            hides the readings behind the root of a batch   (no I/O)
 //!  fleet               chunks with the readings of all devices     (no I/O)
 //!  receipt             receipts, and the roots over them               (no I/O)
@@ -21,11 +23,14 @@
 mod audit;
 mod blinding;
 mod client;
+mod cut;
+mod erasure;
 mod fleet;
 mod permit;
 mod receipt;
 mod request;
 mod response;
+mod scope;
 mod service;
 mod session;
 mod store;
@@ -33,6 +38,8 @@ mod store;
 pub use self::{
     audit::{Finding, ReceiptAudit},
     client::{AccessClient, AccessClientError, ChunkEvent, ReceiptEvent},
+    cut::CutChunk,
+    erasure::Erasure,
     fleet::{
         Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FLEET_READINGS_MAX, FLEET_STREAM, FleetReading,
         ProvenReading,
@@ -41,7 +48,8 @@ pub use self::{
     receipt::{ROOT_STREAM, Receipt, ReceiptLog, ReceiptRoot},
     request::{ChunkQuery, Query, Request, SignedRequest},
     response::{Denial, ReceiptPage, ReleasedChunk, Response},
+    scope::{ReadScope, check_read},
     service::{AccessHost, AccessService},
-    store::{LocalChunk, PendingChunk, PrivateStore, PrivateStream},
+    store::{Deletion, LocalChunk, PendingChunk, PrivateStore, PrivateStream, RemainingPage},
 };
 use crate::seal::random;

@@ -5,13 +5,14 @@
 
 use weft_core::{
     address::Address,
-    device::{AccessError, Actions, Device, GrantLink, Purpose, check_access, check_read_all},
+    device::{AccessError, Actions, Device, GrantLink, Purpose},
     digest::{BodyId, KeyId},
     time::{Span, Time},
 };
 
 use super::{
-    ChunkQuery, Denial, FLEET_DEVICE, PrivateStream, Receipt, ReceiptLog, SignedRequest, random,
+    ChunkQuery, Denial, FLEET_DEVICE, PrivateStream, Receipt, ReceiptLog, SignedRequest,
+    check_read, random, scope::check_read_fleet,
 };
 
 /// Maximum age of the newest commit. A gateway that is further behind can miss a revocation.
@@ -39,6 +40,7 @@ pub(super) struct Permit {
     grant: Option<BodyId>,
     purpose: Purpose,
     time: Time,
+    since: Time,
 }
 
 impl LedgerView {
@@ -66,23 +68,26 @@ impl LedgerView {
         let (reader, time) = (signed.request.account, now.max(self.committed));
         let (owner, stream, allowed) = if signed.request.device == FLEET_DEVICE {
             // The key of a fleet chunk opens all streams.
-            (gateway, PrivateStream::fleet(), check_read_all(&gateway, &self.chain, &reader, time))
+            (
+                gateway,
+                PrivateStream::fleet(),
+                check_read_fleet(&gateway, &self.chain, &reader, time),
+            )
         } else {
             let (device, name) =
                 (self.device.as_ref().ok_or(Denial::NoDevice)?, query.stream.clone());
-            let allowed =
-                check_access(device, &self.chain, &reader, Actions::READ, name.as_str(), time);
+            let allowed = check_read(device, &self.chain, &reader, name.as_str(), time);
             (device.owner, PrivateStream { device: device.reference(), name }, allowed)
         };
-        let purpose = match query.grant {
-            None if reader == owner => Purpose::SERVICE,
+        let (purpose, since) = match query.grant {
+            None if reader == owner => (Purpose::SERVICE, Time::ZERO),
             None => return Err(Denial::NotOwner),
             Some(_) => {
-                allowed?;
-                self.chain.last().ok_or(Denial::Void)?.grant.rights.purpose
+                let since = allowed?;
+                (self.chain.last().ok_or(Denial::Void)?.grant.rights.purpose, since)
             }
         };
-        Ok(Permit { stream, owner, reader, grant: query.grant, purpose, time })
+        Ok(Permit { stream, owner, reader, grant: query.grant, purpose, time, since })
     }
 }
 
@@ -90,6 +95,11 @@ impl Permit {
     /// The stream that the reader may read.
     pub(super) const fn stream(&self) -> &PrivateStream {
         &self.stream
+    }
+
+    /// The earliest reading time that the reader may see.
+    pub(super) const fn since(&self) -> Time {
+        self.since
     }
 
     /// The log that gets the receipts.

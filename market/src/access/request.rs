@@ -1,4 +1,4 @@
-//! Requests to a gateway: frame 5 `Access` of a reader, and frame 6 `GetReceipts` of an owner.
+//! Requests to a gateway: frames 5 and 7 of a reader, and frame 6 `GetReceipts` of an owner.
 //!
 //! Invariant: the signature covers all fields and the keying material of the connection, so a
 //! request is valid on one connection only.
@@ -36,6 +36,9 @@ pub enum Query {
     Chunks(ChunkQuery),
     /// All receipts from the time in which the account owned the device.
     Receipts,
+    /// As [`Self::Chunks`], and also erased spans and cut chunks in place of gaps. A gateway of an
+    /// earlier version answers with [`Denial::Malformed`](super::Denial::Malformed).
+    Readings(ChunkQuery),
 }
 
 /// Selection of chunks.
@@ -79,7 +82,7 @@ impl Request {
     /// The Grant that the request names.
     pub const fn grant(&self) -> Option<BodyId> {
         match &self.query {
-            Query::Chunks(query) => query.grant,
+            Query::Chunks(query) | Query::Readings(query) => query.grant,
             Query::Receipts => None,
         }
     }
@@ -88,13 +91,14 @@ impl Request {
         match self.query {
             Query::Chunks(_) => tag::ACCESS,
             Query::Receipts => tag::GET_RECEIPTS,
+            Query::Readings(_) => tag::GET_READINGS,
         }
     }
 
     fn encode_fields(&self, out: &mut Vec<u8>) {
         self.account.encode(out);
         self.device.encode(out);
-        if let Query::Chunks(query) = &self.query {
+        if let Query::Chunks(query) | Query::Readings(query) = &self.query {
             query.grant.unwrap_or(BodyId::ZERO).encode(out);
             query.next.to_le_bytes().encode(out);
             out.push(query.follow.into());
@@ -123,18 +127,14 @@ impl Encode for SignedRequest {
 impl Decode for SignedRequest {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let tag = reader.u8()?;
-        if !matches!(tag, tag::ACCESS | tag::GET_RECEIPTS) {
+        if !matches!(tag, tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS) {
             return Err(DecodeError::UnknownTag { field: "frame of a reader", actual: tag.into() });
         }
         let mut body = sized(reader, REQUEST_BYTES_MAX)?;
         let (account, device) = (Address::decode(&mut body)?, Address::decode(&mut body)?);
         let query = match tag {
-            tag::ACCESS => Query::Chunks(ChunkQuery {
-                grant: Some(BodyId::decode(&mut body)?).filter(|grant| !grant.is_zero()),
-                next: body.u64()?,
-                follow: body.flag()?,
-                stream: StreamName::parse(body.text("stream", STREAM_BYTES_MAX)?)?,
-            }),
+            tag::ACCESS => Query::Chunks(decode_chunk_query(&mut body)?),
+            tag::GET_READINGS => Query::Readings(decode_chunk_query(&mut body)?),
             _ => Query::Receipts,
         };
         // A key and its signature have the encoding of a rotation.
@@ -142,4 +142,13 @@ impl Decode for SignedRequest {
         body.finish()?;
         Ok(Self { request: Request { account, device, query }, key, signature })
     }
+}
+
+fn decode_chunk_query(body: &mut Reader<'_>) -> Result<ChunkQuery, DecodeError> {
+    Ok(ChunkQuery {
+        grant: Some(BodyId::decode(body)?).filter(|grant| !grant.is_zero()),
+        next: body.u64()?,
+        follow: body.flag()?,
+        stream: StreamName::parse(body.text("stream", STREAM_BYTES_MAX)?)?,
+    })
 }

@@ -1,6 +1,6 @@
-//! Responses of a gateway: frames 22 to 28.
+//! Responses of a gateway: frames 22 to 31.
 
-use std::fmt;
+use std::{fmt, ops::Range};
 
 use bytes::Bytes;
 use weft_core::{
@@ -9,10 +9,14 @@ use weft_core::{
     commit::merkle::Path,
     digest::BodyId,
     market::batch::{CHUNK_READINGS_MAX, SealedBatch},
+    time::Time,
 };
 
-use super::{Excerpt, Receipt, ReceiptRoot, receipt::ROOT_RECEIPTS_MAX};
+use super::{CutChunk, Excerpt, Receipt, ReceiptRoot, receipt::ROOT_RECEIPTS_MAX};
 use crate::frame::{SEALED_BYTES_MAX, encode_sized, sized, tag};
+
+/// Maximum number of spans in a frame, far above the erasures that a gateway accepts.
+pub(super) const SPANS_MAX: usize = 16_384;
 
 /// Frame from a gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +44,15 @@ pub enum Response {
     Pruned {
         /// Sequence of the next chunk that the gateway has or will seal.
         first: u64,
+    },
+    /// All spans in which the owner has erased readings, ascending. Sent after each change.
+    Erased(Vec<Range<Time>>),
+    /// The readings of a chunk whose other readings are erased, or earlier than the Grant allows.
+    Cut(Box<CutChunk>),
+    /// All readings of the next chunks are erased, or earlier than the Grant allows.
+    Skipped {
+        /// Sequence of the chunk after them.
+        next: u64,
     },
 }
 
@@ -165,6 +178,15 @@ impl Encode for Response {
                 out.push(tag::PRUNED);
                 first.to_le_bytes().encode(out);
             }
+            Self::Erased(spans) => encode_sized(tag::ERASED, out, |out| {
+                encode_list(&Vec::from_iter(spans.iter().map(|span| span.start)), out);
+                spans.iter().for_each(|span| span.end.encode(out));
+            }),
+            Self::Cut(chunk) => encode_sized(tag::CUT, out, |out| chunk.encode(out)),
+            Self::Skipped { next } => {
+                out.push(tag::SKIPPED);
+                next.to_le_bytes().encode(out);
+            }
         }
     }
 }
@@ -211,6 +233,18 @@ impl Decode for Response {
                 Self::Excerpt(Box::new(excerpt))
             }
             tag::PRUNED => Self::Pruned { first: reader.u64()? },
+            tag::ERASED => {
+                let mut body = sized(reader, SEALED_BYTES_MAX)?;
+                let starts: Vec<Time> = body.list("spans", SPANS_MAX)?;
+                let spans = starts.into_iter().map(|start| Ok(start..Time::decode(&mut body)?));
+                let spans = spans.collect::<Result<_, DecodeError>>()?;
+                body.finish()?;
+                Self::Erased(spans)
+            }
+            tag::CUT => {
+                Self::Cut(Box::new(CutChunk::from_bytes(sized(reader, SEALED_BYTES_MAX)?.rest())?))
+            }
+            tag::SKIPPED => Self::Skipped { next: reader.u64()? },
             tag => return Err(unknown("frame of a gateway", tag)),
         })
     }

@@ -4,16 +4,17 @@
 //! 2 s old, and that was read after the chunk was sealed. So a reader gets no reading that arrived
 //! after the end of its Grant.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout, timeout_at},
 };
+use weft_core::time::Time;
 
 use super::{
     AccessService, ChunkQuery, Denial, LedgerView, PrivateStream, Query, ReceiptLog, Response,
-    SignedRequest, permit::Permit,
+    SignedRequest, permit::Permit, response::SPANS_MAX,
 };
 use crate::store::StoreError;
 
@@ -43,6 +44,8 @@ struct Selection<'a> {
     stream: PrivateStream,
     /// The stream whose chunks contain the readings: the same stream, or that of the fleet.
     source: PrivateStream,
+    /// The erased spans that the reader knows; `None` for a reader that gets gaps in their place.
+    erased: Option<Vec<Range<Time>>>,
 }
 
 impl<'a> Session<'a> {
@@ -63,15 +66,16 @@ impl<'a> Session<'a> {
     /// Sends the requested data. The error ends the session.
     pub(super) async fn run(mut self) -> Result<(), Denial> {
         match &self.signed.request.query {
-            Query::Chunks(query) => self.send_chunks(query).await,
+            Query::Chunks(query) => self.send_chunks(query, false).await,
+            Query::Readings(query) => self.send_chunks(query, true).await,
             Query::Receipts => self.send_receipts().await,
         }
     }
 
-    async fn send_chunks(&mut self, query: &ChunkQuery) -> Result<(), Denial> {
+    async fn send_chunks(&mut self, query: &ChunkQuery, knows_cuts: bool) -> Result<(), Denial> {
         let (store, fleet) = (&self.service.store, PrivateStream::fleet());
         let stream = self.permit(query)?.stream().clone();
-        let source = if store.length(&stream).await? > 0 { stream.clone() } else { fleet.clone() };
+        let source = store.source_of(&stream).await?;
         let length = store.length(&source).await?;
         // An exporter can start before the first fleet chunk.
         if length == 0 && stream != fleet {
@@ -82,8 +86,8 @@ impl<'a> Session<'a> {
             return Err(Denial::NoChunk);
         }
         let mut finished = store.follow(&source);
-        let selection = Selection { query, stream, source };
-        let mut next = self.send_readable(&selection, query.next).await?;
+        let mut selection = Selection { query, stream, source, erased: knows_cuts.then(Vec::new) };
+        let mut next = self.send_readable(&mut selection, query.next).await?;
         self.send(Response::UpToDate { next }).await?;
         if !query.follow {
             return Ok(());
@@ -91,46 +95,37 @@ impl<'a> Session<'a> {
         loop {
             // A timeout only repeats the access check.
             let _ = timeout_at(self.expiry, finished.changed()).await;
-            next = self.send_readable(&selection, next).await?;
+            next = self.send_readable(&mut selection, next).await?;
         }
     }
 
     /// Sends the readable chunks from `next` on. Returns the sequence after them.
     async fn send_readable(
         &mut self,
-        selection: &Selection<'_>,
+        selection: &mut Selection<'_>,
         mut next: u64,
     ) -> Result<u64, Denial> {
-        let (store, Selection { stream, source, .. }) = (&self.service.store, selection);
-        let end = store.length(source).await?;
+        let store = &self.service.store;
+        let end = store.length(&selection.source).await?;
         self.refresh().await?;
         loop {
-            let permit = self.check(selection).await?;
-            let (after, frames): (_, Vec<_>) = if stream == source {
-                let chunks = store.release(permit, next..end).await?;
-                let after = chunks.last().map(|last| last.batch.chunk + 1);
-                (after, chunks.into_iter().map(|one| Response::Chunk(Box::new(one))).collect())
-            } else {
-                let excerpts = store.release_excerpts(permit, next..end).await?;
-                let after = excerpts.last().map(|last| last.batch.chunk + 1);
-                (after, excerpts.into_iter().map(|one| Response::Excerpt(Box::new(one))).collect())
-            };
-            for frame in frames {
+            let (permit, knows_cuts) = (self.check(selection).await?, selection.erased.is_some());
+            let mut release =
+                store.release(permit, &selection.source, next..end, knows_cuts).await?;
+            release.erased.truncate(SPANS_MAX);
+            if selection.erased.as_ref().is_some_and(|known| *known != release.erased) {
+                self.send(Response::Erased(release.erased.clone())).await?;
+                selection.erased = Some(release.erased);
+            }
+            for frame in release.frames {
                 // A slow reader can take longer for one release than its Grant lasts.
                 self.check(selection).await?;
                 self.send(frame).await?;
             }
-            next = match after {
-                Some(after) => after,
-                None => {
-                    let first = store.next_kept(source, next).await?;
-                    if first == next {
-                        return Ok(next);
-                    }
-                    self.send(Response::Pruned { first }).await?;
-                    first
-                }
-            };
+            if release.next == next {
+                return Ok(next);
+            }
+            next = release.next;
         }
     }
 

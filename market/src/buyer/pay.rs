@@ -47,7 +47,8 @@ impl Buyer {
             && offered.sequence > lacking
             && !self.pending.contains_key(&lacking);
         let exposed = self.counter.exposed();
-        let are_all_unkeyed = exposed > 0 && u64::from(keyed) + exposed == self.counter.paid.into();
+        let are_all_unkeyed =
+            exposed > 0 && u64::from(keyed) + exposed == u64::from(self.counter.paid);
         if is_replacement && are_all_unkeyed {
             (*sent, *key_due) = (keyed.min(*sent), None);
             self.counter = Counter { paid: keyed, next: lacking, unkeyed: Vec::new() };

@@ -22,7 +22,7 @@
 //! following bytes. Integers are little-endian. Invariant: each frame has one encoding, and a frame
 //! of one side is invalid on the other.
 //!
-//! The tags 5, 6 and 22 to 28 belong to private streams ([`access`](crate::access)).
+//! The tags 5 to 7 and 22 to 31 belong to private streams ([`access`](crate::access)).
 //!
 //! Left out on purpose: a version field, because the ALPN contains the version.
 
@@ -82,6 +82,7 @@ pub(crate) mod tag {
     pub(super) const HELLO: u8 = 4;
     pub(crate) const ACCESS: u8 = 5;
     pub(crate) const GET_RECEIPTS: u8 = 6;
+    pub(crate) const GET_READINGS: u8 = 7;
     pub(super) const QUOTE: u8 = 17;
     pub(super) const WELCOME: u8 = 18;
     pub(super) const CHUNK: u8 = 19;
@@ -94,6 +95,9 @@ pub(crate) mod tag {
     pub(crate) const DENIED: u8 = 26;
     pub(crate) const EXCERPT: u8 = 27;
     pub(crate) const PRUNED: u8 = 28;
+    pub(crate) const ERASED: u8 = 29;
+    pub(crate) const CUT: u8 = 30;
+    pub(crate) const SKIPPED: u8 = 31;
     pub(super) const ERROR: u8 = 32;
 }
 
@@ -117,10 +121,12 @@ const fn extent(tag: u8) -> Option<Extent> {
         tag::WELCOME => Extent::Whole(49),
         tag::CHUNK | tag::SAMPLE => Extent::Upto(SEALED_BYTES_MAX),
         tag::ERROR => Extent::Whole(14),
-        tag::ACCESS | tag::GET_RECEIPTS => Extent::Upto(REQUEST_BYTES_MAX),
+        tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS => Extent::Upto(REQUEST_BYTES_MAX),
         tag::ACCEPTED => Extent::Whole(33),
-        tag::RELEASED | tag::RECEIPTS | tag::EXCERPT => Extent::Upto(SEALED_BYTES_MAX),
-        tag::UP_TO_DATE | tag::PRUNED => Extent::Whole(9),
+        tag::RELEASED | tag::RECEIPTS | tag::EXCERPT | tag::ERASED | tag::CUT => {
+            Extent::Upto(SEALED_BYTES_MAX)
+        }
+        tag::UP_TO_DATE | tag::PRUNED | tag::SKIPPED => Extent::Whole(9),
         tag::DENIED => Extent::Whole(2),
         _ => return None,
     })

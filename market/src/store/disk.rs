@@ -118,6 +118,11 @@ impl Store for FjallStore {
         let reclaimed = self.database.reclaim(MEMTABLE_BYTES);
         reclaimed.map(drop).map_err(|error| self.stop("cannot compact", &error))
     }
+
+    fn purge(&self) -> Result<bool, StoreError> {
+        self.check_failure()?;
+        self.database.purge().map_err(|error| self.stop("cannot purge", &error))
+    }
 }
 
 fn disk_key(table: Table, key: &[u8]) -> Vec<u8> {

@@ -108,6 +108,12 @@ pub trait Store: Send + Sync {
     fn reclaim(&self) -> Result<(), StoreError> {
         Ok(())
     }
+
+    /// Removes all deleted and replaced records below 1 KiB from the files. Returns false if the
+    /// disk lacks the room for that. Can take minutes.
+    fn purge(&self) -> Result<bool, StoreError> {
+        Ok(true)
+    }
 }
 
 /// Failure of a store. Always a matter for the operator: no remote peer can cause one.

@@ -20,7 +20,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("net", &["weft-core"]),
     ("storage/durable", &[]),
     ("storage", &["weft-core", "weft-durable", "weft-series"]),
-    ("market", &["weft-core", "weft-durable"]),
+    ("market", &["weft-core", "weft-durable", "weft-formats"]),
     // Its feature `market` puts sockets and sessions together; devices build it without.
     ("client", &["weft-core", "weft-formats", "weft-market", "weft-net", "weft-series"]),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.

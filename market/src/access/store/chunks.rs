@@ -3,9 +3,10 @@
 //! The messages of a chunk stay in the queue of the gateway until the batch is final. After a crash
 //! or a body without effect, [`PrivateStore::pending`] returns the chunk that they already have.
 //!
-//! Invariant: each message is in one chunk, and only a restore leaves [gaps](super::gaps).
+//! Invariant: each message is in one chunk, and only a restore or an erasure leaves
+//! [gaps](super::gaps).
 
-use std::{ops::Range, sync::PoisonError};
+use std::sync::PoisonError;
 
 use tokio::sync::watch;
 use weft_core::{
@@ -16,20 +17,17 @@ use weft_core::{
     tx::StreamName,
 };
 
-use super::{PAGE, PrivateStore, Records, numbered, single, split, split_array};
+use super::{
+    PAGE, PrivateStore, Records, erasures::SWEPT, fleet::FIRST, numbered, single, split,
+    split_array,
+};
 use crate::{
-    access::{ReleasedChunk, blinding::seal_blinded, permit::Permit},
+    access::blinding::seal_blinded,
     store::{StoreError, Table, WriteBatch},
 };
 
 pub(super) const STREAM: u8 = b's';
 pub(super) const PENDING: u8 = b'p';
-
-/// Maximum number of chunks per receipt. Each receipt waits for a sync, so small chunks share one.
-const RELEASE_CHUNKS_MAX: usize = 256;
-
-/// Size of the ciphertexts at which a release takes no further chunk, in bytes.
-const RELEASE_BYTES: usize = 256 << 10;
 
 /// A stream of a device in one ownership generation. The next owner gets a new, empty stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -144,6 +142,7 @@ impl PrivateStore {
     pub async fn erase(&self, stream: &PrivateStream) -> Result<bool, StoreError> {
         loop {
             let _erasing = self.erasing.write().await;
+            let _rewriting = self.rewriting.write().await;
             let (key, pending) = (stream.key(), single(PENDING, &stream.key()));
             if self.records.query(move |records| records.first_from(&pending, 0)).await?.is_some() {
                 return Ok(false);
@@ -151,14 +150,17 @@ impl PrivateStore {
             let length = self.length(stream).await?;
             let (own, last) = (key.clone(), length.saturating_sub(1));
             let gap = self.records.query(move |records| records.gap_around(&own, last)).await?;
-            let end = gap.map_or(length, |gap| gap.start);
+            let end = gap.map_or(length, |gap| gap.sequences.start);
+            let first = self.first(stream).await?;
             let (rest, mut writes) = (end.saturating_sub(PAGE as u64), WriteBatch::default());
             for sequence in rest..end {
                 writes.remove(Table::Chunk, &numbered(&key, sequence));
                 writes.remove(Table::Ciphertext, &numbered(&key, sequence));
             }
-            if rest == 0 {
-                writes.remove(Table::Single, &single(STREAM, &key));
+            if rest <= first {
+                for kind in [STREAM, FIRST, SWEPT] {
+                    writes.remove(Table::Single, &single(kind, &key));
+                }
                 let writes = self.records.query(move |records| records.remove_gaps(&key, writes));
                 return self.writer.write(writes.await?).await.map(|()| true);
             }
@@ -178,26 +180,6 @@ impl PrivateStore {
         let mut followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
         followers.retain(|_, sender| !sender.is_closed());
         followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
-    }
-
-    /// Returns the first chunks of `sequences` with their keys, after their receipt is on disk.
-    /// Stops at a pending chunk, so that a reader misses none.
-    pub(in crate::access) async fn release(
-        &self,
-        permit: Permit,
-        sequences: Range<u64>,
-    ) -> Result<Vec<ReleasedChunk>, StoreError> {
-        let key = permit.stream().key();
-        let chunks = self.records.query(move |records| records.readable(&key, sequences)).await?;
-        if let Some((first, last)) = chunks.first().zip(chunks.last()) {
-            let (first, last) = (first.batch.chunk, last.batch.chunk);
-            let is_fleet = *permit.stream() == PrivateStream::fleet();
-            self.append_receipt(permit, (first, last)).await?;
-            if is_fleet {
-                self.mark_read(last).await?;
-            }
-        }
-        Ok(chunks)
     }
 }
 
@@ -256,25 +238,5 @@ impl Records {
         }
         let head = self.head(stream, sequence)?;
         Ok(Some((head.ok_or(StoreError::Damaged { what })?, messages)))
-    }
-
-    pub(super) fn readable(
-        &self,
-        stream: &[u8],
-        sequences: Range<u64>,
-    ) -> Result<Vec<ReleasedChunk>, StoreError> {
-        let (mut chunks, mut bytes) = (Vec::new(), 0);
-        for sequence in sequences.take(RELEASE_CHUNKS_MAX) {
-            let head = self.head(stream, sequence)?.filter(|head| !head.body.is_zero());
-            let Some(ChunkHead { batch, key, body }) = head else { break };
-            let ciphertext = self.0.read(Table::Ciphertext, &numbered(stream, sequence))?;
-            let Some(ciphertext) = ciphertext else { break };
-            bytes += ciphertext.len();
-            chunks.push(ReleasedChunk { body, batch, key, ciphertext });
-            if bytes >= RELEASE_BYTES {
-                break;
-            }
-        }
-        Ok(chunks)
     }
 }

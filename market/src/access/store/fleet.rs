@@ -1,19 +1,14 @@
-//! Fleet chunks in the store: excerpts for the reader of one stream, and deletion by age.
+//! Fleet chunks in the store: deletion by age, and the oldest chunk that no reader has.
 //!
 //! Invariant: chunks are deleted oldest first, and only after their batch is final.
-
-use std::ops::Range;
 
 use weft_core::{market::batch::Reading, time::Time};
 
 use super::{PAGE, PendingChunk, PrivateStore, PrivateStream, Records, numbered, single};
-use crate::{
-    access::{Excerpt, permit::Permit},
-    store::{StoreError, Table, WriteBatch},
-};
+use crate::store::{StoreError, Table, WriteBatch};
 
 const SEALED_AT: u8 = b't';
-const FIRST: u8 = b'f';
+pub(super) const FIRST: u8 = b'f';
 const READ: u8 = b'e';
 
 impl PrivateStore {
@@ -62,33 +57,8 @@ impl PrivateStore {
 
     /// Returns the sequence of the oldest stored chunk of a stream.
     pub(super) async fn first(&self, stream: &PrivateStream) -> Result<u64, StoreError> {
-        let key = single(FIRST, &stream.key());
-        self.records.query(move |records| records.counter(&key)).await
-    }
-
-    /// Returns the readings of the permitted stream in the first chunks of `sequences`, after their
-    /// receipt is on disk.
-    pub(in crate::access) async fn release_excerpts(
-        &self,
-        permit: Permit,
-        sequences: Range<u64>,
-    ) -> Result<Vec<Excerpt>, StoreError> {
-        let stream = permit.stream().clone();
-        let read = move |records: &Records| {
-            let mut excerpts = Vec::new();
-            for chunk in records.readable(&PrivateStream::fleet().key(), sequences)? {
-                let damaged = |_| StoreError::Damaged { what: "a fleet chunk" };
-                excerpts.extend(Excerpt::of(&chunk, &stream).map_err(damaged)?);
-            }
-            Ok(excerpts)
-        };
-        let excerpts = self.records.query(read).await?;
-        let released = excerpts.iter().filter(|excerpt| !excerpt.readings.is_empty());
-        let released = released.map(|excerpt| excerpt.batch.chunk);
-        if let Some(chunks) = released.clone().min().zip(released.max()) {
-            self.append_receipt(permit, chunks).await?;
-        }
-        Ok(excerpts)
+        let key = stream.key();
+        self.records.query(move |records| records.first(&key)).await
     }
 
     /// Notes that a reader gets the fleet chunks up to `last`. A race can only lower the mark.
@@ -103,6 +73,10 @@ impl PrivateStore {
 }
 
 impl Records {
+    pub(super) fn first(&self, stream: &[u8]) -> Result<u64, StoreError> {
+        self.counter(&single(FIRST, stream))
+    }
+
     fn sealed_at(&self, sequence: u64) -> Result<Option<Time>, StoreError> {
         let ms = self.counter(&numbered(&[SEALED_AT], sequence))?;
         Ok((ms > 0).then_some(Time::from_millis(ms)))

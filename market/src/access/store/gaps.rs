@@ -1,18 +1,26 @@
-//! Gaps: sequences of a private stream whose chunks a restore from an older copy has lost.
+//! Gaps: sequences of a private stream whose chunks a restore has lost, or an erasure has deleted.
 //!
 //! Invariant: each sequence below the length of a stream has a chunk, lies in a gap, or was deleted
-//! by age. A sequence in a gap is never released, and never used again.
+//! by age. No key of a sequence in a gap is released, and the sequence is never used again.
 
 use std::ops::Range;
 
 use super::{
     PrivateStore, PrivateStream, Records,
     chunks::{PENDING, parse_pending},
+    erasures::remove_chunk,
     numbered, single, split_array,
 };
 use crate::store::{StoreError, Table, WriteBatch};
 
 const GAP: u8 = b'g';
+
+/// A run of sequences without chunks.
+pub(super) struct Gap {
+    pub(super) sequences: Range<u64>,
+    /// Whether an erasure made the gap, which then has one sequence and can have a remnant.
+    pub(super) is_erased: bool,
+}
 
 impl PrivateStore {
     /// Makes `next` the lowest sequence of the next chunk. Returns the skipped sequences. The call
@@ -26,7 +34,7 @@ impl PrivateStore {
         let gap = self.length(stream).await?..next;
         if !gap.is_empty() {
             let mut writes = WriteBatch::default();
-            put_gap(&stream.key(), &gap, &mut writes);
+            Gap { sequences: gap.clone(), is_erased: false }.put(&stream.key(), &mut writes);
             stream.set_length(next, &mut writes);
             self.writer.write(writes).await?;
             self.notify(&stream.key());
@@ -43,7 +51,7 @@ impl PrivateStore {
         let (key, mut next) = (stream.key(), self.first(stream).await?.max(sequence));
         let read = move |records: &Records| {
             while let Some(gap) = records.gap_around(&key, next)? {
-                next = gap.end;
+                next = gap.sequences.end;
             }
             Ok(next)
         };
@@ -69,7 +77,8 @@ impl PrivateStore {
                 writes.remove(Table::Single, &single(PENDING, &key));
                 writes.remove(Table::Chunk, &numbered(stream, sequence));
                 writes.remove(Table::Ciphertext, &numbered(stream, sequence));
-                put_gap(stream, &(sequence..sequence + 1), &mut writes);
+                Gap { sequences: sequence..sequence + 1, is_erased: false }
+                    .put(stream, &mut writes);
             }
         }
         self.writer.write(writes).await
@@ -82,11 +91,11 @@ impl Records {
         &self,
         stream: &[u8],
         sequence: u64,
-    ) -> Result<Option<Range<u64>>, StoreError> {
-        Ok(self.gap_from(stream, sequence)?.filter(|gap| gap.contains(&sequence)))
+    ) -> Result<Option<Gap>, StoreError> {
+        Ok(self.gap_from(stream, sequence)?.filter(|gap| gap.sequences.contains(&sequence)))
     }
 
-    /// Adds the removal of all gaps of a stream to `writes`.
+    /// Adds the removal of all gaps and remnants of a stream to `writes`.
     pub(super) fn remove_gaps(
         &self,
         stream: &[u8],
@@ -94,21 +103,33 @@ impl Records {
     ) -> Result<WriteBatch, StoreError> {
         let mut next = 0;
         while let Some(gap) = self.gap_from(stream, next)? {
-            writes.remove(Table::Single, &numbered(&single(GAP, stream), gap.end - 1));
-            next = gap.end;
+            next = gap.sequences.end;
+            remove_gap(stream, next, &mut writes);
+            remove_chunk(stream, next - 1, &mut writes);
         }
         Ok(writes)
     }
 
     /// Returns the first gap that ends after `sequence`.
-    fn gap_from(&self, stream: &[u8], sequence: u64) -> Result<Option<Range<u64>>, StoreError> {
+    fn gap_from(&self, stream: &[u8], sequence: u64) -> Result<Option<Gap>, StoreError> {
         let Some(value) = self.first_from(&single(GAP, stream), sequence)? else { return Ok(None) };
         let (start, rest) = split_array(&value, "a gap")?;
-        Ok(Some(u64::from_le_bytes(start)..u64::from_le_bytes(split_array(rest, "a gap")?.0)))
+        let (end, rest) = split_array(rest, "a gap")?;
+        let sequences = u64::from_le_bytes(start)..u64::from_le_bytes(end);
+        Ok(Some(Gap { sequences, is_erased: !rest.is_empty() }))
     }
 }
 
-fn put_gap(stream: &[u8], gap: &Range<u64>, writes: &mut WriteBatch) {
-    let value = [gap.start, gap.end].map(u64::to_le_bytes).concat();
-    writes.put(Table::Single, &numbered(&single(GAP, stream), gap.end - 1), value);
+impl Gap {
+    pub(super) fn put(&self, stream: &[u8], writes: &mut WriteBatch) {
+        let Range { start, end } = self.sequences;
+        let mut value = [start, end].map(u64::to_le_bytes).concat();
+        value.extend(self.is_erased.then_some(1));
+        writes.put(Table::Single, &numbered(&single(GAP, stream), end - 1), value);
+    }
+}
+
+/// Adds the removal of the gap that ends before the sequence `end` to `writes`.
+pub(super) fn remove_gap(stream: &[u8], end: u64, writes: &mut WriteBatch) {
+    writes.remove(Table::Single, &numbered(&single(GAP, stream), end - 1));
 }

@@ -26,13 +26,15 @@ pub struct LocalChunk {
 }
 
 impl PrivateStore {
-    /// Opens the chunk `sequence` of a stream; `None` if no such chunk is stored.
+    /// Opens the chunk `sequence` of a stream; `None` if no such chunk is stored. The chunk can
+    /// have readings of an erasure that is not swept yet, unlike [`Self::read_remaining`].
     pub async fn read_local(
         &self,
         stream: &PrivateStream,
         sequence: u64,
     ) -> Result<Option<LocalChunk>, StoreError> {
         let stream = stream.key();
+        let _rewriting = self.rewriting.read().await;
         let chunk = self.records.query(move |records| {
             let head = records.head(&stream, sequence)?;
             let found = head.zip(records.0.read(Table::Ciphertext, &numbered(&stream, sequence))?);

@@ -5,9 +5,15 @@
 //! Single      p | stream 68 | last message  sequence 8 | messages 8 each; until the batch is final
 //! Chunk       stream 68 | sequence          batch 123 | key 32 | body 32, or zero until then
 //! Ciphertext  stream 68 | sequence          sealed chunk
-//! Single      g | stream 68 | last sequence start 8 | end 8 of a gap
+//! Single      g | stream 68 | last sequence start 8 | end 8 of a gap | 1, if an erasure made it
 //! Single      t | sequence                  time 8 at which a fleet chunk was sealed
-//! Single      f | stream 68                 sequence 8 of the oldest stored chunk
+//! Single      f | stream 68                 sequence 8 of the oldest stored chunk | time 8 after the
+//!                                           newest reading that a retention has deleted
+//! Single      x | device 36                 erasures: optional stream id 32 | start 8 | end 8 each
+//! Single      w | stream 68                 sequence 8 after the swept chunks | their erasures 8
+//! Single      c | stream 68 | sequence      remnant: body 32 | batch 123 | key 32 | own batch 123
+//! Ciphertext  stream 68 | sequence          of a remnant: indexes 2 each | sealed readings
+//! Single      d | reason 1                  1, while the files hold deleted readings
 //! Single      e | stream 68                 sequence 8 after the fleet chunks that were read
 //! Single      l | log 32                    number of receipts 8
 //! Single      r | log 32 | number           receipt 179
@@ -21,11 +27,15 @@
 //! Invariant: each method returns after its writes are on disk. Concurrent calls share one sync.
 
 mod chunks;
+mod erasures;
 mod fleet;
 mod gaps;
 mod listing;
 mod local;
+mod parts;
 mod receipts;
+mod release;
+mod retention;
 mod roots;
 
 use std::{
@@ -43,6 +53,8 @@ use weft_core::codec::{Decode, Reader};
 pub use self::{
     chunks::{PendingChunk, PrivateStream},
     local::LocalChunk,
+    parts::RemainingPage,
+    retention::Deletion,
 };
 use crate::{
     drive::GroupCommitWriter,
@@ -60,6 +72,9 @@ pub struct PrivateStore {
     appends: mpsc::Sender<receipts::Append>,
     /// Shared by calls that add a chunk, exclusive for one that deletes chunks.
     erasing: Arc<RwLock<()>>,
+    /// Shared by reads of chunks, exclusive for a call that deletes readings or adds an erasure.
+    /// Taken after `erasing`.
+    rewriting: Arc<RwLock<()>>,
     /// Notifications of final chunks, by the key of the stream.
     followers: Arc<Mutex<BTreeMap<Vec<u8>, watch::Sender<()>>>>,
 }
@@ -72,7 +87,14 @@ impl PrivateStore {
     pub fn open(store: Arc<dyn Store>) -> Self {
         let (writer, records) = (GroupCommitWriter::start(store.clone()), Records(store));
         let appends = receipts::start_appender(records.clone(), writer.clone());
-        Self { records, writer, appends, erasing: Arc::default(), followers: Arc::default() }
+        Self {
+            records,
+            writer,
+            appends,
+            erasing: Arc::default(),
+            rewriting: Arc::default(),
+            followers: Arc::default(),
+        }
     }
 
     /// Returns the space of erased and expired chunks to the file system ([`Store::reclaim`]).

@@ -1,7 +1,9 @@
 //! Fleet chunks: keys only for readers of all devices, salted excerpts for others, and deletion.
 
 use weft_core::time::Span;
-use weft_market::access::{Denial, Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FleetReading};
+use weft_market::access::{
+    Denial, Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FleetReading, ReadScope,
+};
 
 use super::*;
 
@@ -121,4 +123,44 @@ async fn old_chunks_are_deleted_once_final_and_readers_learn_the_gap() {
     assert_eq!(gateway.store.prune_fleet(time(9)).await.unwrap(), 1, "a pending chunk stays");
     let ahead = gateway.read_fleet(OWNER, None, 5).await;
     assert_eq!(ahead.last(), Some(&Response::Denied(Denial::NoChunk)));
+}
+
+#[tokio::test]
+async fn a_grant_with_a_start_gets_no_key_and_no_earlier_reading_of_a_fleet_chunk() {
+    let (gateway, start) = (Gateway::of_owner(), NOW + Span::from_secs(1));
+    let late = |name| Reading { time: start, ..fleet_reading(name, 1, 2) };
+    let early = || fleet_reading("hall/temp", 1, 1);
+    gateway.seal_fleet(0, vec![early()], NOW).await;
+    gateway.seal_fleet(10, vec![early(), late("hall/temp"), late("yard/temp")], NOW).await;
+    gateway.seal_fleet(20, vec![late("hall/temp")], NOW).await;
+    gateway.change(|view| {
+        let rights = &mut view.chain[0].grant.rights;
+        rights.device = None;
+        rights.scope = ReadScope::new(Scope::all(), Some(start)).to_scope().unwrap();
+    });
+    let read = async |device, query| {
+        let request = Request { account: address(READER), device, query };
+        let responses = gateway.responses(&request.sign(&key(READER), &EXPORTER).unwrap()).await;
+        let describe = |response: &Response| match response {
+            Response::Chunk(chunk) => Some(format!("key {}", chunk.batch.chunk)),
+            Response::Excerpt(one) => {
+                let items = Vec::from_iter(one.readings.iter().map(|proven| proven.item));
+                Some(format!("{items:?} of {}", one.batch.chunk))
+            }
+            Response::Pruned { first } => Some(format!("gap to {first}")),
+            Response::Skipped { next } => Some(format!("skip to {next}")),
+            Response::Accepted { .. } | Response::UpToDate { .. } => None,
+            other => panic!("{other:?}"),
+        };
+        Vec::from_iter(responses.iter().filter_map(describe)).join(", ")
+    };
+    let fleet = || ChunkQuery { stream: PrivateStream::fleet().name, ..whole_stream() };
+    assert_eq!(read(DEVICE, Query::Chunks(whole_stream())).await, "gap to 1, [1] of 1, [0] of 2");
+    assert_eq!(read(FLEET_DEVICE, Query::Readings(fleet())).await, "skip to 1, [1, 2] of 1, key 2");
+    assert_eq!(read(FLEET_DEVICE, Query::Chunks(fleet())).await, "gap to 2, key 2");
+    assert_eq!(gateway.store.oldest_unread().await.unwrap(), Some(NOW), "no export is complete");
+    let page = gateway.store.read_remaining(&stream(), start, 0..3).await.unwrap();
+    let expected = Reading { time: start, ..reading(2) };
+    let found = Vec::from_iter(page.chunks.into_iter().flat_map(|chunk| chunk.readings));
+    assert_eq!(found, [(1, expected.clone()), (0, expected)]);
 }

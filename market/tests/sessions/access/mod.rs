@@ -2,9 +2,11 @@
 
 mod audits;
 mod crashes;
+mod erasures;
 mod fleet;
 mod restores;
 mod rights;
+mod scopes;
 
 use std::sync::{
     Arc, Mutex,

@@ -17,12 +17,13 @@ use weft_client::host::codes;
 use weft_core::{
     address::Address,
     codec::{self, Decode, DecodeError, Encode as _},
-    device::{AccessError, Actions, Scope, check_access},
+    device::{AccessError, Scope},
     digest::{BodyId, KeyId},
     machine::Archive,
     time::{Span, Time},
 };
 use weft_keys::Seed;
+use weft_market::access::{ReadScope, check_read};
 
 use crate::api::http::problem::Problem;
 
@@ -52,7 +53,7 @@ pub(crate) struct Claims {
 pub(crate) struct GrantAccess {
     pub(crate) grant: BodyId,
     pub(crate) device: Address,
-    /// Ledger time at which the current owner got the device.
+    /// The later of two times: the current owner got the device, and the Grant opens readings.
     pub(crate) since: Time,
     pub(crate) scope: Scope,
     pub(crate) until: Option<Time>,
@@ -110,10 +111,11 @@ impl Claims {
         let chain = archive.grant_chain(&self.grant);
         let last = chain.last().ok_or_else(|| AccessError::Void.to_string())?;
         // A scope matches its own text, and the scope of a parent includes that of its child.
-        let scope = last.grant.rights.scope.clone();
-        check_access(&device, &chain, &self.account, Actions::READ, scope.as_str(), now)
+        let scope = ReadScope::of(&last.grant.rights.scope).streams;
+        let since = check_read(&device, &chain, &self.account, scope.as_str(), now)
             .map_err(|error| error.to_string())?;
         let until = chain.iter().filter_map(|link| link.grant.expiry).min();
-        Ok(GrantAccess { grant: self.grant, device: device.id, since: device.since, scope, until })
+        let since = since.max(device.since);
+        Ok(GrantAccess { grant: self.grant, device: device.id, since, scope, until })
     }
 }

@@ -23,6 +23,12 @@ const SMALL_TABLE_BYTES: u64 = 8 << 20;
 /// Size of a record on disk without its value, in bytes.
 const RECORD_BYTES: u64 = 64;
 
+/// Size from which fjall replaces its journal at the next flush, in bytes. No call forces that.
+const JOURNAL_BYTES: u64 = 64_000_000;
+
+/// Size of one write that fills the journal, in bytes.
+const FILLER_BYTES: usize = 1 << 20;
+
 impl Database {
     /// Compacts if more than a third of the files and `dead_bytes_min` are dead, and if the disk
     /// has room for the copies. Reads all tables. Returns whether it has compacted.
@@ -36,13 +42,40 @@ impl Database {
         }
         // A compaction copies the tables, and the live values of at most a quarter of the blobs.
         let blobs = self.records.tree.current_version().blob_files.on_disk_size();
-        let needed = live.min(stored.saturating_sub(blobs) + blobs / 4) + FREE_BYTES_MIN;
-        if DiskSpace::of(&self.dir).is_some_and(|space| space.free < needed) {
-            let (dir, needed) = (self.dir.display(), needed >> 20);
-            tracing::warn!(%dir, "cannot compact deleted data; make room for {needed} MiB");
+        if !self.has_room(live.min(stored.saturating_sub(blobs) + blobs / 4)) {
             return Ok(false);
         }
         self.noted(self.compact()).map(|()| true)
+    }
+
+    /// Removes all deleted and replaced values from tables and journals; blob files can keep theirs.
+    /// Rewrites all tables. Returns false if the disk has no room for the copies.
+    pub fn purge(&self) -> fjall::Result<bool> {
+        let blobs = self.records.tree.current_version().blob_files.on_disk_size();
+        let tables = self.records.disk_space().saturating_sub(blobs);
+        if !self.has_room(tables + blobs / 4 + JOURNAL_BYTES) {
+            return Ok(false);
+        }
+        let ([_, key], filler) = (UNUSED_KEYS, vec![0; FILLER_BYTES]);
+        for _ in (0..=JOURNAL_BYTES).step_by(FILLER_BYTES) {
+            // The removal in the same batch keeps the filler out of the tables.
+            let mut batch = self.batch();
+            batch.insert(&self.records, key, filler.as_slice());
+            batch.remove(&self.records, key);
+            self.write(batch)?;
+        }
+        self.noted(self.compact()).map(|()| true)
+    }
+
+    /// Whether a compaction can copy `bytes`. Logs a lack of room.
+    fn has_room(&self, bytes: u64) -> bool {
+        let needed = bytes + FREE_BYTES_MIN;
+        if DiskSpace::of(&self.dir).is_some_and(|space| space.free < needed) {
+            let (dir, needed) = (self.dir.display(), needed >> 20);
+            tracing::warn!(%dir, "cannot compact deleted data; make room for {needed} MiB");
+            return false;
+        }
+        true
     }
 
     /// Merges all tables, and deletes the files that are no longer used. Writers can wait for it.
@@ -82,6 +115,49 @@ mod tests {
     use fjall::{KeyspaceCreateOptions, KvSeparationOptions};
 
     use super::*;
+
+    fn is_in_files(dir: &std::path::Path, bytes: &[u8]) -> bool {
+        std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).any(|path| {
+            if path.is_dir() {
+                return is_in_files(&path, bytes);
+            }
+            // The values lie before the filler and the preallocated end of a journal.
+            let file = std::fs::read(path).unwrap_or_default();
+            file.windows(bytes.len()).take(1 << 20).any(|window| window == bytes)
+        })
+    }
+
+    #[test]
+    fn a_purge_removes_deleted_and_replaced_values_from_journal_and_tables() {
+        let dir = tempfile::tempdir().unwrap();
+        let open = || {
+            let options = KeyspaceCreateOptions::default();
+            Database::open(dir.path(), ("test", options), 1 << 20, 64 << 20).unwrap()
+        };
+        let values = ["in a table", "replaced", "in the journal", "remains"];
+        let (database, records) = open();
+        for (key, value) in (1..).zip(values) {
+            let mut batch = database.batch();
+            batch.insert(&records, [key], value);
+            database.write(batch).unwrap();
+            if key == 2 {
+                database.flush_memtable().unwrap();
+            }
+        }
+        let mut batch = database.batch();
+        batch.remove(&records, [1]);
+        batch.insert(&records, [2], "new");
+        batch.remove(&records, [3]);
+        database.write(batch).unwrap();
+        database.sync().unwrap();
+        let found = || values.map(|value| is_in_files(dir.path(), value.as_bytes()));
+        assert_eq!(found(), [true; 4]);
+        assert!(database.purge().unwrap());
+        assert_eq!(found(), [false, false, false, true]);
+        assert!(records.disk_space() < 1 << 20, "the filler is in no table");
+        drop((database, records));
+        assert_eq!(open().1.len().unwrap(), 2);
+    }
 
     /// As in a gateway whose fleet chunks expire, while the chunks of a company stay between them.
     #[test]

@@ -1,0 +1,125 @@
+//! Releases: turns the parts of a stream into the frames of a session.
+//!
+//! Invariant: a key leaves only if the reader may see each reading of its chunk, and no reading
+//! leaves before its receipt is on disk.
+
+use std::ops::Range;
+
+use weft_core::{market::batch::Reading, time::Time};
+
+use super::{
+    PrivateStore, PrivateStream, Records,
+    parts::{Filter, Part, damaged},
+};
+use crate::{
+    access::{Excerpt, Response, permit::Permit},
+    store::StoreError,
+};
+
+/// The frames for some sequences.
+pub(in crate::access) struct Release {
+    /// The erased spans at the time of the release.
+    pub(in crate::access) erased: Vec<Range<Time>>,
+    pub(in crate::access) frames: Vec<Response>,
+    /// The sequence after the frames.
+    pub(in crate::access) next: u64,
+}
+
+/// A reader, and the chunks that have its readings.
+struct Audience {
+    stream: PrivateStream,
+    source: PrivateStream,
+    filter: Filter,
+    /// Whether the reader knows frames 29 to 31. Other readers get a gap in their place.
+    knows_cuts: bool,
+}
+
+impl PrivateStore {
+    /// Returns the frames for the first of the `sequences` of `source`, after their receipt is on
+    /// disk.
+    pub(in crate::access) async fn release(
+        &self,
+        permit: Permit,
+        source: &PrivateStream,
+        sequences: Range<u64>,
+        knows_cuts: bool,
+    ) -> Result<Release, StoreError> {
+        let (stream, source, since) = (permit.stream().clone(), source.clone(), permit.since());
+        let is_whole_fleet = stream == PrivateStream::fleet() && since == Time::ZERO;
+        let read = move |records: &Records| {
+            let (filter, erased) =
+                (records.filter(&stream, since)?, records.erased(&stream, since)?);
+            let mut release = Release { erased, frames: Vec::new(), next: sequences.start };
+            let audience = Audience { stream, source, filter, knows_cuts };
+            for part in records.parts(&audience.source, sequences)? {
+                release.next = part.end();
+                audience.frames(part)?.into_iter().for_each(|frame| release.push(frame));
+            }
+            Ok(release)
+        };
+        let rewriting = self.rewriting.read().await;
+        let release = self.records.query(read).await?;
+        drop(rewriting);
+        let released = release.frames.iter().filter_map(chunk_with_readings);
+        if let Some((first, last)) = released.clone().min().zip(released.max()) {
+            self.append_receipt(permit, (first, last)).await?;
+            if is_whole_fleet {
+                self.mark_read(last).await?;
+            }
+        }
+        Ok(release)
+    }
+}
+
+impl Release {
+    /// Adds a frame, which replaces the last one if both skip chunks for the same reason.
+    fn push(&mut self, frame: Response) {
+        match (self.frames.last_mut(), &frame) {
+            (Some(last @ Response::Pruned { .. }), Response::Pruned { .. })
+            | (Some(last @ Response::Skipped { .. }), Response::Skipped { .. }) => *last = frame,
+            _ => self.frames.push(frame),
+        }
+    }
+}
+
+impl Audience {
+    fn frames(&self, part: Part) -> Result<Vec<Response>, StoreError> {
+        let Self { stream, source, filter, knows_cuts } = self;
+        let (end, is_fleet) = (part.end(), *source == PrivateStream::fleet());
+        let excerpts = |chunk, select: &dyn Fn(&Reading) -> bool| {
+            let excerpts = Excerpt::of(chunk, select).map_err(damaged)?;
+            Ok(excerpts.into_iter().map(|one| Response::Excerpt(Box::new(one))).collect())
+        };
+        let cut = match &part {
+            Part::Whole(chunk) if stream != source && chunk.batch.last >= filter.since => {
+                return excerpts(chunk, &|one| filter.select(stream, one).is_some());
+            }
+            Part::Whole(_) if stream != source => Some(Part::Hidden { end }),
+            part => filter.cut(part)?,
+        };
+        // Fleet readings have salts, so their paths confirm no guess.
+        if let (Part::Whole(chunk), Some(Part::Cut(_))) = (&part, &cut)
+            && is_fleet
+            && *knows_cuts
+        {
+            return excerpts(chunk, &|one| filter.allows(one));
+        }
+        Ok(vec![match cut.unwrap_or(part) {
+            Part::Whole(chunk) => Response::Chunk(Box::new(chunk)),
+            Part::Cut(chunk) if *knows_cuts => Response::Cut(Box::new(chunk)),
+            Part::Hidden { .. } if *knows_cuts => Response::Skipped { next: end },
+            Part::Cut(_) | Part::Hidden { .. } | Part::Lost { .. } => {
+                Response::Pruned { first: end }
+            }
+        }])
+    }
+}
+
+fn chunk_with_readings(frame: &Response) -> Option<u64> {
+    match frame {
+        Response::Chunk(chunk) => Some(chunk.batch.chunk),
+        Response::Cut(chunk) => Some(chunk.batch.chunk),
+        Response::Excerpt(excerpt) if !excerpt.readings.is_empty() => Some(excerpt.batch.chunk),
+        _ => None,
+    }
+}

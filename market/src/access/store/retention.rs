@@ -1,0 +1,123 @@
+//! Retention: deletes the oldest chunks of a private stream, and notes what is left in the files.
+//!
+//! Invariant: a chunk expires whole, after all earlier chunks, and only if its batch is final and
+//! each of its readings is older than the limit.
+
+use weft_core::{codec::Encode as _, time::Time};
+
+use super::{
+    PrivateStore, PrivateStream, Records, erasures::remove_chunk, fleet::FIRST, gaps::remove_gap,
+    parts::Part, single, split, split_array,
+};
+use crate::store::{StoreError, Table, WriteBatch};
+
+const DELETED: u8 = b'd';
+
+/// Reason for which readings were deleted. The files hold them until the next purge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Deletion {
+    /// An erasure.
+    Erasure,
+    /// A retention or an erasure.
+    Expiry,
+}
+
+impl Deletion {
+    fn key(self) -> [u8; 2] {
+        [DELETED, self as u8]
+    }
+
+    pub(super) fn mark(self, writes: &mut WriteBatch) {
+        writes.put(Table::Single, &self.key(), vec![1]);
+    }
+}
+
+impl PrivateStore {
+    /// Deletes the oldest chunks of a private stream, up to the first one that is pending or has a
+    /// reading from `limit` on. Returns their number.
+    pub async fn expire(&self, stream: &PrivateStream, limit: Time) -> Result<u64, StoreError> {
+        let mut count = 0;
+        loop {
+            let _rewriting = self.rewriting.write().await;
+            let own = stream.clone();
+            let (writes, deleted) =
+                self.records.query(move |records| records.expire_page(&own, limit)).await?;
+            if deleted == 0 {
+                return Ok(count);
+            }
+            self.writer.write(writes).await?;
+            count += deleted;
+        }
+    }
+
+    /// Whether readings were deleted for this reason since [`Self::mark_purged`].
+    pub async fn needs_purge(&self, reason: Deletion) -> Result<bool, StoreError> {
+        let key = reason.key();
+        Ok(self.records.query(move |records| records.0.read(Table::Single, &key)).await?.is_some())
+    }
+
+    /// Removes all deleted keys from the files ([`Store::purge`](crate::store::Store::purge)).
+    pub async fn purge(&self) -> Result<bool, StoreError> {
+        self.records.query(|records| records.0.purge()).await
+    }
+
+    /// Notes a complete purge. No sweep and no expiry may have run since the purge began.
+    pub async fn mark_purged(&self, reason: Deletion) -> Result<(), StoreError> {
+        let mut writes = WriteBatch::default();
+        writes.remove(Table::Single, &reason.key());
+        self.writer.write(writes).await
+    }
+}
+
+impl Records {
+    /// Returns the time after the newest reading that a retention has deleted.
+    pub(super) fn expired_before(&self, stream: &[u8]) -> Result<Time, StoreError> {
+        let what = "a retention";
+        let value = self.0.read(Table::Single, &single(FIRST, stream))?;
+        // The record of the fleet has no time.
+        let Some(value) = value.filter(|value| value.len() > 8) else { return Ok(Time::ZERO) };
+        Ok(split(split_array::<8>(&value, what)?.1, what)?.0)
+    }
+
+    /// Returns the writes that delete one page of chunks, and the number of those chunks. A gap
+    /// stays until a chunk after it expires.
+    fn expire_page(
+        &self,
+        stream: &PrivateStream,
+        limit: Time,
+    ) -> Result<(WriteBatch, u64), StoreError> {
+        let key = stream.key();
+        let (mut next, mut before) = (self.first(&key)?, self.expired_before(&key)?);
+        let (mut writes, mut passed, mut count) = (WriteBatch::default(), WriteBatch::default(), 0);
+        while count == 0 {
+            let parts = self.parts(stream, next..u64::MAX)?;
+            if parts.is_empty() {
+                break;
+            }
+            for part in parts {
+                next = part.end();
+                if !matches!(part, Part::Whole(_)) {
+                    remove_gap(&key, next, &mut passed);
+                }
+                let newest = match part {
+                    Part::Whole(chunk) => Some(chunk.batch.last),
+                    Part::Cut(chunk) => chunk.readings.iter().map(|(_, one)| one.time).max(),
+                    Part::Hidden { .. } | Part::Lost { .. } => None,
+                };
+                let Some(newest) = newest else { continue };
+                if newest >= limit {
+                    return Ok((writes, count));
+                }
+                before = before.max(Time::from_millis(newest.as_millis() + 1));
+                writes.extend(std::mem::take(&mut passed));
+                remove_chunk(&key, next - 1, &mut writes);
+                let first = [next.to_le_bytes().to_vec(), before.to_bytes()].concat();
+                writes.put(Table::Single, &single(FIRST, &key), first);
+                Deletion::Expiry.mark(&mut writes);
+                count += 1;
+            }
+        }
+        Ok((writes, count))
+    }
+}

@@ -1,0 +1,270 @@
+//! Erasures, retention and Grants with a start: all readers and the disk agree with a model.
+
+use std::ops::Range;
+
+use proptest::prelude::*;
+use weft_core::market::batch::key_commitment;
+use weft_market::access::{Erasure, ReadScope};
+
+use super::*;
+
+/// Readings have times below this number of seconds after [`NOW`].
+const SECONDS: u64 = 24;
+
+/// A message: the second of its reading, and that of an older SenML record in it.
+type Message = (u64, Option<u64>);
+
+#[derive(Clone, Debug)]
+enum Step {
+    /// Seals a chunk, and finishes all chunks if the flag is set.
+    Seal(Vec<Message>, bool),
+    /// Loses this number of chunks in a restore.
+    Lose(u64),
+    /// Erases a span in all streams, in the stream of the test, or in another one.
+    Erase(Option<&'static str>, Range<u64>),
+    /// Sweeps, in a process that crashes after this number of writes.
+    Sweep(i64, bool),
+    Expire(u64),
+    /// Reads with a Grant that opens the readings from this second on.
+    Read(Option<u64>),
+}
+
+#[derive(Clone)]
+struct ModelChunk {
+    sequence: u64,
+    commitment: [u8; 32],
+    messages: Vec<(u16, Message)>,
+    /// The first message in the queue, while the chunk is pending.
+    pending: Option<u64>,
+}
+
+#[derive(Default)]
+struct Model {
+    chunks: Vec<ModelChunk>,
+    erased: Vec<Range<u64>>,
+    length: u64,
+    messages: u64,
+}
+
+fn time(second: u64) -> Time {
+    Time::from_millis(NOW.as_millis() + 1_000 * second)
+}
+
+fn message((second, older): Message) -> Reading {
+    let Some(older) = older else { return Reading { time: time(second), ..reading(second) } };
+    let [older, newer] = [older, second].map(|second| time(second).as_millis() / 1_000);
+    let pack = format!(r#"[{{"n":"a","v":1,"t":{older}}},{{"n":"a","v":2,"t":{newer}}}]"#);
+    Reading { time: time(second), content_type: ContentType::SENML_JSON, bytes: pack.into() }
+}
+
+fn steps() -> impl Strategy<Value = Vec<Step>> {
+    let message = (0..SECONDS, proptest::option::weighted(0.2, 0..SECONDS));
+    let messages = proptest::collection::vec(message, 1..5);
+    let streams = proptest::sample::select(vec![None, Some("hall/temp"), Some("hall/door")]);
+    let step = prop_oneof![
+        5 => (messages, proptest::bool::weighted(0.8)).prop_map(|(all, is)| Step::Seal(all, is)),
+        1 => (1..4_u64).prop_map(Step::Lose),
+        2 => (streams, 0..SECONDS, 1..6_u64)
+            .prop_map(|(stream, start, length)| Step::Erase(stream, start..start + length)),
+        2 => (0..3_i64, any::<bool>()).prop_map(|(writes, keeps)| Step::Sweep(writes, keeps)),
+        1 => (0..=SECONDS).prop_map(Step::Expire),
+        2 => proptest::option::of(0..SECONDS).prop_map(Step::Read),
+    ];
+    proptest::collection::vec(step, 1..30)
+}
+
+impl Model {
+    fn is_visible(&self, (second, older): Message, since: u64) -> bool {
+        let is_open = |at: u64| at >= since && !self.erased.iter().any(|span| span.contains(&at));
+        is_open(second) && older.is_none_or(is_open)
+    }
+
+    fn finals(&mut self) -> impl Iterator<Item = &mut ModelChunk> {
+        self.chunks.iter_mut().take_while(|chunk| chunk.pending.is_none())
+    }
+
+    /// The readings for a reader, as chunk, index and content.
+    fn visible(&self, since: u64) -> Vec<(u64, u16, Reading)> {
+        let finals = self.chunks.iter().take_while(|chunk| chunk.pending.is_none());
+        let all = finals.flat_map(|one| one.messages.iter().map(|it| (one.sequence, it)));
+        let visible = all.filter(|(_, (_, one))| self.is_visible(*one, since));
+        visible.map(|(sequence, (item, one))| (sequence, *item, message(*one))).collect()
+    }
+
+    async fn seal(&mut self, store: &PrivateStore, messages: Vec<Message>, finishes: bool) {
+        let readings = (self.messages..).zip(messages.iter().copied().map(message)).collect();
+        let commitment = store.seal(&stream(), readings).await.unwrap().batch.key_commitment;
+        let (sequence, pending) = (self.length, Some(self.messages));
+        self.length += 1;
+        self.messages += messages.len() as u64;
+        let messages = (0..).zip(messages).collect();
+        self.chunks.push(ModelChunk { sequence, commitment, messages, pending });
+        for chunk in self.chunks.iter_mut().filter(|_| finishes) {
+            if let Some(first) = chunk.pending.take() {
+                store.finish(&stream(), first, BodyId([0xb0; 32])).await.unwrap();
+            }
+        }
+    }
+
+    /// Sweeps, and checks that the disk has the key of a chunk exactly if the chunk is intact.
+    async fn sweep(&mut self, gateway: &Gateway) {
+        gateway.store.sweep(&stream()).await.unwrap();
+        let heads = gateway.disk.list(Table::Chunk, &[], usize::MAX).unwrap();
+        let key_of = |head: &Bytes| key_commitment(head[123..155].try_into().unwrap());
+        let stored = Vec::from_iter(heads.iter().map(|(_, head)| key_of(head)));
+        let spans = Self { erased: self.erased.clone(), ..Self::default() };
+        for chunk in self.finals() {
+            let count = chunk.messages.len();
+            chunk.messages.retain(|(_, one)| spans.is_visible(*one, 0));
+            if chunk.messages.len() < count {
+                chunk.commitment = [0; 32];
+            }
+        }
+        self.chunks.retain(|chunk| !chunk.messages.is_empty());
+        let intact = self.chunks.iter().map(|chunk| chunk.commitment).filter(|it| *it != [0; 32]);
+        assert_eq!(stored, Vec::from_iter(intact));
+        let ciphertexts = gateway.disk.list(Table::Ciphertext, &[], usize::MAX).unwrap();
+        assert_eq!(ciphertexts.len(), self.chunks.len());
+    }
+
+    fn expire(&mut self, limit: u64) -> u64 {
+        let is_old = |chunk: &ModelChunk| chunk.messages.iter().all(|(_, (at, _))| *at < limit);
+        let count = self.finals().take_while(|chunk| is_old(chunk)).count();
+        self.chunks.drain(..count).count() as u64
+    }
+
+    async fn read(&self, gateway: &Gateway, since: Option<u64>) {
+        let scope = ReadScope::new(Scope::parse("hall/*").unwrap(), since.map(time));
+        gateway.change(|view| view.chain[0].grant.rights.scope = scope.to_scope().unwrap());
+        let (start, expected) = (scope.since.unwrap_or_default(), self.visible(since.unwrap_or(0)));
+        let new = Received::of(gateway, Query::Readings(whole_stream())).await;
+        assert_eq!(new.readings, expected);
+        for second in since.unwrap_or(0)..SECONDS {
+            let is_told = new.erased.iter().any(|span| span.contains(&time(second)));
+            let is_erased = self.erased.iter().any(|span| span.contains(&second));
+            let may_be_expired = new.erased.first().is_some_and(|first| first.start == start);
+            assert!(is_told == is_erased || (is_told && may_be_expired), "second {second}");
+        }
+        assert!(new.erased.iter().all(|span| span.start >= start));
+        // A released reader gets the whole chunks, and gaps for all others.
+        let old = Received::of(gateway, Query::Chunks(whole_stream())).await;
+        let whole = expected.iter().filter(|(chunk, ..)| !new.cut.contains(chunk));
+        assert_eq!((old.readings, old.next), (Vec::from_iter(whole.cloned()), new.next));
+        assert!(old.cut.is_empty() && old.erased.is_empty() && !old.has_skipped);
+        let page = gateway.store.read_remaining(&stream(), start, 0..u64::MAX).await.unwrap();
+        let local = page.chunks.into_iter().flat_map(|chunk| {
+            chunk.readings.into_iter().map(move |(item, one)| (chunk.batch.chunk, item, one))
+        });
+        assert_eq!((Vec::from_iter(local), page.erased), (expected, new.erased));
+    }
+}
+
+/// The content of a session, whose frames must cover each sequence once.
+#[derive(Default)]
+struct Received {
+    readings: Vec<(u64, u16, Reading)>,
+    cut: Vec<u64>,
+    erased: Vec<Range<Time>>,
+    has_skipped: bool,
+    next: u64,
+}
+
+impl Received {
+    async fn of(gateway: &Gateway, query: Query) -> Self {
+        let request = SignedRequest::from_bytes(&signed(READER, query).to_bytes()).unwrap();
+        let mut all = Self::default();
+        for response in gateway.responses(&request).await {
+            match Response::from_bytes(&response.to_bytes()).unwrap() {
+                Response::Accepted { .. } => {}
+                Response::Chunk(chunk) => {
+                    all.add(chunk.batch.chunk, (0..).zip(chunk.open().unwrap()).collect());
+                }
+                Response::Cut(chunk) => {
+                    all.cut.push(chunk.batch.chunk);
+                    all.add(chunk.batch.chunk, chunk.readings);
+                }
+                Response::Erased(spans) => all.erased = spans,
+                frame @ (Response::Pruned { first: next } | Response::Skipped { next }) => {
+                    assert!(next > all.next);
+                    all.has_skipped |= matches!(frame, Response::Skipped { .. });
+                    all.next = next;
+                }
+                Response::UpToDate { next } if next == all.next => return all,
+                other => panic!("{other:?}"),
+            }
+        }
+        panic!("the session has no end")
+    }
+
+    fn add(&mut self, chunk: u64, readings: Vec<(u16, Reading)>) {
+        assert_eq!(chunk, self.next);
+        self.next += 1;
+        self.readings.extend(readings.into_iter().map(|(item, one)| (chunk, item, one)));
+    }
+}
+
+async fn run(steps: Vec<Step>) {
+    let (mut gateway, mut model) = (Gateway::with_chunks(0).await, Model::default());
+    model.seal(&gateway.store, vec![(0, None)], true).await;
+    for step in steps.into_iter().chain([Step::Read(None)]) {
+        match step {
+            Step::Seal(messages, finishes) => model.seal(&gateway.store, messages, finishes).await,
+            Step::Lose(count) => {
+                model.length += count;
+                gateway.store.skip_to(&stream(), model.length).await.unwrap();
+            }
+            Step::Erase(name, span) => {
+                let name = name.map(|name| StreamName::parse(name).unwrap());
+                let erasure = [Erasure::new(name.as_ref(), time(span.start)..time(span.end))];
+                gateway.store.add_erasures(stream().device, &erasure).await.unwrap();
+                assert!(!gateway.store.add_erasures(stream().device, &erasure).await.unwrap());
+                model.erased.extend(name.is_none_or(|name| name == stream().name).then_some(span));
+            }
+            Step::Sweep(writes, keeps_last) => {
+                let crashing = Gateway::open(gateway.disk.clone(), writes, keeps_last);
+                let _may_crash = crashing.store.sweep(&stream()).await;
+                gateway = Gateway::open(gateway.disk, i64::MAX, false);
+                model.sweep(&gateway).await;
+            }
+            Step::Expire(limit) => {
+                let count = gateway.store.expire(&stream(), time(limit)).await.unwrap();
+                assert_eq!(count, model.expire(limit));
+            }
+            Step::Read(since) => model.read(&gateway, since).await,
+        }
+    }
+    // A sale leaves only the receipts, the erasures of the device and the marks for a purge.
+    model.seal(&gateway.store, vec![(0, None)], true).await;
+    assert!(gateway.store.erase(&stream()).await.unwrap());
+    for table in [Table::Single, Table::Chunk, Table::Ciphertext] {
+        let left = gateway.disk.list(table, &[], usize::MAX).unwrap();
+        assert!(left.iter().all(|(key, _)| b"rlxd".contains(&key[0])), "{left:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(96))]
+
+    #[test]
+    fn readers_and_disk_have_exactly_the_readings_that_remain(steps in steps()) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        runtime.unwrap().block_on(run(steps));
+    }
+}
+
+#[tokio::test]
+async fn sweep_and_retention_pass_many_pages() {
+    let (gateway, mut model) = (Gateway::with_chunks(0).await, Model::default());
+    for number in 0..900 {
+        model.seal(&gateway.store, vec![(number / 300, None)], true).await;
+    }
+    model.erased.push(0..1);
+    let erasure = [Erasure::new(None, time(0)..time(1))];
+    gateway.store.add_erasures(stream().device, &erasure).await.unwrap();
+    model.sweep(&gateway).await;
+    assert_eq!(gateway.store.expire(&stream(), time(2)).await.unwrap(), model.expire(2));
+    let received = Received::of(&gateway, Query::Readings(whole_stream())).await;
+    assert_eq!((received.readings.len(), &received.readings), (300, &model.visible(0)));
+    let after_newest = Time::from_millis(time(1).as_millis() + 1);
+    assert_eq!(received.erased, std::slice::from_ref(&(Time::ZERO..after_newest)));
+}
