@@ -3,6 +3,7 @@
 //! Invariant: a change returns after it is on disk and applies to the next message.
 
 use std::{
+    io,
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
     path::{Path, PathBuf},
     sync::Arc,
@@ -16,9 +17,9 @@ use tokio::{
 };
 use weft_client::host::NodeClient;
 use weft_core::address::{Address, NetworkKind};
-use weft_registry::{ChangeError, OperatorToken, RunFile, URL_FILE};
+use weft_registry::{ChangeError, OperatorToken, RegistryError, Retentions, RunFile, URL_FILE};
 
-use crate::{agreements::ReportedStreams, device::DeviceDirectory};
+use crate::{agreements::ReportedStreams, device::DeviceDirectory, private::ChunkStore};
 
 /// Longest wait for the node, which knows the form of addresses.
 const NODE_TIME: Duration = Duration::from_secs(1);
@@ -27,6 +28,7 @@ const NODE_TIME: Duration = Duration::from_secs(1);
 pub(crate) struct Management {
     pub(crate) registry: PathBuf,
     pub(crate) account: Address,
+    pub(crate) chunks: Arc<ChunkStore>,
     devices: Arc<DeviceDirectory>,
     reported: Arc<ReportedStreams>,
     node: NodeClient,
@@ -41,11 +43,13 @@ impl Management {
         (account, node): (Address, NodeClient),
         devices: Arc<DeviceDirectory>,
         reported: Arc<ReportedStreams>,
+        chunks: ChunkStore,
     ) -> Self {
         let registry = registry.to_owned();
         Self {
             registry,
             account,
+            chunks: Arc::new(chunks),
             devices,
             reported,
             node,
@@ -109,10 +113,19 @@ impl Management {
         .await
     }
 
+    /// Applies the deletion rules that a change has written.
+    pub(crate) async fn apply_deletions(&self) -> Result<(), ChangeError> {
+        self.chunks.apply_rules().await.map_err(|cause| {
+            let cause = io::Error::other(format!("the erasure does not apply yet: {cause}"));
+            RegistryError::Unwritable { path: Retentions::path(&self.registry), cause }.into()
+        })
+    }
+
     /// Returns cause and next step if the gateway works with an old copy of a device file.
     pub(crate) fn problem(&self) -> Option<String> {
         let mut problems = self.devices.file_problems();
         problems.extend(self.reported.file_problem());
+        problems.extend(self.chunks.rules.problem());
         (!problems.is_empty()).then(|| {
             let problems = problems.join(", ");
             format!("{problems}; the gateway uses the last valid content; restore or correct that")

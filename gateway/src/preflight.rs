@@ -20,6 +20,7 @@ impl Gateway {
         Tls::open(config)?;
         DeviceDirectory::open(&config.gateway.devices_file, Clock::default())?;
         Reports::load(&config.gateway.devices_file)?;
+        weft_registry::Retentions::load(&config.gateway.devices_file)?;
         Ok(())
     }
 }

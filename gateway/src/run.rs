@@ -43,7 +43,7 @@ use crate::{
     management::Management,
     metrics::Metrics,
     preflight::{Tls, check_data_dir, node, not_whole},
-    private::{ChunkStore, PrivateService},
+    private::{ChunkStore, DeletionRules, PrivateService},
     queue::{Backlog, CurrentStore, Incoming, Limits, StoreError},
     signed::Lookup,
     start_error::StartError,
@@ -137,17 +137,17 @@ impl Gateway {
         let key = Arc::new(GatewayAccount::open(&config, key)?);
         let account = key.signs_for();
         let reported = Arc::new(ReportedStreams::open(&config.gateway, account)?);
-        let shared = Shared::open(&config, (&key, &node), &reported, clock)?;
+        let (stuck, is_stuck) = watch::channel(None);
+        let shared = Shared::open(&config, (&key, &node), &reported, clock, &stuck)?;
         let (devices, claims) = (shared.ingest.devices.clone(), shared.ingest.devices.claims());
         let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
         let blocks = blocks.map_err(|error| not_opened(&config, &error))?;
         bind_network(&config, &shared.current, &node).await?;
         files.record();
         let (stop, stopping) = watch::channel(false);
-        let (stuck, is_stuck) = watch::channel(None);
         let engine = QueueSupervisor {
             current: shared.current.clone(),
-            chunks: Arc::new(ChunkStore::new(&config, &shared.metrics, &stuck)),
+            chunks: shared.management.chunks.clone(),
             reported: reported.clone(),
             backlog: shared.backlog.clone(),
             limits: limits(&config.queue),
@@ -179,7 +179,7 @@ impl Gateway {
         let (issuer, files) =
             ((account, node.clone()), files.watch(metrics.clone(), stuck.clone()));
         let private = PrivateService::new(issuer, ingest, chunks, metrics, clock.clone(), keep);
-        listeners.spawn(private.run(epcis.clone(), stopping.clone()));
+        listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         listeners.spawn(epcis.run(stopping));
         let thread = thread::Builder::new().name("gateway-queue".to_owned());
         let runtime = Handle::current();
@@ -260,6 +260,7 @@ impl Shared {
         (key, node): (&Arc<GatewayAccount>, &NodeClient),
         reported: &Arc<ReportedStreams>,
         clock: Clock,
+        stuck: &watch::Sender<Option<String>>,
     ) -> Result<Self, StartError> {
         let metrics = Arc::new(Metrics::new());
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
@@ -280,12 +281,10 @@ impl Shared {
         let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers);
         let mqtt = Arc::new(mqtt);
         let issuer = (key.signs_for(), node.clone());
-        let management = Management::new(
-            &config.gateway.devices_file,
-            issuer,
-            devices.clone(),
-            reported.clone(),
-        );
+        let registry = &config.gateway.devices_file;
+        let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
+        let management =
+            Management::new(registry, issuer, devices.clone(), reported.clone(), chunks);
         let (account, devices) = ((key.clone(), node.clone()), (devices, metrics.clone()));
         let logins = LoginService::open(
             &config.devices,

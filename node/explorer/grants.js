@@ -26,6 +26,8 @@ import { accountLink, bodyLink, moment, whole } from "./words.js";
  */
 /** @typedef {{grants: Grant[], isComplete: boolean}} Listing */
 
+/** Scope of a Grant that opens readings from a time on: the time in ms, and the streams. */
+const LIMITED_SCOPE = /^since:(0|[1-9]\d{0,14}) (.*)$/;
 const ACTIONS = ["read", "command", "disable", "manage"];
 /** Grants per request, pages per account, and delegates whose Grants are read. */
 const [PAGE, PAGES_MAX, DELEGATES_MAX] = [1000, 10, 16];
@@ -117,7 +119,10 @@ const COLUMNS = [["Allows", "wide"], ["Account", ""], ["Purpose", ""], ["Until",
 function cells({ id, actions, scope, device, parent, receiver, purpose, expiry, may_delegate }) {
   const notes = [!device && "all devices of the owner", parent && "derived",
     may_delegate && "may be delegated"].filter(Boolean).join(", ");
-  return [[actions.join(", "), " ", el("code", {}, scope), el("small", { class: "hint" }, notes)],
+  const [, since, streams = scope] = (actions.includes("read") && LIMITED_SCOPE.exec(scope)) || [];
+  const start = since ? [" since ", moment(Number(since))] : [];
+  return [[actions.join(", "), " ", el("code", {}, streams), ...start,
+    el("small", { class: "hint" }, notes)],
     receiver ? accountLink(receiver) : "anyone", purpose, expiry ? moment(expiry) : "revoked",
     bodyLink(id)];
 }

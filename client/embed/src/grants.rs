@@ -16,5 +16,11 @@ pub(crate) async fn give(client: &Client, grant: &NewGrant) -> Result<Value, Err
 pub(crate) async fn list(client: &Client) -> Result<Value, Error> {
     let kind = client.node().tips().await?.kind;
     let grants = client.grants().await?;
-    Ok(grants.iter().map(|info| GrantView::brief(info.decoded(), kind, info.void)).collect())
+    let views = grants.iter().map(|info| {
+        let mut view = GrantView::brief(info.decoded(), kind, info.void);
+        let since = weft_sdk::grants::start_of(&info.decoded().rights);
+        view.insert("since".to_owned(), since.map(Time::as_millis).into());
+        view
+    });
+    Ok(views.collect())
 }

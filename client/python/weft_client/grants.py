@@ -39,6 +39,8 @@ class Grant:
     scope: str
     purpose: str
     expiry: datetime | None
+    since: datetime | None = None
+    """The earliest reading time that the Grant opens; None for all history."""
 
 
 class GrantCalls(Requests):
@@ -55,6 +57,7 @@ class GrantCalls(Requests):
         manage: bool = False,
         purpose: str | None = None,
         terms: str | None = None,
+        since: When | None = None,
         until: When | None = None,
         delegate: bool = False,
         parent: str | None = None,
@@ -63,7 +66,9 @@ class GrantCalls(Requests):
         """Gives the account `to` access to a device, or with None to all own devices.
 
         `read` and `command` are names or patterns such as `lab/*`. `until` is a time, or a span
-        from now. The arguments are those of `weft grant create`. A bond is locked until the end.
+        from now. `since` is the earliest reading time that `read` opens, or a span before now;
+        without it, all history opens. The arguments are those of `weft grant create`. A bond is
+        locked until the end.
         """
         line = self._request(
             "grant",
@@ -75,6 +80,7 @@ class GrantCalls(Requests):
             manage=manage,
             purpose=purpose,
             terms=terms,
+            since=time_text(since),
             until=time_text(until),
             delegate=delegate,
             parent=parent,
@@ -110,6 +116,7 @@ class AsyncGrantCalls(AsyncRequests):
         manage: bool = False,
         purpose: str | None = None,
         terms: str | None = None,
+        since: When | None = None,
         until: When | None = None,
         delegate: bool = False,
         parent: str | None = None,
@@ -126,6 +133,7 @@ class AsyncGrantCalls(AsyncRequests):
             manage=manage,
             purpose=purpose,
             terms=terms,
+            since=time_text(since),
             until=time_text(until),
             delegate=delegate,
             parent=parent,
@@ -155,4 +163,5 @@ def _given(item: Any) -> GivenGrant:
 def _grant(item: Any) -> Grant:
     names = ("id", "state", "void", "giver", "receiver", "device", "actions", "scope", "purpose")
     fields = {name: item.get(name) for name in names}
-    return Grant(**fields, expiry=_items.optional_time(item.get("expiry")))
+    times = {name: _items.optional_time(item.get(name)) for name in ("expiry", "since")}
+    return Grant(**fields, **times)

@@ -60,6 +60,14 @@ pub fn values(decoded: &Decoded) -> String {
     .into()
 }
 
+/// A span of time, such as `before 2026-11-26 09:02:03.045 UTC`. Its end is not part of it.
+pub fn time_span(span: &std::ops::Range<Time>) -> String {
+    match (span.start.as_millis(), date(span.end.as_millis())) {
+        (0, end) => format!("before {end}"),
+        (start, end) => format!("from {} until {end}", date(start)),
+    }
+}
+
 /// Time of day, such as `09:02:03.045`.
 pub fn clock(time_ms: u64) -> String {
     let day = time_ms % 86_400_000;

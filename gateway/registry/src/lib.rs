@@ -12,6 +12,7 @@ mod private;
 mod record;
 mod registry;
 mod reports;
+mod retention;
 mod running;
 mod token;
 mod topic_rule;
@@ -28,6 +29,7 @@ pub use self::{
     record::{DeviceFiles, DevicePage, DeviceRecord, EntrySettings},
     registry::{COMPANIONS, Registrar, Registry, RegistryError, lock_registry},
     reports::{Report, Reports},
+    retention::{ErasedSpan, Retention, Retentions},
     running::RunFile,
     token::{Token, TokenHash, TokenHashError},
     topic_rule::{TopicPattern, TopicRule, TopicRuleError},

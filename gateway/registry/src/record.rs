@@ -1,4 +1,4 @@
-//! Device records: all that the registry and its five companion files hold about one name.
+//! Device records: all that the registry and its companion files hold about one name.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Quota,
-    Registry, RegistryError, Report, Reports, TraceSettings,
+    Registry, RegistryError, Report, Reports, Retention, Retentions, TraceSettings,
 };
 
 /// One device of a gateway. The record has no secret, and no hash of a secret.
@@ -33,6 +33,9 @@ pub struct DeviceRecord {
     pub partners: BTreeMap<DeviceName, Partner>,
     /// For a company: the streams that it follows, by the name of their source.
     pub sources: BTreeMap<DeviceName, String>,
+    /// For a private device: its retention and its erased spans, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<Retention>,
 }
 
 /// A registry entry without the hash of its token.
@@ -65,6 +68,7 @@ pub struct DeviceFiles {
     private: BTreeSet<DeviceName>,
     inputs: Inputs,
     reports: Reports,
+    retentions: Retentions,
     trace: TraceSettings,
 }
 
@@ -77,6 +81,7 @@ impl DeviceFiles {
             private: PrivateDevices::load(registry)?.map(|file| file.devices).unwrap_or_default(),
             inputs: Inputs::load(registry)?,
             reports: Reports::load(registry)?,
+            retentions: Retentions::load(registry)?,
             trace: TraceSettings::load(registry)?,
         })
     }
@@ -123,6 +128,7 @@ impl DeviceFiles {
             input: self.inputs.devices.get(name).cloned().unwrap_or_default(),
             reports: reports.map(|(stream, report)| (stream.clone(), report.clone())).collect(),
             partners: company.map(|company| company.partners.clone()).unwrap_or_default(),
+            retention: claim.and_then(|claim| self.retentions.of(name, claim)).cloned(),
             sources: sources.map(|(name, source)| (name.clone(), source.stream.clone())).collect(),
         }
     }

@@ -13,7 +13,7 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
-    Claims, Device, DeviceName, Inputs, Reports, TraceSettings,
+    Claims, Device, DeviceName, Inputs, Reports, Retentions, TraceSettings,
     owner::{self, Readers},
     private::PrivateDevices,
     used,
@@ -23,11 +23,12 @@ use crate::{
 const DEVICES_MAX: usize = 100_000;
 
 /// The files beside a registry. [`Registrar`] writes no other file, so no backup can omit one.
-pub const COMPANIONS: [&str; 6] = [
+pub const COMPANIONS: [&str; 7] = [
     "claimed.toml",
     "inputs.toml",
     "private.toml",
     "reports.toml",
+    "retention.toml",
     "trace.toml",
     crate::TRUSTED_FILE,
 ];
@@ -52,6 +53,12 @@ const INPUTS_HEADER: &str = "\
 const PRIVATE_HEADER: &str = "\
 # Devices whose readings stay at the gateway. The seed is the secret key of the endpoint for
 # readers; a running gateway sees changes within two seconds.
+
+";
+
+const RETENTION_HEADER: &str = "\
+# Readings of private devices that the gateway deletes for good: `weft device retention` and
+# `weft device erase` change this file. A running gateway sees changes within two seconds.
 
 ";
 
@@ -140,6 +147,11 @@ impl Registrar {
     /// Replaces `private.toml` durably. Only its owner may read the file.
     pub fn store_private(&self, private: &PrivateDevices) -> Result<(), RegistryError> {
         self.write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, Readers::Owner)
+    }
+
+    /// Replaces `retention.toml` durably. Only its owner may read the file.
+    pub(crate) fn store_retentions(&self, all: &Retentions) -> Result<(), RegistryError> {
+        self.write(&Retentions::path(&self.path), RETENTION_HEADER, all, Readers::Owner)
     }
 
     /// Replaces `trace.toml` durably. Only its owner may read the file.

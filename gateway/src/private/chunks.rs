@@ -24,6 +24,7 @@ use weft_market::{
 };
 use weft_tls::wait_until_set;
 
+use super::DeletionRules;
 use crate::{
     Config,
     metrics::Metrics,
@@ -43,11 +44,13 @@ pub(crate) struct ChunkStore {
     /// Set once the store continues above the ledger.
     is_checked: watch::Sender<bool>,
     metrics: Arc<Metrics>,
+    pub(crate) rules: DeletionRules,
 }
 
 impl ChunkStore {
     pub(crate) fn new(
         config: &Config,
+        rules: DeletionRules,
         metrics: &Arc<Metrics>,
         stuck: &watch::Sender<Option<String>>,
     ) -> Self {
@@ -57,6 +60,7 @@ impl ChunkStore {
             stuck: stuck.clone(),
             is_checked: watch::Sender::default(),
             metrics: metrics.clone(),
+            rules,
         }
     }
 
@@ -133,9 +137,16 @@ impl ChunkStore {
         let open = async || {
             let opened = spawn_blocking(move || FjallStore::open(&dir)).await;
             let store = opened.map_err(|error| ChunkError::Stopped { cause: error.to_string() })?;
-            Ok(PrivateStore::open(Arc::new(store?)))
+            let store = PrivateStore::open(Arc::new(store?));
+            self.rules.apply(&store).await.map(|()| store)
         };
         self.store.get_or_try_init(open).await
+    }
+
+    /// Reads the deletion rules. After the return, no read begins that has an erased reading.
+    pub(crate) async fn apply_rules(&self) -> Result<(), String> {
+        let applied = async { self.rules.apply(self.open().await?).await };
+        applied.await.map_err(|error| self.report(&error))
     }
 
     /// Returns the text of an error. Stops the gateway if the store has stopped, because only a

@@ -12,9 +12,12 @@
 //! from the node.
 
 mod chunks;
+mod deletion;
+mod rules;
 mod service;
 mod upkeep;
 
 pub(crate) use chunks::{ChunkStore, chunk_stream};
+pub(crate) use rules::DeletionRules;
 pub(crate) use service::PrivateService;
 pub(crate) use upkeep::ChunkConsumer;

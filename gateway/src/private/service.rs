@@ -25,12 +25,13 @@ use weft_market::{
 };
 use weft_tls::wait_until_set;
 
-use super::{ChunkConsumer, ChunkStore, upkeep::Upkeep};
+use super::{ChunkConsumer, ChunkStore, deletion::Deleter, upkeep::Upkeep};
 use crate::{
     clock::Clock,
     device::{EndpointSeed, REGISTRY_POLL_PERIOD},
     ingest::Ingest,
     metrics::Metrics,
+    queue::CurrentStore,
 };
 
 /// Pause after a failure to open the store or the endpoint.
@@ -76,15 +77,16 @@ impl PrivateService {
     pub(crate) async fn run(
         self,
         consumer: Arc<dyn ChunkConsumer>,
+        queue: Arc<CurrentStore>,
         mut stop: watch::Receiver<bool>,
     ) {
         tokio::select! {
-            never = self.serve(&*consumer) => match never {},
+            never = self.serve(&*consumer, &queue) => match never {},
             () = wait_until_set(&mut stop) => {}
         }
     }
 
-    async fn serve(&self, consumer: &dyn ChunkConsumer) -> Infallible {
+    async fn serve(&self, consumer: &dyn ChunkConsumer, queue: &Arc<CurrentStore>) -> Infallible {
         self.endpoint_other_than(None).await;
         while !self.ingest.seals_readings() && !self.chunks.exists() {
             sleep(REGISTRY_POLL_PERIOD).await;
@@ -103,6 +105,8 @@ impl PrivateService {
             never = upkeep.post_roots() => never,
             never = upkeep.erase_streams(consumer) => never,
             never = upkeep.prune_fleet(self.fleet_keep, &self.metrics) => never,
+            never = upkeep.follow_rules() => never,
+            never = Deleter::new(&upkeep, consumer, queue).run() => never,
             never = upkeep.reclaim_space() => never,
             never = self.listen(&service) => never,
         }

@@ -1,6 +1,6 @@
 //! Upkeep of private streams: posts roots of receipts, and erases chunks that are no longer needed.
 //!
-//! Invariant: only an answer of the node erases a stream. A wrong entry in a file erases nothing.
+//! Invariant: only an answer of the node erases a whole stream. A wrong claim erases nothing.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 

@@ -99,10 +99,14 @@ impl Fleet {
 
     /// A Grant of `to` on the streams `hall/*` of the sensor in this generation.
     fn read_grant(&self, to: &Account, generation: u32) -> Payload {
+        self.scoped_grant(to, generation, "hall/*")
+    }
+
+    fn scoped_grant(&self, to: &Account, generation: u32, scope: &str) -> Payload {
         let receiver = Receiver::Account(AccountRef { address: to.address(), generation: 0 });
         let rights = Rights {
             device: Some(AccountRef { address: self.sensor.address(), generation }),
-            ..Rights::new(receiver, Actions::READ, Scope::parse("hall/*").unwrap())
+            ..Rights::new(receiver, Actions::READ, Scope::parse(scope).unwrap())
         };
         Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry: None }))
     }
@@ -194,6 +198,20 @@ async fn a_sale_shows_in_objects_history_and_events() {
     ] {
         assert_eq!(api.get(&path).await.code(), expected, "{path}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_grant_token_opens_no_reading_before_the_start_of_its_grant() {
+    let fleet = Fleet::start().await;
+    let Fleet { ann, bob, sensor, .. } = &fleet;
+    assert_eq!(fleet.post(sensor, "hall/temp", "1").await, "applied");
+    let since = machine_time() + Span::from_millis(1);
+    let scope = format!("since:{} hall/*", since.as_millis());
+    let limited = fleet.apply(ann, fleet.scoped_grant(bob, 1, &scope)).await;
+    let whole = fleet.apply(ann, fleet.read_grant(bob, 1)).await;
+    assert_eq!(fleet.post(sensor, "hall/temp", "2").await, "applied");
+    assert_eq!(fleet.texts(&fleet.token(bob, limited).await).await, ["2"]);
+    assert_eq!(fleet.texts(&fleet.token(bob, whole).await).await.len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,6 +8,7 @@ mod claim;
 mod company;
 mod endpoint;
 mod entry;
+mod erase;
 mod history;
 mod input;
 mod list;
@@ -69,6 +70,10 @@ enum Action {
     },
     /// Show or change the endpoint at which the gateway serves the readers of private devices
     Endpoint(endpoint::Args),
+    /// Show or set the time for which the gateway keeps the readings of a private device
+    Retention(erase::RetentionArgs),
+    /// Erase the readings of a private device in a span of time, for good
+    Erase(erase::EraseArgs),
     /// Send the readings of a stream to an agreement, until the agreement ends
     Report(report::Args),
     /// Let new hardware continue the streams of a device, with a new token and key
@@ -114,6 +119,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             entry::show_token(&registry, &replace_token(&registry, &name).await?, None, output)
         }
         Action::Endpoint(args) => endpoint::run(&registry()?, &args, output).await,
+        Action::Retention(args) => erase::retention(&registry()?, args, output).await,
+        Action::Erase(args) => erase::erase(&registry()?, args, output).await,
         Action::Report(args) => report::run(&registry()?, args, output).await,
         Action::Claim(args) => claim::run(&registry()?, args, output).await,
         Action::Pair(args) => pair::run(args, output).await,

@@ -9,8 +9,13 @@ use weft_core::{
     device::{Device, Grant, GrantState, Receiver},
     time::Time,
 };
+use weft_market::access::ReadScope;
 pub(crate) use weft_sdk::devices::manage::update::state;
-use weft_sdk::{devices::Ledger, text::minute};
+use weft_sdk::{
+    devices::Ledger,
+    grants::start_of,
+    text::{date, minute},
+};
 
 use crate::{failure::Failure, output::Output};
 
@@ -57,7 +62,9 @@ pub(crate) fn show_grant(ledger: &Ledger, info: &GrantInfo, output: Output) -> R
         GrantState::Requested => "requested",
         GrantState::Approved => "approved",
     };
-    let value = GrantView::brief(grant, ledger.kind, info.void);
+    let since = start_of(rights).map(Time::as_millis);
+    let mut value = GrantView::brief(grant, ledger.kind, info.void);
+    value.insert("since".to_owned(), since.into());
     output.show(&value, || {
         let receiver = match rights.receiver {
             Receiver::Account(account) => ledger.named(&account.address),
@@ -72,7 +79,12 @@ pub(crate) fn show_grant(ledger: &Ledger, info: &GrantInfo, output: Output) -> R
             (None, actions) if !actions.are_on_devices() => String::new(),
             (None, _) => "\n  on       all devices of the owner".to_owned(),
         };
-        let allowed = format!("{} {}", rights.actions, rights.scope);
+        let allowed = match since.map(date) {
+            Some(since) => {
+                format!("{} {} since {since}", rights.actions, ReadScope::of(&rights.scope).streams)
+            }
+            None => format!("{} {}", rights.actions, rights.scope),
+        };
         format!(
             "{:<10} {id}\n  allows   {}, for {}, {}{device}\n  from     {}\n  \
                  to       {receiver}",

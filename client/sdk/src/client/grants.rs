@@ -10,7 +10,7 @@ use crate::{
     account::address_of,
     advertise::Advertiser,
     argument::{parse_optional, parse_required},
-    devices::{Ledger, Session, parse_expiry, parse_pattern},
+    devices::{Ledger, Session, parse_expiry, parse_pattern, parse_start},
     grants::{self, GrantDraft, parse_digest, select_actions},
     session::once::tracked,
 };
@@ -35,6 +35,9 @@ pub struct NewGrant {
     pub purpose: Option<String>,
     /// The digest of a contract, in 64 hexadecimal digits.
     pub terms: Option<String>,
+    /// The earliest reading time that `read` opens: a time in UTC, `now`, or a span before now. The
+    /// default is all history, or the start of the parent.
+    pub since: Option<String>,
     /// A time in UTC, or a span such as `30d`. The default is no end, or that of the parent.
     pub until: Option<String>,
     /// Lets the receiver derive Grants for others.
@@ -55,6 +58,7 @@ impl NewGrant {
             manage: false,
             purpose: None,
             terms: None,
+            since: None,
             until: None,
             delegate: false,
             parent: None,
@@ -82,6 +86,7 @@ impl NewGrant {
             scope,
             purpose: parse_optional("purpose", self.purpose.as_deref(), parse_purpose)?,
             terms: parse_optional("terms", self.terms.as_deref(), parse_digest)?,
+            since: parse_optional("since", self.since.as_deref(), parse_start)?,
             until: parse_optional("until", self.until.as_deref(), parse_expiry)?,
             may_delegate: self.delegate,
             parent: parse_optional("parent", self.parent.as_deref(), str::parse)?,

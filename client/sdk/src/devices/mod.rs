@@ -67,6 +67,11 @@ pub fn parse_expiry(text: &str) -> Result<Time, String> {
     Ok(expiry)
 }
 
+/// Parses a time in UTC, or a span before now.
+pub fn parse_start(text: &str) -> Result<Time, String> {
+    time_text::parse_past(text, machine_time(), &TimeZone::UTC).map_err(|error| error.to_string())
+}
+
 /// Parses a stream pattern, command, role or model.
 pub fn parse_scope(text: &str) -> Result<Scope, String> {
     if text.is_empty() || text.strip_suffix('*').unwrap_or(text).contains('*') {

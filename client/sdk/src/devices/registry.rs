@@ -22,7 +22,7 @@ use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, Claim, DeviceFiles, DeviceName, NewEntry, OperatorToken, PrivateDevices, Registry,
 };
-pub use weft_registry::{DeviceChange, DeviceRecord};
+pub use weft_registry::{DeviceChange, DeviceRecord, ErasedSpan};
 
 use self::remote::Remote;
 use super::{

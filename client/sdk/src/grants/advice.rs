@@ -8,15 +8,17 @@ use weft_core::{
     device::{Actions, Rights, Scope},
     digest::BodyId,
 };
+use weft_market::access::ReadScope;
 use weft_registry::DeviceName;
 
 use super::SharedStreams;
 use crate::{
     Settings, Share,
     advertise::Advertiser,
-    argument::READ,
+    argument::{READ, SINCE},
     devices::{Ledger, registry::RegistryAccess},
     private::access::known_gateway,
+    text::date,
 };
 
 /// Warns if `scope` matches no stream of `device`. The device may post such a stream later.
@@ -62,6 +64,21 @@ pub async fn warn_of_no_match(
     ledger.notes.note(&format!("warning: {scope} matches no stream of the device yet; {advice}"));
 }
 
+/// Tells the giver of a Grant to read how much history the Grant opens.
+pub fn note_history(ledger: &Ledger, rights: &Rights) {
+    if !rights.actions.includes(Actions::READ) {
+        return;
+    }
+    ledger.notes.note(&match super::start_of(rights) {
+        Some(since) => {
+            format!("note: the grant opens the readings from {} on", date(since.as_millis()))
+        }
+        None => {
+            format!("note: the grant opens all history; {SINCE} limits a grant to later readings")
+        }
+    });
+}
+
 /// The share with which the receiver of `grant` reads; `None` unless the device is private.
 /// `settings` select the gateway.
 pub async fn shared_streams(
@@ -71,7 +88,8 @@ pub async fn shared_streams(
     grant: BodyId,
     rights: &Rights,
 ) -> Option<SharedStreams> {
-    let scope = rights.actions.includes(Actions::READ).then_some(&rights.scope)?;
+    let scope =
+        rights.actions.includes(Actions::READ).then(|| ReadScope::of(&rights.scope))?.streams;
     let name = match rights.device {
         Some(device) => name_of(ledger, Some(device.address)).await?,
         None => scope.as_str().split_once('/')?.0.parse().ok()?,

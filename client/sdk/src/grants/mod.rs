@@ -13,10 +13,12 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, GrantUpdate, Payload},
 };
+use weft_market::access::ReadScope;
 
 use crate::{
     Applied, Error, Settings, Share,
     advertise::Advertiser,
+    argument::{READ, SINCE},
     devices::{Ledger, PAGE, Session, for_each},
     ids::{IdKind, ShortId},
 };
@@ -55,6 +57,8 @@ pub struct GrantDraft {
     pub scope: Scope,
     pub purpose: Option<Purpose>,
     pub terms: Option<[u8; 32]>,
+    /// The earliest reading time; `None` for all history, or for that of the parent.
+    pub since: Option<Time>,
     pub until: Option<Time>,
     pub may_delegate: bool,
     pub parent: Option<ShortId>,
@@ -81,22 +85,58 @@ impl GrantDraft {
         advice::warn_of_no_match(ledger, device, self.actions, &rights.scope).await;
         rights.parent =
             ShortId::resolve_some(self.parent.as_ref(), &ledger.node, IdKind::Grant).await?;
-        let mut expiry = self.until;
+        let (mut expiry, mut since) = (self.until, self.since);
         if let Some(parent) = rights.parent {
             let parent = ledger.node.grant(parent).await?;
             rights.purpose = parent.decoded().rights.purpose;
             expiry = expiry.or(parent.decoded().expiry);
+            if self.actions.includes(Actions::READ) {
+                since = derived_start(&parent.decoded().rights.scope, since)?;
+            }
         }
+        rights.scope = limit_scope(self.actions, rights.scope, since)?;
         rights.purpose = self.purpose.unwrap_or(rights.purpose);
         rights.terms = self.terms.unwrap_or_default();
         rights.may_delegate = self.may_delegate;
         let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
         let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
+        advice::note_history(&session.ledger, &rights);
         let shared =
             advice::shared_streams(&session.ledger, settings, advertiser, applied.body, &rights)
                 .await;
         Ok(GivenGrant { id: applied.body, expiry, shared, applied })
     }
+}
+
+/// The scope that opens `streams` from `since` on.
+pub fn limit_scope(actions: Actions, streams: Scope, since: Option<Time>) -> Result<Scope, Error> {
+    if since.is_none() {
+        return Ok(streams);
+    }
+    if !actions.includes(Actions::READ) {
+        return Err(Error::usage(format!("{SINCE} limits only a grant to read"))
+            .next(format!("add {READ}, or omit {SINCE}")));
+    }
+    ReadScope::new(streams, since).to_scope().map_err(|_| {
+        Error::usage(format!("with {SINCE}, a pattern has at most 44 bytes"))
+            .next("shorten it with a final *; the pattern * covers all streams of the device")
+    })
+}
+
+/// The start of a Grant that derives from one with the scope `parent`. The ledger accepts only a
+/// scope whose text begins like that of the parent.
+fn derived_start(parent: &Scope, wanted: Option<Time>) -> Result<Option<Time>, Error> {
+    let start = ReadScope::of(parent).since;
+    if wanted.is_none() || wanted == start || *parent == Scope::all() {
+        return Ok(wanted.or(start));
+    }
+    Err(Error::usage("a derived grant has the start of its parent")
+        .next(format!("omit {SINCE}, or ask the owner for a grant with this start")))
+}
+
+/// The earliest reading time that a Grant opens; `None` for all history, and for other actions.
+pub fn start_of(rights: &Rights) -> Option<Time> {
+    ReadScope::of(&rights.scope).since.filter(|_| rights.actions.includes(Actions::READ))
 }
 
 /// The actions and the one scope of a Grant.

@@ -11,11 +11,12 @@ use weft_client::host::{
 };
 use weft_core::{
     address::{Address, NetworkKind},
-    device::{AccessError, Actions, Device, check_access},
+    device::{Device, DeviceState},
     digest::BodyId,
+    time::Time,
     tx::StreamName,
 };
-use weft_market::access::{AccessClientError, ChunkQuery, Query, Request};
+use weft_market::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
 use weft_registry::{DeviceName, PrivateDevices};
 
 use super::{
@@ -154,6 +155,7 @@ impl AccessSearch<'_> {
     }
 
     /// The Grant of the share, or another one to `reader`, that passes the check of the gateway.
+    /// Among several, the one that opens the most history.
     async fn find_grant(
         &self,
         (reader, kind): (Address, NetworkKind),
@@ -168,32 +170,29 @@ impl AccessSearch<'_> {
         for_each(received, |info| {
             let grant = info.decoded();
             let may_cover = grant.rights.device.is_none_or(|one| one == device.reference());
-            ids.extend(
-                (may_cover && grant.rights.scope.matches(stream.as_str())).then_some(grant.id),
-            );
+            let streams = ReadScope::of(&grant.rights.scope).streams;
+            ids.extend((may_cover && streams.matches(stream.as_str())).then_some(grant.id));
             Ok(())
         })
         .await?;
+        // The gateway explains a disabled device.
+        let (mut enabled, mut best) = (device.clone(), None);
+        enabled.state = DeviceState::Enabled;
         for id in ids {
             let query =
                 ChunkQuery { grant: Some(id), stream: stream.clone(), next: 0, follow: false };
             let request =
                 Request { account: reader, device: device.id, query: Query::Chunks(query) };
             let view = ledger_view(node, kind, &request).await.map_err(MarketError::from)?;
-            let verdict = check_access(
-                device,
-                &view.chain,
-                &reader,
-                Actions::READ,
-                stream.as_str(),
-                view.committed,
-            );
-            // The gateway explains a disabled device.
-            if matches!(verdict, Ok(()) | Err(AccessError::Disabled)) {
-                return Ok(Some(id));
+            match check_read(&enabled, &view.chain, &reader, stream.as_str(), view.committed) {
+                Ok(Time::ZERO) => return Ok(Some(id)),
+                Ok(since) if best.is_none_or(|(other, _)| since < other) => {
+                    best = Some((since, id))
+                }
+                _ => {}
             }
         }
-        Ok(None)
+        Ok(best.map(|(_, id)| id))
     }
 }
 

@@ -2,26 +2,30 @@
 //!
 //! Invariant: each chunk is returned once and in order, also across reconnections.
 
-use std::{mem, sync::Arc, time::Duration};
+use std::{mem, ops::Range, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
-use weft_client::host::content::{self, Decoded};
+use weft_client::host::{
+    TimeQuery,
+    content::{self, Decoded},
+};
 use weft_core::{
     address::Address,
     codec::Encode as _,
     digest::BodyId,
     market::batch::{Reading, SealedBatch},
+    time::Time,
     tx::{ContentType, Data, StreamName},
 };
 use weft_market::{
     access::{
-        AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream, Query,
+        AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream,
     },
     seal,
 };
 
 use super::gateway::RemoteGateway;
-use crate::{Error, Notes};
+use crate::{Error, Notes, text::time_span};
 
 /// Pause before a new connection of a reader that follows.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
@@ -33,6 +37,11 @@ pub struct ChunkReader {
     query: ChunkQuery,
     client: AccessClient,
     has_warned: bool,
+    has_noted_cut: bool,
+    /// The times that the user asks for. Only erased spans among them get a note.
+    window: Range<Time>,
+    /// The spans in which the owner has erased readings.
+    erased: Vec<Range<Time>>,
     /// The chunk after the last gap; 0 without a gap.
     pub gap_end: u64,
     notes: Notes,
@@ -43,9 +52,11 @@ pub struct ChunkReader {
 pub struct PostedBatch {
     pub body: BodyId,
     pub batch: SealedBatch,
-    /// The random last reading, which evidence needs; `None` for an excerpt.
+    /// The random last reading, which evidence needs; `None` for an excerpt or a cut chunk.
     pub blinding: Option<Reading>,
     is_fleet: bool,
+    /// Whether readings of the chunk are missing, so that nothing proves the others.
+    is_cut: bool,
 }
 
 /// A reading of a chunk, as its device sent it.
@@ -73,8 +84,25 @@ impl ChunkReader {
         query: ChunkQuery,
         notes: Notes,
     ) -> Result<Self, AccessClientError> {
-        let client = gateway.connect(device, Query::Chunks(query.clone())).await?;
-        Ok(Self { gateway, device, query, client, has_warned: false, gap_end: 0, notes })
+        let client = gateway.read(device, &query).await?;
+        Ok(Self {
+            gateway,
+            device,
+            query,
+            client,
+            has_warned: false,
+            has_noted_cut: false,
+            window: Time::ZERO..Time::from_millis(u64::MAX),
+            erased: Vec::new(),
+            gap_end: 0,
+            notes,
+        })
+    }
+
+    /// Limits the notes of erased spans to the range of `query`.
+    pub(super) fn set_window(&mut self, query: &TimeQuery) {
+        let end = query.until.or(query.at).unwrap_or(self.window.end);
+        self.window = query.since.unwrap_or_default()..end;
     }
 
     /// The account that posts the batches.
@@ -84,8 +112,16 @@ impl ChunkReader {
 
     /// The next chunk with readings; `None` after the stored chunks, unless the query follows.
     pub async fn next(&mut self) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Error> {
-        let mut readings = Vec::new();
-        loop {
+        self.next_before(u64::MAX).await
+    }
+
+    /// As [`Self::next`], and `None` once the session has passed all chunks below `end`.
+    pub(super) async fn next_before(
+        &mut self,
+        end: u64,
+    ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Error> {
+        let (mut readings, mut is_cut) = (Vec::new(), false);
+        while self.query.next < end {
             let (body, batch, blinding) = match self.client.next_event().await {
                 Ok(ChunkEvent::Chunk(chunk, all)) => {
                     readings = (0..).zip(all).collect();
@@ -101,13 +137,21 @@ impl ChunkReader {
                     (excerpt.body, excerpt.batch, None)
                 }
                 Ok(ChunkEvent::Pruned(first)) => {
-                    let (stream, from) = (&self.query.stream, self.query.next);
-                    self.notes.note(&format!(
-                        "note: gap in {stream}: the gateway has deleted the chunks {from} to {}, \
-                         or lost them in a restore; their readings are missing",
-                        first - 1
-                    ));
+                    self.note_gap(first);
                     (self.query.next, self.gap_end) = (first, first);
+                    continue;
+                }
+                Ok(ChunkEvent::Cut(chunk)) => {
+                    (is_cut, readings) = (!chunk.readings.is_empty(), chunk.readings);
+                    self.gap_end = chunk.batch.chunk + 1;
+                    (chunk.body, chunk.batch, None)
+                }
+                Ok(ChunkEvent::Skipped(next)) => {
+                    (self.query.next, self.gap_end) = (next, next);
+                    continue;
+                }
+                Ok(ChunkEvent::Erased(spans)) => {
+                    self.note_erased(spans);
                     continue;
                 }
                 Ok(_) if self.query.follow => continue,
@@ -130,12 +174,49 @@ impl ChunkReader {
                     }
                     None => OpenedReading { item, stream: self.query.stream.clone(), reading },
                 });
-            return Ok(Some((PostedBatch { body, batch, blinding, is_fleet }, opened.collect())));
+            return Ok(Some((
+                PostedBatch { body, batch, blinding, is_fleet, is_cut },
+                opened.collect(),
+            )));
         }
+        Ok(None)
+    }
+
+    fn note_gap(&self, end: u64) {
+        let (stream, from) = (&self.query.stream, self.query.next);
+        self.notes.note(&format!(
+            "note: gap in {stream}: the gateway has deleted the chunks {from} to {}, or lost them \
+             in a restore; their readings are missing",
+            end - 1
+        ));
+    }
+
+    /// Notes each new span in the window. A retention extends its span each hour, with one note.
+    fn note_erased(&mut self, spans: Vec<Range<Time>>) {
+        let Self { window, erased, query, .. } = &*self;
+        let is_known = |span: &Range<Time>| {
+            erased.iter().any(|old| old == span || (old.start, span.start) == Default::default())
+        };
+        for span in &spans {
+            if span.start < window.end && window.start < span.end && !is_known(span) {
+                let (stream, span) = (&query.stream, time_span(span));
+                self.notes.note(&format!("note: the owner has erased readings of {stream} {span}"));
+            }
+        }
+        self.erased = spans;
     }
 
     /// Returns whether the committee proves `posted`. The first missing proof gives a note.
     pub async fn prove(&mut self, posted: &PostedBatch) -> Result<bool, Error> {
+        if posted.is_cut {
+            if !mem::replace(&mut self.has_noted_cut, true) {
+                self.notes.note(
+                    "note: some readings are not proved: others in their batch are erased, or \
+                     earlier than the grant allows",
+                );
+            }
+            return Ok(false);
+        }
         let stream =
             if posted.is_fleet { PrivateStream::fleet().name } else { self.query.stream.clone() };
         let bytes = posted.batch.to_bytes().into();
@@ -151,7 +232,7 @@ impl ChunkReader {
     async fn reconnect(&self) -> Result<AccessClient, AccessClientError> {
         loop {
             sleep(RECONNECT_PAUSE).await;
-            match self.gateway.connect(self.device, Query::Chunks(self.query.clone())).await {
+            match self.gateway.read(self.device, &self.query).await {
                 Err(error) if error.is_transient() => {}
                 result => return result,
             }

@@ -9,7 +9,7 @@ use weft_client::host::{
 use weft_core::{address::Address, digest::BodyId, message::PeerAddress, tx::Data};
 use weft_keys::Key;
 use weft_market::{
-    access::{AccessClient, AccessClientError, Denial, Query, Request},
+    access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request},
     drive::LedgerError,
 };
 use weft_registry::PrivateDevices;
@@ -58,6 +58,20 @@ impl RemoteGateway {
     ) -> Result<AccessClient, AccessClientError> {
         let request = Request { account: self.account, device, query };
         AccessClient::connect(&*self.socket, self.endpoint, request, &*self.key).await
+    }
+
+    /// Opens a session with erased spans and cut chunks, or without them at an earlier gateway.
+    pub async fn read(
+        &self,
+        device: Address,
+        query: &ChunkQuery,
+    ) -> Result<AccessClient, AccessClientError> {
+        match self.connect(device, Query::Readings(query.clone())).await {
+            Err(AccessClientError::Denied(Denial::Malformed)) => {
+                self.connect(device, Query::Chunks(query.clone())).await
+            }
+            result => result,
+        }
     }
 
     /// Returns whether the committee proves that `issuer` posted `expected` in `body`. False if the

@@ -196,7 +196,9 @@ impl ChunkSession {
     async fn read(&mut self, chunk: u64, body: BodyId) -> Result<Vec<OpenedReading>, Error> {
         self.next = chunk.saturating_add(1);
         while self.ahead.as_ref().is_none_or(|(posted, _)| posted.batch.chunk < chunk) {
-            let Some(next) = self.reader.next().await? else { return Ok(Vec::new()) };
+            let Some(next) = self.reader.next_before(self.next).await? else {
+                return Ok(Vec::new());
+            };
             self.ahead = Some(next);
         }
         let found = self.ahead.take_if(|(posted, _)| posted.body == body);

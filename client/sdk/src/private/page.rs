@@ -177,6 +177,7 @@ impl<T> Selection<T> {
 
 impl Selection<(Arc<PostedBatch>, Decoded)> {
     async fn receive(&mut self, reader: &mut ChunkReader) -> Result<(), Error> {
+        reader.set_window(&self.query);
         while let Some((posted, readings)) = reader.next().await? {
             let posted = Arc::new(posted);
             for row in readings.iter().flat_map(|reading| reading.decode()) {

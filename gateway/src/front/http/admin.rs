@@ -147,16 +147,21 @@ async fn change(
 ) -> Result<StatusCode, Response> {
     let change: DeviceChange = read_json(&headers, body).await?;
     let name = parse_name(&name).map_err(refused)?;
+    let deletes_readings = change.deletes_readings();
     let changed = http.management.change(move |registry| {
         change.apply(registry, &name)?;
         let has_new_token = change.token.is_some();
         tracing::info!(
-            device = %name, enabled = change.enabled, has_new_token,
+            device = %name, enabled = change.enabled, has_new_token, deletes_readings,
             "the operator changed a device"
         );
         Ok(())
     });
-    changed.await.map(|()| StatusCode::NO_CONTENT).map_err(refused)
+    changed.await.map_err(refused)?;
+    if deletes_readings {
+        http.management.apply_deletions().await.map_err(refused)?;
+    }
+    Ok(StatusCode::NO_CONTENT)
 }
 
 fn parse_name(text: &str) -> Result<DeviceName, ChangeError> {

@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 18] = [
+pub(super) const NAMES: [&str; 19] = [
     "gateway",
     "gateway.key",
     GATEWAY_FILE,
@@ -40,6 +40,7 @@ pub(super) const NAMES: [&str; 18] = [
     "claimed.toml",
     "inputs.toml",
     "reports.toml",
+    "retention.toml",
     "operator.token",
     "private.toml",
     "private.toml.new",

@@ -11,11 +11,11 @@ use weft_core::{
 };
 use weft_sdk::{
     Settings,
-    devices::{parse_expiry, parse_pattern},
+    devices::{parse_expiry, parse_pattern, parse_start},
     grants::{
         GrantDraft,
-        advice::{shared_streams, warn_of_no_match},
-        parse_digest, select_actions,
+        advice::{note_history, shared_streams, warn_of_no_match},
+        limit_scope, parse_digest, select_actions,
     },
     ids::{IdKind, ShortId},
     session::Applied,
@@ -57,6 +57,10 @@ struct TermArgs {
     /// Digest of a contract, such as its SHA-256: 64 hexadecimal digits
     #[arg(long, value_name = "DIGEST", value_parser = parse_digest)]
     terms: Option<[u8; 32]>,
+    /// Open only readings from this time on: a date or time in UTC, `now`, or a span before now
+    /// (7d) [default: all history, or the start of the parent grant]
+    #[arg(long, value_name = "TIME", value_parser = parse_start)]
+    since: Option<Time>,
     /// Expiry: a span from now (30d), or a date or time in UTC [default: until revoked, or that of
     /// the parent grant]
     #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
@@ -142,11 +146,12 @@ pub(super) async fn request(
     args: RequestArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let TermArgs { actions, purpose, terms, until: expiry } = args.content;
+    let TermArgs { actions, purpose, terms, since, until: expiry } = args.content;
     let (actions, scope) = actions.into_parts()?;
     let mut session = args.signer.open(Some(registry), output).await?;
     let device = session.ledger.device(&args.device).await?;
     warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
+    let scope = limit_scope(actions, scope, since)?;
     let (giver, device) = (device.owner, Some(device.id));
     let (purpose, terms) = (purpose.unwrap_or(Purpose::SERVICE), terms.unwrap_or_default());
     let request = GrantRequest { giver, device, actions, scope, purpose, terms, expiry };
@@ -169,6 +174,7 @@ pub(super) async fn approve(
     let approval = GrantIssuance::Approval { request, expiry };
     let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
     let rights = &requested.decoded().rights;
+    note_history(&session.ledger, rights);
     let shared = shared_streams(&session.ledger, &settings, &advertiser, request, rights).await;
     let line = reader_line(&session.ledger.node, &advertiser, shared).await;
     show_shared(applied, "approved", (request, expiry), line, output)
@@ -179,13 +185,23 @@ pub(super) async fn create(
     args: CreateArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let TermArgs { actions, purpose, terms, until } = args.content;
+    let TermArgs { actions, purpose, terms, since, until } = args.content;
     let (actions, scope) = actions.into_parts()?;
     let mut session = args.signer.open(Some(registry), output).await?;
     let settings = gateway_settings(registry, &args.signer)?;
     let CreateArgs { device, to, delegate: may_delegate, parent, .. } = args;
-    let draft =
-        GrantDraft { to, device, actions, scope, purpose, terms, until, may_delegate, parent };
+    let draft = GrantDraft {
+        to,
+        device,
+        actions,
+        scope,
+        purpose,
+        terms,
+        since,
+        until,
+        may_delegate,
+        parent,
+    };
     let advertiser = session.ledger.advertiser()?;
     let given = draft.give(&mut session, &settings, &advertiser).await?;
     let line = reader_line(&session.ledger.node, &advertiser, given.shared).await;

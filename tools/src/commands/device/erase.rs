@@ -1,0 +1,120 @@
+//! `weft device erase` and `retention`: delete readings of a private device at its gateway.
+
+use serde_json::json;
+use weft_client::host::{machine_time, time_text};
+use weft_core::time::Time;
+use weft_gateway::device::DeviceName;
+use weft_sdk::{
+    devices::{
+        manage::parse_name,
+        parse_start,
+        registry::{DeviceChange, ErasedSpan, RegistryAccess},
+    },
+    text::{date, time_span},
+};
+
+use crate::{failure::Failure, output::Output};
+
+#[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("span").required(true).multiple(true))]
+pub(super) struct EraseArgs {
+    /// Name of a private device, or one of its streams as DEVICE/STREAM
+    #[arg(value_name = "NAME")]
+    target: String,
+    /// First time of the span: a date or time in UTC, or a span before now (2h) [default: the
+    /// first reading]
+    #[arg(long, value_name = "TIME", group = "span", value_parser = parse_start)]
+    since: Option<Time>,
+    /// First time after the span, in the same forms [default: now]
+    #[arg(long, value_name = "TIME", group = "span", value_parser = parse_start)]
+    until: Option<Time>,
+    /// Do not ask for a confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct RetentionArgs {
+    /// Name of a private device
+    name: DeviceName,
+    /// Age from which readings are deleted, such as 90d; or `forever` [default: show the retention
+    /// and the erased spans]
+    #[arg(value_name = "SPAN", value_parser = parse_retention)]
+    keep_ms: Option<u64>,
+    /// Do not ask for a confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Returns the span in ms; 0 for `forever`.
+fn parse_retention(text: &str) -> Result<u64, &'static str> {
+    match time_text::parse_span(text).map(|span| span.as_millis()) {
+        Some(ms @ 1..) if !text.trim().starts_with('-') => Ok(ms),
+        _ if text == "forever" => Ok(0),
+        _ => Err("expected a span in hours, days or weeks, such as 90d, or the word forever"),
+    }
+}
+
+pub(super) async fn erase(
+    registry: &RegistryAccess,
+    args: EraseArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let EraseArgs { target, since, until, yes } = args;
+    let name = parse_name(target.split('/').next().unwrap_or_default())?;
+    require_private(registry, &name).await?;
+    let stream = target.contains('/').then_some(target);
+    let span =
+        ErasedSpan::new(stream, since.unwrap_or_default(), until.unwrap_or_else(machine_time));
+    let described = describe(&name, &span);
+    let preview = format!(
+        "erase      {described}\nkept by    backups, trace stores, and readers who have a copy"
+    );
+    output.require_consent(yes, &preview, "Erase these readings for good?")?;
+    let change = DeviceChange { erase: Some(span.clone()), ..DeviceChange::default() };
+    registry.change(&name, change).await?;
+    output.show(&json!({ "device": name, "erased": span }), || format!("erased     {described}"))
+}
+
+pub(super) async fn retention(
+    registry: &RegistryAccess,
+    args: RetentionArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let RetentionArgs { name, keep_ms, yes } = args;
+    require_private(registry, &name).await?;
+    if let Some(ms @ 1..) = keep_ms {
+        let limit = date(machine_time().as_millis().saturating_sub(ms));
+        let preview = format!("delete     the readings of {name} before {limit}, and so on");
+        output.require_consent(yes, &preview, "Delete old readings for good?")?;
+    }
+    if keep_ms.is_some() {
+        registry.change(&name, DeviceChange { keep_ms, ..DeviceChange::default() }).await?;
+    }
+    let rules = registry.record(&name).await?.and_then(|record| record.retention);
+    let (keep_ms, erased) = rules.map(|rules| (rules.keep_ms, rules.erased)).unwrap_or_default();
+    output.show(&json!({ "device": name, "keep_ms": keep_ms, "erased": erased }), || {
+        let keep = match keep_ms.map(|ms| (ms / 86_400_000, ms % 86_400_000 / 60_000)) {
+            None => "forever".to_owned(),
+            Some((days, 0)) => format!("{days}d"),
+            Some((days, minutes)) => format!("{days}d {}h {}m", minutes / 60, minutes % 60),
+        };
+        let spans = erased.iter().map(|span| format!("\nerased     {}", describe(&name, span)));
+        format!("device     {name}\nretention  {keep}{}", String::from_iter(spans))
+    })
+}
+
+/// Fails before the question if the gateway would refuse the device.
+async fn require_private(registry: &RegistryAccess, name: &DeviceName) -> Result<(), Failure> {
+    if registry.record(name).await?.ok_or_else(|| registry.unknown(name))?.private {
+        return Ok(());
+    }
+    Err(Failure::usage(format!("{name} is not private, so its gateway cannot delete its readings"))
+        .next("`weft device list` shows the private devices"))
+}
+
+fn describe(name: &DeviceName, span: &ErasedSpan) -> String {
+    let streams = span.stream.clone().unwrap_or_else(|| format!("all streams of {name}"));
+    let times = Time::from_millis(span.since)..Time::from_millis(span.until);
+    format!("{streams} {}", time_span(&times))
+}
