@@ -240,6 +240,10 @@ class ClientTest(unittest.TestCase):
         with self.assertRaises(weft.RefusedError) as raised:
             reader.follow("vault/t", share=share)
         self.assertEqual((raised.exception.code, reader.grants()), ("sealed", []))
+        later = self.client.grant("vault", reader.address(), read="vault/#", since="now")
+        self.assertIsNotNone(reader.grants()[0].since)
+        self.assertEqual(list(reader.read("vault/t", share=later.share)), [])
+        self.client.revoke(later)
 
     def test_agreement(self) -> None:
         """A trip runs from its proposal to a settlement, and a warning stops an acceptance."""

@@ -22,6 +22,8 @@ from plant import (
     PRIVATE,
     PUBLIC,
     READING_PRICE,
+    RETAINED,
+    RETENTION_DAYS,
     SHOP,
     SOLD,
     Plant,
@@ -43,7 +45,7 @@ def check_all(plant: Plant, random: Random) -> None:
         require(plant, partial(check_money, plant, node))
     require(plant, partial(check_commits, plant))
     node = random.choice(plant.net.indices)
-    for check in (check_private_readings, check_agreement):
+    for check in (check_private_readings, check_retention, check_agreement):
         require(plant, partial(check, plant, node))
     for other in (check_reader, check_buyer, check_subscriber, check_trace):
         require(plant, partial(other, plant))
@@ -103,6 +105,25 @@ def check_private_readings(plant: Plant, node: int) -> str | None:
         return f"{read.command}: ended with {read.code}: {read.err}"
     found = [row["text"] for row in read.lines() if "text" in row]
     return compare_with_gap(plant, PRIVATE, found, read.err)
+
+
+def check_retention(plant: Plant, node: int) -> str | None:
+    """Readings within the retention stay. Older ones are gone, and the owner gets a note."""
+    place = ("--node", plant.net.url(node), *plant.trusted())
+    read = plant.weft.run("--json", "grant", "read", RETAINED, "--key", OWNER, *place)
+    if read.code != 0:
+        return f"{read.command}: ended with {read.code}: {read.err}"
+    found = {row["text"] for row in read.lines() if "text" in row}
+    ages = {text: plant.day() - day for text, day in plant.record.days.items()}
+    # The gateway deletes once per hour.
+    old = {text for text, age in ages.items() if age > RETENTION_DAYS + 0.1}
+    young = {text for text, age in ages.items() if age < RETENTION_DAYS - 0.1}
+    lost = set(plant.record.lost)
+    if (kept := old & found) | (missing := young - found - lost):
+        return f"{RETAINED} has the expired {sorted(kept)}, and lacks {sorted(missing)}"
+    if old - lost and "erased" not in read.err:
+        return f"{RETAINED} has no note of its retention: {read.err[-400:]}"
+    return None
 
 
 def check_trace(plant: Plant) -> str | None:

@@ -10,6 +10,7 @@ from plant import (
     CUSTOMER,
     OWNER,
     READERS_PORT,
+    RETENTION_DAYS,
     SHOP,
     Plant,
 )
@@ -62,9 +63,11 @@ def _add_devices(plant: Plant) -> None:
         "hall": (),
         "meter": ("--claim", "--key", OWNER),
         "lab": ("--claim", "--private", *readers, "--key", OWNER),
+        "ward": ("--claim", "--private", *readers, "--key", OWNER),
         "packer": ("--company", "--gateway", plant.gateway_url, *readers, "--key", OWNER),
     }
     plant.weft.run("device", "new", "spare").ok()
     plant.start_gateway()
     for name, flags in kinds.items():
         plant.record.tokens[name] = plant.weft.value("device", "new", name, *flags)["token"]
+    plant.weft.run("device", "retention", "ward", f"{RETENTION_DAYS}d", "--yes").ok()

@@ -32,6 +32,8 @@ COLLEAGUE = "colleague.key"
 # The account with which the last node buys for its applications.
 SHOP = "shop.key"
 PUBLIC, PRIVATE, METER, SOLD = "hall/temp", "lab/ppm", "meter/energy", "prices"
+# A private stream with a retention.
+RETAINED, RETENTION_DAYS = "ward/ppm", 30
 LOT = "B1217"
 # Readings of a burst. The first four leave at once.
 BURST = 8
@@ -72,6 +74,8 @@ class Record:
     is_recovered: bool = False
     # Acknowledged texts by stream, in order. The events of the trace count as the stream `LOT`.
     sent: dict[str, list[str]] = field(default_factory=dict)
+    # The day on which each text of `RETAINED` was sent.
+    days: dict[str, float] = field(default_factory=dict)
     # Texts whose only copy was in a store that was replaced by an older one.
     lost: list[str] = field(default_factory=list)
     # Body id and commit time in ms of each public text that a node has shown.
@@ -219,6 +223,8 @@ class Plant:
 
     def work(self, readings: int) -> None:
         """Lets each source produce readings. The meter has a schedule of its own."""
+        self.send(RETAINED)
+        self.record.days[self.record.sent[RETAINED][-1]] = self.day()
         for _ in range(readings):
             self.send(PUBLIC)
             self.send(PRIVATE)

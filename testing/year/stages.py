@@ -18,6 +18,7 @@ from plant import (
     OWNER,
     PRIVATE,
     PUBLIC,
+    RETAINED,
     Plant,
 )
 from program import StepError, poll
@@ -89,7 +90,7 @@ def restore_gateway(plant: Plant, random: Random) -> None:
     # The backup has readings that wait for a bundle, and the lost run posts them.
     plant.burst()
     plant.weft.run("backup", "gateway", "gateway.backup", *GATEWAY_FILES).ok()
-    kept = {stream: len(plant.record.sent[stream]) for stream in (PRIVATE, LOT)}
+    kept = {stream: len(plant.record.sent[stream]) for stream in (PRIVATE, RETAINED, LOT)}
     pass_days(plant, random, 1)
     require(plant, lambda: check_reader(plant) or check_trace(plant))
     require(plant, lambda: check_public_readings(plant, 0))

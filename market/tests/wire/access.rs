@@ -2,7 +2,7 @@
 
 use weft_core::{
     address::Address,
-    codec::Encode as _,
+    codec::{Decode as _, Encode as _},
     commit::merkle::{self, Path},
     device::{Actions, Purpose},
     digest::{BodyId, KeyId},
@@ -13,8 +13,8 @@ use weft_core::{
 };
 use weft_market::{
     access::{
-        ChunkQuery, Denial, Excerpt, ProvenReading, Query, Receipt, ReceiptLog, ReceiptPage,
-        ReceiptRoot, ReleasedChunk, Request, Response, SignedRequest,
+        ChunkQuery, CutChunk, Denial, Excerpt, ProvenReading, Query, Receipt, ReceiptLog,
+        ReceiptPage, ReceiptRoot, ReleasedChunk, Request, Response, SignedRequest,
     },
     seal::Sealed,
 };
@@ -50,10 +50,14 @@ pub(crate) fn samples(sealed: Sealed) -> Vec<(&'static str, Vec<u8>)> {
     let root = ReceiptRoot { first: 4, count: 2, root: merkle::root(&digests), previous };
     let receipts = vec![(receipt.clone(), Path::to(&digests, 1).unwrap())];
     let query = ChunkQuery { grant: Some(GRANT), stream, next: 6, follow: true };
+    let get_readings = signed(Query::Readings(query.clone()), Scheme::MlDsa44);
     let access = signed(Query::Chunks(query), Scheme::MlDsa65);
     let Sealed { batch, ciphertext } = sealed;
     let reading =
         Reading { time: receipt.time, content_type: ContentType::TEXT, bytes: vec![0x37] };
+    let one_reading = [vec![1, 0], reading.to_bytes(), vec![0, 0]].concat();
+    let cut = CutChunk::from_bytes(&[vec![0xba; 32], batch.to_bytes(), one_reading].concat());
+    let erased = vec![Time::ZERO..Time::from_millis(7), Time::from_millis(9)..receipt.time];
     let readings = Vec::from_iter(ProvenReading::of(&[reading.clone(), reading], 1));
     let excerpt =
         Excerpt { body: BodyId([0xba; 32]), batch: batch.clone(), is_last: true, readings };
@@ -71,5 +75,9 @@ pub(crate) fn samples(sealed: Sealed) -> Vec<(&'static str, Vec<u8>)> {
         ("receipt-root", root.to_bytes()),
         ("excerpt", Response::Excerpt(Box::new(excerpt)).to_bytes()),
         ("pruned", Response::Pruned { first: 7 }.to_bytes()),
+        ("get-readings", get_readings.to_bytes()),
+        ("erased", Response::Erased(erased).to_bytes()),
+        ("cut", Response::Cut(Box::new(cut.unwrap())).to_bytes()),
+        ("skipped", Response::Skipped { next: 7 }.to_bytes()),
     ]
 }

@@ -48,6 +48,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
         tests: SESSIONS,
     },
     Mutant {
+        name: "receipt-reading-unfiltered",
+        invariant: "R6 a reader gets no reading that is erased or earlier than its Grant",
+        package: "market",
+        function: "Filter::allows",
+        change: Body("true"),
+        tests: SESSIONS,
+    },
+    Mutant {
         name: "receipt-batch-unblinded",
         invariant: "R5 a batch does not confirm a guess of its readings",
         package: "market",

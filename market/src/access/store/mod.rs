@@ -7,8 +7,8 @@
 //! Ciphertext  stream 68 | sequence          sealed chunk
 //! Single      g | stream 68 | last sequence start 8 | end 8 of a gap | 1, if an erasure made it
 //! Single      t | sequence                  time 8 at which a fleet chunk was sealed
-//! Single      f | stream 68                 sequence 8 of the oldest stored chunk | time 8 after the
-//!                                           newest reading that a retention has deleted
+//! Single      f | stream 68                 sequence 8 of the oldest stored chunk | time 8
+//!                                           after the newest reading that a retention deleted
 //! Single      x | device 36                 erasures: optional stream id 32 | start 8 | end 8 each
 //! Single      w | stream 68                 sequence 8 after the swept chunks | their erasures 8
 //! Single      c | stream 68 | sequence      remnant: body 32 | batch 123 | key 32 | own batch 123

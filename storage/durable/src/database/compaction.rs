@@ -48,7 +48,7 @@ impl Database {
         self.noted(self.compact()).map(|()| true)
     }
 
-    /// Removes all deleted and replaced values from tables and journals; blob files can keep theirs.
+    /// Removes all deleted and replaced values from tables and journals, but not from blob files.
     /// Rewrites all tables. Returns false if the disk has no room for the copies.
     pub fn purge(&self) -> fjall::Result<bool> {
         let blobs = self.records.tree.current_version().blob_files.on_disk_size();
